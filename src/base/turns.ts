@@ -22,6 +22,10 @@ export class TurnsByKey<K> {
     return this.#last.keys()
   }
 
+  has(key: K): boolean {
+    return this.#last.has(key)
+  }
+
   run<T>(key: K, work: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key)
     const turn = before ? before.then(work) : work()

@@ -190,4 +190,12 @@ export const limits = {
   folderWriterCharactersMax: 64,
   /** Pins up to this size cost more in requests and commits than in bytes, and are handled in batches. */
   smallPinBytesMax: 64 * KiB,
+  /** Settled pins that stay in memory, at some 4 KB each. Also the size from which a table's summary is stored. */
+  rowsInMemoryMax: 1_024,
+  /** Blocks that are remembered as complete, and as many whose DAG's size is: some 5 MB for each purpose. */
+  blocksRememberedMax: 32_768,
+  /** A walk over fewer blocks costs less than remembering its result. */
+  rememberedFromBlocks: 32,
+  /** Rows that a pass over a large table handles without a break: about 10 ms of work. */
+  rowsPerSlice: 256,
 } as const

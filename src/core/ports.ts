@@ -201,6 +201,8 @@ export interface Table {
   range(bounds: { from?: string; to?: string; limit?: number }): Iterable<[key: string, value: Uint8Array]>
   /** All or nothing; resolves when durable. */
   write(operations: TableOperation[], options?: Deferrable): Promise<void>
+  /** Makes releases before 0.6.0 refuse the store that has this table. Resolves when that is durable. */
+  excludeOlderReleases?(): Promise<void>
 }
 
 export interface Deferrable {
@@ -402,6 +404,28 @@ export interface DagOptions extends Using {
   rereads?: boolean
   /** Selects the links of a block to follow. The default is all links. */
   linksOf?: LinksOf
+  /** Leaves out what is known to be complete here. Only for a fetch that follows all links and keeps all blocks. */
+  shortcuts?: Shortcuts | undefined
+}
+
+/** The shortcuts of one fetch. Like a lease, they protect the blocks below them until they are disposed of. */
+export interface Shortcuts extends Disposable {
+  /** True if the fetch has left something out. */
+  readonly wereTaken: boolean
+  /** True if the block and all below it can be left out. Otherwise the fetch must get and lease them. */
+  skips(cid: CID): boolean
+  /** Call once the fetch has succeeded and its blocks are durable. */
+  done(roots: readonly CID[]): void
+}
+
+/** The DAGs that recent fetches have found complete. With `isHeld`, they were also verified, and count as held. */
+export interface KnownDags {
+  shortcuts(options: { isHeld: boolean }): Shortcuts
+  has(cid: CID, options: { isHeld: boolean }): boolean
+  /** The root of a later DAG that includes this one, if one is known. */
+  above(cid: CID): CID | undefined
+  /** Call when stored blocks may be damaged. */
+  forget(): void
 }
 
 /** A running fetch: it finds providers as needed, takes from several at once, and stores what it verified. */

@@ -20,6 +20,7 @@ export function prefixed(table: Table, prefix: string): TransactionalTable {
         yield [key.slice(prefix.length), value]
     },
     write: (operations, options) => table.write(moved(operations), options),
+    excludeOlderReleases: async () => await table.excludeOlderReleases?.(),
     prepare: (operations) => (table as TransactionalTable).prepare(moved(operations)),
   }
 }

@@ -78,6 +78,10 @@ export const times = {
   recheckAfterMs: 10_000,
   /** A copy without a successful audit for so long counts as missing, like one on a machine that is away. */
   proofCountsMs: 12 * 3_600_000,
+  /** How often a stored summary is compared with its rows. Only a fault makes them differ. */
+  recountEveryMs: 7 * 24 * 3_600_000,
+  /** The pause between the slices of a recount: a million rows take a quarter of an hour. */
+  recountPauseMs: 200,
   /** How often a command that waits for copies polls their progress. */
   pinWaitMs: 500,
   /**

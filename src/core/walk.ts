@@ -3,10 +3,12 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Breaks } from '../base/breaks.ts'
+import { textOf } from '../base/bytes.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { type Block, codecs, impliedBytes } from './block.ts'
 import { BlockIndex } from './block-index.ts'
+import { limits } from './limits.ts'
 import type { BlockStore, LinksOf } from './ports.ts'
 
 /** `index`: a block that has links or is DAG-CBOR. `data`: any other block. */
@@ -24,6 +26,8 @@ export interface WalkOptions extends Abortable {
   base?: CID | undefined
   /** Gets the chance to fetch nodes that are not here, before they are read. */
   fetch?: (nodes: CID[]) => Promise<void>
+  /** True for a node that is to be left out, with all below it. */
+  skips?: (node: CID) => boolean
 }
 
 /** `unreadable`: a node whose links are unknown. */
@@ -31,7 +35,7 @@ export type Visit = (cid: CID, kind: Kind | 'unreadable') => Promise<void> | und
 
 /** Visits depth-first, parents before children: each node once, and a raw block once for each link to it. */
 export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, options: WalkOptions = {}): Promise<void> {
-  const { base, fetch, signal } = options
+  const { base, fetch, skips, signal } = options
   const breaks = new Breaks(deps.clock)
   const seen = new BlockIndex(deps.random)
   if (base) await markShared(deps, { base, root, seen, breaks, signal })
@@ -49,7 +53,7 @@ export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, option
       if (visiting) await visiting
       continue
     }
-    if (seen.has(cid)) continue
+    if (seen.has(cid) || skips?.(cid)) continue
     seen.set(cid)
     await breaks.due({ signal })
     const links = await linksAt(deps, cid, signal)
@@ -58,14 +62,35 @@ export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, option
   }
 }
 
-/** True if every block of a DAG can be read here. Only its nodes are read. */
-export async function hasAllBlocks(deps: WalkDeps, root: CID, options: Abortable): Promise<boolean> {
+/**
+ * True if every block of a DAG can be read here. Only its nodes are read. Calls that share `verdicts` stop at each
+ * other's roots, so that checking every head of a chain does not walk the chain each time.
+ */
+export async function hasAllBlocks(
+  deps: WalkDeps,
+  root: CID,
+  { verdicts, signal }: Abortable & { verdicts?: Map<string, boolean> },
+): Promise<boolean> {
   let hasAll = true
+  let blocks = 0
   const visit = (cid: CID, kind: Kind | 'unreadable'): undefined => {
     hasAll &&= kind !== 'unreadable' && deps.readable.has(cid)
+    blocks++
   }
-  await walkBlocks(deps, root, visit, options)
+  const skips = (node: CID): boolean => {
+    const verdict = verdicts?.get(keyOfNode(node))
+    hasAll &&= verdict !== false
+    return !hasAll || verdict !== undefined
+  }
+
+  await walkBlocks(deps, root, visit, { skips, signal })
+  if (blocks >= limits.rememberedFromBlocks) verdicts?.set(keyOfNode(root), hasAll)
   return hasAll
+}
+
+/** Equal for both versions of a CID. It includes the codec, because the same bytes have links as a node and none as raw. */
+export function keyOfNode({ code, multihash }: CID): string {
+  return `${code.toString(36)} ${textOf(multihash.bytes)}`
 }
 
 /** A block without links is data unless it is DAG-CBOR: older import profiles keep file data in dag-pb leaves. */

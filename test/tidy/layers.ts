@@ -152,6 +152,7 @@ const components: Record<string, Component> = {
       'rights',
       'pins',
       'placement',
+      'records',
       'routing',
       'exchange',
       'store',
@@ -258,9 +259,18 @@ export function releases(sources: Source[]): Finding[] {
 }
 
 const pins = 'src/content/pins/'
-const pinsEntrance = ['pins', 'pool', 'folder-set', 'ports', 'types', 'errors', 'pin', 'verdict', 'retention'].map(
-  (name) => `${pins}${name}.ts`,
-)
+const pinsEntrance = [
+  'pins',
+  'pool',
+  'folder-set',
+  'ports',
+  'types',
+  'errors',
+  'pin',
+  'summary',
+  'verdict',
+  'retention',
+].map((name) => `${pins}${name}.ts`)
 
 /** Other components import only the entrance of pins. Simulations may read everything, benchmarks all but the groups. */
 export function internals(sources: Source[]): Finding[] {

@@ -21,7 +21,7 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'feeds', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
@@ -37,7 +37,7 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--steps <count>',
-        'fault simulations: client operations per run (default 200; pool, disks: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; overload: 8; peer, reads, history, conversion: 30; household: 6, the number of days simulated in its year; crowd: 64, the size of the content in units of 128 KiB)',
+        'fault simulations: client operations per run (default 200; pool, disks, feeds: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; overload: 8; peer, reads, history, conversion: 30; household: 6, the number of days simulated in its year; crowd: 64, the size of the content in units of 128 KiB)',
       ],
       [
         '--members <counts>',
@@ -81,7 +81,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'feeds', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })

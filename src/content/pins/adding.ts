@@ -24,6 +24,8 @@ import {
   withoutRequests,
   withRequest,
 } from './pin.ts'
+import type { PinRecord } from './ports.ts'
+import { seriesFor } from './series.ts'
 import type { PinOptions } from './types.ts'
 
 const requestIdBytes = 12
@@ -31,24 +33,29 @@ const requestIdBytes = 12
 /** See `Pins.pin`. Returns the record that was written. */
 export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promise<Pin> {
   const { holdings, membership, random, records, time, log } = parts
-  const { copies = parts.coordinator.copies, sizeBytes, expiresMs, offload = false, series, streamed, signal } = options
+  const { copies = parts.coordinator.copies, sizeBytes, expiresMs, offload = false, streamed, signal } = options
   if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
   const key = pinKey(cid)
+  const joined = options.base || options.replaced ? await seriesFor(parts, cid, { ...options, copies }) : undefined
+  // A pin that exists already stays where it is.
+  const seriesOf = (pin: Pin | undefined) =>
+    options.series ?? (pin?.pinRequests.length || pin?.set ? pin.series : joined)
   const unique = bytesToString(random.bytes(requestIdBytes), 'base64url')
   const id = withCidVersion(options.tag === undefined ? unique : `${options.tag}~${unique.slice(0, 8)}`, cid)
   const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
   const by = membership.self
   const pinRequest = { id, by, copies, expiresMs: endsMs, offload }
   const label = { name: options.label && cutLabel(options.label), by, atMs: Math.max(0, Math.round(time.nowMs())) }
-  const requested = (pin: Pin | undefined) => withLabel(withRequest(pin, cid, sizeBytes, pinRequest, series), label)
+  const requested = (pin: Pin | undefined) =>
+    withLabel(withRequest(pin, cid, sizeBytes, pinRequest, seriesOf(pin)), label)
   const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
   // Store the request locally first, so that after a crash the next process can check whether the record was written.
   if (pending) await holdings.addOwn(cid, requested(pending.before), pending, options.writer)
   let built: SetBuilder | undefined
   try {
-    let record = await parts.groups.read(key, { signal })
-    built = await groupsFor(parts, cid, pinOf(record), { ...options, copies, offload })
+    let record = knownAbsent(parts, key, options) ?? (await parts.groups.read(key, { signal }))
+    built = await groupsFor(parts, cid, pinOf(record), { ...options, copies, offload, series: seriesOf(pinOf(record)) })
     // Read the record again, because building the groups may have taken minutes.
     if (built) record = await parts.groups.read(key, { signal })
     const known = pinOf(record)
@@ -60,7 +67,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
     const set = built ? { ...built.set, stamp: (known?.set?.stamp ?? -1) + 1 } : known?.set
     // Balanced placement (see `walkOfPin`) applies only to new pins, so that no copy moves, and only if every member's
     // software version supports it.
-    const mayBalance = !known && !series && parts.upgrades.pending().length === 0
+    const mayBalance = !known && !seriesOf(known) && parts.upgrades.pending().length === 0
     const next = requested(known)
     // If the pin has groups, mark the requests that the new one replaces as ended. Requests are merged into the groups'
     // records, so a request that was only left out would remain there.
@@ -88,6 +95,17 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
       })
     throw error
   }
+}
+
+/**
+ * The empty record of a small pin, if this machine owns the key and has missed nothing. That saves asking the other
+ * owners. If one of them is writing the record too, the two values become siblings and are merged.
+ */
+function knownAbsent({ records }: Parts, key: string, { sizeBytes }: PinOptions): PinRecord | undefined {
+  const isKnown = sizeBytes <= limits.smallPinBytesMax && records.isOwner?.(key) && records.isInformed()
+  const record = isKnown ? records.stored?.peek(key) : undefined
+
+  return record?.siblings.length === 0 ? record : undefined
 }
 
 /** Builds new groups for a pin. Undefined if the pin stays ungrouped, or its existing groups are usable. */

@@ -5,7 +5,7 @@
 //
 // There are two schedules. A *round*, about every `auditEveryMs`, audits the pins that have waited longest, and pauses
 // while the cluster is idle, unless a pin awaits its first audit or a retry. A *batch*, every `batchEveryMs`, audits
-// all pins that this machine coordinates.
+// all pins that this machine coordinates and has in memory. Both add a sample of the dormant pins.
 
 import { CID } from 'multiformats/cid'
 import { chunksOf } from '../../base/parallel.ts'
@@ -19,7 +19,7 @@ import type { Coordinator } from './coordinator/coordinator.ts'
 import { noteAuditBegun, noteAuditFailed, noteAuditPassed, type TrackedPin } from './coordinator/tracked-pin.ts'
 import { groupTimes } from './groups/limits.ts'
 import { pinLimits, pinTimes } from './limits.ts'
-import { askForProof, type ProofDeps, pickOf, proofOf, randomSample, type Verdict } from './proof.ts'
+import { askForProof, type ProofDeps, pickOf, proofOf, randomSamples, type Verdict } from './proof.ts'
 
 export type AuditDeps = Omit<ProofDeps, 'store'> & Pick<Context, 'holdings' | 'presence'> & { coordinator: Coordinator }
 
@@ -73,10 +73,12 @@ export class AuditWorker implements Worker {
     const done = [...unproven, ...batched]
     if (done.length > 0 && nowMs < this.#nextScanMs && !done.some(isInDoubt))
       return this.#later(this.#nextScanMs - nowMs)
+    const sampled =
+      nowMs >= this.#nextRoundMs ? this.#load(this.#deps.coordinator.sampleDormant(pinLimits.dormantPerRound)) : []
     const coordinated = [...this.#deps.coordinator.coordinated()]
     const inDoubt = coordinated.filter(isInDoubt)
     const claimed = inDoubt.filter((one) => this.#claimants(one).length > 0)
-    const chosen = new Set(oldest(claimed, pinLimits.audited / 2))
+    const chosen = new Set([...oldest(claimed, pinLimits.audited / 2), ...sampled])
     if (nowMs >= this.#nextRoundMs) {
       this.#nextRoundMs = nowMs + pinTimes.auditEveryMs * (0.75 + 0.5 * random.unit())
       for (const one of this.#round(coordinated)) chosen.add(one)
@@ -109,9 +111,14 @@ export class AuditWorker implements Worker {
     const number = batchAt(clock.nowMs())
     if (number !== this.#batch.number) {
       const latestFirst = [...coordinator.coordinated()].sort((a, b) => b.auditedAtMs - a.auditedAtMs)
-      this.#batch = { number, keys: latestFirst.map(({ key }) => key) }
+      const sampled = coordinator.sampleDormant(pinLimits.dormantPerBatch, { coversAll: true })
+      this.#batch = { number, keys: [...new Set([...latestFirst.map(({ key }) => key), ...sampled])] }
     }
-    return this.#batch.keys.splice(-pinLimits.audited).flatMap((key) => coordinator.get(key) ?? [])
+    return this.#load(this.#batch.keys.splice(-pinLimits.audited))
+  }
+
+  #load(keys: readonly string[]): TrackedPin[] {
+    return keys.flatMap((key) => this.#deps.coordinator.load(key) ?? [])
   }
 
   /** Audits these pins and records the results. Returns the unanswered audits that do not count as failed yet. */
@@ -168,13 +175,13 @@ export class AuditWorker implements Worker {
     const isAppend = isFirst && asked.every((peer) => answers.get(peer)?.hadEarlier)
     if (!isAppend) noteAuditBegun(tracked, this.#deps.clock.monotonicMs())
     const pick = pickOf(pin, isAppend ? undefined : this.#deps.random)
-    const sample = await randomSample(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal, pick)
+    const samples = await randomSamples(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal, pick)
     const ask = async (peer: PeerId) => ({
       tracked,
       peer,
       root: pin.cid,
-      block: sample.cid,
-      verdict: await askForProof(this.#deps, peer, [sample], signal),
+      block: samples[0]!.cid,
+      verdict: await askForProof(this.#deps, peer, samples, signal),
     })
     return await Promise.all((pin.group ? asked : this.#claimants(tracked)).map(ask))
   }
@@ -197,8 +204,10 @@ export class AuditWorker implements Worker {
     for (const peer of this.#unanswered.keys()) if (!presence.seesPeer(peer)) this.#unanswered.delete(peer)
   }
 
-  #judge({ tracked, peer, verdict, block, root }: Audited): void {
+  #judge({ peer, verdict, block, root, ...audited }: Audited): void {
     const { coordinator, clock, log } = this.#deps
+    // The pin may have become dormant during the audit.
+    const tracked = coordinator.load(audited.tracked.key) ?? audited.tracked
     const answer = tracked.answers.get(peer)
     const isUnresponsive = verdict === 'silent' && this.#isUnresponsive(peer)
     // Ignore the verdict if, during the audit, the holder reported its copy incomplete or the group got a new manifest.
@@ -207,10 +216,12 @@ export class AuditWorker implements Worker {
       this.#passed++
       const didCount = coordinator.confirms(tracked, peer)
       noteAuditPassed(answer, clock.monotonicMs())
+      if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
       if (!didCount) coordinator.recheck(tracked.key)
     } else if (verdict === 'failed' || isUnresponsive) {
       this.#failed++
       noteAuditFailed(answer)
+      if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
       if (answer.failedAudits <= pinLimits.auditsFailedMax)
         log.warn(
           `${peer} ${isUnresponsive ? 'did not answer a request to prove that' : 'could not prove that'} it has block ${block} of ${tracked.pin.cid}`,

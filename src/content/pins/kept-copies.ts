@@ -3,11 +3,13 @@
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
+import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
+import { hasAllBlocks } from '../../core/walk.ts'
 import type { Context } from './context.ts'
 import { readManifest } from './groups/manifest.ts'
 import { pinTimes } from './limits.ts'
@@ -32,6 +34,7 @@ export class KeptCopies extends WakeableWorker {
   /** Monotonic time of the next pass; undefined if none is needed. */
   #dueMs: number | undefined
   #isLossNew: boolean
+  #losses = 0
   #passes = 0
 
   constructor(deps: Context) {
@@ -61,6 +64,7 @@ export class KeptCopies extends WakeableWorker {
 
   noteLoss(): void {
     this.#isLossNew = true
+    this.#losses++
     this.wake()
   }
 
@@ -73,19 +77,15 @@ export class KeptCopies extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, clock } = this.#deps
-    const kept = this.#isLossNew ? this.#kept() : new Map<string, KeptCopy>()
-    this.#isLossNew = false
+    const kept = this.#isLossNew ? await this.#afterLoss(signal) : new Map<string, KeptCopy>()
     if (kept.size > 0) {
       this.#doubted = kept
       this.#passes = 0
       // Wait a moment, because one lost block is often followed by more.
       this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, clock.monotonicMs() + times.recheckAfterMs)
-      // Continue after a failed write: an unwritable disk must not prevent a repair onto another disk.
-      if (!table.get(doubtRow))
-        await table
-          .write([{ put: doubtRow, value: Uint8Array.of(1) }])
-          .catch(logged(this.#deps.log, 'record that copies need a repair'))
-    }
+      await this.#storeDoubt()
+    } else if (this.#dueMs === undefined && !this.#isLossNew && table.get(doubtRow))
+      await table.write([{ delete: doubtRow }])
     if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) await this.#repairAll(signal)
     return {
       next: 'later',
@@ -93,9 +93,42 @@ export class KeptCopies extends WakeableWorker {
     }
   }
 
-  #kept(): Map<string, KeptCopy> {
-    const { holdings, locks, custody } = this.#deps
-    const pins = holdings.ownKeys().filter((key) => !holdings.get(key)?.wasHeld)
+  /** Continues after a failed write: an unwritable disk must not prevent a repair onto another disk. */
+  async #storeDoubt(): Promise<void> {
+    const { table, log } = this.#deps
+    if (table.get(doubtRow)) return
+
+    await table
+      .write([{ put: doubtRow, value: Uint8Array.of(1) }])
+      .catch(logged(log, 'record that copies need a repair'))
+  }
+
+  /** The copies to check: all that are in memory, and the dormant own copies that lack a block. */
+  async #afterLoss(signal: AbortSignal): Promise<Map<string, KeptCopy>> {
+    const { holdings, clock } = this.#deps
+    const losses = this.#losses
+    const keys = holdings.ownKeys()
+    const pass = { verdicts: new Map<string, boolean>(), signal }
+    if (holdings.hasDormant) await this.#storeDoubt()
+
+    for (const slice of holdings.storedKeys()) {
+      for (const key of slice.filter((key) => this.#isOnlyOwn(key)))
+        if (!(await hasAllBlocks({ ...this.#deps, readable: this.#deps.store }, cidOfKey(key), pass))) keys.push(key)
+      await sleep(clock, 0, signal)
+    }
+
+    this.#isLossNew = losses !== this.#losses
+    return this.#kept(keys)
+  }
+
+  #isOnlyOwn(key: string): boolean {
+    const { own, replica } = this.#deps.holdings.peek(key)
+    return own !== undefined && !replica?.wasHeld
+  }
+
+  #kept(ownKeys: readonly string[]): Map<string, KeptCopy> {
+    const { locks, custody } = this.#deps
+    const pins = ownKeys.filter((key) => this.#isOnlyOwn(key))
     const all: KeptCopy[] = [
       ...pins.map((key) => ({ reason: 'pin', key, root: cidOfKey(key).toString() }) as const),
       ...[...locks.groups].flatMap(([key, { kept }]) =>
@@ -108,7 +141,7 @@ export class KeptCopies extends WakeableWorker {
 
   async #repairAll(signal: AbortSignal): Promise<void> {
     const { table, clock } = this.#deps
-    const kept = this.#kept()
+    const kept = this.#kept(Array.from(this.#doubted.values(), ({ key }) => key))
     // Match by key, not by root: a lock's manifest may have been extended or merged, and still lack the same blocks.
     const keys = new Set(this.#doubted.values().map(({ reason, key }) => `${reason} ${key}`))
     const open = kept.entries().filter(([, { reason, key }]) => keys.has(`${reason} ${key}`))

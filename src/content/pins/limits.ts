@@ -5,6 +5,15 @@ const MiB = 1024 ** 2
 export const pinLimits = {
   /** Entries in the cache of CIDs that have been validated in pin records: about 100 KB. */
   cidsKnown: 1_024,
+  /** Entries in the cache of parsed kinds of pins (summary.ts). 32 members can form 4,960 sets of three holders. */
+  kindsKnown: 8_192,
+  /** Dormant pins that a coordinator audits in each batch, and in each round. */
+  dormantPerBatch: 256,
+  dormantPerRound: 4,
+  /** A pass over dormant pins or copies pauses while this many of them are being worked on. */
+  workingMax: 2_048,
+  /** A larger copy is never dormant, since it may have to be divided into groups. */
+  dormantBytesMax: 64 * MiB,
 
   /** Pin requests in one record. Pinning the same content again can add one. */
   requestsMax: 64,
@@ -24,6 +33,8 @@ export const pinLimits = {
   bytesPerMessage: 1 * MiB,
   /** Blocks in one audit request. Also the minimum number of locally stored pins per audit round, if enough are due. */
   audited: 16,
+  /** The links that an audit always follows, if there are as many. No file is that deep. */
+  descentDepth: 16,
   /**
    * Consecutive failed audits before a holder is replaced. Also the number of unanswered audits after which silence
    * counts as a failure.
@@ -116,6 +127,14 @@ export const pinTimes = {
   auditBlockMs: 60_000,
   /** A holder whose fetch makes no progress for this long is replaced. */
   holdStuckMs: 12 * 3_600_000,
+  /** The pause between two slices of a pass over dormant pins or copies. */
+  slicePauseMs: 5,
+  /** A pass that waits for earlier slices continues if they make no progress for this long. */
+  slicesStuckMs: 60_000,
+  /** For each dormant pin that could not be placed, the least time between two attempts at all of them. */
+  reviewMsPerPin: 10,
+  /** How often the placement of all dormant pins is checked, and all roots are checked for a record. */
+  reviewEveryMs: 7 * 24 * 3_600_000,
   /** A clock that shows an earlier date than this at the first start is certainly behind. */
   clockEarliestMs: Date.UTC(2020, 0, 1),
 } as const

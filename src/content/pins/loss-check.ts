@@ -1,14 +1,24 @@
 // Finds the replicas that a lost block has broken, and *withdraws* them: marks and reports them as incomplete. The
 // store does not know which pins list a block, so every copy is compared with the catalog; nothing is fetched and no
-// file data is read. During the check, this peer reports no replica as complete.
+// file data is read. During the check, this peer reports no replica as complete. Beyond a limit, broken dormant replicas
+// are only noted, and are loaded as the earlier ones are repaired.
 
 import { Breaks } from '../../base/breaks.ts'
+import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { missingBlock } from '../../base/failures.ts'
 import { hasAllBlocks } from '../../core/walk.ts'
 import type { Context } from './context.ts'
 import { readManifest } from './groups/manifest.ts'
 import type { Replica } from './holder/holdings.ts'
+import { pinLimits } from './limits.ts'
+import { randomDescent } from './proof.ts'
+
+/** What the checks of one pass share. */
+interface Pass {
+  verdicts: Map<string, boolean>
+  signal: AbortSignal
+}
 
 export class LossCheck implements AsyncDisposable {
   readonly #deps: Context
@@ -37,6 +47,21 @@ export class LossCheck implements AsyncDisposable {
     await this.#running
   }
 
+  /** Yields, for each slice, the keys of the dormant replicas that lack a block or fail the read of a random one. */
+  async *unsoundDormant(): AsyncGenerator<string[]> {
+    const { holdings, store } = this.#deps
+    const pass = { verdicts: new Map<string, boolean>(), signal: this.#stop.signal }
+
+    for (const keys of holdings.storedKeys()) {
+      const unsound: string[] = []
+      for (const replica of keys.flatMap((key) => holdings.peek(key).replica ?? [])) {
+        const read = await randomDescent(this.#deps, replica.cid, (cid) => store.get(cid)).catch(missingBlock)
+        if (!read || !replica.isHeld || !(await this.#isIntact(replica, pass))) unsound.push(replica.key)
+      }
+      yield unsound
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort(new Error('this peer is stopping'))
     await this.#running
@@ -45,19 +70,21 @@ export class LossCheck implements AsyncDisposable {
   async #run(): Promise<void> {
     const { holdings, clock, log } = this.#deps
     const { signal } = this.#stop
-    const breaks = new Breaks(clock)
     // Yield once, so that all losses that are reported in the same tick cause a single check.
     await Promise.resolve()
     try {
       while (this.#hasNewLoss) {
         this.#hasNewLoss = false
-        const broken: Replica[] = []
-        for (const held of holdings.all()) {
-          await breaks.due({ signal })
-          if (!(await this.#isIntact(held, signal))) broken.push(held)
+        const pass = { verdicts: new Map<string, boolean>(), signal }
+        await this.#check(holdings.all(), pass)
+
+        for (const keys of holdings.storedKeys()) {
+          await this.#check(
+            keys.flatMap((key) => holdings.peek(key).replica ?? []),
+            pass,
+          )
+          await sleep(clock, 0, signal)
         }
-        signal.throwIfAborted()
-        await this.#withdraw(broken)
       }
     } catch (error) {
       log.debug(`the copies were not checked after a loss: ${sentenceOf(error)}`)
@@ -65,15 +92,32 @@ export class LossCheck implements AsyncDisposable {
     this.#running = undefined
   }
 
+  async #check(replicas: Iterable<Replica>, pass: Pass): Promise<void> {
+    const { holdings, clock } = this.#deps
+    const breaks = new Breaks(clock)
+    const broken: string[] = []
+
+    for (const held of replicas) {
+      await breaks.due(pass)
+      if (!(await this.#isIntact(held, pass))) broken.push(held.key)
+    }
+
+    pass.signal.throwIfAborted()
+    if (holdings.openCount >= pinLimits.workingMax) for (const key of broken) holdings.noteBroken(key)
+
+    const loaded = broken.filter((key) => !holdings.isNotedBroken(key))
+    await this.#withdraw(loaded.flatMap((key) => holdings.get(key) ?? []))
+  }
+
   /**
    * False if a copy that was complete lacks a block. For a group, this checks the last verified revision, because a
    * fetch of a newer revision assumes that those blocks are still here.
    */
-  async #isIntact({ pin, cid, isHeld, verified }: Replica, signal: AbortSignal): Promise<boolean> {
-    const { store } = this.#deps
-    if (!pin.group) return !isHeld || (await hasAllBlocks({ ...this.#deps, readable: store }, cid, { signal }))
+  async #isIntact({ pin, cid, isHeld, verified }: Replica, pass: Pass): Promise<boolean> {
+    const { store, linksOf, clock, random } = this.#deps
+    if (!pin.group) return !isHeld || (await hasAllBlocks({ readable: store, linksOf, clock, random }, cid, pass))
     if (!verified) return true
-    const contents = await readManifest(store, verified, { signal }).catch(missingBlock)
+    const contents = await readManifest(store, verified, { signal: pass.signal }).catch(missingBlock)
     return contents?.live.every(({ cid }) => store.has(cid)) === true
   }
 }

@@ -3,10 +3,11 @@
 // has no effect.
 
 import { CID } from 'multiformats/cid'
-import { limits } from '../../core/limits.ts'
+import { limits, partitionCount } from '../../core/limits.ts'
 import {
   bytes,
   count,
+  exactBytes,
   flag,
   list,
   maybe,
@@ -20,6 +21,7 @@ import {
   text,
   word,
 } from '../../core/shapes.ts'
+import { digestBytes } from '../../core/summary/tally.ts'
 import { snapshot } from './custody/formats.ts'
 import { custodyLimits } from './custody/limits.ts'
 import { PinsError } from './errors.ts'
@@ -178,6 +180,17 @@ const request = rows('request', 'kind', {
   orphans: { ruling: maybe(ruled) },
   /** Answered with the last revision of a group that the receiver has completed. Refused before 0.5.0. */
   revision: { key },
+  /**
+   * Answered with digests of the receiver's `replicas`, or of what its `records` say that the sender has. Refused before
+   * 0.6.0.
+   */
+  digests: {
+    of: word('subject', ['replicas', 'records']),
+    /** One bit for each partition. */
+    partitions: exactBytes('set of partitions', partitionCount / 8),
+    /** Asks for one digest per partition, instead of one for all. */
+    isDetailed: flag,
+  },
 })
 export type Request = TypeOf<typeof request>
 
@@ -252,6 +265,8 @@ const answer = rows('answer', 'kind', {
   },
   orphans: { ...head, orphans: perPin(orphan) },
   revision: { ...head, revision: maybe(heldRevision) },
+  /** Undefined while the member is checking its copies, or still receiving records. */
+  digests: { ...head, digests: maybe(bytes('list of digests', partitionCount * digestBytes)) },
   noted: {
     ...head,
     // The member's feature level (see upgrades.ts). Only in the answer to `used`; older versions omit it.

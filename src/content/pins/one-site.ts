@@ -4,7 +4,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { ReportDeps } from './coordinator/reports.ts'
 import type { TrackedPin } from './coordinator/tracked-pin.ts'
-import { copiesOf, isOfPin, isWanted, offloadersOf, setOfKey } from './pin.ts'
+import { copiesOf, isFolderState, isOfPin, isWanted, offloadersOf, setOfKey } from './pin.ts'
 import type { OnOneSite } from './ports.ts'
 import { type SiteEvidence, whyOnOneSite } from './safety/sites.ts'
 import { joinOnOneSite } from './verdict.ts'
@@ -13,13 +13,13 @@ type OneSiteDeps = Pick<ReportDeps, 'coordinator' | 'presence'> & { membership: 
 
 export function onOneSiteHere(deps: OneSiteDeps): OnOneSite[] {
   const found: OnOneSite[] = []
-  for (const tracked of deps.coordinator.coordinated()) {
+  for (const [tracked, count] of deps.coordinator.counted()) {
     const { key, pin } = tracked
     if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
     const cause = whyOnOneSite(evidenceOf(deps, tracked))
-    const isFolder = pin.series !== undefined || (pin.group !== undefined && !isOfPin(key))
+    const isFolder = isFolderState(pin) || (pin.group !== undefined && !isOfPin(key))
     const set = pin.group && setOfKey(key)
-    if (cause) found.push({ cause, isFolder, count: 1, set, name: isFolder ? pin.label?.name : undefined })
+    if (cause) found.push({ cause, isFolder, count, set, name: isFolder ? pin.label?.name : undefined })
   }
   return joinOnOneSite(found)
 }

@@ -9,8 +9,8 @@ import { askCoordinators } from './coordinator/reports.ts'
 import { pinLimits } from './limits.ts'
 import type { CoordinatorReport } from './messages.ts'
 import type { Parts } from './parts.ts'
-import { decodePinOf, isWanted, type Pin, setOfKey } from './pin.ts'
-import { askForProof, pickOf, randomSample } from './proof.ts'
+import { decodePinOf, isGroupKey, isWanted, type Pin, setOfKey } from './pin.ts'
+import { askForProof, pickOf, randomSamples } from './proof.ts'
 import { holdersOf, isAwaitingCopy } from './verdict.ts'
 
 export interface OnlyHereOptions extends Abortable {
@@ -21,41 +21,52 @@ export interface OnlyHereOptions extends Abortable {
 /** See `Pins.countOnlyHere`. */
 export async function countOnlyHere(parts: Parts, { patience, signal }: OnlyHereOptions): Promise<number> {
   const { holdings, self, random } = parts
-  const local = new Map(holdings.ownKeys().map((key) => [key, holdings.ownPin(key)!]))
-  for (const { key, pin, wasHeld } of holdings.all()) if (wasHeld) local.set(key, pin)
+  const localPin = (key: string): Pin | undefined => {
+    const { replica, own } = holdings.peek(key)
+    return replica?.wasHeld ? replica.pin : own
+  }
 
   const silent = new Set<PeerId>()
   const isProven = async (pin: Pin, holders: readonly PeerId[]): Promise<boolean> => {
     for (const peer of holders) {
       if (peer === self || silent.has(peer)) continue
 
-      const sample = await randomSample(parts, CID.parse(pin.cid), [peer], signal, pickOf(pin, random))
-      const verdict = await askForProof(parts, peer, [sample], signal)
+      const samples = await randomSamples(parts, CID.parse(pin.cid), [peer], signal, pickOf(pin, random))
+      const verdict = await askForProof(parts, peer, samples, signal)
       if (verdict === 'proven') return true
       if (verdict === 'silent') silent.add(peer)
     }
     return false
   }
 
-  const awaited = new Set(local.keys())
+  const awaited = new Set<string>()
   const unproven: string[] = []
   const audit = async (key: string, report: CoordinatorReport | undefined): Promise<void> => {
-    const pin = report ? decodePinOf(key, report.pin) : local.get(key)!
-    const hasContent = isWanted(pin) && !pin.set && pin.group?.blocks !== 0
-    if (hasContent && isAwaitingCopy({ report }, self)) return
+    const pin = report ? decodePinOf(key, report.pin) : localPin(key)
+    const hasContent = pin !== undefined && isWanted(pin) && !pin.set && pin.group?.blocks !== 0
+    if (hasContent && isAwaitingCopy({ report }, self)) return void awaited.add(key)
 
     // A failed audit is final: another sample might pass by chance.
     awaited.delete(key)
     if (hasContent && !(await isProven(pin, holdersOf({ report })))) unproven.push(key)
   }
 
+  let unchecked: Iterable<string[]> | undefined = keysHere(holdings, (key) => localPin(key) !== undefined)
   await patience(async () => {
-    for (const keys of chunksOf([...awaited], pinLimits.perMessage)) {
+    for (const keys of unchecked ?? chunksOf([...awaited], pinLimits.perMessage)) {
       const reports = await askCoordinators(parts, keys, { signal })
       await eachOf(keys, pinLimits.writesInFlight, (key) => audit(key, reports.get(key)))
     }
+    unchecked = undefined
     return awaited.size === 0
   })
 
-  return new Set([...unproven, ...awaited].map((key) => (local.get(key)!.group ? setOfKey(key) : key))).size
+  return new Set([...unproven, ...awaited].map((key) => (isGroupKey(key) ? setOfKey(key) : key))).size
+}
+
+function* keysHere(holdings: Parts['holdings'], isIncluded: (key: string) => boolean): Generator<string[]> {
+  const inMemory = new Set([...holdings.ownKeys(), ...Array.from(holdings.all(), ({ key }) => key)])
+
+  yield* chunksOf([...inMemory].filter(isIncluded), pinLimits.perMessage)
+  for (const keys of holdings.storedKeys()) yield keys.filter((key) => !inMemory.has(key) && isIncluded(key))
 }

@@ -28,7 +28,7 @@ import { Locks } from './locks/locks.ts'
 import { PinClient } from './peers.ts'
 import { groupPrefix, hasRequest, pinPrefix } from './pin.ts'
 import { Pool } from './pool.ts'
-import type { PinsDeps, PinsSettings } from './ports.ts'
+import type { PinRecord, PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
 import { protectCopies } from './protection.ts'
 import { Reconciler } from './reconcile/reconciler.ts'
@@ -61,7 +61,8 @@ export async function openParts(
   { scope, register }: { scope: Scope; register: (root: CID, signal: AbortSignal) => Promise<void> },
 ): Promise<Parts> {
   const { membership, store, readable = store, clock, table, roots, diskFreeBytes, rights = equalRights } = deps
-  const trashMs = options.trashMs ?? 0
+  const { trashMs = 0, rowsInMemory } = options
+  const { log, random, records } = deps
   const [{ self }, named] = [membership, store.pins]
   const onReleased = (): void => deps.onReleased()
   const time = new ClusterTime(clock)
@@ -73,7 +74,7 @@ export async function openParts(
     { table: lockTable, named, store, clock, passed: () => passed, log: deps.log },
     lockMaxMs,
   )
-  const holdings = await Holdings.open({ table, roots, named, self, custody, locks, log: deps.log })
+  const holdings = await Holdings.open({ table, roots, named, self, custody, locks, clock, log, rowsInMemory })
   const room = new HolderSpace(
     { store, holdings, custody, locks, diskFreeBytes, storedBytes: deps.storedBytes, onReleased },
     options,
@@ -94,7 +95,8 @@ export async function openParts(
   const cluster = { self, time, passed, presence, peers, upgrades, rights }
   const storage = { readable, onReleased, holdings, room, custody, locks, named, trashMs }
   const common = { ...deps, ...cluster, ...storage, copyLog: deps.copyLog ?? noLog, fullAudits: new Turns() }
-  const coordinator: Coordinator = new Coordinator(common, options)
+  const dormancy = records.stored && { stored: records.stored, table, random }
+  const coordinator: Coordinator = new Coordinator({ ...common, dormancy }, options)
   const holder = new Holder(
     { ...common, sendProgress: (told) => reportToCoordinators(common, coordinator, told) },
     options,
@@ -112,7 +114,7 @@ export async function openParts(
   const audits = new AuditWorker({ ...common, coordinator })
   const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
   const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]
-  const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper]
+  const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper, holdings.rows]
   const parts = { ...common, coordinator, holder, kept, reconciler, groups, local, pinSets, pool, history, workers }
   connect(parts, scope)
   await holdings.settleInterrupted(({ key, id }) => hasRequest(coordinator.get(key)?.pin, id))
@@ -133,13 +135,12 @@ function connect(parts: Parts, scope: Scope): void {
   if (store.hasLosses) onLoss()
   scope.defer(store.onLost(onLoss))
   scope.defer(store.onLost((cid) => cid ?? holder.restartFetches()))
-  for (const prefix of [pinPrefix, groupPrefix])
-    scope.defer(
-      records.follow(prefix, (record) => {
-        coordinator.follow(record)
-        pinSets.changed(record.key)
-      }),
-    )
+  const onRecord = (record: PinRecord): void => {
+    coordinator.follow(record)
+    pinSets.changed(record.key)
+  }
+  scope.defer(records.follow(pinPrefix, onRecord, coordinator.initialKeys()))
+  scope.defer(records.follow(groupPrefix, onRecord))
   let { members } = membership.view()
   scope.defer(
     membership.onChange(() => {

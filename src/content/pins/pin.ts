@@ -6,7 +6,7 @@
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
 import { Lru } from '../../base/lru.ts'
-import { otherVersionOf } from '../../core/cid.ts'
+import { otherVersionOf, parseCid } from '../../core/cid.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -179,6 +179,11 @@ export const ownPrefix = 'kept/'
 /** Precedes a CID that was pinned without a running peer, while a replica or own copy already kept its root. */
 export const repinnedPrefix = 'repinned/'
 
+/** Precedes the key of a replica or own copy whose root was removed without a running peer. */
+export const unpinnedPrefix = 'unpinned/'
+/** Has the wall time at which every pinned root was last found to have a record. A local pin deletes it. */
+export const registeredRow = 'registered'
+
 /** Whether a pinned root is a replica, or was pinned here for the cluster. */
 export function isClusterPin(table: Table, root: CID): boolean {
   return [replicaPrefix, ownPrefix].some((prefix) => table.get(prefix + pinKey(root)) !== undefined)
@@ -294,6 +299,11 @@ export function withLabel(pin: Pin, label: Label): Pin {
 function mergeSeries(a: Series | undefined, b: Series | undefined): Series | undefined {
   if (!a || !b) return a ?? b
   return { name: [a.name, b.name].sort()[0]!, others: [...new Set([...a.others, ...b.others])].sort() }
+}
+
+/** True for a pin of a folder's state, in a cluster without groups. Any other series is named by its first CID. */
+export function isFolderState({ series }: Pick<Pin, 'series'>): boolean {
+  return series !== undefined && parseCid(series.name) === undefined
 }
 
 /** The ring partition that determines a pin's holders. For a series it can differ from the record's partition. */

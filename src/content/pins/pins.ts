@@ -232,7 +232,7 @@ export class Pins implements AsyncDisposable {
     const reason = holdings.get(key)?.wasHeld ? superseded : await reasonToDrop(this.#parts, key, { signal })
     if (!reason) return false
     // The content was pinned again meanwhile, and the new request needs the copy.
-    if (holdings.ownPin(key) !== kept) return false
+    if (!holdings.isOwn(key, kept)) return false
     await holdings.removeOwn(key, { ...reason, isVoluntary: true })
     return true
   }
@@ -447,7 +447,7 @@ export class Pins implements AsyncDisposable {
     sleepMs,
     concurrency,
     lockMaxMs,
-  }: Omit<PinsSettings, 'trashMs' | 'groupBytes'>): void {
+  }: Omit<PinsSettings, 'trashMs' | 'groupBytes' | 'rowsInMemory'>): void {
     const { coordinator, room, presence, holder, locks } = this.#parts
     locks.maxMs = lockMaxMs ?? locks.maxMs
     coordinator.copies = copies
@@ -472,12 +472,12 @@ export class Pins implements AsyncDisposable {
   bytesToHandOver(): number {
     const { reconciler, local } = this.#parts
     if (!this.#isLeaving) return 0
-    return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.handover.remaining().sizeBytes)
+    return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.handover.remainingBytes())
   }
 
   /** True when no copy remains to be handed over. A leaving member waits for this. */
   drained(): boolean {
-    return this.#parts.reconciler.handover.remaining().keys.length === 0 && this.#parts.local.unproven().length === 0
+    return this.#parts.reconciler.handover.isDone() && this.#parts.local.unproven().length === 0
   }
 
   /** Repeats the audits on which `drained` relies. True if nothing remains to be handed over. */
@@ -495,13 +495,13 @@ export class Pins implements AsyncDisposable {
     // The groups of one pin or folder count as one. Folders report their own copies.
     const setsIn = (groups: { key: string }[]): number => new Set(groups.map(({ key }) => setOfKey(key))).size
     const countOf = (all: number, groups: { key: string }[]): number => all - groups.length + setsIn(groups)
-    const wanted = [...coordinator.coordinated()].filter(
-      ({ key, pin }) => isWanted(pin) && !pin.set && (!pin.group || isOfPin(key)),
+    const wanted = [...coordinator.counted()].filter(
+      ([{ key, pin }]) => isWanted(pin) && !pin.set && (!pin.group || isOfPin(key)),
     )
-    const [driven = 0, underReplicated = 0] = [wanted, wanted.filter((one) => coordinator.isShort(one))].map((some) =>
+    const [driven = 0, underReplicated = 0] = [wanted, wanted.filter(([one]) => coordinator.isShort(one))].map((some) =>
       countOf(
-        some.length,
-        some.filter(({ pin }) => pin.group),
+        some.reduce((sum, [, count]) => sum + count, 0),
+        some.flatMap(([one]) => (one.pin.group ? one : [])),
       ),
     )
     const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room

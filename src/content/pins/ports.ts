@@ -18,6 +18,7 @@ import type {
   Calls,
   Fetcher,
   HeldBytes,
+  KnownDags,
   LinksOf,
   Losses,
   Membership,
@@ -27,6 +28,7 @@ import type {
 import type { Rights } from '../../core/rights.ts'
 import type { NamedRoots, RootsChange } from '../../core/roots.ts'
 import type { TypeOf } from '../../core/shapes.ts'
+import type { Tally } from '../../core/summary/tally.ts'
 import type { Backlog, Cause, doubt, onOneSite, orphan, ruled } from './messages.ts'
 
 /** A record as pins see it: its concurrent values, and their combined version (`context`). */
@@ -35,13 +37,31 @@ export interface PinRecord {
   /** A value that is undefined is a removal. */
   siblings: readonly { value: Uint8Array | undefined; author?: PeerId }[]
   context: string
+  /** From `follow`: returns the version that this one has replaced here. */
+  previous?: () => PinRecord
 }
 
 /** The result of a read that `acks` of `wanted` owners have answered. */
 export type ReadRecord = PinRecord & { stale?: boolean; acks: number; wanted: number }
 
+/** The records on this machine, with their summary (summary.ts). */
+export interface LocalPinRecords {
+  readonly tally: Tally
+  /** False while the records are few. `due` then lists nothing. */
+  readonly isIndexed: boolean
+  peek(key: string): PinRecord
+  keysIn(partition: number, prefix: string): string[]
+  /** In the order of their times. */
+  due(fromMs: number): Iterable<{ key: string; dueMs: number }>
+  /** The records that are here for offline owners, which the summary leaves out. */
+  stoodInKeys(): string[]
+  isStandInFor(key: string): boolean
+}
+
 /** The records of the cluster, as pins need them. */
 export interface PinRecords {
+  /** Without it, every pin stays in memory. */
+  readonly stored?: LocalPinRecords
   /** With `ownersOnly`, answers from stand-ins do not count, and `stale` means that too few owners answered. */
   get(key: string, options?: Abortable & { ownersOnly?: boolean }): Promise<Concluded<ReadRecord>>
   /** Succeeds with one durable copy. */
@@ -58,15 +78,16 @@ export interface PinRecords {
   ): Promise<Concluded<{ entries: PinRecord[]; next?: string | undefined; unreached: PeerId[] }>>
   /**
    * Calls back with every record that this peer stores below the prefix, and then with each change. A record without
-   * siblings has moved to other owners.
+   * siblings has moved to other owners. `only` limits the records of the first part.
    */
-  follow(prefix: string, listener: (record: PinRecord) => void): () => void
+  follow(prefix: string, listener: (record: PinRecord) => void, only?: Iterable<string>): () => void
   /** Calls back with new versions below the prefix, whichever members store them. Some may be missed. */
   watch(prefix: string, listener: (record: PinRecord) => void): () => void
   /** A cheaper `watch` of one key, which may miss changes after a few seconds. */
   watchBriefly(key: string, listener: (record: PinRecord) => void): () => void
   /** False while records are on their way to or from this peer, so that some pins may have no coordinator. */
   isInformed(): boolean
+  isOwner?(key: string): boolean
   membersToCompare?(): number
 }
 
@@ -129,7 +150,7 @@ export interface PinsDeps extends ActivityDeps {
   /** Selects a subset of members whose majority may repair copies, even without a majority of the whole cluster. */
   standby?: (peer: PeerId) => boolean
   records: PinRecords
-  store: BlockStore & Losses & HeldBytes & { readonly pins: NamedRoots }
+  store: BlockStore & Losses & HeldBytes & { readonly pins: NamedRoots; readonly whole?: KnownDags }
   /** The store, and blocks that are only in the user's files. Default: the store. */
   readable?: BlockStore
   /** Free bytes on the store's disk. Default: no limit. */
@@ -183,6 +204,8 @@ export interface PinsSettings {
   lockMaxMs?: number | undefined
   /** A fixed group size, for simulations. Default: derived from the capacities of the members. */
   groupBytes?: number | undefined
+  /** For simulations: replaces `limits.rowsInMemoryMax`. */
+  rowsInMemory?: number | undefined
 }
 
 /** For pins that follow each other, such as the states of a folder. */

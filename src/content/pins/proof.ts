@@ -9,7 +9,6 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { missingBlock } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { type Block, codecs, sha256 } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { LinksOf } from '../../core/ports.ts'
 import type { Context } from './context.ts'
@@ -104,9 +103,9 @@ export async function allProve(
       deps.log.warn(`${root} is kept on this machine, because ${failed.join(', ')} failed to prove a copy`)
     return verdicts.every((verdict) => verdict === 'proven')
   }
-  if (pick) return await eachProves([await randomSample(deps, root, members, signal, pick)])
+  if (pick) return await eachProves(await randomSamples(deps, root, members, signal, pick))
   for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
-    if (blocks.length === 0 && !whole) return await eachProves([await randomSample(deps, root, members, signal)])
+    if (blocks.length === 0 && !whole) return await eachProves(await randomSamples(deps, root, members, signal))
     if (!(await eachProves(blocks))) return false
     if (!whole) break
   }
@@ -138,44 +137,60 @@ export async function askForProof(
   }
 }
 
-/** Picks a random block of a DAG, reading locally or fetching from `members`. Fetched blocks are not stored. */
-export async function randomSample(
+/** Picks one or two random blocks of a DAG, reading locally or fetching from `members`. Fetched blocks are not stored. */
+export async function randomSamples(
   { fetcher, membership, linksOf, random, clock, log }: Omit<ProofDeps, 'store' | 'peers'>,
   root: CID,
   members: Iterable<PeerId>,
   signal: AbortSignal | undefined,
   pick?: PickBlock,
-): Promise<Sample> {
+): Promise<Sample[]> {
   const hints = [...members].flatMap((peer) => membership.member(peer) ?? [])
   const sought = { cid: root }
-  const walk = async (each: AbortSignal): Promise<Block> => {
+  // A long chain on another machine may take longer than the deadline, so the descent ends well before it.
+  const endMs = clock.monotonicMs() + pinTimes.auditBlockMs / 4
+  const isLate = (): boolean => clock.monotonicMs() > endMs
+  const walk = async (each: AbortSignal): Promise<Block[]> => {
     await using session = fetcher.session(root, undefined, { hints, signal: each })
     const read = (cid: CID) => {
       sought.cid = cid
       return session.get(cid, { signal: each })
     }
-    return await (pick ? pick(read) : randomLeaf({ linksOf, random }, sought, read))
+    return pick ? [await pick(read)] : await randomDescent({ linksOf, random }, root, read, isLate)
   }
   try {
     return await withDeadline(clock, pinTimes.auditBlockMs, `getting a block of ${root}`, walk, { signal })
   } catch (error) {
     signal?.throwIfAborted()
     log.debug(`could not fetch block ${sought.cid} of ${root} for an audit: ${sentenceOf(error)}`)
-    return sought
+    return [sought]
   }
 }
 
-/** Follows random links from `sought.cid` to a leaf. Updates `sought.cid`, so the caller knows which read failed. */
-export async function randomLeaf(
+/**
+ * Follows random links from the root, and returns the block at which it ends and, if it is another, a random one on the
+ * way. Any block can be drawn. Files are followed to a leaf. In a chain of n blocks, a depth d is reached with the
+ * probability sqrt(`descentDepth` / d), so a descent reads about 8 sqrt(n) blocks.
+ */
+export async function randomDescent(
   { linksOf, random }: Pick<ProofDeps, 'linksOf' | 'random'>,
-  sought: { cid: CID },
+  root: CID,
   read: (cid: CID) => Promise<Block>,
-): Promise<Block> {
-  for (let depth = 0; ; depth++) {
-    const block = await read(sought.cid)
-    const links = depth < limits.dagDepthMax ? linksIn(block, linksOf) : []
-    if (links.length === 0) return block
-    sought.cid = links[Math.floor(random.unit() * links.length)]!
+  isLate = (): boolean => false,
+): Promise<Block[]> {
+  let block = await read(root)
+  let onTheWay = block
+
+  for (let depth = 1; ; depth++) {
+    const links = linksIn(block, linksOf)
+    const isDeep = depth > pinLimits.descentDepth
+    if (links.length === 0 || (isDeep && (isLate() || random.unit() < 1 / (2 * depth))))
+      return onTheWay === block ? [block] : [block, onTheWay]
+
+    // One draw chooses the link, and its fraction whether this block replaces the one from further up.
+    const draw = random.unit() * links.length
+    if (draw % 1 < 1 / depth) onTheWay = block
+    block = await read(links[Math.floor(draw)]!)
   }
 }
 

@@ -55,7 +55,7 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
     await alignGroups(deps, after, signal)
   }
   // If the content was pinned here again meanwhile, that request has not ended, and the copy stays.
-  if (trashMs === 0 && after.pinRequests.length === 0 && holdings.ownPin(key) === kept)
+  if (trashMs === 0 && after.pinRequests.length === 0 && holdings.isOwn(key, kept))
     await holdings.removeOwn(key, { kind: 'ended' })
   reconciler.release([key])
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)

@@ -205,7 +205,7 @@ export class HolderSpace {
     for (const root of this.#deps.custody?.heldRoots() ?? []) held.add(nameOf(root))
     for (const root of this.#deps.locks?.heldRoots() ?? []) held.add(nameOf(root))
     return {
-      isHeld: (root) => held.has(nameOf(root)),
+      isHeld: (root) => held.has(nameOf(root)) || holdings.isDormantReplica(root),
       done: () => {
         this.#collected = releases
         this.#changed()

@@ -5,6 +5,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall } from '../../core/ports.ts'
 import { requireRight } from '../../core/rights.ts'
 import { answerAudit } from './audit.ts'
+import { combined, partitionsIn } from './comparison.ts'
 import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import { reportOn } from './coordinator/reports.ts'
@@ -19,6 +20,7 @@ import { pinKey } from './pin.ts'
 import type { Doubt } from './ports.ts'
 import type { Reconciler } from './reconcile/reconciler.ts'
 import { backlogHere, waitingHere } from './shortage.ts'
+import { provenOn, requestedBy } from './summary.ts'
 import { poolLevel } from './upgrades.ts'
 
 /** The approximate size of one holder's entry in a report. */
@@ -94,6 +96,10 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, pinLimits.perMessage) }
     case 'revision':
       return { ...head(), kind: 'revision', revision: deps.holdings.lastComplete(request.key) }
+    case 'digests': {
+      const digests = digestsFor(deps, request, from)
+      return { ...head(), kind: 'digests', digests: digests && !request.isDetailed ? combined(digests) : digests }
+    }
     case 'waiting': {
       deps.pinSets.retrySoon()
       const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]
@@ -115,12 +121,22 @@ function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>
   })
 }
 
+function digestsFor(deps: ServeDeps, request: Extract<Request, { kind: 'digests' }>, from: PeerId): Buffer | undefined {
+  const { holder, holdings, records } = deps
+  const partitions = partitionsIn(request.partitions)
+  if (request.of === 'replicas')
+    return holder.losses.isRunning ? undefined : holdings.digests(partitions, { hasOwn: false })
+
+  const tally = records.isInformed() ? records.stored?.tally : undefined
+  return tally?.digestsOf([...provenOn(tally, from), requestedBy(from)], partitions)
+}
+
 /** Why this member may be counting too many copies. `away`: members that the requester knows to be offline. */
 function doubtOf(
-  { holder, records, presence, reconciler }: ServeDeps,
+  { holder, holdings, records, presence, reconciler }: ServeDeps,
   away: readonly PeerId[] = [],
 ): Doubt | undefined {
-  if (holder.losses.isRunning) return 'damage'
+  if (holder.losses.isRunning || holdings.hasNotedBroken) return 'damage'
   if (!records.isInformed() || reconciler.isSeekingOrphans) return 'records'
   return away.some((peer) => presence.seesPeer(peer)) ? 'presence' : undefined
 }

@@ -13,7 +13,7 @@ import { askCoordinators, type ReportDeps, reportOn } from './coordinator/report
 import type { Holder } from './holder/holder.ts'
 import { pinLimits, pinTimes } from './limits.ts'
 import type { Backlog, Reason } from './messages.ts'
-import { copiesOf, decodePinOf, isOfPin, isWanted, pinSetPrefix, setOfKey } from './pin.ts'
+import { copiesOf, decodePinOf, isFolderState, isOfPin, isWanted, pinSetPrefix, setOfKey } from './pin.ts'
 import type { OnOneSite, Shortage } from './ports.ts'
 import { causeOf, hasPossibleCopies, joinOnOneSite, untrackedText } from './verdict.ts'
 
@@ -33,18 +33,18 @@ export function waitingHere(
   // are sampled separately, so that they do not hide the endangered ones.
   const sampled = { onAll: 0, others: 0 }
   let isCopying = false
-  for (const tracked of deps.coordinator.coordinated()) {
+  for (const [tracked, count] of deps.coordinator.counted()) {
     const { key, pin } = tracked
     if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(tracked)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
     const held = pin.holders.filter((peer) => deps.coordinator.confirms(tracked, peer) && deps.presence.seesPeer(peer))
     const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
-    if (sampled[isOnAll ? 'onAll' : 'others']++ >= pinLimits.sampledForReasons) continue
+    if (count === 1 && sampled[isOnAll ? 'onAll' : 'others']++ >= pinLimits.sampledForReasons) continue
     const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
     isCopying ||= why === undefined && !isOnAll
     if (why === undefined) continue
     const down = holders.some(({ state }) => state === 'held') ? [] : [key]
-    found.push({ why, cause, copies, down, pins: pin.group ? 0 : 1, sets: pin.group ? [setOfKey(key)] : [] })
+    found.push({ why, cause, copies, down, pins: pin.group ? 0 : count, sets: pin.group ? [setOfKey(key)] : [] })
   }
   return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
 }
@@ -55,7 +55,7 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
 
   let shortPins = 0
   const sets = new Set<string>()
-  for (const tracked of coordinator.coordinated()) {
+  for (const [tracked, count] of coordinator.counted()) {
     const { key, pin } = tracked
     if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
 
@@ -63,7 +63,7 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
     if (held >= copiesOf(pin) || hasPossibleCopies(held, copiesOf(pin), coordinator.possibleFor(pin))) continue
 
     if (pin.group) sets.add(setOfKey(key))
-    else shortPins++
+    else shortPins += count
   }
 
   let bytesToReceive = 0
@@ -197,7 +197,7 @@ async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | u
   const [pins, folders] = [new Set<string>(), new Set<string>()]
   for (const [key, report] of await askCoordinators(deps, keys, { signal })) {
     const { cid, group, series, label } = decodePinOf(key, report.pin)
-    if (series || (group && !isOfPin(key))) folders.add(label?.name ?? cid)
+    if (isFolderState({ series }) || (group && !isOfPin(key))) folders.add(label?.name ?? cid)
     else if (!group || group.subject) pins.add(group?.subject ?? cid)
   }
   return { pins: [...pins].slice(0, pinLimits.namedDown), folders: [...folders] }

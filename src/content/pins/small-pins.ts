@@ -7,6 +7,9 @@ import type { Pin } from './pin.ts'
 export const smallPins = {
   /** A coordinator handles the first new small pin at once, and those that follow in batches at this interval. */
   gatherMs: 100,
+  /** The interval after a batch of at least `floodPins`, unless somebody asks about a pin meanwhile. */
+  floodGatherMs: 1_000,
+  floodPins: 16,
   /** Pins in one batch, which takes one of a holder's fetch slots. Their progress must fit into one report. */
   batchPinsMax: 256,
   /** Bytes in one batch: few enough not to delay other fetches. */

@@ -5,7 +5,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { timeOf } from '../../core/units.ts'
 import type { CoordinatorReport, ReportedHolder } from './messages.ts'
-import { cidsOf, copiesOf, endOf, type Pin } from './pin.ts'
+import { cidsOf, copiesOf, endOf, isFolderState, type Pin } from './pin.ts'
 import { zonesIn } from './safety/tolerance.ts'
 import { holdersOf, isMoving, toleratedBy } from './verdict.ts'
 
@@ -31,7 +31,7 @@ export function infoOf(
     held: holders.length,
     holders,
     ...toleratedBy([{ report }], zoneOf),
-    ...(pin.series && { open: pin.series.others.length }),
+    ...(pin.series && isFolderState(pin) && { open: pin.series.others.length }),
     state: holders.length >= copies ? 'held' : !report || isMoving({ report }) ? 'copying' : 'waiting',
     ...(why !== undefined && { why }),
     ...(report?.cause && { cause: report.cause }),

@@ -7,6 +7,7 @@ import { logged } from '../../base/failures.ts'
 import { Inconclusive } from '../../core/inconclusive.ts'
 import type { Context } from './context.ts'
 import type { Replica } from './holder/holdings.ts'
+import { pinLimits } from './limits.ts'
 import {
   cidVersionOf,
   endOf,
@@ -94,7 +95,14 @@ export function restored(pin: Pin, nowMs: number, version?: number): Pin {
 
 /** Chooses replicas in the trash to evict in order to free `needBytes`, the earliest removed first. */
 export async function oldestTrash(deps: Context, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
-  const trash = [...deps.holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
+  const { holdings } = deps
+  let loadedBytes = 0
+  for (const { key } of holdings.dormantTrash().take(pinLimits.workingMax)) {
+    if (loadedBytes >= needBytes) break
+    loadedBytes += holdings.get(key)?.sizeBytes ?? 0
+  }
+
+  const trash = [...holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
   trash.sort((a, b) => (endOf(a.pin) ?? 0) - (endOf(b.pin) ?? 0))
   const going: Replica[] = []
   let leftBytes = needBytes

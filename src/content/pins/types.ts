@@ -1,6 +1,7 @@
 // The options with which a caller pins a DAG, unpins it and waits for its copies. Types only; pins.ts has the
 // operations.
 
+import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Reporting } from '../../core/progress.ts'
@@ -24,6 +25,10 @@ export interface PinOptions extends Abortable {
   /** Keep no local copy: this peer is not chosen as a holder. */
   offload?: boolean | undefined
   series?: Series | undefined
+  /** An earlier root that has most of the same blocks. If it is pinned, the new pin gets the same holders. */
+  base?: CID | undefined
+  /** Like `base`, for a pin that may have other content. */
+  replaced?: CID | undefined
   /** The pin's display name. */
   label?: string | undefined
   /** Names this pin request, so that it can be ended alone: at most 16 letters and digits. */

@@ -18,8 +18,8 @@ import type { PinsDeps } from './ports.ts'
 import type { Presence } from './presence.ts'
 
 /** The level that each feature needs. A level includes all lower ones. */
-const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5 }
-export const poolLevel = levels.form4
+const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5, series: 6 }
+export const poolLevel = levels.series
 /** The key prefix of a member's level record, and of the local row that caches it. */
 const prefix = 'level/'
 
@@ -80,6 +80,11 @@ export class Upgrades extends WakeableWorker {
    */
   get mayLackGroups(): boolean {
     return this.#pendingMembers().some(({ peer, knowsPresence }) => !knowsPresence || this.isOutdated(peer))
+  }
+
+  /** False while a member may take every pin of a series for the state of a folder, and leave it out of its reports. */
+  get haveSeries(): boolean {
+    return this.#pendingMembers(levels.series).length === 0
   }
 
   /** Like `pending`, after asking the members that have not answered since their last start. */

@@ -8,6 +8,9 @@ import { foundOf } from './results.ts'
 import type { Found } from './types.ts'
 import type { SiblingSet } from './version.ts'
 
+/** `previous` returns the version that this one has replaced here. */
+export type Followed = Found & { previous?: () => Found }
+
 export class Followers {
   readonly #replica: Replica
   readonly #log: Log
@@ -19,19 +22,23 @@ export class Followers {
     this.#listeners = new PrefixListeners(deps.log)
   }
 
-  add(prefix: string, listener: (found: Found) => void): () => void {
+  /** `only`: the stored records to report at once. The default is all below the prefix. */
+  add(prefix: string, listener: (found: Followed) => void, only?: Iterable<string>): () => void {
     // Replay the stored records through a `PrefixListeners`. It catches errors, so a listener that throws on one record
     // still receives the rest.
     const newcomer = new PrefixListeners(this.#log)
     newcomer.add(prefix, listener)
-    for (const key of this.#replica.keys(prefix, undefined)) {
+    for (const key of only ?? this.#replica.keys(prefix, undefined)) {
       const stored = this.#replica.read(key)
       if (stored) newcomer.notify(foundOf(key, stored.set))
     }
     return this.#listeners.add(prefix, listener)
   }
 
-  notify(key: string, set: SiblingSet): void {
-    if (this.#listeners.wants(key)) this.#listeners.notify(foundOf(key, set))
+  notify(key: string, set: SiblingSet, before?: SiblingSet): void {
+    if (!this.#listeners.wants(key)) return
+
+    const followed: Followed = { ...foundOf(key, set), ...(before && { previous: () => foundOf(key, before) }) }
+    this.#listeners.notify(followed)
   }
 }

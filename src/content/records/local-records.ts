@@ -2,6 +2,7 @@
 // cluster, this machine stores only some of the records.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { Table } from '../../core/ports.ts'
+import { discardSummary } from '../../core/summary/summarized-table.ts'
 import { decodeSet } from './encoding.ts'
 import { hintRows, indexRow, keyOfIndexRow, kinds, partsOfHintRow, rowOf } from './rows.ts'
 import type { Write } from './version.ts'
@@ -21,5 +22,5 @@ export function localRecords(table: Table, prefix: string): { key: string; sibli
 export async function deleteLocalRecords(table: Table, key: string): Promise<void> {
   const hints = Array.from(table.range(hintRows), ([row]) => row).filter((row) => partsOfHintRow(row).key === key)
   const own = [kinds.owned, kinds.stoodIn, kinds.past].map((kind) => rowOf(kind, partitionOf(key), key))
-  await table.write([...own, indexRow(key), ...hints].map((row) => ({ delete: row })))
+  await table.write([...[...own, indexRow(key), ...hints].map((row) => ({ delete: row })), discardSummary])
 }

@@ -11,6 +11,7 @@ import { type Concluded, Inconclusive, mapRead } from '../../core/inconclusive.t
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { SummarizedTable } from '../../core/summary/summarized-table.ts'
 import { obstaclesToAbsence, type RecordsObstacle } from './absence.ts'
 import { Acceptor } from './acceptor.ts'
 import { AntiEntropyWorker } from './anti-entropy.ts'
@@ -19,10 +20,11 @@ import { BatchSigner } from './batch-signer.ts'
 import { BatchedPuts } from './batched-puts.ts'
 import { type Asked, type Outcome, QuorumCoordinator } from './coordinator.ts'
 import { CatchUpWorker, PartitionCoverage } from './coverage.ts'
+import { summaryRules } from './digests.ts'
 import { Dots } from './dots.ts'
 import { decodeSet, keyFault, parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
-import { Followers } from './followers.ts'
+import { type Followed, Followers } from './followers.ts'
 import { Formation } from './formation.ts'
 import { Gossip, type News } from './gossip.ts'
 import { GroupCommitTable } from './group-commit.ts'
@@ -38,6 +40,7 @@ import { Rings } from './rings.ts'
 import { realRules } from './rules.ts'
 import { act, answerCalls, issueHere, type ServeDeps } from './serve.ts'
 import { SilenceJudge } from './silence.ts'
+import { StoredRecords } from './stored-records.ts'
 import { isStrictStore, type WriteRequest } from './strict/change.ts'
 import { LayoutStore } from './strict/layout-store.ts'
 import { LayoutWorker } from './strict/layout-worker.ts'
@@ -78,9 +81,11 @@ const protocol = '/potluck/records/1.0.0'
 const writeIdBytes = 12
 
 /** Opens the parts that keep state on this peer. */
-async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvited, expected = 0 }: RecordsOptions) {
+async function openStorage(opening: Scope, deps: RecordsDeps, options: RecordsOptions) {
+  const { copies, isInvited, expected = 0 } = options
   const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
-  const table = new GroupCommitTable(deps.table)
+  const summarized = await SummarizedTable.open(deps, { ...summaryRules(deps.facts), storedFrom: options.rowsInMemory })
+  const table = new GroupCommitTable(summarized)
   const rings = await Rings.open({ membership, table, rules }, { copies })
   const dots = await Dots.open({ table, random, rules, clock })
   opening.defer(() =>
@@ -89,7 +94,8 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
       .catch((error) => log.warn(`could not save the write counter of the records at shutdown: ${sentenceOf(error)}`)),
   )
   const verifier = new Verifier(signer, deps.permits)
-  const replica = new Replica({ table, dots, rings, rules, verifier, clock })
+  const withoutHistory = deps.facts?.prefix
+  const replica = new Replica({ table, tally: summarized.tally, withoutHistory, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
 
   const formation = new Formation({ membership, clusterTable }, { expected })
@@ -111,10 +117,11 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   watchers.isHidden = (key, { siblings }) =>
     layouts.policyOf(key) !== undefined && !siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))
   const followers = new Followers({ replica, log })
-  replica.onChange = (key, set) => {
+  replica.onChange = (key, set, before) => {
     deps.activity?.note()
     acceptor.noticed(key, set)
-    for (const listeners of [watchers, followers]) listeners.notify(key, set)
+    watchers.notify(key, set)
+    followers.notify(key, set, before)
   }
   replica.onGone = (key) => followers.notify(key, emptySet)
   const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
@@ -125,6 +132,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   return {
     ...deps,
     ...stores,
+    summarized,
     audience,
     listingHooks,
     rules,
@@ -196,7 +204,16 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   )
   const all = { ...components, coordinator, antiEntropy, handOff, catchUp, reconfigurer, layoutWorker }
   const voting = options.isAvailableOnly ? [] : [layoutWorker]
-  const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, reporter, ...voting]
+  const workers: Worker[] = [
+    hints,
+    antiEntropy,
+    handOff,
+    new TombstoneCollector(components),
+    catchUp,
+    reporter,
+    ...voting,
+  ]
+  workers.push(storage.summarized)
   return new Records({ ...all, strict: new StrictOperations(all), workers }, opening.move())
 }
 
@@ -261,6 +278,7 @@ export class Records implements AsyncDisposable {
   /** Background work such as hint delivery, anti-entropy and hand-off. The caller must run these. */
   readonly workers: Worker[]
   readonly votes: Votes
+  readonly stored: StoredRecords
   readonly formation: Pick<Formation, 'isWaiting' | 'require'>
   readonly #components: OpenComponents
   readonly #scope: Scope
@@ -269,6 +287,7 @@ export class Records implements AsyncDisposable {
     this.#components = components
     this.#scope = scope
     this.workers = components.workers
+    this.stored = new StoredRecords(components.summarized, components.replica)
     this.votes = votesOf(components)
     this.formation = components.formation
   }
@@ -397,7 +416,7 @@ export class Records implements AsyncDisposable {
 
   /** Reads a key from the local replica only. */
   peek(key: string): Found {
-    return foundOf(key, this.#components.replica.read(key)?.set ?? emptySet)
+    return this.stored.peek(key)
   }
 
   /** True if this member stores every record, as in a cluster of at most `copies` members. */
@@ -421,10 +440,11 @@ export class Records implements AsyncDisposable {
 
   /**
    * Calls `listener` for every local record under `prefix`: now, on each change, and with no siblings when the record
-   * is handed off. Records that only other members store are not reported. The returned function unsubscribes.
+   * is handed off. Records that only other members store are not reported. `only` limits the records that are
+   * reported now. The returned function unsubscribes.
    */
-  follow(prefix: string, listener: (found: Found) => void): () => void {
-    return this.#components.followers.add(prefix, listener)
+  follow(prefix: string, listener: (found: Followed) => void, only?: Iterable<string>): () => void {
+    return this.#components.followers.add(prefix, listener, only)
   }
 
   /** All records of the local replica. */

@@ -10,6 +10,7 @@ import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Tally } from '../../core/summary/tally.ts'
 import { hashOfRecord, PartitionDigests } from './digests.ts'
 import type { Dots } from './dots.ts'
 import { decodeSet, encodeSet } from './encoding.ts'
@@ -26,6 +27,10 @@ import { emptySet, isRemoved, knows, type SiblingSet, type Write } from './versi
 
 export interface ReplicaDeps {
   table: Table
+  /** The summary of `table`. */
+  tally: Tally
+  /** No history is kept of the records below this prefix. */
+  withoutHistory: string | undefined
   dots: Dots
   rings: Rings
   rules: Rules
@@ -53,24 +58,21 @@ interface ChangeOptions {
 const present = new Uint8Array(0)
 
 export class Replica {
-  readonly digests = new PartitionDigests()
+  readonly digests: PartitionDigests
   readonly nameTargets = new NameTargets(this)
   readonly hints: Hints
   readonly #deps: ReplicaDeps
   readonly #turns = new TurnsByKey<string>()
   readonly #stoodIn = new Set<string>()
-  /** Called when a write or merge has changed a record, once the change is durable. */
-  onChange: (key: string, set: SiblingSet) => void = () => {}
+  /** Called when a write or merge has changed a record, once the change is durable. `owned` is what it was. */
+  onChange: (key: string, set: SiblingSet, owned: SiblingSet | undefined) => void = () => {}
   /** Called when the last local copy of a key is deleted because its owners have it. */
   onGone: (key: string) => void = () => {}
 
   constructor(deps: ReplicaDeps) {
     this.#deps = deps
     this.hints = new Hints(deps.table)
-    for (const [row, bytes] of rowsOf(deps.table, kinds.owned)) {
-      const { partition, key } = partsOfRow(row)
-      this.digests.replace(partition, key, undefined, bytes)
-    }
+    this.digests = new PartitionDigests(deps.tally)
     for (const [row] of rowsOf(deps.table, kinds.stoodIn)) this.#stoodIn.add(partsOfRow(row).key)
   }
 
@@ -99,6 +101,10 @@ export class Replica {
   /** Keys with a change that is running or queued. */
   changing(): IteratorObject<string> {
     return this.#turns.keys()
+  }
+
+  stoodInKeys(): string[] {
+    return [...this.#stoodIn]
   }
 
   isStandInFor(key: string): boolean {
@@ -192,7 +198,6 @@ export class Replica {
         ...(isKept ? [] : [{ delete: indexRow(key) }]),
         ...owners.map((owner) => ({ delete: hintRow(owner, key) })),
       ])
-      this.digests.replace(partition, key, bytes, undefined)
       for (const owner of owners) this.hints.forget(key, owner)
       if (!isKept) this.onGone(key)
       return true
@@ -208,7 +213,6 @@ export class Replica {
       if (!hash(bytes) || !isRemoved(decodeSet(key, bytes)) || this.#stoodIn.has(key)) return false
       const rows = [kinds.owned, kinds.past, kinds.removed].map((kind) => ({ delete: rowOf(kind, partition, key) }))
       await this.#deps.table.write([...rows, { delete: indexRow(key) }])
-      this.digests.replace(partition, key, bytes, undefined)
       return true
     })
   }
@@ -291,11 +295,9 @@ export class Replica {
       })
       this.hints.note(key, missing)
       this.nameTargets.replace(key, before, set)
-      if (isOwner) {
-        this.digests.replace(partition, key, rows.owned, bytes)
-        this.#stoodIn.delete(key)
-      } else this.#stoodIn.add(key)
-      if (!old || !sameBytes(old, bytes)) this.onChange(key, set)
+      if (isOwner) this.#stoodIn.delete(key)
+      else this.#stoodIn.add(key)
+      if (!old || !sameBytes(old, bytes)) this.onChange(key, set, rows.owned && before)
       return { set, bytes }
     })
   }
@@ -321,7 +323,8 @@ export class Replica {
     const operations: TableOperation[] = []
     const current = new Set(now.siblings.map(({ write }) => write.id))
     const replaced = before.siblings.flatMap(({ write }) => (current.has(write.id) ? [] : [write]))
-    if (replaced.length > 0) {
+    const { withoutHistory } = this.#deps
+    if (replaced.length > 0 && (withoutHistory === undefined || !key.startsWith(withoutHistory))) {
       const row = rowOf(kinds.past, partition, key)
       operations.push({ put: row, value: addPast(this.#deps.table.get(row), replaced) })
     }

@@ -42,8 +42,8 @@ export class Rings {
   #earlier: View[]
   #shared: { epoch: string; byPeer: Map<string, number[]> } = { epoch: '', byPeer: new Map() }
 
-  /** Cached owners in the current ring, by partition. */
-  #owners: { epoch: string; lists: Map<number, readonly PeerId[]> } = { epoch: '', lists: new Map() }
+  /** Cached owners in the current ring, by partition, and by their own text so that equal lists are shared. */
+  #owners: { epoch: string; lists: Map<number | string, readonly PeerId[]> } = { epoch: '', lists: new Map() }
 
   private constructor(deps: RingsDeps, copies: number, earlier: View[]) {
     this.#deps = deps
@@ -104,8 +104,10 @@ export class Rings {
     if (this.#owners.epoch !== this.epoch) this.#owners = { epoch: this.epoch, lists: new Map() }
     const known = this.#owners.lists.get(partition)
     if (known) return known
-    const owners = recordOwners(this.#present, partition, this.#copies)
-    this.#owners.lists.set(partition, owners)
+
+    const found = recordOwners(this.#present, partition, this.#copies)
+    const owners = this.#owners.lists.get(found.join()) ?? found
+    this.#owners.lists.set(partition, owners).set(found.join(), owners)
     return owners
   }
 

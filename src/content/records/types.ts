@@ -7,12 +7,20 @@ import type { Random } from '../../base/random.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Broadcast, Calls, Membership, Signer, Table } from '../../core/ports.ts'
+import type { RowFacts } from '../../core/summary/summarized-table.ts'
 import type { Rules } from './rules.ts'
 
 /** Whether the author was allowed to make a write. `value` is undefined for a removal. */
 export type Permits = (write: { key: string; value: Uint8Array | undefined; author: PeerId; atMs: number }) => boolean
 
+/** What the records below a prefix add to the summary of the local replica. The replica keeps no history of them. */
+export interface RecordFacts {
+  prefix: string
+  of(record: { key: string; siblings: readonly { value: Uint8Array | undefined }[] }): RowFacts
+}
+
 export interface RecordsDeps extends ActivityDeps {
+  facts?: RecordFacts
   /** Decides which writes are accepted. Default: every member may write every key. */
   permits?: Permits
   membership: Membership
@@ -38,6 +46,8 @@ export interface RecordsOptions {
   expected?: number | undefined
   /** True if this instance uses no strict operations, so that no voters are elected. */
   isAvailableOnly?: boolean
+  /** For simulations: replaces `limits.rowsInMemoryMax`. */
+  rowsInMemory?: number | undefined
 }
 
 /** How many answers a call waits for; `quorum` is more than half of the owners. */

@@ -21,7 +21,7 @@ import { catalogDamaged, openError, StoreError, writeError } from './errors.ts'
 import { guardExit } from './exit-guard.ts'
 import { diskTags, homeTag, tagOf } from './file-ids.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
-import { InlineBlocks, versionWithSlots } from './inline-blocks.ts'
+import { InlineBlocks } from './inline-blocks.ts'
 import { storeLimits } from './limits.ts'
 import { FileLocations } from './locations.ts'
 import { prepareLockFile } from './lock-file.ts'
@@ -68,6 +68,8 @@ const formatVersion = 3
  * that never had an added disk.
  */
 const versionWithDisks = 4
+/** The format version once a table has a stored summary, which an older potluck would leave stale. */
+const versionWithSummaries = 6
 const [registryRow, diskPrefix] = ['disks/registry', 'disk:']
 
 // With `eventTurnBatching` or `overlappingSync`, a failed commit rejects promises that cannot be caught and leaves
@@ -145,7 +147,7 @@ export class Catalog implements AsyncDisposable {
     this.#flush = flush
     this.#meta = root.openDB<number, string>({ name: 'meta' })
     const version = this.#meta.get('version') ?? 1
-    if (version > versionWithSlots)
+    if (version > versionWithSummaries)
       throw new StoreError(
         'HOME_TOO_NEW',
         `${directory} was written by a newer potluck; upgrade potluck to that version or later`,
@@ -227,6 +229,10 @@ export class Catalog implements AsyncDisposable {
       if (hasDisks) this.#raiseVersion(versionWithDisks)
       this.tables.put(registryRow, Buffer.from(text))
     })
+  }
+
+  async excludeOlderReleases(): Promise<void> {
+    await this.change(() => this.#raiseVersion(versionWithSummaries))
   }
 
   /** Like `entry`, but also returns an entry whose disk is absent. */

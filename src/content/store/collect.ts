@@ -5,6 +5,7 @@
 //   - a block written or touched after the start has the new generation and stays;
 //   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
 //     meanwhile, because its pin may come too late for the marking;
+//   - a DAG that a running fetch has left out as complete (whole-dags.ts) is marked like a root;
 //   - any other block stays only if it is marked or loose, was recently read by a mount, may be below a lost node, or was rescued
 //     after the loss of the catalog.
 //
@@ -24,6 +25,7 @@ import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
 import { Marking, type MarkingDeps } from './marking.ts'
 import { seededHash } from './marks.ts'
 import type { RecentBlocks } from './recent-blocks.ts'
+import type { WholeDags } from './whole-dags.ts'
 
 export interface Collected {
   /** Blocks deleted, and their bytes. */
@@ -38,6 +40,7 @@ export interface Collected {
 export interface CollectDeps extends MarkingDeps {
   files: BlockFiles
   pins: GcRoots
+  whole: WholeDags
   loose?: Pick<LooseBlocks, 'keeps'>
   recent?: Pick<RecentBlocks, 'keeps'>
   /** Limits the collection to some blocks. Other garbage stays. */
@@ -89,6 +92,7 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   // Reset the list of recently set roots (`takeLate`). The commit below waits for earlier changes of roots, so
   // marking sees those anyway.
   pins.takeLate()
+  using _collecting = deps.whole.beginCollection()
   await catalog.change(() => {})
   const marking = new Marking(deps, seededHash(collection), options)
   const incomplete = await markRoots(deps, marking)
@@ -118,12 +122,11 @@ export async function measureUnpinned(
   pinned: AsyncIterable<CID>,
   options: Abortable,
 ): Promise<LooseSize> {
-  const { catalog, pins, loose } = deps
+  const { loose } = deps
   if (loose.isEmpty) return { blocks: 0, bytes: 0 }
 
-  const marking = new Marking(deps, seededHash(catalog.generation), options)
+  const marking = await markAll(deps, options)
   const unmarked = (): Promise<LooseSize> => loose.measure((key) => marking.isMarked(key), options)
-  for (const root of pins.all()) await marking.mark(root, false)
 
   const size = await unmarked()
   if (size.blocks === 0) return size
@@ -132,7 +135,14 @@ export async function measureUnpinned(
   return await unmarked()
 }
 
-async function markRoots({ pins, count }: CollectDeps, marking: Marking): Promise<CID[]> {
+/** Marks what the roots keep, outside a collection. */
+export async function markAll(deps: MarkingDeps & { pins: GcRoots }, options: Abortable): Promise<Marking> {
+  const marking = new Marking(deps, seededHash(deps.catalog.generation), options)
+  for (const root of deps.pins.all()) await marking.mark(root, false)
+  return marking
+}
+
+async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking): Promise<CID[]> {
   const incomplete = new Map<string, CID>()
   const mark = async (root: Root, isHeld: boolean) => {
     if (!(await marking.mark(root, isHeld))) incomplete.set(root.cid.toString(), root.cid)
@@ -141,13 +151,22 @@ async function markRoots({ pins, count }: CollectDeps, marking: Marking): Promis
   // second pass does not skip them, because the result of `isHeld` may have changed in between.
   if (count) for (const root of pins.all()) if (count.isHeld(root.cid)) await mark(root, true)
   for (const root of pins.all()) await mark(root, count?.isHeld(root.cid) ?? false)
-  for (let late = pins.takeLate(); late.length > 0; late = pins.takeLate())
+
+  for (;;) {
+    const [late, relied] = [pins.takeLate(), whole.takeRelied()]
+    if (late.length + relied.length === 0) break
+
     for (const root of late) await mark(root, count?.isHeld(root.cid) ?? false)
+    for (const { cid, isHeld } of relied) await mark({ cid, recursive: true, isNamed: true }, isHeld)
+  }
+
+  whole.retain(marking)
   return [...incomplete.values()]
 }
 
 /** Records the losses that marking found, and forgets earlier losses that affect no root. */
-async function updateLosses({ catalog }: CollectDeps, marking: Marking, threshold: number): Promise<void> {
+async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, threshold: number): Promise<void> {
+  if (marking.protectedUpTo >= 0) whole.forget()
   if (marking.unrecordedLosses.size > 0)
     await catalog.change(() => {
       for (const key of marking.unrecordedLosses.values()) catalog.recordLoss(key)

@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
 import type { Log } from '../../base/log.ts'
 import { CopyLog, releaseOf } from '../../core/copy-log.ts'
+import { limits } from '../../core/limits.ts'
 import { type Guard, isPermitted, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../../core/roots.ts'
 import type { Catalog } from './catalog.ts'
 import { StoreError } from './errors.ts'
@@ -40,6 +41,8 @@ export class GcRoots extends NamedRoots {
   removed = 0
   /** Named roots replaced or removed since the store was opened. */
   replaced = 0
+  /** Changes of any root since the store was opened. */
+  changes = 0
   /** The named roots that have been set since `takeLate` was last called. */
   readonly #late = new Map<string, Root>()
   readonly #guards = new Set<Guard>()
@@ -75,7 +78,17 @@ export class GcRoots extends NamedRoots {
 
   /** All pins, ordered by codec and multihash. Pins may be added or removed during the iteration. */
   *list(): Generator<Pin> {
-    for (const { value } of this.#catalog.pins.getRange({ start: firstPin, snapshot: false })) yield parsePin(value)
+    const limit = limits.rowsPerSlice
+
+    // Read in slices, so that no transaction stays open while the caller waits.
+    for (let start: Uint8Array = firstPin, exclusiveStart = false; ; exclusiveStart = true) {
+      const pins = Array.from(this.#catalog.pins.getRange({ start, exclusiveStart, limit }), ({ value }) =>
+        parsePin(value),
+      )
+      yield* pins
+      if (pins.length < limit) return
+      start = keyOf(pins.at(-1)!.cid)
+    }
   }
 
   /** All pins and named roots. */
@@ -120,6 +133,7 @@ export class GcRoots extends NamedRoots {
     if (writer) await writer.flush(isDeferred ? {} : { rows: work })
     if (isDeferred) await this.#catalog.defer(work, edits.length + releases.length)
     else if (!writer) await this.#catalog.change(work)
+    this.changes++
     for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
   }
 

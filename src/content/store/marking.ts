@@ -67,6 +67,15 @@ export class Marking {
     return this.#notHeld.has(key) || this.#held.has(key)
   }
 
+  /** Whether the block is kept with everything below it, and whether all of that is held for the cluster. */
+  keepsWhole(key: Uint8Array, { isLeaf }: { isLeaf: boolean }): 'held' | 'kept' | undefined {
+    if (!this.isMarked(key)) return undefined
+
+    const flags = isLeaf ? flagsOf(true, this.isHeld(key)) : this.#nodes.set(key, 0)
+    if (flags & walked.heldFull) return 'held'
+    return flags & walked.full ? 'kept' : undefined
+  }
+
   /** Marks what a root keeps. Returns false if a pin lacks a block, or a named root has lost a node. */
   async mark(root: Root, isHeld: boolean): Promise<boolean> {
     const { catalog } = this.#deps

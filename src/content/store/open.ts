@@ -36,6 +36,7 @@ import {
   type CollectOptions,
   collect,
   jointCount,
+  markAll,
   measureUnpinned,
 } from './collect.ts'
 import { DiskChanges } from './disks/changes.ts'
@@ -51,6 +52,7 @@ import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { storeTimes } from './limits.ts'
 import { LooseBlocks, type LooseSize } from './loose-blocks.ts'
+import type { Marking } from './marking.ts'
 import { PassingReader } from './passing.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
@@ -68,6 +70,7 @@ import {
   type Verified,
   verify,
 } from './verify.ts'
+import { WholeDags } from './whole-dags.ts'
 import { StoreWriter } from './writer.ts'
 
 export interface StoreDeps extends Pick<DiskFilesDeps, 'trySyncWithOneFlush'> {
@@ -106,6 +109,7 @@ export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePl
 
 export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly pins: GcRoots
+  readonly whole: WholeDags = new WholeDags(this)
   readonly cache: Cache
   readonly loose: LooseBlocks
   readonly aliases: Aliases
@@ -127,6 +131,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   onDamage = (_blocks: number): void => {}
   #collecting: Promise<unknown> = Promise.resolve()
   #cancelDrain: (() => void) | undefined
+  /** What the roots kept after so many changes of them. The next collection of deleted blocks drops it. */
+  #rooted: { changes: number; marking: Marking } | undefined
   #tidying: Promise<void> | undefined
   readonly #closing = new AbortController()
   readonly #counters = new Set<() => HeldCount>()
@@ -290,6 +296,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   /** Collects only the blocks that an application has deleted from the blockstore. */
   finishDeletions(options: Abortable): Promise<void> {
     return this.#alone(async () => {
+      this.#rooted = undefined
       if (!this.loose.awaitsCollection()) return
       if (this.disks.areUsed) await this.disks.check()
 
@@ -297,6 +304,18 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       const deps = { ...this.#collectDeps(), count: jointCount(this.#counters), recent: this.cache.recent, mayDelete }
       await this.loose.during(false, () => collect(deps, options))
     })
+  }
+
+  /** True if an application has deleted the block, and it is still here only because a running write has leased it. */
+  async isWithdrawn(cid: CID): Promise<boolean> {
+    const key = cid.multihash.bytes
+    if (!this.loose.isDeleted(key)) return false
+
+    const { changes } = this.pins
+    if (this.#rooted?.changes !== changes)
+      this.#rooted = { changes, marking: await markAll(this.#collectDeps(), { signal: this.#closing.signal }) }
+
+    return !this.#rooted.marking.isMarked(key) && this.loose.isDeleted(key)
   }
 
   /** See `measureUnpinned`. */
@@ -309,6 +328,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return {
       ...stored,
       loose: this.loose,
+      whole: this.whole,
       reader: this,
       linksOf: this.#linksOf,
       oldestLease: () => this.#oldestLease(),
@@ -334,7 +354,11 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   async verify(options: Abortable & Reporting = {}): Promise<Verified> {
     const deps = { catalog: this.#catalog, files: this.#files, reader: this }
     await this.#alone(() => adoptOrphans(deps, options))
-    return await verify(deps, options)
+    try {
+      return await verify(deps, options)
+    } finally {
+      this.whole.forget()
+    }
   }
 
   // Serializes maintenance, so that a file which a collection is deleting is not adopted as an orphan.
@@ -472,6 +496,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   #reportLost(cid?: CID): void {
+    this.whole.forget()
     for (const listener of this.#lossListeners) listener(cid)
   }
 }

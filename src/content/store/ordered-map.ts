@@ -11,6 +11,8 @@ export interface OrderedMap<Value = Uint8Array, Key = Uint8Array> {
   remove(key: Key): unknown
   doesExist(key: Key): boolean
   getCount(): number
+  /** Has the count without a scan. */
+  getStats?(): object
   /** Entries from `start` to before `end`, in key order. With `snapshot: false`, later changes may be visible. */
   getRange(options: {
     start?: Key

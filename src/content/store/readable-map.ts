@@ -33,7 +33,8 @@ export class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
 
   getCount(): number {
     try {
-      return this.#map.getCount()
+      const { entryCount } = (this.#map.getStats?.() ?? {}) as { entryCount?: number }
+      return entryCount ?? this.#map.getCount()
     } catch (error) {
       throw this.#translateError(error)
     }

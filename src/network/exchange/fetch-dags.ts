@@ -23,7 +23,9 @@ export interface DagsDeps {
 /** Fetches the missing blocks below `roots`. Errors of the store and of `until` propagate. */
 export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: DagOptions): Promise<void> {
   const { store, writer, tally } = deps
-  const { signal, rereads = false, isKept = true, linksOf = deps.linksOf, onLeaf } = options
+  const { signal, rereads = false, isKept = true, linksOf = deps.linksOf, onLeaf, shortcuts } = options
+  // A single block is not worth remembering.
+  const rawRoots = new Set(shortcuts && roots.filter(({ code }) => code === codecs.raw))
   const frontier = new Frontier(roots, { linksOf })
   let open = 0
   let active = 0
@@ -67,6 +69,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       const cid = frontier.next()
       if (!cid) break
       requireKnownHash(cid)
+      if (!rawRoots.has(cid) && shortcuts?.skips(cid)) continue
       const isListed = isKept && !isCopied(cid) && writer.touch(cid)
       const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
       const isDerived = isListed && rereads && !onLeaf && isSealed(cid) && (await store.canDerive?.(cid)) === true
@@ -79,4 +82,5 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
     moved = Promise.withResolvers<void>()
   }
   if (isKept) await writer.flush({ signal })
+  shortcuts?.done(roots)
 }

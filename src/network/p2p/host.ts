@@ -152,7 +152,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   const keyring = keyringOf(deps, options)
   await using scope = new Scope()
   scope.defer(() => keyring?.close())
-  const datastore = TableDatastore.open({ ...deps, table: deps.datastore })
+  const datastore = TableDatastore.open({ ...deps, table: deps.datastore, isPrivate: keyring !== undefined })
   scope.defer(() => datastore.close())
   const signer = new Ed25519Signer(options.identity)
   const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })

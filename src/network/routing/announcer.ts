@@ -59,6 +59,8 @@ export interface Announcer {
   readonly worker: Worker
   /** Announces new roots, one per step. */
   readonly newRoots: Worker
+  /** The number of keys that are announced or waiting. */
+  size(): number
   /** The delay of the most overdue announcement. */
   lateMs(): number
   /** Announces again when servers change. */
@@ -95,6 +97,7 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
     newRoots,
     follower: deps.following && new Follower({ ...deps, ...deps.following, roots, phase }),
     probe: (options) => probe(deps, roots, options),
+    size: () => roots.total,
     lateMs() {
       const nowMs = deps.clock.nowMs()
       const dueMs = roots.firstDue(nowMs)?.dueMs
@@ -114,9 +117,13 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   }
 }
 
-async function probe({ dht, random, clock }: AnnouncerDeps, roots: Roots, options: Abortable): Promise<Findability> {
+async function probe(
+  { dht, random, clock, cluster }: AnnouncerDeps,
+  roots: Roots,
+  options: Abortable,
+): Promise<Findability> {
   if (roots.total === 0) return 'empty'
-  if (!dht.listsSelf || dht.size() === 0) return 'unknown'
+  if (!dht.listsSelf || dht.size() === 0 || (cluster && roots.total > routingLimits.clusterRootsMax)) return 'unknown'
   const sample = [random.bytes(32), undefined].flatMap((position) => roots.after(position, '', 16))
   const root = sample.find(({ attempt, key }) => attempt !== 1 && isSha256Key(key))
   if (!root) return 'waiting'
@@ -181,7 +188,7 @@ class AnnouncingWorker extends WakeableWorker {
 
   async #regionAround({ key, position }: Root, signal: AbortSignal): Promise<Region> {
     const { clock, cluster } = this.#deps
-    const members = cluster && clusterRegion(cluster)
+    const members = cluster && clusterRegion(cluster, this.#roots.total)
     if (members) return members
 
     const known = this.#explored

@@ -1,6 +1,6 @@
 // Where and when a member of a cluster stores provider records. It knows the DHT's servers from the member list, so it
 // needs no lookup. Members find content through the pins' records first, so a few replicas are enough, and new roots
-// can wait for a batch.
+// can wait for a batch. A member with very many roots sends them only to the hubs, which have no records.
 
 import type { PeerInfo } from '../../core/peer.ts'
 import type { Membership, Network } from '../../core/ports.ts'
@@ -16,7 +16,7 @@ export interface ClusterDeps {
 }
 
 /** The whole keyspace, served by the live members and indexed by the connected hubs. Undefined without such members. */
-export function clusterRegion({ membership, network }: ClusterDeps): Region | undefined {
+export function clusterRegion({ membership, network }: ClusterDeps, roots = 0): Region | undefined {
   const members = membership
     .members()
     .filter(({ peer, state, liveness }) => peer !== membership.self && state === 'joined' && liveness === 'alive')
@@ -25,7 +25,8 @@ export function clusterRegion({ membership, network }: ClusterDeps): Region | un
   const hubs = network.connected().filter(({ protocols }) => protocols.includes(hubProtocol))
   const servers = new Map([...members, ...hubs].map((info) => [info.peer, serverOf(info)]))
   const indexes = hubs.map(({ peer }) => servers.get(peer)!)
-  return { prefix: '', slot: '', servers, spread: { replicas: routingLimits.clusterReplicas, indexes } }
+  const replicas = roots > routingLimits.clusterRootsMax ? 0 : routingLimits.clusterReplicas
+  return { prefix: '', slot: '', servers, spread: { replicas, indexes } }
 }
 
 function serverOf({ peer, addresses }: PeerInfo): Server {

@@ -70,7 +70,8 @@ export async function sendProviderRecords(
     }
   })
   const nowMs = clock.nowMs()
-  const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, phase, nowMs) }
+  const isOptional = region.spread?.replicas === 0
+  const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, phase, nowMs), isOptional }
   log.debug(`announced ${counted(roots.length, 'root')} to ${counted(rootsOf.size - failed.length, 'server')}`)
   return {
     roots: Array.from(reached, ([root, holders]) => ({ ...afterAnnouncing(root, holders.length, announced), holders })),

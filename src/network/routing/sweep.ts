@@ -90,14 +90,14 @@ const kademliaSpread: Spread = { replicas: limits.dhtReplicas, indexes: [] }
 export function assign(roots: Root[], servers: Server[], { replicas, indexes }: Spread = kademliaSpread): Assignment {
   const rootsOf = new Map<Server, Root[]>()
   for (const root of roots) {
-    const near = nearest(servers, root.position).slice(0, replicas)
+    const near = replicas > 0 ? nearest(servers, root.position).slice(0, replicas) : []
     for (const server of new Set([...near, ...indexes])) {
       const roots = rootsOf.get(server)
       if (roots) roots.push(root)
       else rootsOf.set(server, [root])
     }
   }
-  return { rootsOf, wanted: Math.min(servers.length, replicas) }
+  return { rootsOf, wanted: replicas > 0 ? Math.min(servers.length, replicas) : indexes.length }
 }
 
 /**
@@ -116,14 +116,17 @@ export interface Announced {
   nowMs: number
   wanted: number
   slotMs: number
+  /** Only indexes need the roots, so it is no failure if there are none. */
+  isOptional?: boolean
 }
 
 /**
  * Reschedules a root that `reached` servers accepted. If that is at least half of the assigned servers, it is due at
  * the next renewal. Otherwise it is retried after a backoff.
  */
-export function afterAnnouncing(root: Root, reached: number, { nowMs, wanted, slotMs }: Announced): Root {
-  return reached > 0 && 2 * reached >= wanted ? { ...root, attempt: 0, dueMs: slotMs } : postponed(root, nowMs)
+export function afterAnnouncing(root: Root, reached: number, { nowMs, wanted, slotMs, isOptional }: Announced): Root {
+  const isEnough = (reached > 0 || isOptional) && 2 * reached >= wanted
+  return isEnough ? { ...root, attempt: 0, dueMs: slotMs } : postponed(root, nowMs)
 }
 
 /** A root whose announcement failed: due again after a wait that doubles with each failure. */

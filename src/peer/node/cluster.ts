@@ -5,6 +5,7 @@ import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
+import { pinFacts } from '../../content/pins/summary.ts'
 import { openRecords, type Records } from '../../content/records/records.ts'
 import { type Rules, realRules } from '../../content/records/rules.ts'
 import type { Permits } from '../../content/records/types.ts'
@@ -35,6 +36,7 @@ export interface ClusterOptions extends MembersOptions {
   isInvited: boolean
   /** How many members this peer must meet before it takes quorum operations, itself included. */
   expected?: number
+  rowsInMemory?: number | undefined
 }
 
 export interface ClusterComponents extends AsyncDisposable {
@@ -52,7 +54,7 @@ export interface ClusterComponents extends AsyncDisposable {
 /** Opens the members and the records, and starts their background work. */
 export async function openCluster(ports: ClusterPorts, options: ClusterOptions): Promise<ClusterComponents> {
   await using scope = new Scope()
-  const { copies, isInvited, expected } = options
+  const { copies, isInvited, expected, rowsInMemory } = options
   const opened = scope.use(await openMembership(ports, options))
   const { members, ledger, circles } = opened
   const rules = ports.rules?.(realRules) ?? realRules
@@ -61,13 +63,14 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
   const deps = {
     ...ports,
     rules,
+    facts: pinFacts,
     membership,
     permits: (write: Parameters<Permits>[0]) => permitsReadable(ledger, write),
     table: ports.tables.records,
     clusterTable: ports.tables.members,
     openCalls,
   }
-  const records = scope.use(await openRecords(deps, { copies, isInvited, expected }))
+  const records = scope.use(await openRecords(deps, { copies, isInvited, expected, rowsInMemory }))
   const loops = [...opened.loops, ...runWorkers(scope, ports, records.workers)]
   const closing = scope.move()
   return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }

@@ -8,6 +8,8 @@ export const nodeLimits = {
 } as const
 
 export const nodeTimes = {
+  /** The pause between slices of the search for unannounced roots, while nothing suggests that there are any. */
+  announceKeptPauseMs: 10_000,
   /** Delay before an idle store opens its long-lived catalog read. Workers woken at the same time are done by then. */
   idleReaderMs: 200,
   /** Timeout for testing a link's URL. A reachable one answers sooner; a firewall that drops packets never does. */

@@ -223,7 +223,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   components.records.votes.useNames(machines.names)
   const questions = await openQuestions(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
-  const kept = announceKept(store.pins, components.announcer)
+  const kept = announceKept(store.pins, components.announcer, { isUrgent: components.publicPins !== undefined })
   const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
   const ofStore = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
   const housekeeping = runWorkers(scope, deps, [machines, kept, uptime, ...workers])

@@ -1,14 +1,14 @@
 // Adapts the store's garbage collection roots to the `Roots` port of the pins. Added roots are announced and removed
 // ones withdrawn, so that callers need not do both. Nothing here uses the network; the announcer does so later.
 import { CID } from 'multiformats/cid'
-import { eachOf } from '../../base/parallel.ts'
-import type { Worker } from '../../base/worker.ts'
+import { type Worker, whileActive } from '../../base/worker.ts'
 import type { Roots } from '../../content/pins/ports.ts'
-import type { GcRoots } from '../../content/store/gc-roots.ts'
+import type { GcRoots, Pin } from '../../content/store/gc-roots.ts'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { superseded } from '../../core/roots.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
+import { nodeTimes } from './limits.ts'
 
 /** The pins of a store as `Roots`. Each pin keeps its whole DAG. */
 export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
@@ -61,19 +61,31 @@ export function providing(roots: Pick<Roots, 'has'>, announcer: Pick<Announcer, 
 }
 
 /**
- * Announces roots that were pinned while no peer was running, or just before a crash. It checks all pins. Nearly all of
- * them are already announced, and there may be a million, so this runs once, in the background.
+ * Announces roots that were pinned while no peer was running, or just before a crash. It checks all pins once. There
+ * may be a million, so it takes its time, unless it `isUrgent` or there are more pins than announcements.
  */
-export function announceKept(pins: Pick<GcRoots, 'list'>, announcer: Pick<Announcer, 'announce'>): Worker {
+export function announceKept(
+  pins: Pick<GcRoots, 'list' | 'count'>,
+  announcer: Pick<Announcer, 'announce' | 'size'>,
+  { isUrgent }: { isUrgent: boolean },
+): Worker {
+  const unchecked = pins.list()
+  let slice: Pin[] = []
+
   return {
     name: 'looking for what was never announced',
     status: () => 'announces pins that have not been announced yet',
     async step(signal) {
-      await eachOf(pins.list(), limits.announcedAtOnce, async ({ cid }) => {
-        signal.throwIfAborted()
-        await announcer.announce(cid, { signal })
-      })
-      return { next: 'never' }
+      signal.throwIfAborted()
+
+      // A slice that has failed is tried again. `take` would close the iterator.
+      if (slice.length === 0)
+        slice = Array.from({ length: limits.announcedAtOnce }, () => unchecked.next().value ?? []).flat()
+      await Promise.all(slice.map(({ cid }) => announcer.announce(cid, { signal })))
+
+      if (slice.splice(0).length < limits.announcedAtOnce) return { next: 'never' }
+      const mustHurry = isUrgent || announcer.size() < pins.count
+      return mustHurry ? { next: 'later', delayMs: 0 } : whileActive(nodeTimes.announceKeptPauseMs)
     },
   }
 }

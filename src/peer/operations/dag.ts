@@ -104,9 +104,10 @@ export class Dag {
     const linksOf = reading.linksFor(options)
     const [first, ...others] = linksOf(block)
     using lease = store.lease('dag put')
+    using shortcuts = pinning().store.whole.shortcuts({ isHeld: false })
     if (first) {
       await using content = contentOf({ store, online: needOnline() }, { root: first, lease, signal, onProgress })
-      await content.fetchAll!([first, ...others], { signal, linksOf })
+      await content.fetchAll!([first, ...others], { signal, linksOf, shortcuts })
     }
     await using writer = store.writer(lease)
     await writer.put(block, { signal })

@@ -25,6 +25,7 @@ import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { exportCar } from '../../content/files/read/car.ts'
+import { DagSizes } from '../../content/files/read/dag-sizes.ts'
 import { listDirectory } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
@@ -109,6 +110,7 @@ export class LocalPeer implements Peer {
   readonly names: PeerNames
   readonly dag: Dag
   readonly unpinned: UnpinnedBlocks
+  readonly #sizes = new DagSizes()
   readonly #replacements: PinReplacements
   readonly folders: PeerFolders
   readonly kits: Peer['kits']
@@ -580,7 +582,7 @@ export class LocalPeer implements Peer {
 
   get #pinning(): PinningDeps {
     const { store, clock } = this.#deps
-    return { store, clock, components: this.#online?.components, copies: this.#config.copies }
+    return { store, clock, sizes: this.#sizes, components: this.#online?.components, copies: this.#config.copies }
   }
 
   async #collect(options: LongOptions & { isOrdered?: boolean }): Promise<Collected> {

@@ -30,7 +30,9 @@ export async function pinRef(deps: PinRefDeps, ref: string, options: PinOptions 
     async (content, resolved, signal) => {
       const { cid } = await resolvePath(content, resolved, { signal })
       const checksLinks = pinning.components !== undefined && loose.keeps(cid.multihash.bytes)
-      await content.fetchDag(cid, { signal, ...(checksLinks && { linksOf }) })
+      // Private content is read through another view of the store.
+      using shortcuts = resolved.space ? undefined : pinning.store.whole.shortcuts({ isHeld: false })
+      await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
 
       return { cid, info: await pinContent(pinning, cid, { ...options, label: defaultLabelOf(ref) }, { signal }) }
     },

@@ -11,13 +11,15 @@ import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { measureDag } from '../../content/files/read/dag.ts'
+import type { DagEstimate, DagSizes } from '../../content/files/read/dag-sizes.ts'
 import { PinsError, upgradeText } from '../../content/pins/errors.ts'
-import { isClusterPin, repinnedPrefix } from '../../content/pins/pin.ts'
+import { isClusterPin, pinKey, registeredRow, repinnedPrefix, unpinnedPrefix } from '../../content/pins/pin.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Roots } from '../../content/pins/ports.ts'
 import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
+import { FingerprintSet, seededHash } from '../../content/store/marks.ts'
 import type { Store } from '../../content/store/open.ts'
-import { otherVersionOf } from '../../core/cid.ts'
+import { otherVersionOf, parseCid } from '../../core/cid.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Progress } from '../../core/progress.ts'
@@ -36,7 +38,8 @@ import { rootsOf } from '../node/roots.ts'
 import { requireWithin, type SizeLimit } from './size-limit.ts'
 
 export interface PinningDeps {
-  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table'>
+  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole'>
+  sizes: DagSizes
   components: Pick<Components, 'members' | 'pins' | 'roots' | 'exchange'> | undefined
   clock: Clock
   /** The default number of copies of a pin. */
@@ -47,6 +50,7 @@ export interface PinRequestOptions extends KeepOptions, SizeLimit {
   offload?: boolean | undefined
   /** The name that lists show for the pin. */
   label?: string | undefined
+  replaces?: string | undefined
 }
 
 /** True if the request has options that need a cluster: copies, waiting, an expiry or offloading. */
@@ -55,7 +59,7 @@ function hasClusterOptions({ copies, wait, expiresMs, offload = false }: PinRequ
 }
 
 /** For content that is stored without a pin. Throws REQUEST_INVALID. */
-export function requireNoPinOptions(request: PinRequestOptions & { replaces?: string | undefined }): void {
+export function requireNoPinOptions(request: PinRequestOptions): void {
   if (hasClusterOptions(request) || request.replaces !== undefined)
     throw new NodeError('REQUEST_INVALID', 'options for copies, expiry and replacing apply only to pinned content')
 }
@@ -101,7 +105,9 @@ export async function pinContent(
   const { signal } = options
   const pins = clusterPins(pinning)
   const needsSize = pins !== undefined || request.maxSize !== undefined
-  const sizeBytes = dagBytes ?? (needsSize ? (await measureDag(pinning.store, cid, { signal })).dagBytes : 0)
+  const isMeasured = dagBytes === undefined && needsSize
+  const estimate = isMeasured ? await estimateOf(pinning, cid, { ...request, signal }) : { dagBytes: dagBytes ?? 0 }
+  const sizeBytes = estimate.dagBytes
   requireWithin(request, sizeBytes)
 
   if (!pins) {
@@ -114,10 +120,24 @@ export async function pinContent(
   const { copies, expiresMs, offload } = request
   const label = request.label === undefined ? undefined : labelOf(request.label)
   const given = { copies, sizeBytes, expiresMs, offload, ...(label !== undefined && { label }) }
-  const pinned = await pins.pin(cid, { ...given, ...options })
+  const replaced = sizeBytes > limits.smallPinBytesMax ? parseCid(request.replaces?.trim()) : undefined
+  const earlier = { ...(estimate.base && { base: estimate.base }), ...(replaced && { replaced }) }
+  const pinned = await pins.pin(cid, { ...given, ...options, ...earlier })
   // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
   const status = (isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })) ?? pinned
   return withNotes(pinning, request, status, pinned)
+}
+
+/** An upper bound on a DAG's size, or its exact size if the bound exceeds `maxSize`. */
+async function estimateOf(
+  { store, sizes }: PinningDeps,
+  cid: CID,
+  { maxSize = Number.POSITIVE_INFINITY, signal }: SizeLimit & Abortable,
+): Promise<DagEstimate> {
+  const estimate = await sizes.estimate(store, cid, { signal })
+  if (estimate.dagBytes <= maxSize) return estimate
+
+  return { ...estimate, dagBytes: (await measureDag(store, cid, { signal })).dagBytes }
 }
 
 /**
@@ -127,7 +147,7 @@ export async function pinContent(
 async function pinLocally(pinning: PinningDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
   const note = { put: repinnedPrefix + cid.toString(), value: cid.bytes }
-  const rows = isClusterPin(table, cid) ? table.prepare([note]) : undefined
+  const rows = table.prepare([{ delete: registeredRow }, ...(isClusterPin(table, cid) ? [note] : [])])
 
   await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true })
 }
@@ -251,7 +271,9 @@ export async function unpinContent(
 
   // Remove the root here only if the pin is local. For a cluster pin, src/content/pins releases the copies, including
   // this peer's.
-  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true } } as const
+  const table = pinning.store.table(clusterTables.pins)
+  const rows = table.prepare(isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : [])
+  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows } as const
   if (!(await rootsIn(pinning).remove(cid, change))) throw notPinned(cid)
   return { ...info, final: true }
 }
@@ -308,12 +330,17 @@ export async function* listPins(
   options: Abortable & { removed?: boolean | undefined },
 ): AsyncGenerator<PinInfo> {
   if (options.removed) return yield* clusterPins(pinning)?.list(options) ?? []
-  const alone = new Map(Array.from(rootsIn(pinning).list(), (cid) => [cid.toV1().toString(), cid]))
+  const listed = new FingerprintSet(seededHash(0))
+  const begunMs = pinning.clock.nowMs()
   for await (const status of clusterPins(pinning)?.list(options) ?? []) {
-    alone.delete(CID.parse(status.cid).toV1().toString())
+    listed.add(CID.parse(status.cid).toV1().bytes)
     yield status
   }
-  for (const cid of alone.values()) {
+
+  for (const { cid, addedMs } of pinning.store.pins.list()) {
+    // The listing may have missed the record of a root that was added meanwhile.
+    if (listed.has(cid.toV1().bytes) || (addedMs > begunMs && addedMs <= pinning.clock.nowMs())) continue
+
     const isRemoved = await clusterPins(pinning)?.isRemoved(cid, options)
     // The root may have been released since the listing began.
     if (!isRemoved && rootsIn(pinning).has(cid)) yield localInfo(pinning, cid)

@@ -1,8 +1,13 @@
 // Every counted copy is audited regularly, whichever members coordinate and hold the pin.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { seededRandom } from '../../../src/base/random.ts'
+import { linksOf } from '../../../src/content/files/unixfs/links.ts'
+import { randomDescent } from '../../../src/content/pins/proof.ts'
 import { times } from '../../../src/core/times.ts'
 import type { Dag } from '../../network/exchange/dags.ts'
+import { leafOf, nodeOf } from '../../network/exchange/dags.ts'
 import { World } from './world.ts'
 
 const minuteMs = 60_000
@@ -110,4 +115,27 @@ test('a holder whose fetch never progresses is replaced', async () => {
   await world.rest(13 * hourMs)
   assert.ok(!world.named(dag).includes('D'))
   assert.equal((await world.status(dag))?.held, 2)
+})
+
+test('every block of a long chain and of a tree can be drawn, at a fraction of the cost of reading all', async () => {
+  const blocks = [leafOf(10)]
+  for (let at = 0; at < 120; at++) blocks.push(nodeOf([blocks.at(-1).cid]))
+  const leaves = [leafOf(10), leafOf(10)]
+  blocks.push(...leaves, nodeOf([blocks.at(-1).cid, ...leaves.map(({ cid }) => cid)]))
+
+  const byCid = new Map(blocks.map((block) => [`${block.cid}`, block]))
+  const undrawn = new Set(blocks)
+  const deps = { linksOf, random: seededRandom(1) }
+  let reads = 0
+  const read = async (cid) => {
+    reads++
+    return byCid.get(`${cid}`)
+  }
+
+  const draws = 3_000
+  for (let draw = 0; draw < draws; draw++)
+    for (const block of await randomDescent(deps, blocks.at(-1).cid, read)) undrawn.delete(block)
+
+  assert.equal(undrawn.size, 0)
+  assert.ok(reads / draws < 30)
 })

@@ -62,7 +62,7 @@ test('what a crash of an earlier release left is repaired, and a root that may b
   assert.deepEqual(after.holdings.ownKeys(), [])
   assert.partialDeepStrictEqual(after.holdings.get(key), { isHeld: false, wasHeld: true })
   assert.deepEqual(after.store.pins.names(''), [])
-  assert.deepEqual(after.holdings.unregistered().map(String), [`${other}`])
+  assert.ok(after.holdings.isUnregistered(pinKey(other)) && after.store.pins.get(other))
 })
 
 test('a held replica keeps its size, whatever a record says later', async () => {

@@ -162,7 +162,7 @@ test('trash is not evicted while its record cannot be read', async () => {
   const replica = { key: 'pin/any', pin: { pinRequests: [{ id: 'a.1', expiresMs: 1 }] }, wasHeld: true, sizeBytes: 7 }
   const evictedWith = (value) => {
     const records = { get: async (key) => ({ key, siblings: [{ value }] }) }
-    return oldestTrash({ holdings: { all: () => [replica] }, records }, 1, {})
+    return oldestTrash({ holdings: { all: () => [replica], dormantTrash: () => [].values() }, records }, 1, {})
   }
   assert.deepEqual(await evictedWith(undefined), [replica])
   assert.deepEqual(await evictedWith(Uint8Array.of(1)), [])

@@ -14,6 +14,7 @@ import { answers, type Request, requests } from '../../../src/content/pins/messa
 import { decodePin, pinKey, pinOf } from '../../../src/content/pins/pin.ts'
 import { openPins, type Pins } from '../../../src/content/pins/pins.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../../../src/content/pins/ports.ts'
+import { pinFacts } from '../../../src/content/pins/summary.ts'
 import type { PinOptions } from '../../../src/content/pins/types.ts'
 import { ringOf, viewOf } from '../../../src/content/placement/ring.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
@@ -25,6 +26,7 @@ import { partitionOf } from '../../../src/core/keyspace.ts'
 import type { Liveness, Member, View } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import type { AnswerCall, Calls, Membership } from '../../../src/core/ports.ts'
+import { Tally } from '../../../src/core/summary/tally.ts'
 import { times } from '../../../src/core/times.ts'
 import { type Exchange, openExchange } from '../../../src/network/exchange/exchange.ts'
 import { rootsOf } from '../../../src/peer/node/roots.ts'
@@ -75,6 +77,12 @@ export class World implements AsyncDisposable {
   readonly #listeners = new Set<(change: { view: boolean }) => void>()
   readonly #options: Partial<PinsSettings>
   #view: View = viewOf([])
+  /** The requests between members. */
+  readonly requests: (Request & { to: PeerId })[] = []
+  /** Members whose release has no summaries. */
+  readonly older = new Set<string>()
+  /** Awaited before a question about a summary arrives. */
+  digestsSlowly: (() => Promise<void>) | undefined
   /** Awaited before a holder's report arrives. */
   reportsSlowly: (() => Promise<void>) | undefined
 
@@ -285,7 +293,13 @@ export class World implements AsyncDisposable {
         random: seededRandom(this.peers.size + 1),
         log: silentLog,
       },
-      { copies: 3, capacity, graceMs: 12 * hourMs, concurrency: 2, ...this.#options },
+      {
+        copies: 3,
+        capacity,
+        graceMs: 12 * hourMs,
+        concurrency: 2,
+        ...this.#options,
+      },
     )
     const loops = pins.workers.map((worker) => new WorkerLoop({ worker, clock, log: silentLog }))
     for (const loop of loops) loop.start()
@@ -328,6 +342,10 @@ export class World implements AsyncDisposable {
           throw new CoreError('STREAM_BROKEN', 'nobody answers there')
         const ask = (one: Request) => other(requests.encode(one), self, {})
         const asked = requests.decode(request)
+        this.requests.push({ ...asked, to: peer })
+        if (asked.kind === 'digests') await this.digestsSlowly?.()
+        if (asked.kind === 'digests' && this.older.has(peer))
+          throw new CoreError('CALL_REFUSED', 'an unknown request', { cause: { code: 'PIN_INVALID' } })
         const liar = this.peers.get(peer)?.lies
         if (liar && (asked.kind === 'audit' || asked.kind === 'hold')) return await lie(asked, liar, ask)
         if (asked.kind === 'report' && this.peers.get(self)?.lies) return await ask({ kind: 'used' })
@@ -362,10 +380,13 @@ async function lie(
   return answers.encode({ nowMs, usedBytes, kind: 'hashes', hashes: asked.blocks.map(() => hash) })
 }
 
+const factsOf = (record: PinRecord) => (record.key.startsWith(pinFacts.prefix) ? pinFacts.of(record) : { shares: [] })
+
 /** One set of records for all; writes that saw the same version stay side by side. */
 export class SharedRecords {
   readonly #records = new Map<string, PinRecord & { version: number }>()
   readonly #followers = new Set<{ prefix: string; listener: (record: PinRecord) => void }>()
+  readonly #tally = new Tally()
   writes = 0
   /** No owner is reached, and stand-ins that know nothing answer instead. */
   isSloppy = false
@@ -411,6 +432,19 @@ export class SharedRecords {
         return unreached.length < 3 ? listed : new Inconclusive(listed, new Error(`${unreached} did not answer`))
       },
       isInformed: () => true,
+      stored: {
+        tally: this.#tally,
+        isIndexed: true,
+        peek: (key) => this.#get(key),
+        keysIn: (partition, prefix) =>
+          [...this.#records.keys()].filter((key) => key.startsWith(prefix) && partitionOf(key) === partition),
+        due: (fromMs) =>
+          Array.from(this.#records.values(), (record) => ({ key: record.key, dueMs: factsOf(record).dueMs }))
+            .filter(({ dueMs }) => dueMs >= fromMs)
+            .sort((a, b) => a.dueMs - b.dueMs),
+        stoodInKeys: () => [],
+        isStandInFor: () => false,
+      },
       watch: (prefix, listener) => {
         const follower = { prefix, listener }
         this.#followers.add(follower)
@@ -419,10 +453,10 @@ export class SharedRecords {
       watchBriefly(key, listener) {
         return this.watch(key, listener)
       },
-      follow: (prefix, listener) => {
+      follow: (prefix, listener, only) => {
         const follower = { prefix, listener }
         this.#followers.add(follower)
-        for (const record of this.#records.values()) if (record.key.startsWith(prefix)) listener(record)
+        for (const key of only ?? this.#records.keys()) if (key.startsWith(prefix)) listener(this.#get(key))
         return () => this.#followers.delete(follower)
       },
     }
@@ -433,10 +467,13 @@ export class SharedRecords {
     const siblings = context === before.context ? [] : before.siblings
     const version = before.version + 1
     const record = { key, siblings: [...siblings, { value }], context: String(version), version }
+    this.#count(before, -1)
+    this.#count(record, 1)
     this.#records.set(key, record)
     this.writes++
     if (this.isQuiet) return
-    for (const { prefix, listener } of this.#followers) if (key.startsWith(prefix)) listener(record)
+    for (const { prefix, listener } of this.#followers)
+      if (key.startsWith(prefix)) listener({ ...record, previous: () => before })
   }
 
   firstValue(key: string): Uint8Array | undefined {
@@ -445,7 +482,12 @@ export class SharedRecords {
 
   /** The record is gone, as if all its owners were. */
   lose(key: string): void {
+    this.#count(this.#get(key), -1)
     this.#records.delete(key)
+  }
+
+  #count(record: PinRecord, sign: 1 | -1): void {
+    for (const share of factsOf(record).shares) this.#tally.add(share, partitionOf(record.key), sign)
   }
 
   pins() {

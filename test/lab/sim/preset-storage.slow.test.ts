@@ -37,3 +37,11 @@ testPreset('pins', { seeds: [1, 2], peers: 5, steps: 120 }, [
   'what is released as proven is on another disk',
   'what is released as ended was removed',
 ])
+
+testPreset('feeds', { seeds: [1, 2], peers: 5, steps: 40 }, [
+  'summaries equal their rows',
+  'every pin has its copies where it should',
+  'room is counted right',
+  'a copy that is told of is there',
+  'no release gives up the only copy of what is needed',
+])

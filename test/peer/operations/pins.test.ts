@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
+import { DagSizes } from '../../../src/content/files/read/dag-sizes.ts'
 import { PinsError } from '../../../src/content/pins/errors.ts'
 import type { Roots } from '../../../src/content/pins/ports.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -66,8 +67,9 @@ function pinning({ standing = 'member', others = 3 }: { standing?: string; other
   const store = Object.assign(blocks, {
     sizeOf: () => undefined,
     table: () => new MemoryTable(),
+    pins: { list: () => [...roots.list()].map((cid) => ({ cid, addedMs: 0 })) },
   }) as unknown as PinningDeps['store']
-  return { store, clock, copies: 3, components: { members, pins: fakePins, roots } }
+  return { store, clock, sizes: new DagSizes(), copies: 3, components: { members, pins: fakePins, roots } }
 }
 
 beforeEach(() => {

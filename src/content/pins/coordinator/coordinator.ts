@@ -2,15 +2,19 @@
 // content, records them as holders, releases surplus holders, and ends expired pin requests. This class schedules that
 // work: each step takes the pins that are due, gets a decision for each from decide.ts, and has round.ts execute them
 // together. A pin is *settled* when nothing is left to do for it. *Small* pins (see `isSmall`) are handled in batches.
+// Beyond a limit, pins that need no work leave memory (dormant-pins.ts).
 
 import { abortable } from '../../../base/abort.ts'
 import { SleepWatch } from '../../../base/sleep.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { ActivityDeps } from '../../../core/activities.ts'
+import { limits } from '../../../core/limits.ts'
 import { viewKey } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import type { Table } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { ringOf } from '../../placement/ring.ts'
+import { BacklogGate } from '../backlog-gate.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import { upgradeText } from '../errors.ts'
 import { mayEndRequests } from '../expiry.ts'
@@ -21,12 +25,15 @@ import type { PinRecord, PinsSettings } from '../ports.ts'
 import type { PassedTime } from '../retention.ts'
 import { isSmall, smallPins } from '../small-pins.ts'
 import type { Upgrades } from '../upgrades.ts'
-import { type Decision, decide, type QueuePosition } from './decide.ts'
+import { type Decision, type DecisionInput, decide, type QueuePosition } from './decide.ts'
+import { type DormantDeps, DormantPins } from './dormant-pins.ts'
 import type { Plan } from './plan.ts'
+import { DormantReview } from './review.ts'
 import { execute, type Outcome, type RoundDeps } from './round.ts'
 import { type ClusterState, planFor, possibleHolders } from './situation.ts'
 import {
   forgetAnswers,
+  type HolderAnswer,
   isConfirmed,
   noteAnswer,
   noteDecision,
@@ -40,6 +47,8 @@ export interface CoordinatorDeps extends ActivityDeps, RoundDeps, ClusterState {
   upgrades: Pick<Upgrades, 'isOutdated' | 'outdatedCount' | 'pending'>
   time: ClusterTime
   passed: Pick<PassedTime, 'expiredBeforeMs'>
+  /** Without it, every pin stays in memory. */
+  dormancy?: (Pick<DormantDeps, 'stored' | 'random'> & { table: Table }) | undefined
 }
 
 /**
@@ -55,8 +64,14 @@ export class Coordinator extends WakeableWorker {
   readonly #deps: CoordinatorDeps
   readonly #trashMs: number
   readonly #sleep: SleepWatch
-  /** Every pin or group whose record this machine owns, whichever owner coordinates it. */
+  /** The pins and groups whose records this machine owns, whichever owner coordinates them, unless they are dormant. */
   readonly #pins = new Map<string, TrackedPin>()
+  readonly #dormant: DormantPins | undefined
+  readonly #review: DormantReview | undefined
+  readonly #gate: BacklogGate
+  /** The keys of the pins that may become dormant, the next one first. */
+  readonly #idle = new Set<string>()
+  readonly #idleMost: number
   /** The keys of the pins to decide on in the next step. */
   #due = new Set<string>()
   /** The keys of the pins with work left. They are decided on again at growing intervals. */
@@ -69,6 +84,7 @@ export class Coordinator extends WakeableWorker {
   readonly #gathered: string[] = []
   /** The earliest monotonic time at which the next batch of `#gathered` is handled. */
   #gatherUntilMs = Number.NEGATIVE_INFINITY
+  #gatheredAtMs = Number.NEGATIVE_INFINITY
   readonly #queues = new Map<PeerId, QueuePosition>()
   /** When the unsettled small pins were last due. */
   #smallDueAtMs = Number.NEGATIVE_INFINITY
@@ -85,12 +101,24 @@ export class Coordinator extends WakeableWorker {
   #clusterFingerprint = ''
   onUnproven: () => void = () => {}
 
-  constructor(deps: CoordinatorDeps, { copies, trashMs = 0 }: Pick<PinsSettings, 'copies' | 'trashMs'>) {
+  constructor(deps: CoordinatorDeps, settings: Pick<PinsSettings, 'copies' | 'trashMs' | 'rowsInMemory'>) {
     super()
     this.#deps = deps
-    this.copies = copies
-    this.#trashMs = trashMs
+    this.copies = settings.copies
+    this.#trashMs = settings.trashMs ?? 0
     this.#sleep = new SleepWatch(deps.clock, pinTimes.coordinatorSleptMs, { isPolled: true })
+    this.#gate = new BacklogGate(deps.clock)
+    this.#idleMost = settings.rowsInMemory ?? limits.rowsInMemoryMax
+    if (!deps.dormancy) return
+
+    const dormantDeps = { ...deps, ...deps.dormancy, inMemory: this.#pins, owners: () => this.copies }
+    this.#dormant = new DormantPins(dormantDeps)
+    this.#review = new DormantReview(dormantDeps, this.#dormant)
+  }
+
+  /** The pins to `follow` at the start. Undefined for all. */
+  initialKeys(): string[] | undefined {
+    return this.#dormant?.initialKeys(this.#idleMost)
   }
 
   status(): string {
@@ -98,6 +126,7 @@ export class Coordinator extends WakeableWorker {
     if (!seesMajority && !mayAdd)
       return `voters online: ${votes.seen} of ${votes.joined}; copies are not moved or replaced until more than half are online`
     const short = this.#unsettled.size
+    if (short === 0 && this.#review?.hasWork) return 'checking the copies of the pins that it manages'
     return short === 0
       ? 'every pin that it manages has its copies'
       : `pins and groups with copies to make or release: ${short}`
@@ -105,14 +134,16 @@ export class Coordinator extends WakeableWorker {
 
   /** Tracks the current value of a record that this machine owns, and schedules a decision on it. */
   follow(record: PinRecord): void {
-    const [{ key, context, siblings }, pin, known] = [record, pinOf(record), this.#pins.get(record.key)]
+    const { key, context, siblings } = record
+    const pin = pinOf(record)
     if (!pin) {
-      for (const keys of [this.#pins, this.#unsettled, this.#due]) keys.delete(key)
+      for (const keys of [this.#pins, this.#unsettled, this.#due, this.#idle]) keys.delete(key)
       return
     }
     const current = { pin, context, isSplit: siblings.length > 1 }
+    const known = this.#pins.get(key) ?? this.#dormant?.from(key, () => record.previous?.())
     if (known) noteRecord(known, current, this.#deps.clock.monotonicMs())
-    else this.#pins.set(key, track(key, current))
+    this.#pins.set(key, known ?? track(key, current))
     this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(pin))
     if (known || !isSmall(pin) || pin.holders.length > 0) this.recheck(key)
     else if (this.#gathered.push(key) === 1) this.wake()
@@ -125,8 +156,10 @@ export class Coordinator extends WakeableWorker {
     const accepted = answers.flatMap((answer) => (answer?.isQueued ? answer.advancedAtMs : []))
     if (accepted.length > 0) this.#queues.set(from, { reportedAtMs: nowMs, acceptedAtMs: Math.min(...accepted) })
     for (const { key, ...given } of progress) {
-      const tracked = this.#pins.get(key)
+      const wasDormant = !this.#pins.has(key)
+      const tracked = this.load(key)
       if (!tracked) continue
+      if (wasDormant && given.state !== 'held' && this.confirms(tracked, from)) this.#dormant?.claims.noteDamage(from)
       noteAnswer(tracked, from, given, nowMs)
       this.recheck(key)
     }
@@ -140,6 +173,13 @@ export class Coordinator extends WakeableWorker {
   askedAbout(key: string): void {
     const tracked = this.#pins.get(key)
     if (!tracked) return
+
+    const soonestMs = this.#gatheredAtMs + smallPins.gatherMs
+    if (tracked.answers.size === 0 && tracked.pin.holders.length === 0 && this.#gatherUntilMs > soonestMs) {
+      this.#gatherUntilMs = soonestMs
+      this.wake()
+    }
+
     const { pin, unrecordedAtMs = Number.POSITIVE_INFINITY } = tracked
     const isLate = this.#deps.clock.monotonicMs() - unrecordedAtMs >= smallPins.awaitedRecordMs
     if (!isLate || !isSmall(pin) || pin.holders.length > 0) return
@@ -160,10 +200,35 @@ export class Coordinator extends WakeableWorker {
     return keys.flatMap((key) => this.#pins.get(key) ?? [])
   }
 
+  /** For a dormant pin, the result is not kept. */
   get(key: string): TrackedPin | undefined {
-    return this.#pins.get(key)
+    return this.#pins.get(key) ?? this.#dormant?.read(key)
   }
 
+  /** Like `get`, but takes a dormant pin into memory. */
+  load(key: string): TrackedPin | undefined {
+    const tracked = this.get(key)
+    if (tracked && !this.#pins.has(key)) this.#add(tracked)
+    return tracked
+  }
+
+  /** See `DormantPins.sample`. */
+  sampleDormant(count: number, options?: { coversAll: boolean }): string[] {
+    return this.#dormant?.sample(count, options) ?? []
+  }
+
+  /** Call after an audit of an ungrouped pin, which is also a sample of the member's dormant pins. */
+  noteAudit(peer: PeerId, answer: HolderAnswer): void {
+    this.#dormant?.claims.noteAudit(peer, answer)
+  }
+
+  /** What this machine coordinates, for counting. One wanted dormant pin stands for all that are alike. */
+  *counted(): Generator<[TrackedPin, count: number]> {
+    for (const tracked of this.coordinated()) yield [tracked, 1]
+    yield* this.#dormant?.examples() ?? []
+  }
+
+  /** The coordinated pins and groups in memory. */
   coordinated(): Iterable<TrackedPin> {
     const { membership, presence } = this.#deps
     const view = membership.view()
@@ -236,25 +301,86 @@ export class Coordinator extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     this.#noticeSleep()
     await this.#deps.presence.update()
-    this.#noticeMembers()
+    const isChanged = this.#noticeMembers()
+    if (this.#dormant) await this.#noticeDormant(this.#dormant, isChanged, signal)
     const mayExpire = await mayEndRequests(this.#deps, this.copies, signal)
     // Look for expired requests only if they may be ended now. Without another member's clock to confirm the time, a
     // fast local clock could expire them early.
     if (mayExpire) this.#noticeExpiries()
-    const decisions = this.#decide(this.#bounded(this.#takeDue()), mayExpire)
+
+    const input = this.#decisionInput(mayExpire)
+    const mayLoad = this.#gate.admits(this.#unsettled.size + this.#leftOver.size + this.#due.size)
+    if (mayLoad) for (const tracked of this.#review?.take(input) ?? []) this.#add(tracked)
+
+    const due = this.#bounded(this.#takeDue())
+    const decisions = this.#decide(due, input)
     this.#applyOutcome(await abortable(execute(this.#deps, decisions, signal), signal))
+    this.#retire(due, decisions)
+
+    return this.#nextStep(mayLoad)
+  }
+
+  #nextStep(mayLoad: boolean): StepResult {
+    const nowMs = this.#deps.clock.monotonicMs()
     if (this.#leftOver.size > 0) return { next: 'later', delayMs: 1 }
     if (this.#due.size > 0) return { next: 'now' }
-    if (this.#gathered.length > 0)
-      return { next: 'later', delayMs: Math.max(1, this.#gatherUntilMs - this.#deps.clock.monotonicMs()) }
-    if (this.#unsettled.size === 0) return { next: 'later', delayMs: pinTimes.pollMs, idleMs: times.idlePollMs }
-    return { next: 'later', delayMs: Math.min(this.#unsettledEveryMs, pinTimes.pollMs) }
+    if (mayLoad && this.#review?.hasWork) return { next: 'later', delayMs: pinTimes.slicePauseMs }
+    if (this.#gathered.length > 0) return { next: 'later', delayMs: Math.max(1, this.#gatherUntilMs - nowMs) }
+
+    const compareMs = Math.max(1, (this.#dormant?.claims.dueAtMs ?? Number.POSITIVE_INFINITY) - nowMs)
+    if (this.#unsettled.size === 0 && compareMs === Number.POSITIVE_INFINITY)
+      return { next: 'later', delayMs: pinTimes.pollMs, idleMs: times.idlePollMs }
+
+    const unsettledMs = this.#unsettled.size > 0 ? this.#unsettledEveryMs : pinTimes.pollMs
+    return { next: 'later', delayMs: Math.min(unsettledMs, compareMs, pinTimes.pollMs) }
+  }
+
+  async #noticeDormant(dormant: DormantPins, isChanged: boolean, signal: AbortSignal): Promise<void> {
+    const hasLearned = dormant.hasAny && (await dormant.updateClaims(signal))
+    await this.#review?.notice({ isChanged: isChanged || hasLearned })
+  }
+
+  #add(tracked: TrackedPin): void {
+    this.#pins.set(tracked.key, tracked)
+    this.#dormant?.noteMoved()
+    this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(tracked.pin))
+    this.recheck(tracked.key)
+  }
+
+  /** Notes which of the pins of a step need no work now, and lets the oldest of those become dormant. */
+  #retire(keys: Iterable<string>, decisions: ReadonlyMap<TrackedPin, Decision>): void {
+    const dormant = this.#dormant
+    if (!dormant) return
+
+    for (const key of keys) {
+      const tracked = this.#pins.get(key)
+      this.#idle.delete(key)
+      if (!tracked || tracked.pin.group || (this.#unsettled.has(key) && decisions.has(tracked))) continue
+
+      this.#idle.add(key)
+      dormant.claims.noteRefusals(tracked)
+    }
+
+    if (!dormant.isPossible) return
+    for (const key of this.#idle) {
+      if (this.#idle.size <= this.#idleMost) break
+      this.#idle.delete(key)
+
+      const tracked = this.#pins.get(key)
+      if (!tracked || this.#due.has(key) || this.#leftOver.has(key) || !dormant.mayLeaveMemory(tracked)) continue
+      this.#pins.delete(key)
+      this.#unsettled.delete(key)
+      dormant.noteDormant(tracked)
+      this.#review?.noteDormant(tracked)
+    }
   }
 
   #takeDue(): Set<string> {
     const [due, nowMs] = [this.#due, this.#deps.clock.monotonicMs()]
     if (this.#gathered.length > 0 && nowMs >= this.#gatherUntilMs) {
-      this.#gatherUntilMs = nowMs + smallPins.gatherMs
+      const isFlood = this.#gathered.length >= smallPins.floodPins
+      this.#gatheredAtMs = nowMs
+      this.#gatherUntilMs = nowMs + (isFlood ? smallPins.floodGatherMs : smallPins.gatherMs)
       for (const key of this.#gathered.splice(0)) this.#changed(key)
     }
     this.#due = new Set()
@@ -301,10 +427,10 @@ export class Coordinator extends WakeableWorker {
     return this.#unsettled
   }
 
-  #decide(due: Iterable<string>, mayExpire: boolean): Map<TrackedPin, Decision> {
+  #decisionInput(mayExpire: boolean): DecisionInput {
     const [{ membership, presence, upgrades, clock, time, passed }, trashMs] = [this.#deps, this.#trashMs]
     const deadline = { nowMs: time.nowMs(), provenMs: passed.expiredBeforeMs(trashMs) + trashMs }
-    const input = {
+    return {
       membership,
       presence,
       upgrades,
@@ -314,6 +440,9 @@ export class Coordinator extends WakeableWorker {
       mayExpire,
       queues: this.#queues,
     }
+  }
+
+  #decide(due: Iterable<string>, input: DecisionInput): Map<TrackedPin, Decision> {
     const decisions = new Map<TrackedPin, Decision>()
     for (const key of due) {
       const tracked = this.#pins.get(key)
@@ -358,6 +487,7 @@ export class Coordinator extends WakeableWorker {
     const { lateMs = 0 } = this.#sleep.take() ?? {}
     if (lateMs < pinTimes.coordinatorSleptMs) return
     for (const tracked of this.#pins.values()) noteSleep(tracked, lateMs)
+    this.#dormant?.claims.noteSleep(lateMs)
     this.#deps.presence.woke()
   }
 
@@ -374,10 +504,10 @@ export class Coordinator extends WakeableWorker {
   }
 
   /**
-   * Makes all pins due if the cluster has changed. Forgets the answers of members that have returned, because they may
-   * have lost their copies.
+   * Makes all pins due, and returns true, if the cluster has changed. Forgets the answers of members that have returned,
+   * because they may have lost their copies.
    */
-  #noticeMembers(): void {
+  #noticeMembers(): boolean {
     const { membership, presence, upgrades } = this.#deps
     const present = new Map<PeerId, number>()
     for (const member of membership.members()) if (presence.isHere(member)) present.set(member.peer, member.incarnation)
@@ -396,5 +526,7 @@ export class Coordinator extends WakeableWorker {
       for (const peer of back) forgetAnswers(tracked, peer)
       this.#changed(tracked.key)
     }
+    for (const peer of back) this.#dormant?.claims.forget(peer)
+    return isChanged
   }
 }

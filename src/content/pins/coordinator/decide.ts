@@ -189,7 +189,9 @@ function nextRecord(
   const isDue =
     unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
   // While a target has a new small pin queued, delay recording the holders, so that one write has their proofs too.
-  const mayWait = pin.holders.length === 0 && plan.target.some((peer) => answers.get(peer)?.isQueued)
+  // A member that reports a part of so small a pin is stuck, and the proofs may never come.
+  const isStuck = accepted.some((peer) => answers.get(peer)!.state === 'fetching' && answers.get(peer)!.doneBytes > 0)
+  const mayWait = pin.holders.length === 0 && !isStuck && plan.target.some((peer) => answers.get(peer)?.isQueued)
   const isChanged = (accepted.length > 0 && !mayWait) || plan.toRemove.length > 0 || isSplit
   return { write: isChanged || isDue ? { ...pin, holders, proven } : undefined, unrecordedAtMs }
 }

@@ -213,10 +213,11 @@ function whyNot(
   const isWaitedFor = ({ peer, state }: ReportedHolder) =>
     state === 'failing' || (state === 'away' && !presence.isGone(peer))
   const reason = holders.find(isWaitedFor)
-  if (reason?.state === 'away')
-    return away(
-      `${reason.peer} is ${presence.sleeps(reason.peer) ? 'offline (it is often off)' : 'offline'}; if it stays offline, another machine gets a copy`,
+  const awaiting = (peer: PeerId) =>
+    away(
+      `${peer} is ${presence.sleeps(peer) ? 'offline (it is often off)' : 'offline'}; if it stays offline, another machine gets a copy`,
     )
+  if (reason?.state === 'away') return awaiting(reason.peer)
   if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
   // Nothing is in the way if there are enough targets and one is fetching or has been asked to. Otherwise a lack of
   // space is reported, even though full members will be asked again later.
@@ -233,6 +234,11 @@ function whyNot(
   }
   const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
   if (seen >= Math.min(copies, possible)) return possible >= copies ? undefined : onAll
+
+  // A target that has only just gone is not yet replaced, although other members may be online.
+  const absent = plan.target.find((peer) => !presence.seesPeer(peer))
+  if (absent && possible > plan.target.length) return awaiting(absent)
+
   return away(
     `${wantedText(copies)}, but only ${seen} of the ${possible} machines that can hold a copy ${seen === 1 ? 'is' : 'are'} online`,
   )

@@ -50,6 +50,25 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
   return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })
 }
 
+/** True if an ungrouped pin would get other holders once all members are online, have room and answer. */
+export function isDisplaced({ membership, presence }: ClusterState, { key, pin }: TrackedPin): boolean {
+  const standing = (peer: PeerId): Standing => {
+    const gone = presence.isGone(peer)
+    const unfit = (membership.member(peer)?.capacity ?? 0) < pin.sizeBytes
+    return { holds: !gone && pin.holders.includes(peer), gone, left: presence.hasLeft(peer), full: false, unfit }
+  }
+
+  const { toAdd, toRemove } = planOnRing({
+    named: pin.holders,
+    copies: copiesOf(pin),
+    standing,
+    sees: true,
+    candidates: (most) => walkOfPin(membership.view(), key, pin, most),
+    offloaders: offloadersOf(pin),
+  })
+  return toAdd.length + toRemove.length > 0
+}
+
 /** The first `most` members in the placement order of an ungrouped pin. */
 export function walkOfPin(
   view: View,

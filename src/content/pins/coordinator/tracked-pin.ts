@@ -128,6 +128,11 @@ export function noteAnswer(
   })
 }
 
+/** Gives a dormant pin the answer that a member's summary implies. */
+export function noteClaim(tracked: TrackedPin, peer: PeerId, answer: HolderAnswer): void {
+  answersOf(tracked).set(peer, answer)
+}
+
 /**
  * Marks a small pin as queued at a member, which will report when it is done. Call it only if no report overtook the
  * answer; otherwise no further report may come.

@@ -12,10 +12,11 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { TableOperation } from '../../../core/ports.ts'
 import type { Rights } from '../../../core/rights.ts'
 import type { NamedRoots, Reason } from '../../../core/roots.ts'
+import { rowAfter, rowsBelow } from '../../../core/rows.ts'
 import { compareManifests } from '../groups/manifest.ts'
 import { isOfPin, type Pin, prefixOfSet } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
-import { type CustodyEntry, entries, type Observed, observations, rowsBelow, wholeMs } from './formats.ts'
+import { type CustodyEntry, entries, type Observed, observations, wholeMs } from './formats.ts'
 import { SnapshotJournal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 import { compareRanks, isSafeMove, observe, rankOf } from './rules.ts'
@@ -83,8 +84,10 @@ export class Custody {
     return bytes && observations.decode(bytes)
   }
 
-  observedKeys(): string[] {
-    return Array.from(this.#deps.table.range(rowsBelow(observedPrefix)), ([row]) => row.slice(observedPrefix.length))
+  observedKeys(keyPrefix: string, { after, limit }: { after?: string | undefined; limit?: number } = {}): string[] {
+    const { from, to } = rowsBelow(observedPrefix + keyPrefix)
+    const bounds = { from: after === undefined ? from : rowAfter(observedPrefix + after), to, ...(limit && { limit }) }
+    return Array.from(this.#deps.table.range(bounds), ([row]) => row.slice(observedPrefix.length))
   }
 
   /** Lists the entries. `of` limits them to one record or one set. */

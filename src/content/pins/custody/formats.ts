@@ -112,10 +112,4 @@ export const endedKey = (set: string): string => `${releasePrefix}ended/${set}`
 /** The key of the retention period that members claim. Any member can write it, so only its longest value counts. */
 export const claimedPeriodKey = (set: string): string => `period/${set}`
 
-/** The range of a table's rows that start with a prefix. */
-export const rowsBelow = (prefix: string): { from: string; to: string } => ({
-  from: prefix,
-  to: prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1),
-})
-
 export const wholeMs = (ms: number): number => Math.min(Math.max(0, Math.round(ms)), Number.MAX_SAFE_INTEGER)

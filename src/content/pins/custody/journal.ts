@@ -2,10 +2,12 @@
 // by this machine's clock, during which a group had one subject. Spans are reported as `Snapshot`s, which are unrelated
 // to those that users take. The journal also records *absences*, when this machine was out of touch and may have missed
 // states.
+
 import type { Table, TableOperation } from '../../../core/ports.ts'
+import { rowsBelow } from '../../../core/rows.ts'
 import { prefixOfSet } from '../pin.ts'
 import type { Snapshot } from '../retention.ts'
-import { durations, type Rank, rowsBelow, type Span, spans } from './formats.ts'
+import { durations, type Rank, type Span, spans } from './formats.ts'
 import { custodyTimes } from './limits.ts'
 import { compareRanks, spansBoundary } from './rules.ts'
 

@@ -5,10 +5,12 @@
 import { sentenceOf } from '../../../base/errors.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import { acceptPartial, requireConclusive } from '../../../core/inconclusive.ts'
+import { limits } from '../../../core/limits.ts'
+import { rowsBelow } from '../../../core/rows.ts'
 import { counted } from '../../../core/units.ts'
 import type { GroupsContext } from '../groups/groups.ts'
 import { LockExpiry } from '../locks/expiry.ts'
-import { isGroupKey, isOfPin, setOfKey } from '../pin.ts'
+import { groupPrefix, isGroupKey, isOfPin, pinPrefix, setOfKey } from '../pin.ts'
 import {
   claimedPeriodKey,
   durations,
@@ -16,7 +18,6 @@ import {
   periods,
   releasePrefix,
   releases,
-  rowsBelow,
   statedPeriodKey,
   wholeMs,
 } from './formats.ts'
@@ -33,6 +34,7 @@ export class CustodySweeper implements Worker, Disposable {
   readonly #stops: (() => void)[]
   readonly #locks: LockExpiry
   #isWatching = false
+  #lastPin: string | undefined
   #sweptAtMs = Number.NEGATIVE_INFINITY
   #wake = (): void => {}
 
@@ -71,7 +73,11 @@ export class CustodySweeper implements Worker, Disposable {
     if (custody.isActive && presence.counted.seen > 1) await custody.journal.notePresence(nowMs, { isIdle })
     if (!isIdle && Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs) {
       await this.#observeAll()
-      const keys = custody.observedKeys()
+      const keys = [
+        ...custody.observedKeys(groupPrefix),
+        ...custody.entries().map(({ key }) => key),
+        ...this.#somePins(),
+      ]
       for (const key of keys) this.#due.add(key)
       await this.#forgetFolders(new Set(keys.filter(isOfFolder).map(setOfKey)))
       this.#sweptAtMs = nowMs
@@ -104,7 +110,14 @@ export class CustodySweeper implements Worker, Disposable {
     this.#stops.push(records.watch(releasePrefix, onRelease))
   }
 
-  /** Passes every local copy to `custody.observe`, including those made while all members were admins. */
+  /** The next slice of the observed pins. Those without an entry only have to be forgotten at some time. */
+  #somePins(): string[] {
+    const keys = this.#deps.custody.observedKeys(pinPrefix, { after: this.#lastPin, limit: limits.rowsInMemoryMax })
+    this.#lastPin = keys.length === limits.rowsInMemoryMax ? keys.at(-1) : undefined
+    return keys
+  }
+
+  /** Passes the copies in memory to `custody.observe`, including those made while all members were admins. */
   async #observeAll(): Promise<void> {
     const { custody, holdings } = this.#deps
     await Promise.all([
@@ -155,7 +168,7 @@ export class CustodySweeper implements Worker, Disposable {
         room.collect()
       }
     }
-    await custody.forgetIfUnused(key, () => Boolean(holdings.get(key) ?? holdings.ownPin(key)))
+    await custody.forgetIfUnused(key, () => holdings.hasCopy(key))
   }
 
   /** Reads a folder's retention period. The values are also stored locally, because a member can delete a record. */

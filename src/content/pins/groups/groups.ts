@@ -22,7 +22,7 @@ import { pinLimits } from '../limits.ts'
 import type { HeldRevision } from '../messages.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf, prefixOfSet } from '../pin.ts'
 import type { PinRecord, PinsSettings, Sealing } from '../ports.ts'
-import { askForProof, randomSample } from '../proof.ts'
+import { askForProof, randomSamples } from '../proof.ts'
 import { isJustified, type Justification } from '../safety/deletion.ts'
 import type { GroupState } from '../verdict.ts'
 import { groupLimits, groupTimes } from './limits.ts'
@@ -176,8 +176,9 @@ export class Groups {
 
   /** True if a member passes an audit of random blocks below a root now. For content that no group lists. */
   async proves(peer: PeerId, root: CID, { signal }: Abortable): Promise<boolean> {
-    const samples = Array.from({ length: pinLimits.audited }, () => randomSample(this.#deps, root, [peer], signal))
-    return (await askForProof(this.#deps, peer, await Promise.all(samples), signal)) === 'proven'
+    const drawing = Array.from({ length: pinLimits.audited }, () => randomSamples(this.#deps, root, [peer], signal))
+    const leaves = (await Promise.all(drawing)).map(([last]) => last!)
+    return (await askForProof(this.#deps, peer, leaves, signal)) === 'proven'
   }
 
   /** Asks this peer, then the members in `first`, then all other online members, until each block is found. */

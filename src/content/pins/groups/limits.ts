@@ -11,6 +11,8 @@ export const groupLimits = {
   bytesMin: 2 * MiB,
   /** A group is at most 1/N of the median member's capacity (or `bytesMin`), so that little space is left unusable. */
   partsOfMember: 16,
+  /** The size, in groups, up to which a root that extends an earlier pin stays whole (../series.ts). */
+  groupsPerSeries: 16,
   /** Entries per manifest page, and pages per shelf. An append rewrites one of each, about 3.5 KB with the root. */
   fanOut: 32,
   /** Pages that are fetched at a time. */

@@ -16,10 +16,11 @@ interface Batch {
   signal: AbortSignal
 }
 
+/** Returns true if every block was read or received. */
 export async function fetchBatch(
   { store, fetcher, holdings, room }: Context,
   { replicas, sources, isAborted, signal }: Batch,
-): Promise<void> {
+): Promise<boolean> {
   const sizeBytes = replicas.reduce((sum, replica) => sum + replica.sizeBytes, 0)
   if (room.verdict(sizeBytes) !== 'fits')
     throw new PinsError('NO_ROOM', 'there may be no space for the whole batch of pins')
@@ -36,11 +37,13 @@ export async function fetchBatch(
   const options = { hints: sources, background: true, patienceMs: smallPins.patienceMs, signal, onProgress }
   await using session = fetcher.session(roots[0]!, lease, options)
   // Received blocks are verified on arrival. Local blocks are reread, since they may be corrupt.
-  await session.fetchAll(roots, { rereads: true, signal: controller.signal })
+  using shortcuts = store.whole?.shortcuts({ isHeld: true })
+  await session.fetchAll(roots, { rereads: true, shortcuts, signal: controller.signal })
   controller.signal.throwIfAborted()
   const completing = replicas.filter((replica) => !isAborted(replica)).map((replica) => holdings.complete(replica))
   // Wait for all completions before throwing the error of any, because the lease must last until every root is durable.
   await Promise.allSettled(completing)
   await Promise.all(completing)
   if (replicas.every(({ isHeld }) => isHeld)) reservation.keep()
+  return !shortcuts?.wereTaken
 }

@@ -1,5 +1,6 @@
 // One attempt to complete this machine's copy (replica) of a pin or group. Blocks that this machine already stores for
-// other pins need no extra space. For a group, only the blocks that were added since the last verified revision are
+// other pins need no extra space, and are not read again if they were verified for another replica since the last
+// damage (src/content/store/whole-dags.ts). For a group, only the blocks that were added since the last verified revision are
 // fetched or read. If the store has lost blocks, the group's older blocks are also checked for presence.
 
 import type { CID } from 'multiformats/cid'
@@ -10,12 +11,13 @@ import { limits } from '../../../core/limits.ts'
 import type { PeerInfo } from '../../../core/peer.ts'
 import type { FetchSession, Lease } from '../../../core/ports.ts'
 import { formatSize } from '../../../core/units.ts'
+import { walkBlocks } from '../../../core/walk.ts'
 import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { bytesOf, compareManifests, readManifest } from '../groups/manifest.ts'
 import { isOfPin } from '../pin.ts'
 import type { Entry } from '../ports.ts'
-import { randomLeaf } from '../proof.ts'
+import { randomDescent } from '../proof.ts'
 import type { Reservation } from '../room.ts'
 import { noRoom } from './decide.ts'
 import type { Replica } from './holdings.ts'
@@ -62,21 +64,23 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   }
   await using session = fetcher.session(cid, lease, { hints: attempt.sources(), background: true, signal, onProgress })
   const options = { signal: controller.signal }
+  const rereads = !replica.isHeld
+  using shortcuts = store.whole?.shortcuts({ isHeld: rereads })
   try {
     // Check one random block: that reveals widespread corruption, and reading every replica in full would take too
     // long.
-    if (replica.isHeld) await randomLeaf(deps, { cid }, (block) => session.get(block, options))
-    await session.fetchDag(cid, options)
-    // Received blocks were verified on arrival. Reread the blocks that were already here, which may be corrupt.
-    if (!replica.isHeld && session.report().bytes < replica.sizeBytes)
-      await session.fetchDag(cid, { ...options, rereads: true })
+    if (replica.isHeld) await randomDescent(deps, cid, (block) => session.get(block, options))
+    // Received blocks are verified on arrival. Reread the blocks that were already here, which may be corrupt.
+    await session.fetchDag(cid, { ...options, rereads, shortcuts })
+    // A block was found missing, so others may be corrupt.
+    if (!rereads && !replica.isHeld) await session.fetchDag(cid, { ...options, rereads: true })
     controller.signal.throwIfAborted()
   } catch (error) {
     if (!controller.signal.aborted && !replica.wasHeld)
       await holdings.keepPartial(replica, cid).catch(logged(deps.log, 'keep a partial copy'))
     throw error
   }
-  const wasRead = !replica.isHeld
+  const wasRead = !replica.isHeld && !(rereads && shortcuts?.wereTaken)
   await holdings.complete(replica)
   if (replica.isHeld) reservation.keep()
   attempt.onComplete(wasRead)
@@ -86,12 +90,17 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
  * The space that a pin needs. If space is short, blocks already held for other pins are subtracted, which requires
  * fetching the DAG's nodes but not its leaves.
  */
-async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: Attempt, lease: Lease): Promise<number> {
+async function newBytesOf(deps: Context, attempt: Attempt, lease: Lease): Promise<number> {
+  const { store, fetcher, measure, room } = deps
   const { replica, signal } = attempt
   if (room.verdict(replica.sizeBytes) === 'fits') return replica.sizeBytes
   // Fetch the nodes under a separate lease, so that they do not count as held if the pin is refused.
   using looking = store.lease(`look at ${replica.cid}`)
   await using session = fetcher.session(replica.cid, looking, { hints: attempt.sources(), background: true, signal })
+
+  const mostBytes = replica.pin.series && (await extensionBytesOf(deps, attempt, session))
+  if (mostBytes !== undefined && room.verdict(mostBytes) === 'fits') return mostBytes
+
   await using writer = store.writer(lease)
   let nodeBytes = 0
   const reader = {
@@ -110,6 +119,20 @@ async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: A
   const bytes = await measure(replica.cid, { reader, signal })
   await writer.flush({ signal })
   return replica.sizeBytes - (bytes - nodeBytes)
+}
+
+/** The most space that a pin needs beyond the DAGs that are known to be held. Only its new nodes are read. */
+async function extensionBytesOf(deps: Context, { replica, signal }: Attempt, session: FetchSession): Promise<number> {
+  const { store } = deps
+  let mostBytes = 0
+  const count = (cid: CID): undefined => {
+    if (store.heldSizeOf(cid) === 0) mostBytes += store.sizeOf(cid) ?? limits.blockBytesMax
+  }
+
+  const readable = { has: () => true, get: (cid: CID) => session.get(cid, { signal }) }
+  const skips = (node: CID): boolean => store.whole?.has(node, { isHeld: true }) === true
+  await walkBlocks({ ...deps, readable }, replica.cid, count, { skips, signal })
+  return mostBytes
 }
 
 export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void> {

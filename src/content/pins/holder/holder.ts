@@ -12,6 +12,7 @@ import type { Lease } from '../../../core/ports.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { times } from '../../../core/times.ts'
 import { counted, formatSize } from '../../../core/units.ts'
+import { BacklogGate } from '../backlog-gate.ts'
 import type { Context } from '../context.ts'
 import { DiskWatch } from '../disk-watch.ts'
 import { PinsError } from '../errors.ts'
@@ -19,7 +20,7 @@ import { groupLimits, groupTimes } from '../groups/limits.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import { LossCheck } from '../loss-check.ts'
 import type { HolderProgress, HoldRequest, KeyedProgress } from '../messages.ts'
-import { decodePinOf, isOfPin, setOfKey } from '../pin.ts'
+import { decodePinOf, isOfPin, isWanted, setOfKey } from '../pin.ts'
 import type { Reservation } from '../room.ts'
 import { oldestTrash } from '../trash.ts'
 import {
@@ -63,6 +64,12 @@ export class Holder extends WakeableWorker {
   /** By folder, the monotonic time of the first request for one of its groups. */
   readonly #firstAskedAtMs = new Lru<string, number>(pinLimits.holdRefusalsMax)
   readonly #obstacles = new HoldObstacles((keys) => void (this.#isClosed || this.#retry(keys)))
+  /** The keys of the hold requests that are being answered. */
+  readonly #accepting = new Set<string>()
+  /** The running check of the dormant replicas, which follows that of the others. */
+  #dormantCheck: AsyncGenerator<string[]> | undefined
+  readonly #gate: BacklogGate
+  #trimmedAtMs = Number.NEGATIVE_INFINITY
   #queuedAtMs = Number.NEGATIVE_INFINITY
   #withdrawals = Promise.resolve()
   #cancelRecheck: (() => void) | undefined
@@ -76,6 +83,9 @@ export class Holder extends WakeableWorker {
     this.queue = new FetchQueue({ seesPeer, stateOf: (replica) => this.stateOf(replica) }, concurrency)
     this.losses = new LossCheck(deps, (broken) => this.#withdraw(broken))
     this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
+    this.#gate = new BacklogGate(deps.clock)
+    deps.holdings.residency.onCrowded = () => this.wake()
+    deps.holdings.residency.keepWhile((key) => this.#isInUse(key))
   }
 
   status(): string {
@@ -101,12 +111,15 @@ export class Holder extends WakeableWorker {
 
   /** Answers a coordinator's request. It never rejects, so one pin cannot fail the others in its message. */
   async hold(request: HoldRequest): Promise<HolderProgress> {
+    this.#accepting.add(request.key)
     try {
       return await this.#accept(request)
     } catch (error) {
       const isFull = codeOf(error) === 'STORE_FULL'
       if (isFull) this.diskWatch.add(request.key, 0)
       return { state: isFull ? 'full' : 'failing', doneBytes: 0, why: sentenceOf(error), root: undefined }
+    } finally {
+      this.#accepting.delete(request.key)
     }
   }
 
@@ -122,8 +135,7 @@ export class Holder extends WakeableWorker {
    * Call when a disk has gone or returned. Restarts all fetches, which may be waiting for blocks that are here again.
    */
   restartFetches(): void {
-    for (const replica of this.#deps.holdings.all())
-      if (!replica.isHeld) this.#restart(replica, 'a disk has gone or returned')
+    for (const replica of this.#deps.holdings.open()) this.#restart(replica, 'a disk has gone or returned')
     this.#obstacles.retry()
     this.wake()
   }
@@ -131,7 +143,12 @@ export class Holder extends WakeableWorker {
   /** Checks every replica for missing blocks, and fetches them. */
   recheckAll(): void {
     this.#storeRecheck(true)
+    this.#deps.store.whole?.forget()
     for (const replica of this.#deps.holdings.all()) this.#recheck(replica)
+    if (!this.#deps.holdings.hasDormant) return
+
+    this.#dormantCheck = this.losses.unsoundDormant()
+    this.wake()
   }
 
   /** Runs `recheckAll` after a delay, so that a series of lost blocks causes only one check. */
@@ -160,7 +177,10 @@ export class Holder extends WakeableWorker {
   }
 
   async step(): Promise<StepResult> {
+    const hasChecked = this.#dormantCheck !== undefined && (await this.#checkDormant(this.#dormantCheck))
     const nowMs = this.#deps.clock.monotonicMs()
+    this.#trim(nowMs)
+
     if (this.#running.size >= this.queue.slots) return { next: 'later', delayMs: pinTimes.holdPollMs }
     if (this.queue.isEmpty || nowMs - this.#queuedAtMs >= pinTimes.holdQueueMs) this.#fillQueue(nowMs)
     while (this.#running.size < this.queue.slots && !this.#isClosed) {
@@ -170,7 +190,10 @@ export class Holder extends WakeableWorker {
       if (due.length > 1) this.#startBatch(due)
       else if (due[0]) this.#start(due[0])
     }
-    if (this.#toRecheck.size === 0 && this.#fetching.size === 0 && !this.#cancelRecheck) this.#storeRecheck(false)
+    const isChecking = this.#toRecheck.size > 0 || this.#cancelRecheck || this.#dormantCheck
+    if (!isChecking && this.#fetching.size === 0) this.#storeRecheck(false)
+    if (this.#dormantCheck) return { next: 'later', delayMs: hasChecked ? pinTimes.slicePauseMs : pinTimes.holdQueueMs }
+
     const isBusy = this.#running.size >= this.queue.slots
     return { next: 'later', delayMs: isBusy ? pinTimes.holdPollMs : this.#untilNextMs(nowMs) }
   }
@@ -181,6 +204,31 @@ export class Holder extends WakeableWorker {
     this.#cancelRecheck?.()
     for (const replica of this.#fetching.keys()) this.#abort(replica, 'this peer is stopping')
     await Promise.all([...this.#running, this.losses[Symbol.asyncDispose]()])
+  }
+
+  /** Checks one slice, unless the earlier ones have left too much to do. Returns true if it has. */
+  async #checkDormant(check: AsyncGenerator<string[]>): Promise<boolean> {
+    const { holdings } = this.#deps
+    if (this.losses.isRunning || !this.#gate.admits(this.#toRecheck.size + holdings.openCount)) return false
+
+    const slice = await check.next()
+    if (slice.done && this.#dormantCheck === check) this.#dormantCheck = undefined
+    if (!slice.done) for (const replica of slice.value.flatMap((key) => holdings.get(key) ?? [])) this.#recheck(replica)
+    return true
+  }
+
+  #trim(nowMs: number): void {
+    const { holdings } = this.#deps
+    if (!holdings.residency.isCrowded && nowMs - this.#trimmedAtMs < pinTimes.holdQueueMs) return
+
+    this.#trimmedAtMs = nowMs
+    holdings.trim()
+  }
+
+  #isInUse(key: string): boolean {
+    const { replica } = this.#deps.holdings.peek(key)
+    const isBusy = replica !== undefined && (this.#fetching.has(replica) || this.#toRecheck.has(replica))
+    return isBusy || this.#accepting.has(key)
   }
 
   async #accept({ key, pin: bytes, others, from, again }: HoldRequest): Promise<HolderProgress> {
@@ -290,6 +338,7 @@ export class Holder extends WakeableWorker {
     const { holdings, log } = this.#deps
     const claimed = replicas.filter(({ isHeld }) => isHeld)
     if (claimed.length === 0) return await this.#withdrawals
+    this.#deps.store.whole?.forget()
     for (const replica of claimed) this.#update(replica, { doneBytes: 0 })
     const storing = Promise.all(claimed.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
       log.debug(`could not mark damaged copies as incomplete on disk: ${sentenceOf(error)}`),
@@ -358,13 +407,16 @@ export class Holder extends WakeableWorker {
       signal: stop.signal,
     }
     const running = fetchBatch(this.#deps, batch)
+      .then((wasRead) => {
+        if (wasRead) for (const replica of replicas) this.#update(replica, { readAtMs: clock.monotonicMs() })
+      })
       .catch((error: unknown) =>
         log.debug(`a batch of ${replicas.length} pins failed; fetching them one by one: ${sentenceOf(error)}`),
       )
       .finally(() => {
         for (const replica of replicas) {
           this.#fetching.delete(replica)
-          this.#update(replica, replica.isHeld ? { readAtMs: clock.monotonicMs() } : { isAlone: true })
+          if (!replica.isHeld) this.#update(replica, { isAlone: true, readAtMs: Number.NEGATIVE_INFINITY })
         }
         void this.#report(replicas.filter(({ isHeld }) => isHeld))
         this.#running.delete(running)
@@ -460,10 +512,14 @@ export class Holder extends WakeableWorker {
    * custody is active; otherwise a member could destroy content by removing its pin and then filling its holders.
    */
   async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
-    const { room, custody } = this.#deps
+    const { room, custody, holdings } = this.#deps
     const trash =
       needBytes > room.capacity || custody.isActive ? [] : await oldestTrash(this.#deps, needBytes, { signal })
-    for (const replica of trash) await this.release(replica, { kind: 'ended' })
+    for (const { key } of trash) {
+      // The replica may have become dormant, or been requested again, while the records were read.
+      const replica = holdings.get(key)
+      if (replica && !isWanted(replica.pin)) await this.release(replica, { kind: 'ended' })
+    }
     if (trash.length > 0) room.collect()
     return trash.length > 0
   }

@@ -4,14 +4,19 @@
 //
 // An ungrouped pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its
 // last complete revision. `KEY/partial` names what has arrived of a copy that could not be completed.
+//
+// Beyond a limit, complete copies of ungrouped pins are *dormant*: only their rows exist. Asking for one by its key loads
+// it, and both copies of a key are loaded and unloaded together.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { logged } from '../../../base/failures.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { Deferrable, TableOperation } from '../../../core/ports.ts'
+import type { Deferrable, PreparedRows, TableOperation } from '../../../core/ports.ts'
 import {
   type NamedRoots,
   type Reason,
@@ -20,8 +25,10 @@ import {
   releasesOf,
   superseded,
 } from '../../../core/roots.ts'
+import { rowsBelow } from '../../../core/rows.ts'
+import { SummarizedTable } from '../../../core/summary/summarized-table.ts'
+import { digestBytes } from '../../../core/summary/tally.ts'
 import type { Custody } from '../custody/custody.ts'
-import { rowsBelow } from '../custody/formats.ts'
 import type { Locks } from '../locks/locks.ts'
 import type { HeldRevision } from '../messages.ts'
 import {
@@ -38,10 +45,25 @@ import {
   pinPrefix,
   repinnedPrefix,
   replicaPrefix,
+  unpinnedPrefix,
 } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
 import { isSmall } from '../small-pins.ts'
+import { atStartMs } from '../summary.ts'
+import {
+  copyKinds,
+  copyRules,
+  decodeReplicaRow,
+  keyOfRow,
+  keysWithCopies,
+  mayOwnBeDormant,
+  mayReplicaBeDormant,
+  ownRowOf,
+  type ReplicaRow,
+  replicaRowOf,
+} from './copy-rows.ts'
+import { Residency } from './residency.ts'
 
 /** A pin or group that this machine holds or is fetching. */
 export interface Replica {
@@ -74,7 +96,8 @@ export interface PendingRequest {
   readonly hadRoot: boolean
 }
 
-type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots' | 'log'> & {
+type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots' | 'log' | 'clock'> & {
+  rowsInMemory?: number | undefined
   named: NamedRoots
   self: PeerId
   custody?: Custody
@@ -86,6 +109,9 @@ const recheckRow = 'doubted'
 const partialSuffix = '/partial'
 
 export class Holdings {
+  /** Every write of a copy's row goes through it. The caller must run it as a worker. */
+  readonly rows: SummarizedTable
+  readonly residency: Residency
   readonly #deps: HoldingsDeps
   readonly #replicas = new Map<string, Replica>()
   readonly #groups = new Set<Replica>()
@@ -99,29 +125,51 @@ export class Holdings {
   readonly #leaving = new Set<GuardedCopy>()
   readonly #turns = new TurnsByKey<string>()
   readonly #bytes = { held: 0, open: 0, broken: 0 }
+  /** The complete replicas that are not in memory. */
+  readonly #dormant: { count: number; sizeBytes: number }
+  #hasDormant: boolean
+  /** The dormant replicas that lack a block, although their rows say that they are complete. */
+  readonly #broken = new Set<string>()
 
-  private constructor(deps: HoldingsDeps) {
+  private constructor(deps: HoldingsDeps, rows: SummarizedTable) {
+    const below = (prefix: string): [string, Uint8Array][] =>
+      Array.from(rows.range(rowsBelow(prefix)), ([row, bytes]) => [row.slice(prefix.length), bytes])
+    const most = deps.rowsInMemory ?? limits.rowsInMemoryMax
     this.#deps = deps
-    const rows = (prefix: string): [string, Uint8Array][] =>
-      Array.from(deps.table.range(rowsBelow(prefix)), ([row, bytes]) => [row.slice(prefix.length), bytes])
-    for (const [key, bytes] of rows(ownPrefix)) this.#own.set(key, decodePin(bytes))
-    for (const [key, bytes] of rows(replicaPrefix)) this.#add(this.#decode(key, bytes))
-    for (const [id, bytes] of rows(pendingPrefix)) {
+    this.rows = rows
+    this.residency = new Residency(most)
+
+    for (const [id, bytes] of below(pendingPrefix)) {
       const [key, before, hadRoot] = decode(bytes) as [string, Uint8Array | null, boolean]
       this.#interrupted.set(id, { key, id, before: before ? decodePin(before) : undefined, hadRoot })
     }
-
-    const repinned = rows(repinnedPrefix).map(([cid]) => CID.parse(cid))
+    const repinned = below(repinnedPrefix).map(([cid]) => CID.parse(cid))
     this.#repinned = Map.groupBy(repinned, pinKey)
+
+    const [held, removed, own] = [copyKinds.held, copyKinds.removed, copyKinds.own].map((one) =>
+      rows.tally.totalOf(one),
+    )
+    this.#dormant = { count: held!.count + removed!.count, sizeBytes: held!.sizeBytes + removed!.sizeBytes }
+    this.#hasDormant = rows.isStored && Math.max(this.#dormant.count, own!.count) > most
+
+    for (const key of this.#initialKeys()) this.#read(key)
   }
 
-  /** Loads the copies, and repairs mismatches of rows and roots: before 0.4.0 a crash could separate them. */
+  /** Loads the copies, and repairs mismatches of rows and roots, as after a crash before 0.4.0 or an offline unpin. */
   static async open(deps: HoldingsDeps): Promise<Holdings> {
     const { table, roots, named } = deps
-    const holdings = new Holdings(deps)
+    const rows = await SummarizedTable.open(deps, { ...copyRules, storedFrom: deps.rowsInMemory })
+    const holdings = new Holdings(deps, rows)
+
     const rootless = holdings.ownKeys().filter((key) => !roots.has(cidOfKey(key)))
     for (const key of rootless) holdings.#own.delete(key)
-    await table.write(rootless.map((key) => ({ delete: ownPrefix + key })))
+    const unpinned = Array.from(table.range(rowsBelow(unpinnedPrefix)), ([row]) => row)
+    await rows.write([
+      ...rootless.map((key) => ownRowOf(key, undefined)),
+      ...unpinned.flatMap((row) => holdings.get(keyOfRow(row)) ?? []).map(rowOf),
+      ...unpinned.map((row) => ({ delete: row })),
+    ])
+
     const names = [...named.names(groupPrefix), ...named.names(pinPrefix)]
     const rowless = names.filter((name) => !holdings.get(name.replace(partialSuffix, '')))
     await named.release(rowless, { kind: 'leftover' })
@@ -131,9 +179,19 @@ export class Holdings {
     return holdings
   }
 
+  /** False as long as every copy has been in memory. */
+  get hasDormant(): boolean {
+    return this.#hasDormant
+  }
+
   /** Bytes of the complete replicas, as if no block were in two of them. */
   get heldBytes(): number {
-    return this.#bytes.held
+    return this.#bytes.held + this.#dormant.sizeBytes
+  }
+
+  /** The part of `heldBytes` that is in dormant replicas. */
+  get dormantBytes(): number {
+    return this.#dormant.sizeBytes
   }
 
   /** Like `heldBytes`, for the incomplete replicas. */
@@ -147,9 +205,14 @@ export class Holdings {
   }
 
   get size(): number {
-    return this.#replicas.size
+    return this.#replicas.size + this.#dormant.count
   }
 
+  get openCount(): number {
+    return this.#incomplete.size
+  }
+
+  /** The replicas in memory. */
   all(): Iterable<Replica> {
     return this.#replicas.values()
   }
@@ -163,8 +226,84 @@ export class Holdings {
     return this.#incomplete
   }
 
+  load(key: string): void {
+    if (this.isDormant(key)) this.#read(key)
+  }
+
   get(key: string): Replica | undefined {
+    this.load(key)
     return this.#replicas.get(key)
+  }
+
+  /** The copies under a key, without loading them. Those of a dormant key are only for reading. */
+  peek(key: string): { replica: Replica | undefined; own: Pin | undefined } {
+    if (!this.isDormant(key)) return { replica: this.#replicas.get(key), own: this.#own.get(key) }
+
+    const { replica, own } = this.#rowsOf(key)
+    return { replica: replica && this.#replicaFrom(key, replica), own }
+  }
+
+  hasCopy(key: string): boolean {
+    return this.#replicas.has(key) || this.#own.has(key) || this.isDormant(key)
+  }
+
+  isDormant(key: string): boolean {
+    if (!this.#hasDormant || isGroupKey(key) || this.#isInMemory(key)) return false
+
+    return this.rows.get(replicaPrefix + key) !== undefined || this.rows.get(ownPrefix + key) !== undefined
+  }
+
+  isDormantReplica(root: CID): boolean {
+    if (!this.#hasDormant) return false
+
+    const key = pinKey(root)
+    return !this.#isInMemory(key) && this.rows.get(replicaPrefix + key) !== undefined
+  }
+
+  /**
+   * In slices, the keys of all ungrouped pins with a copy, if any may be dormant. A pass over all copies handles those
+   * in memory first, and then these.
+   */
+  *storedKeys(): Generator<string[]> {
+    if (this.#hasDormant) yield* keysWithCopies(this.rows)
+  }
+
+  /** The dormant replicas whose pins were removed, by the time at which they leave the trash. */
+  *dormantTrash(): Generator<{ key: string; endMs: number }> {
+    if (!this.#hasDormant) return
+
+    for (const { row, dueMs } of this.rows.due(atStartMs + 1))
+      if (this.isDormant(keyOfRow(row))) yield { key: keyOfRow(row), endMs: dueMs }
+  }
+
+  /** For each partition, the digest of the complete replicas of wanted pins, and with `hasOwn` of the own copies too. */
+  digests(partitions: readonly number[], { hasOwn }: { hasOwn: boolean }): Buffer {
+    const digests = this.rows.tally.digestsOf(hasOwn ? [copyKinds.held, copyKinds.own] : [copyKinds.held], partitions)
+
+    // The row of a damaged replica may still say that it is complete, as on a disk that refuses writes.
+    const damaged = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
+    const spoiled = new Set([...damaged.map(({ key }) => key), ...this.#broken].map((key) => partitionOf(key)))
+    for (const [index, partition] of partitions.entries())
+      if (spoiled.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
+    return digests
+  }
+
+  /** Makes a dormant replica incomplete without loading it. It does nothing to one in memory. */
+  noteBroken(key: string): void {
+    if (this.isDormant(key)) this.#broken.add(key)
+  }
+
+  isNotedBroken(key: string): boolean {
+    return this.#broken.has(key)
+  }
+
+  get hasNotedBroken(): boolean {
+    return this.#broken.size > 0
+  }
+
+  /** Lets the copies beyond the limit become dormant. */
+  trim(): void {
+    this.residency.trim((key) => this.#unload(key))
   }
 
   /** False once the replica has been released, even if its key has a new replica. */
@@ -174,9 +313,16 @@ export class Holdings {
 
   /** The record as it was when the content was pinned here. */
   ownPin(key: string): Pin | undefined {
+    this.load(key)
     return this.#own.get(key)
   }
 
+  /** False if the own copy has been released or pinned again since `pin` was read. */
+  isOwn(key: string, pin: Pin | undefined): boolean {
+    return requestIds(this.peek(key).own) === requestIds(pin)
+  }
+
+  /** The keys of the own copies in memory. */
   ownKeys(): string[] {
     return [...this.#own.keys()]
   }
@@ -193,7 +339,7 @@ export class Holdings {
     const row = isGroupKey(key) && this.#replicas.has(key) && this.#deps.table.get(replicaPrefix + key)
     const manifest = row && this.#deps.named.kept(key)
     if (!manifest) return undefined
-    const { subject } = this.#decode(key, row).pin.group ?? {}
+    const { subject } = decodeReplicaRow(row).pin.group ?? {}
     return { manifest, subject: subject === undefined ? undefined : CID.parse(subject) }
   }
 
@@ -207,13 +353,9 @@ export class Holdings {
     return this.#deps.roots.has(cid) && !this.#leavingCopy(key)
   }
 
-  /** The roots that were pinned without a running peer: those without a replica or own copy, and repinned ones. */
-  unregistered(): CID[] {
-    return [...this.#deps.roots.list()].filter((cid) => this.isUnregistered(pinKey(cid)))
-  }
-
+  /** True for a root that was pinned without a running peer: it has no replica or own copy, or was repinned. */
   isUnregistered(key: string): boolean {
-    return this.#repinned.has(key) || !(this.#own.has(key) || this.#replicas.has(key) || this.#leavingCopy(key))
+    return this.#repinned.has(key) || !(this.hasCopy(key) || this.#leavingCopy(key))
   }
 
   repinned(key: string): readonly CID[] | undefined {
@@ -228,7 +370,7 @@ export class Holdings {
 
   copyUnder(name: string | CID): GuardedCopy | undefined {
     const key = typeof name === 'string' ? name : pinKey(name)
-    const replica = this.#replicas.get(key)
+    const { replica } = this.peek(key)
     return this.#leavingCopy(key) ?? (replica && guarded(replica))
   }
 
@@ -243,18 +385,20 @@ export class Holdings {
 
   /**
    * Returns the replica for a key, adding it if necessary. It is durable when this resolves, except for a small pin,
-   * which its coordinator requests again after a restart.
+   * which gets its row when it is complete: its coordinator requests it again after a restart.
    */
   async take(key: string, pin: Pin): Promise<Replica> {
-    const known = this.#replicas.get(key)
+    const known = this.get(key)
     if (known) {
       if (!known.isHeld && !pin.group) this.#change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
       return known
     }
     const replica = this.#replicaOf(key, pin)
     this.#add(replica)
+    if (isSmall(pin)) return replica
+
     try {
-      await this.#write(replica, undefined, { isDeferred: isSmall(pin) })
+      await this.#write(replica)
     } catch (error) {
       if (this.has(replica)) this.#remove(replica)
       throw error
@@ -265,6 +409,10 @@ export class Holdings {
   /** Updates a replica with a newer value of its record. This value is published again if the record is ever lost. */
   async noteRecord(replica: Replica, seen: Pin): Promise<void> {
     const { key, pin: before } = replica
+    // Custody has not seen a copy that was dormant when roles were introduced, and `seen` may be forged.
+    const { custody } = this.#deps
+    if (!before.group && custody?.tracks(key) && !custody.observed(key)) await custody.observe(key, before)
+
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
     // A change of a small pin's holders needs no write, because each hold request lists the sources.
     const ignored = { proven: undefined, ...(isSmall(pin) && { holders: [] }) }
@@ -273,7 +421,7 @@ export class Holdings {
     if (pin.group && pin.cid !== before.cid)
       this.#change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
     if (pin.group?.locks) await this.#turns.run(key, () => this.#applyLocks(replica, pin))
-    if (this.#deps.custody?.tracks(key)) await this.#deps.custody.observe(key, pin)
+    if (custody?.tracks(key)) await custody.observe(key, pin)
     // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
     if (isNew) await this.#write(replica, () => replica.isHeld || !replica.verified)
   }
@@ -290,7 +438,10 @@ export class Holdings {
       const [isNew, complete] = [!named.kept(key + partialSuffix)?.equals(root), alone && named.kept(key)]
       const edits: RootEdit[] = isNew ? [{ name: key + partialSuffix, root }] : []
       if (complete) edits.push({ name: key, root: complete, metadataOnly: true })
-      if (edits.length > 0) await named.change({ edits, reason: { kind: 'superseded', by: root } })
+      // A root without a row would be released at the next start.
+      const missing = isSmall(replica.pin) ? [rowOf(replica)] : []
+      const reason = { kind: 'superseded', by: root } as const
+      if (edits.length > 0) await this.#writeWith(missing, (rows) => named.change({ edits, rows, reason }))
       return isNew
     })
   }
@@ -300,7 +451,7 @@ export class Holdings {
    * group has a newer manifest by now, the older one is kept as verified and the replica stays incomplete.
    */
   complete(replica: Replica, pin = replica.pin): Promise<void> {
-    const [{ table, named, custody }, { key }] = [this.#deps, replica]
+    const [{ named, custody }, { key }] = [this.#deps, replica]
     const root = pin.group ? CID.parse(pin.cid) : replica.cid
     return this.#turns.run(key, async () => {
       if (!this.has(replica)) return
@@ -308,15 +459,16 @@ export class Holdings {
       const row = rowOf({ ...stored, isHeld: true, wasHeld: true })
       // Locks and custody must have seen the root before the row marks the copy complete.
       const isObserved = stored.pin.group?.locks !== undefined || custody?.tracks(key) === true
-      const rows = table.prepare(isObserved ? [] : [row])
       const edits = releasesOf([key + partialSuffix])
-      if (!pin.group) await this.#keepPin(root, { edits, rows, reason: superseded })
-      else
-        await named.change({ edits: [{ name: key, root }, ...edits], rows, reason: { kind: 'superseded', by: root } })
+      await this.#writeWith(isObserved ? [] : [row], (rows) =>
+        pin.group
+          ? named.change({ edits: [{ name: key, root }, ...edits], rows, reason: { kind: 'superseded', by: root } })
+          : this.#keepPin(root, { edits, rows, reason: superseded }),
+      )
       if (isObserved) {
         await this.#applyLocks(replica, root.equals(replica.cid) ? replica.pin : pin)
         await custody?.observe(key, pin, { isComplete: true })
-        await table.write([row])
+        await this.rows.write([row])
       }
       if (this.has(replica))
         this.#change(replica, { isHeld: root.equals(replica.cid), wasHeld: true, verified: pin.group && root })
@@ -349,10 +501,13 @@ export class Holdings {
   async addOwn(cid: CID, pin: Pin, pending: PendingRequest, writer?: RootsChange['writer']): Promise<void> {
     const [{ table, custody }, { key, id, before, hadRoot }] = [this.#deps, pending]
     const value = encode([key, before ? encodePin(before) : null, hadRoot])
-    const rows = table.prepare([ownRowOf(key, pin), { put: pendingPrefix + id, value }])
+    const operations = [ownRowOf(key, pin), { put: pendingPrefix + id, value }]
+    const keep = (rows: PreparedRows) => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer })
+    this.load(key)
+    this.#touch(key)
     this.#own.set(key, pin)
     try {
-      await this.#turns.run(key, () => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer }))
+      await this.#turns.run(key, () => this.#writeWith(operations, keep))
       if (custody?.tracks(key)) await custody.observe(key, pin)
     } catch (error) {
       if (table.get(pendingPrefix + id))
@@ -365,7 +520,7 @@ export class Holdings {
 
   /** Copies the placement fields of a pin's record to its own copy. */
   async notePlacement(key: string, { set, isBalanced }: Pin): Promise<void> {
-    const [own, { custody }] = [this.#own.get(key), this.#deps]
+    const [own, { custody }] = [this.ownPin(key), this.#deps]
     if (!own || (own.set?.id === set?.id && own.isBalanced === isBalanced)) return
     const pin = { ...own, set, isBalanced }
     this.#own.set(key, pin)
@@ -398,8 +553,9 @@ export class Holdings {
    */
   async withdraw({ key, id, before, hadRoot }: PendingRequest): Promise<void> {
     this.#interrupted.delete(id)
-    const own = this.#own.get(key)
+    const own = this.ownPin(key)
     if (!own) return
+    this.#touch(key)
     const requests = new Map(
       [...(before?.pinRequests ?? []), ...own.pinRequests].map((request) => [request.id, request]),
     )
@@ -414,8 +570,9 @@ export class Holdings {
 
   /** Releases an own copy. The root stays if there is a replica too. */
   async removeOwn(key: string, reason: Reason): Promise<void> {
-    const pin = this.#own.get(key)
+    const pin = this.ownPin(key)
     if (!pin) return
+    this.#touch(key)
     this.#own.delete(key)
     await this.#release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.#own.set(key, pin))
   }
@@ -425,17 +582,22 @@ export class Holdings {
    * memory, because a root without a copy would be taken for an import.
    */
   #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
-    const [{ table, roots, named }, { key }] = [this.#deps, copy]
+    const [{ roots, named }, { key }] = [this.#deps, copy]
     const [prefix, copies] = copy.kind === 'own' ? [ownPrefix, this.#own] : [replicaPrefix, this.#replicas]
     this.#leaving.add(copy)
     return this.#turns.run(key, async () => {
       try {
         if (copies.has(key)) return
-        const rows = table.prepare([{ delete: prefix + key }])
         const names = this.#replicas.has(key) ? [] : [key + partialSuffix, ...(isGroupKey(key) ? [key] : [])]
-        const change = { edits: releasesOf(names), rows, reason, subject: pinnedCidOf(copy.pin) }
+        const change = { edits: releasesOf(names), reason, subject: pinnedCidOf(copy.pin) }
         const isShared = this.#replicas.has(key) || this.#own.has(key) || this.#repinned.has(key)
-        await (isGroupKey(key) || isShared ? named.change(change) : roots.remove(cidOfKey(key), change))
+        // A root that stays for a small replica needs that replica's row, or it would be taken for an import.
+        const sharing = this.rows.get(replicaPrefix + key) ? undefined : this.#replicas.get(key)
+        await this.#writeWith([{ delete: prefix + key }, ...(sharing ? [rowOf(sharing)] : [])], (rows) =>
+          isGroupKey(key) || isShared
+            ? named.change({ ...change, rows })
+            : roots.remove(cidOfKey(key), { ...change, rows }),
+        )
       } catch (error) {
         if (!copies.has(key)) restore()
         throw error
@@ -461,9 +623,13 @@ export class Holdings {
     if (root) await this.#deps.locks?.keep({ key, pin, root, isHeld: !isPreferred })
   }
 
-  #write(replica: Replica, isDue = (): boolean => true, options?: Deferrable): Promise<void> {
+  #writeWith(operations: TableOperation[], commit: (rows: PreparedRows) => Promise<unknown>): Promise<void> {
+    return this.rows.writeWith(operations, (all) => commit(this.#deps.table.prepare(all)))
+  }
+
+  #write(replica: Replica, isDue = (): boolean => true): Promise<void> {
     return this.#turns.run(replica.key, async () => {
-      if (this.has(replica) && isDue()) await this.#deps.table.write([rowOf(replica)], options)
+      if (this.has(replica) && isDue()) await this.rows.write([rowOf(replica)])
     })
   }
 
@@ -471,18 +637,86 @@ export class Holdings {
   #writeOwn(key: string, more: TableOperation[]): Promise<void> {
     return this.#turns.run(key, () => {
       const isLeaving = this.#leaving.values().some((copy) => copy.key === key && copy.kind === 'own')
-      return this.#deps.table.write(isLeaving ? more : [ownRowOf(key, this.#own.get(key)), ...more])
+      return this.rows.write(isLeaving ? more : [ownRowOf(key, this.#own.get(key)), ...more])
     })
   }
 
-  #decode(key: string, bytes: Uint8Array): Replica {
+  #initialKeys(): Set<string> {
+    const keysBelow = (prefix: string): string[] =>
+      Array.from(this.rows.range(rowsBelow(prefix)), ([row]) => keyOfRow(row))
+    if (!this.#hasDormant) return new Set([...keysBelow(replicaPrefix), ...keysBelow(ownPrefix)])
+
+    const keys = new Set([...keysBelow(replicaPrefix + groupPrefix), ...keysBelow(unpinnedPrefix)])
+    for (const { key } of this.#interrupted.values()) keys.add(key)
+    for (const { row, dueMs } of this.rows.due(atStartMs)) {
+      if (dueMs > atStartMs) break
+      keys.add(keyOfRow(row))
+    }
+    return keys
+  }
+
+  /** True if memory has the last word on a key, even if its rows have yet to be deleted. */
+  #isInMemory(key: string): boolean {
+    return this.#replicas.has(key) || this.#own.has(key) || this.residency.has(key)
+  }
+
+  #touch(key: string): void {
+    if (!isGroupKey(key)) this.residency.touch(key)
+  }
+
+  #rowsOf(key: string): { replica: ReplicaRow | undefined; own: Pin | undefined } {
+    const replica = this.rows.get(replicaPrefix + key)
+    const own = this.rows.get(ownPrefix + key)
+    return { replica: replica && decodeReplicaRow(replica), own: own && decodePin(own) }
+  }
+
+  #read(key: string): void {
+    const { replica, own } = this.#rowsOf(key)
+    this.#touch(key)
+    if (own) this.#own.set(key, own)
+    if (!replica) return
+
+    this.#add(this.#replicaFrom(key, replica, own))
+    this.#broken.delete(key)
+    if (replica.isHeld && !replica.pin.group) this.#countDormant(replica.pin.sizeBytes, -1)
+  }
+
+  /** Returns false if the key must stay in memory for now: its rows are being written, or a write of them has failed. */
+  #unload(key: string): boolean {
+    const replica = this.#replicas.get(key)
+    const own = this.#own.get(key)
+    // A change of such a copy touches its key again.
+    if ((replica && !mayReplicaBeDormant(replica)) || (own && !mayOwnBeDormant(own))) return true
+    if (this.#turns.has(key) || this.interrupted(key).length > 0 || ((replica || own) && !this.rows.isStored))
+      return false
+
+    const stored = this.#rowsOf(key)
+    const isCurrent =
+      requestIds(stored.replica?.pin) === requestIds(replica?.pin) && requestIds(stored.own) === requestIds(own)
+    if (!isCurrent || stored.replica?.isHeld === false) return false
+
+    this.#hasDormant ||= replica !== undefined || own !== undefined
+    this.#own.delete(key)
+    if (!replica || !stored.replica) return true
+
+    this.#count(replica, -1)
+    this.#replicas.delete(key)
+    this.#countDormant(stored.replica.pin.sizeBytes, 1)
+    return true
+  }
+
+  #countDormant(sizeBytes: number, sign: 1 | -1): void {
+    this.#dormant.count += sign
+    this.#dormant.sizeBytes += sign * sizeBytes
+  }
+
+  #replicaFrom(key: string, { pin, isHeld: isClaimed, wasHeld }: ReplicaRow, own?: Pin): Replica {
     const { roots, named } = this.#deps
-    const [encoded, isClaimed, wasHeld] = decode(bytes) as [Uint8Array, boolean, boolean | undefined]
-    const replica = this.#replicaOf(key, decodePin(encoded))
-    const { pin, cid } = replica
-    const isHeld = isClaimed && (pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid))
-    // The first version of potluck did not store `wasHeld`.
-    const hadRoot = wasHeld ?? (roots.has(cid) && !this.#own.has(key))
+    const replica = this.#replicaOf(key, pin)
+    const { cid } = replica
+    const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
+    const isHeld = isClaimed && hasRoot && !this.#broken.has(key)
+    const hadRoot = wasHeld ?? (roots.has(cid) && !own)
     return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
   }
 
@@ -496,6 +730,7 @@ export class Holdings {
   }
 
   #add(replica: Replica): void {
+    this.#touch(replica.key)
     this.#replicas.set(replica.key, replica)
     if (replica.pin.group) this.#groups.add(replica)
     this.#count(replica, 1)
@@ -513,6 +748,7 @@ export class Holdings {
     if (isCounted) this.#count(replica, -1)
     Object.assign(replica, change)
     if (isCounted) this.#count(replica, 1)
+    if (isCounted) this.#touch(replica.key)
   }
 
   #count(replica: Replica, sign: 1 | -1): void {
@@ -530,9 +766,9 @@ function guarded({ key, pin, isPreferred }: Replica): GuardedCopy {
 }
 
 function rowOf({ key, pin, sizeBytes, isHeld, wasHeld }: Replica): TableOperation {
-  return { put: replicaPrefix + key, value: encode([encodePin({ ...pin, sizeBytes }), isHeld, wasHeld]) }
+  return replicaRowOf(key, { pin: { ...pin, sizeBytes }, isHeld, wasHeld })
 }
 
-function ownRowOf(key: string, pin: Pin | undefined): TableOperation {
-  return pin ? { put: ownPrefix + key, value: encodePin(pin) } : { delete: ownPrefix + key }
+function requestIds(pin: Pin | undefined): string | undefined {
+  return pin?.pinRequests.map(({ id }) => id).join()
 }

@@ -1,13 +1,16 @@
 // Tracks which copies a leaving machine must still hand over. Replicas of requested pins are released by their
-// coordinators; this covers own copies, the trash, and incomplete replicas. It deletes nothing.
+// coordinators; this covers own copies, the trash, and incomplete replicas. It deletes nothing. Dormant
+// copies are loaded in slices, and stay in memory until they are proven.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
+import { Turns } from '../../../base/turns.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import type { PinSets } from '../groups/pin-sets.ts'
+import { copyKinds } from '../holder/copy-rows.ts'
 import type { Holder } from '../holder/holder.ts'
 import type { Replica } from '../holder/holdings.ts'
 import { pinLimits } from '../limits.ts'
@@ -25,13 +28,30 @@ export class Handover {
    * the content again invalidates the proof.
    */
   readonly #proven = new Map<string, Pin | undefined>()
+  /** Two proofs at a time would share the slices of the pass. */
+  readonly #turns = new Turns()
+  /** The pass over the dormant copies. Undefined until this machine is leaving. */
+  #pass: { slices: Iterator<string[]>; isDone: boolean } | undefined
 
   constructor(deps: HandoverDeps) {
     this.#deps = deps
+    deps.holdings.residency.keepWhile((key) => this.#pass !== undefined && this.#needsProof(key))
   }
 
-  /** The copies that would be missed if this machine left now. */
-  remaining(): { keys: string[]; sizeBytes: number } {
+  /** True if no copy would be missed if this machine left now. */
+  isDone(): boolean {
+    const { holdings } = this.#deps
+    const { tally } = holdings.rows
+    const hasDormantLeft = this.#pass?.isDone ? tally.totalOf(copyKinds.held).count > 0 : tally.size > 0
+    return !(holdings.hasDormant && hasDormantLeft) && this.#remaining().keys.length === 0
+  }
+
+  remainingBytes(): number {
+    return this.isDone() ? 0 : this.#remaining().sizeBytes + this.#deps.holdings.dormantBytes
+  }
+
+  /** The copies in memory that would be missed. */
+  #remaining(): { keys: string[]; sizeBytes: number } {
     const { holdings } = this.#deps
     const ownKeys = holdings.ownKeys().filter((key) => !this.#isProven(key))
     const replicas = [...holdings.all()].filter((replica) => isCountedOn(replica) || !this.#isProven(replica.key))
@@ -44,26 +64,64 @@ export class Handover {
 
   reset(): void {
     this.#proven.clear()
+    this.#pass = undefined
   }
 
   /** Repeats all proofs, since a disk may have failed after the first. True if nothing remains. */
-  async proveAgain({ signal }: Abortable): Promise<boolean> {
-    this.reset()
-    const trash = await this.prove({ signal })
-    // Check that these pins are still in the trash: one may have been restored during the proofs, which can take
-    // minutes.
-    const reports = await askCoordinators(this.#deps, trash, { signal })
-    for (const key of trash) if (!reportsTrash(key, reports.get(key))) this.#proven.delete(key)
-    return this.remaining().keys.length === 0
+  proveAgain(options: Abortable): Promise<boolean> {
+    return this.#turns.run(() => this.#proveAgain(options))
   }
 
-  /** Tries to prove the remaining copies elsewhere. Returns the keys that passed only because they are in the trash. */
-  async prove({ signal }: Abortable): Promise<string[]> {
+  /** Tries to prove the remaining copies elsewhere. */
+  async prove(options: Abortable): Promise<void> {
+    await this.#turns.run(() => this.#prove(options))
+  }
+
+  async #proveAgain({ signal }: Abortable): Promise<boolean> {
+    this.reset()
+    const trash = await this.#prove({ signal })
+    // Check that these pins are still in the trash: one may have been restored during the proofs, which can take
+    // minutes.
+    for (const keys of chunksOf(trash, pinLimits.perMessage)) {
+      const reports = await askCoordinators(this.#deps, keys, { signal })
+      for (const key of keys.filter((key) => !reportsTrash(key, reports.get(key)))) {
+        this.#proven.delete(key)
+        this.#deps.holdings.load(key)
+      }
+    }
+    return this.isDone()
+  }
+
+  /** Returns the keys that passed only because they are in the trash. */
+  async #prove({ signal }: Abortable): Promise<string[]> {
+    const { holdings } = this.#deps
+    this.#pass ??= { slices: holdings.storedKeys(), isDone: false }
+    const pass = this.#pass
+
+    const open = this.#remaining().keys.filter((key) => this.#needsProof(key))
+    const trash = await this.#proveAll(open, { signal })
+    let unproven = open.filter((key) => this.#needsProof(key)).length
+
+    while (!pass.isDone && unproven < pinLimits.workingMax) {
+      const slice = pass.slices.next()
+      const keys = slice.done ? [] : slice.value.filter((key) => holdings.isDormant(key) && this.#needsProof(key))
+      for (const key of keys) holdings.load(key)
+      pass.isDone = slice.done === true
+
+      trash.push(...(await this.#proveAll(keys, { signal })))
+      unproven += keys.filter((key) => this.#needsProof(key)).length
+      for (const key of this.#proven.keys()) if (holdings.isDormant(key)) this.#proven.delete(key)
+    }
+    return trash
+  }
+
+  #needsProof(key: string): boolean {
+    const { replica, own } = this.#deps.holdings.peek(key)
+    return !this.#isProven(key) && (own !== undefined || (replica !== undefined && !isCountedOn(replica)))
+  }
+
+  async #proveAll(keys: readonly string[], { signal }: Abortable): Promise<string[]> {
     const { holdings, log } = this.#deps
-    const keys = this.remaining().keys.filter((key) => {
-      const replica = holdings.get(key)
-      return !this.#isProven(key) && (holdings.ownPin(key) || !replica || !isCountedOn(replica))
-    })
     const reports = await askCoordinators(this.#deps, keys, { signal })
     const proveOne = async (key: string): Promise<void> => {
       const [report, own] = [reports.get(key), holdings.ownPin(key)]
@@ -83,7 +141,7 @@ export class Handover {
   }
 
   #isProven(key: string): boolean {
-    return this.#proven.has(key) && this.#proven.get(key) === this.#deps.holdings.ownPin(key)
+    return this.#proven.has(key) && this.#deps.holdings.isOwn(key, this.#proven.get(key))
   }
 
   /**

@@ -6,9 +6,9 @@
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { TableOperation } from '../../../core/ports.ts'
+import { rowsBelow } from '../../../core/rows.ts'
 import { times } from '../../../core/times.ts'
 import type { Context } from '../context.ts'
-import { rowsBelow } from '../custody/formats.ts'
 import { isGroupKey, isOfPin, type Pin, setOfKey } from '../pin.ts'
 import type { Orphan } from '../ports.ts'
 
@@ -25,6 +25,7 @@ export class Orphans {
   readonly #orphans = new Set<string>()
   /** Wall time when this machine was last among other members. */
   #seenMs: number | undefined
+  #scannedForMs: number | undefined
 
   constructor(deps: Context) {
     const seen = deps.table.get(seenRow)
@@ -45,6 +46,11 @@ export class Orphans {
     if (clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY) <= times.absenceMs) return
     for (const key of holdings.ownKeys()) this.#unconfirmed.add(key)
     for (const { key } of holdings.all()) this.#unconfirmed.add(key)
+
+    // Copies that become dormant later during the absence have been in memory.
+    if (this.#scannedForMs === this.#seenMs) return
+    this.#scannedForMs = this.#seenMs
+    for (const keys of holdings.storedKeys()) for (const key of keys) this.#unconfirmed.add(key)
   }
 
   add(key: string): void {
@@ -61,7 +67,8 @@ export class Orphans {
   list(): (Orphan & { keys: string[] })[] {
     const { holdings } = this.#deps
     const copies = [...this.#orphans].flatMap((key) => {
-      const pin = holdings.get(key)?.pin ?? holdings.ownPin(key)
+      const { replica, own } = holdings.peek(key)
+      const pin = replica?.pin ?? own
       return pin ? [{ key, pin }] : []
     })
     return Array.from(Map.groupBy(copies, idOf), ([id, parts]) => {
@@ -80,7 +87,7 @@ export class Orphans {
   /** Stores the unconfirmed keys. When due, the same write updates `#seenMs`, which ends an absence. */
   async store(): Promise<void> {
     const { clock, holdings, presence, table } = this.#deps
-    for (const key of this.#unconfirmed) if (!holdings.get(key) && !holdings.ownPin(key)) this.settle(key)
+    for (const key of this.#unconfirmed) if (!holdings.hasCopy(key)) this.settle(key)
     // The machine may have slept since the last detection.
     this.detectAbsence()
     const keys = new Set(this.#unconfirmed)

@@ -1,9 +1,12 @@
 // Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is checked when a
 // coordinator releases it, when no coordinator has asked for it lately, and after a member was lost. A release message
 // alone deletes nothing. It also writes records for roots that have none, as after an import without a running peer.
+// dormant-copies.ts finds the copies to check among those that are not in memory.
 
+import { decode, encode } from '@ipld/dag-cbor'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { Breaks } from '../../../base/breaks.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
@@ -15,7 +18,17 @@ import { askCoordinators } from '../coordinator/reports.ts'
 import type { Replica } from '../holder/holdings.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import type { CoordinatorReport } from '../messages.ts'
-import { decodePinOf, encodePin, hasRequest, type Pin, pinOf } from '../pin.ts'
+import {
+  cidOfKey,
+  decodePinOf,
+  encodePin,
+  hasRequest,
+  isGroupKey,
+  type Pin,
+  pinKey,
+  pinOf,
+  registeredRow,
+} from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
 import { restored } from '../trash.ts'
 import {
@@ -27,6 +40,7 @@ import {
   type Release,
   type Ruling,
 } from './decide.ts'
+import { DormantCopies } from './dormant-copies.ts'
 import { Handover, type HandoverDeps } from './handover.ts'
 import { Orphans } from './orphans.ts'
 import { reasonToRelease } from './release-proof.ts'
@@ -47,11 +61,17 @@ type Copies = LocalCopies & { replica: Replica | undefined }
 
 const ended: Reason = { kind: 'ended' }
 
+/** This check releases no replica that was requested recently: the record may not list this machine as a holder yet. */
+const unasked = (key: string): Check => ({ key, askedAtMs: undefined })
+
 export class Reconciler extends WakeableWorker {
   readonly name = 'comparing what is here with the pins'
   readonly handover: Handover
   readonly orphans: Orphans
   readonly #deps: ReconcilerDeps
+  readonly #dormant: DormantCopies
+  /** The keys of the checks that have begun and not ended. */
+  readonly #running = new Set<ReadonlySet<string>>()
   /** By key, the checks for the next step. */
   #due = new Map<string, Check>()
   /** By key, the checks that are repeated after `pinTimes.proofRetryMs`. */
@@ -69,6 +89,11 @@ export class Reconciler extends WakeableWorker {
     this.#deps = deps
     this.handover = new Handover(deps)
     this.orphans = new Orphans(deps)
+    this.#dormant = new DormantCopies(deps, this.orphans.unconfirmed)
+    // A check must see the requests for its replica that arrive after it was queued.
+    deps.holdings.residency.keepWhile(
+      (key) => this.#due.has(key) || this.#retries.has(key) || this.#running.values().some((keys) => keys.has(key)),
+    )
   }
 
   status(): string {
@@ -80,6 +105,7 @@ export class Reconciler extends WakeableWorker {
   /** Records may have been lost with their owners, so every copy is checked soon. */
   onMembersLost(): void {
     this.#lossAtMs = this.#deps.clock.monotonicMs()
+    this.#dormant.compareSoon()
     this.wake()
   }
 
@@ -91,7 +117,7 @@ export class Reconciler extends WakeableWorker {
   /** Queues a check of copies that may no longer be needed. */
   release(keys: readonly string[]): void {
     const { holdings } = this.#deps
-    for (const key of keys) if (holdings.get(key) || holdings.ownPin(key)) this.#due.set(key, this.#checkOf(key))
+    for (const key of keys) if (holdings.hasCopy(key)) this.#due.set(key, this.#checkOf(key))
     if (this.#due.size > 0) this.wake()
   }
 
@@ -124,13 +150,19 @@ export class Reconciler extends WakeableWorker {
       this.#lossAtMs = undefined
       await this.#checkAll(checks, { signal })
     }
+    const dormant = await this.#dormant.next({ everyMs: unaskedMs, backlog: this.#retries.size, signal })
+    await this.#checkAll(dormant.map(unasked), { signal })
     await this.orphans.store()
     if (this.#due.size > 0) return { next: 'now' }
     if (isLeaving) await this.handover.prove({ signal })
     else this.handover.reset()
-    if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: pinTimes.unsettledMs }
-    if (this.#retries.size > 0) return { next: 'later', delayMs: pinTimes.proofRetryMs }
-    return whileActive(pinTimes.pinsReconcileEveryMs, { unless: this.#unregistered > 0 })
+
+    const soonest = (delayMs: number): number => Math.min(delayMs, this.#dormant.delayMs)
+    if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: soonest(pinTimes.unsettledMs) }
+    if (this.#retries.size > 0) return { next: 'later', delayMs: soonest(pinTimes.proofRetryMs) }
+
+    const isUnfinished = this.#unregistered > 0 || this.#dormant.isPassing
+    return whileActive(soonest(pinTimes.pinsReconcileEveryMs), { unless: isUnfinished })
   }
 
   #checkOf(key: string): Check {
@@ -158,20 +190,27 @@ export class Reconciler extends WakeableWorker {
    */
   #unaskedSince(sinceMs: number): Check[] {
     const { holdings } = this.#deps
-    const always = [...holdings.ownKeys(), ...this.orphans.unconfirmed]
-    // With `askedAtMs` undefined, a replica that was requested recently is not released: the record may not list this
-    // machine as a holder yet.
-    const checks = new Map<string, Check>(always.map((key) => [key, { key, askedAtMs: undefined }]))
+    const always = [
+      ...holdings.ownKeys(),
+      ...this.orphans.unconfirmed.values().filter((key) => !holdings.isDormant(key)),
+    ]
+    const checks = new Map<string, Check>(always.map((key) => [key, unasked(key)]))
     for (const check of Array.from(holdings.all(), ({ key }) => this.#checkOf(key)))
       if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(check.key, check)
     return [...checks.values()]
   }
 
   async #registerAll(signal: AbortSignal): Promise<void> {
-    const { holdings, register, log } = this.#deps
+    const { holdings, roots, table, clock, register, log } = this.#deps
+    const registered = table.get(registeredRow)
+    const isRecent = registered && Math.abs(clock.nowMs() - Number(decode(registered))) < pinTimes.reviewEveryMs
+    if (holdings.hasDormant && isRecent) return
+
+    const breaks = new Breaks(clock)
     this.#unregistered = 0
-    for (const cid of holdings.unregistered()) {
-      signal.throwIfAborted()
+    for (const cid of roots.list()) {
+      await breaks.due({ signal })
+      if (!holdings.isUnregistered(pinKey(cid))) continue
       try {
         await register(cid, signal)
       } catch (error) {
@@ -180,9 +219,18 @@ export class Reconciler extends WakeableWorker {
         log.debug(`the local pin ${cid} was not recorded: ${sentenceOf(error)}`)
       }
     }
+
+    // Older releases would not delete the row when they pin locally, so it needs a catalog that they refuse.
+    if (this.#unregistered > 0 || !holdings.rows.isStored) return
+    const value = encode(Math.max(0, Math.round(clock.nowMs())))
+    await table.write([{ put: registeredRow, value }], { isDeferred: true })
   }
 
   async #checkAll(checks: readonly Check[], { signal }: Abortable): Promise<void> {
+    const running = new Set(checks.map(({ key }) => key))
+    this.#running.add(running)
+    using _running = { [Symbol.dispose]: () => this.#running.delete(running) }
+
     for (const part of chunksOf(checks, pinLimits.perMessage)) {
       const keys = part.map(({ key }) => key)
       const reports = await askCoordinators(this.#deps, keys, { signal })
@@ -196,6 +244,7 @@ export class Reconciler extends WakeableWorker {
         await Promise.all(batch.map(run))
         signal?.throwIfAborted()
       }
+      for (const key of keys) running.delete(key)
     }
   }
 
@@ -259,8 +308,14 @@ export class Reconciler extends WakeableWorker {
 
   /** Each copy is released only if it has not been requested again since it was checked. */
   async #release({ key, askedAtMs }: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
-    const { holdings, holder, onReleased } = this.#deps
-    if (release.own && holdings.ownPin(key) === own) {
+    const { holdings, holder, store, roots } = this.#deps
+    // The earlier head of a feed frees nothing, and a collection would read the whole feed.
+    const onReleased = (): void => {
+      const later = isGroupKey(key) ? undefined : store.whole?.above(cidOfKey(key))
+      if (!later || !roots.has(later)) this.#deps.onReleased()
+    }
+
+    if (release.own && holdings.isOwn(key, own)) {
       await holdings.removeOwn(key, reason)
       onReleased()
     }

@@ -64,6 +64,17 @@ function claimsOf(random: Random): ReturnType<Preset['shapeOf']> {
   return { ...paceOf(random), zones: 1, trouble: 'still', claims: drawFeatures(random), faults: ['cutPowerInWrite'] }
 }
 
+function pinsOf(random: Random): ReturnType<Preset['shapeOf']> {
+  const isUnread = random.unit() < 0.4
+  return {
+    ...{ zones: pick(random, [1, 2, 3, 4]), stepMs: 1_500, faultEverySteps: 14, isTight: random.unit() < 0.25 },
+    ...{ pins: { isUnread }, pool: { roles: ['holder'], keepMs: 0, hasLongAbsence: false } },
+    loss: random.unit() < 0.33 ? 0.05 * random.unit() : 0,
+    trouble: pick(random, ['still', 'all', 'churn'] as const),
+    faults: [isUnread ? 'loseAllBlocks' : 'rotFew', 'loseAllBlocks', 'isolate', 'switchOff', 'cutPowerInWrite'],
+  }
+}
+
 export const presets = {
   claims: { peers: 3, steps: 24, peersMin: 3, bugs: claimBugs, shapeOf: claimsOf },
   // Runs with roles have no joins or leaves, because the `join` fault does not simulate admission by an admin.
@@ -116,15 +127,17 @@ export const presets = {
   },
   pins: {
     ...{ peers: 5, steps: 200, peersMin: 1, bugs: pinBugs },
+    shapeOf: pinsOf,
+  },
+  feeds: {
+    peers: 5,
+    steps: 60,
+    peersMin: 1,
+    bugs: [],
     shapeOf(random) {
-      const isUnread = random.unit() < 0.4
-      return {
-        ...{ zones: pick(random, [1, 2, 3, 4]), stepMs: 1_500, faultEverySteps: 14, isTight: random.unit() < 0.25 },
-        ...{ pins: { isUnread }, pool: { roles: ['holder'], keepMs: 0, hasLongAbsence: false } },
-        loss: random.unit() < 0.33 ? 0.05 * random.unit() : 0,
-        trouble: pick(random, ['still', 'all', 'churn'] as const),
-        faults: [isUnread ? 'loseAllBlocks' : 'rotFew', 'loseAllBlocks', 'isolate', 'switchOff', 'cutPowerInWrite'],
-      }
+      const shape = pinsOf(random)
+      const faults = [...shape.faults, 'cutPowerInWrite', 'burstOfPins'] as const
+      return { ...shape, faults, faultEverySteps: 8, feeds: { rowsInMemory: pick(random, [0, 0, 2]) } }
     },
   },
   disks: {

@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { DagSizes } from '../../../content/files/read/dag-sizes.ts'
 import { groupPrefix, pinPrefix } from '../../../content/pins/pin.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -44,6 +45,7 @@ export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket
   copies?: number
   /** The size limit of a group. Larger content is divided into several groups. */
   groupBytes?: number | undefined
+  rowsInMemory?: number | undefined
   /** Wraps the dependencies of the pins component, to observe its calls. */
   watch?: Bug['pins']
   /** Replaces the simulator's default settings, which have short periods. */
@@ -75,6 +77,7 @@ export class PeerProgram implements Leaving {
   readonly components: Components
   readonly store: Store
   readonly #clock: Clock
+  readonly #sizes = new DagSizes()
   #bug: Bug | undefined
 
   private constructor({ peer, online, store }: Started, components: Components, clock: Clock) {
@@ -87,7 +90,15 @@ export class PeerProgram implements Leaving {
 
   static async start(
     ports: MachinePorts,
-    { copies = 3, groupBytes: mostBytes = groupBytes, bug, watch, onComponents, ...options }: ProgramOptions,
+    {
+      copies = 3,
+      groupBytes: mostBytes = groupBytes,
+      rowsInMemory,
+      bug,
+      watch,
+      onComponents,
+      ...options
+    }: ProgramOptions,
   ): Promise<PeerProgram> {
     let components: Components | undefined
     const started = await startLocalPeer(ports, {
@@ -95,7 +106,10 @@ export class PeerProgram implements Leaving {
       settings: options.settings ?? { copies, 'repair.grace': graceMs, 'repair.concurrency': 4 },
       async assemble(real, settings) {
         const spoil: Bug['pins'] = (deps) => [watch, bug?.pins].reduce((given, one) => one?.(given) ?? given, deps)
-        components = await assemble({ ...real, spoil }, { ...settings, groupBytes: mostBytes, trashMs: 60_000 })
+        components = await assemble(
+          { ...real, spoil },
+          { ...settings, groupBytes: mostBytes, rowsInMemory, trashMs: 60_000 },
+        )
         onComponents?.(components)
         return bug?.components?.(components) ?? components
       },
@@ -255,6 +269,12 @@ export class PeerProgram implements Leaving {
   }
 
   get #pinning(): PinningDeps & { store: Store } {
-    return { store: this.store, components: this.components, clock: this.#clock, copies: this.peer.settings.copies }
+    return {
+      store: this.store,
+      sizes: this.#sizes,
+      components: this.components,
+      clock: this.#clock,
+      copies: this.peer.settings.copies,
+    }
   }
 }

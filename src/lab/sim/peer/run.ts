@@ -13,6 +13,7 @@ import { Judged } from '../judged.ts'
 import { OverloadRun } from '../overload/run.ts'
 import { pinCheckers } from '../pins/ending.ts'
 import type { Moved } from '../pins/moves.ts'
+import { checkSummaries } from '../pins/summaries.ts'
 import { fork, pick } from '../random.ts'
 import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from '../run.ts'
 import { checks } from './checks.ts'
@@ -132,6 +133,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const how = { isStorage: ticket !== undefined }
     const program = await PeerProgram.start(ports, {
       ...(this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }),
+      rowsInMemory: this.#world.shape.feeds?.rowsInMemory,
       ...{
         ticket: claims?.second?.peer === peer ? claims.second.ticket : ticket,
         ...(this.#world.locks && { copies: limits.copiesMax }),
@@ -145,6 +147,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
         for (const workload of workloads) workload.started?.(peer, components)
       },
     })
+    if (this.#world.shape.feeds) await checkSummaries(peer.name, { ...ports, store: program.store }, this.judged)
     program.store.pins.guard(this.#releases.guardOf(peer))
     this.#overload?.watch(program.components)
     return program

@@ -31,6 +31,8 @@ export interface Shape {
   pool?: { roles: readonly Role[]; keepMs: number; hasLongAbsence: boolean }
   /** Runs `pool` without a folder or groups. `isUnread`: stores are not scrubbed, so only audits detect losses. */
   pins?: { isUnread: boolean }
+  /** With `pins`: many pins extend an earlier one, and only so many stay in memory. */
+  feeds?: { rowsInMemory: number }
   /** Roles and a private folder. `expels`: members are also forgotten, or made storage machines. */
   rights?: { storageMachines: number; expels: boolean }
   /** Recovery kits for the private folder of `rights`. At the end, all but the storage machines are destroyed. */

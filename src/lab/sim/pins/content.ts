@@ -6,6 +6,7 @@ import type { Random } from '../../../base/random.ts'
 import { unixfsV1 } from '../../../content/files/unixfs/profiles.ts'
 import { fileBlock, partOf } from '../../../content/files/unixfs/unixfs.ts'
 import { Block, codecs } from '../../../core/block.ts'
+import { encodeCbor } from '../../../core/cbor.ts'
 import { pick } from '../random.ts'
 
 export interface Dag {
@@ -25,6 +26,8 @@ const sharedShare = 0.15
 const versionShare = 0.3
 /** The number of recent leaves that a new DAG may reuse. */
 const sharedMost = 30
+/** A feed needs some length before its blocks are remembered. */
+const recordsPerAppend = [1, 1, 2, 32]
 
 /** The minimal UnixFS data field, which only gives the type as "file". */
 const fileData = Uint8Array.of(8, 2)
@@ -54,6 +57,18 @@ export class ContentMaker {
     const all = [...blocks, root]
     const sizeBytes = all.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
     return { name: `d${++this.#made}`, root: root.cid, blocks: all, sizeBytes }
+  }
+
+  /** The next head of a feed: some new records, each linking to the one before, over an earlier DAG. */
+  extend(earlier: Dag): Dag {
+    const blocks = [...earlier.blocks]
+    for (let left = pick(this.#random, recordsPerAppend); left > 0; left--) {
+      const record = { before: blocks.at(-1)!.cid, data: this.#random.bytes(leafLeastBytes) }
+      blocks.push(Block.of(codecs.dagCbor, encodeCbor(record)))
+    }
+
+    const sizeBytes = blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
+    return { name: `d${++this.#made}`, root: blocks.at(-1)!.cid, blocks, sizeBytes }
   }
 
   /** A DAG of one small block. */

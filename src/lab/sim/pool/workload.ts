@@ -253,6 +253,9 @@ export class PoolWorkload implements Workload {
 
   #newDag(): Pinned {
     const { random, shape } = this.stage
+    if (shape.feeds && this.pinned.length > 0 && random.unit() < 0.6)
+      return this.#register(this.#content.extend(pick(random, this.pinned.slice(-2))))
+
     const isLarge = random.unit() < 0.6 && !shape.pins
     return this.#register(this.#content.make({ isFile: true, ...(isLarge && { leavesMost: largeLeavesMost }) }))
   }

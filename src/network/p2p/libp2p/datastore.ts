@@ -11,7 +11,9 @@ import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { ActivityDeps } from '../../../core/activities.ts'
+import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
+import { rowAfter } from '../../../core/rows.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 
 const peersPrefix = '/peers/'
@@ -30,6 +32,8 @@ export interface DatastoreDeps extends ActivityDeps {
   table: Table
   clock: Clock
   log: Log
+  /** Only the holders of a cluster's secret can connect, so they may store more provider records. */
+  isPrivate?: boolean
 }
 
 export class TableDatastore extends BaseDatastore {
@@ -51,6 +55,9 @@ export class TableDatastore extends BaseDatastore {
   /** The number of DHT provider records per provider. */
   readonly #records = new Map<string, number>()
   #recordsInAll = 0
+  /** The first provider record that has not been counted. In a private network, new records continue the count. */
+  #uncounted: string | undefined = recordPrefixes[0]
+  readonly #recordsFactor: number
   #isClosed = false
 
   private constructor(deps: DatastoreDeps) {
@@ -59,14 +66,17 @@ export class TableDatastore extends BaseDatastore {
     this.#clock = deps.clock
     this.#log = deps.log
     this.#activity = deps.activity
+    this.#recordsFactor = deps.isPrivate ? networkLimits.dhtRecordsPrivateFactor : 1
   }
 
   static open(deps: DatastoreDeps): TableDatastore {
     const datastore = new TableDatastore(deps)
     for (const [key] of within(deps.table, peersPrefix)) datastore.#peers.set(key, true)
     for (const prefix of valuePrefixes) for (const [key] of within(deps.table, prefix)) datastore.#values.set(key, true)
-    for (const prefix of recordPrefixes)
-      for (const [key] of within(deps.table, prefix)) datastore.#count(recordOwner(key) ?? anybody, 1)
+
+    // Strangers must not get past the limits while the count is incomplete.
+    do datastore.#countMore(networkLimits.dhtRecordsCountedAtStart)
+    while (!deps.isPrivate && datastore.#uncounted !== undefined)
     return datastore
   }
 
@@ -78,9 +88,10 @@ export class TableDatastore extends BaseDatastore {
       )
     const owner = recordOwner(name)
     if (owner !== undefined && this.#valueOf(name) === undefined) {
+      this.#countMore(limits.rowsPerSlice)
       if (!this.#hasRoom(owner))
         throw new Error(`no more records are taken from ${owner}: the limit on DHT provider records is reached`)
-      this.#count(owner, 1)
+      if (this.#isCounted(name)) this.#count(owner, 1)
     }
     if (name.startsWith(peersPrefix)) {
       for (const [forgotten] of this.#peers.set(name, true)) this.#set(forgotten, undefined)
@@ -111,7 +122,7 @@ export class TableDatastore extends BaseDatastore {
   override async delete(key: Key): Promise<void> {
     const name = key.toString()
     const owner = recordOwner(name)
-    if (owner !== undefined && this.#valueOf(name) !== undefined) this.#count(owner, -1)
+    if (owner !== undefined && this.#valueOf(name) !== undefined && this.#isCounted(name)) this.#count(owner, -1)
     this.#peers.delete(name)
     this.#values.delete(name)
     this.#set(name, undefined)
@@ -196,9 +207,29 @@ export class TableDatastore extends BaseDatastore {
 
   #hasRoom(owner: string): boolean {
     return (
-      this.#recordsInAll < networkLimits.dhtRecordsMax &&
-      (this.#records.get(owner) ?? 0) < networkLimits.dhtRecordsPerPeerMax
+      this.#recordsInAll < this.#recordsFactor * networkLimits.dhtRecordsMax &&
+      (this.#records.get(owner) ?? 0) < this.#recordsFactor * networkLimits.dhtRecordsPerPeerMax
     )
+  }
+
+  #isCounted(name: string): boolean {
+    return this.#uncounted === undefined || name < this.#uncounted
+  }
+
+  #countMore(limit: number): void {
+    for (const prefix of recordPrefixes) {
+      const to = `${prefix}\uffff`
+      if (this.#uncounted === undefined || this.#uncounted > to) continue
+
+      const from = this.#uncounted.startsWith(prefix) ? this.#uncounted : prefix
+      const rows = [...this.#table.range({ from, to, limit })]
+      for (const [name] of rows) this.#count(recordOwner(name) ?? anybody, 1)
+      if (rows.length < limit) continue
+
+      this.#uncounted = rowAfter(rows.at(-1)![0])
+      return
+    }
+    this.#uncounted = undefined
   }
 
   #count(owner: string, by: 1 | -1): void {

@@ -7,7 +7,16 @@ import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { handledElsewhere } from '../../../base/failures.ts'
-import { groupPrefix, isOfPin, keysOfSet, type Pin, pinKey, pinPrefix, setOfKey } from '../../../content/pins/pin.ts'
+import {
+  groupPrefix,
+  isFolderState,
+  isOfPin,
+  keysOfSet,
+  type Pin,
+  pinKey,
+  pinPrefix,
+  setOfKey,
+} from '../../../content/pins/pin.ts'
 import type { Store } from '../../../content/store/open.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -180,8 +189,8 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
   for await (const found of recordsBelow(components.records, pinPrefix, check)) {
     known.add(found.key)
     const pin = wantedPin(found)
-    // A pin with a `series` holds the states of a folder, which `folderRisk` checks.
-    if (!pin || pin.series) continue
+    // `folderRisk` checks the states of folders.
+    if (!pin || isFolderState(pin)) continue
     const keys = pin.set ? keysOfSet(pin.set) : [found.key]
     wanted.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
   }

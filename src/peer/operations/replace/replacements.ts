@@ -31,9 +31,7 @@ interface ReplacementsDeps extends Pick<OnlineDeps, 'store' | 'readable' | 'cloc
   pinning: () => PinningDeps
 }
 
-interface ReplaceOptions extends PinRequestOptions, KeyOptions, Abortable {
-  replaces?: string | undefined
-}
+type ReplaceOptions = PinRequestOptions & KeyOptions & Abortable
 
 type Pinned = { cid: string; note?: string | undefined }
 
@@ -122,9 +120,23 @@ export class PinReplacements extends WakeableWorker {
     const online = components.members.members().filter(({ liveness, capacity }) => liveness === 'alive' && capacity > 0)
     if (pins && online.length < needed) return 'too few members are online for the copies of the new pin'
 
+    const successor = CID.parse(replacement.successor)
+    const away = components.members.members().filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
+    const awaitsAbsent = async (signal: AbortSignal): Promise<boolean> => {
+      // Only once the members that are online have their copies does the status say what the others wait for.
+      const first =
+        away.length > 0 ? await pins?.wait(successor, Math.max(1, needed - away.length), { signal }) : undefined
+      if (first?.cause === 'away' && first.held < needed) return true
+
+      await pins?.wait(successor, needed, { signal })
+      return false
+    }
+
     try {
-      const wait = async (signal: AbortSignal) => await pins?.wait(CID.parse(replacement.successor), needed, { signal })
-      await withDeadline(this.#deps.clock, operationTimes.replaceWaitMs, 'copying the new pin', wait, options)
+      const { replaceWaitMs } = operationTimes
+      if (await withDeadline(this.#deps.clock, replaceWaitMs, 'copying the new pin', awaitsAbsent, options))
+        return 'the new pin waits for a member that is offline'
+
       return await this.#attempt(replacement, options)
     } catch (error) {
       return obstacleOf(error, options.signal)

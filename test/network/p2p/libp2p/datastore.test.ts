@@ -121,6 +121,25 @@ test('no peer can fill the disk with records, whichever provider it names', asyn
   )
 })
 
+test('a hub of a private network takes more records from a member, and does not read them all to start', async (t) => {
+  const [member, table] = [peerIdOf(newIdentity()), new MemoryTable()]
+  const length = networkLimits.dhtRecordsPerPeerMax
+  await table.write(Array.from({ length }, (_, index) => ({ put: `/dht/provider/key${index}/${member}`, value })))
+
+  const range = t.mock.method(table, 'range')
+  const datastore = TableDatastore.open({ table, clock: new VirtualClock(), log: silentLog, isPrivate: true })
+  const reads = range.mock.calls.filter((call) => call.arguments[0].from.startsWith('/dht/provider/'))
+  assert.deepEqual(
+    reads.map((call) => call.arguments[0].limit),
+    [networkLimits.dhtRecordsCountedAtStart],
+  )
+
+  // These complete the count.
+  for (let index = 0; index < 1_000; index++)
+    await datastore.put(new Key(`/dht/provider/more${index}/${member}`), value)
+  assert.ok(await datastore.has(new Key(`/dht/provider/more999/${member}`)))
+})
+
 test('an idle peer keeps what it learns about peers in memory until it is active', async () => {
   const [table, clock] = [new MemoryTable(), new VirtualClock()]
   const activity = new Activity(clock, 0)

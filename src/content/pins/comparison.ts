@@ -1,0 +1,67 @@
+// Compares two members' summaries of pins (summary.ts). One digest covers all partitions in question, and only if it
+// differs is one sent for each. A difference merely starts the checks of single pins, so no copy is ever released on the
+// word of a summary.
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { partitionCount } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { digestBytes, mix } from '../../core/summary/tally.ts'
+import type { Request } from './messages.ts'
+import type { PinClient } from './peers.ts'
+
+type Question = Extract<Request, { kind: 'digests' }>
+
+export interface Comparison extends Abortable, Pick<Question, 'of'> {
+  /** Ascending. */
+  partitions: readonly number[]
+  /** One digest for each of them. */
+  expected: Buffer
+}
+
+export function bitmapOf(partitions: Iterable<number>): Uint8Array {
+  const bitmap = new Uint8Array(partitionCount / 8)
+  for (const partition of partitions) bitmap[partition >> 3]! |= 1 << (partition & 7)
+  return bitmap
+}
+
+export function partitionsIn(bitmap: Uint8Array): number[] {
+  const partitions: number[] = []
+  for (let partition = 0; partition < 8 * bitmap.length; partition++)
+    if (bitmap[partition >> 3]! & (1 << (partition & 7))) partitions.push(partition)
+  return partitions
+}
+
+/** One digest for many. */
+export function combined(digests: Uint8Array): Buffer {
+  const all = Buffer.alloc(digestBytes)
+  for (let at = 0; at < digests.length; at += digestBytes) mix(all, 0, digests, at)
+  return all
+}
+
+/**
+ * The partitions in which a member's digests differ from the expected ones. `outdated`: its release has no summaries.
+ * `unsure`: it cannot vouch for its summary at the moment. Throws if it does not answer.
+ */
+export async function compareWith(
+  peers: Pick<PinClient, 'ask'>,
+  peer: PeerId,
+  { of, partitions, expected, signal }: Comparison,
+): Promise<number[] | 'outdated' | 'unsure'> {
+  const question = { kind: 'digests', of, partitions: bitmapOf(partitions), isDetailed: false } as const
+
+  try {
+    const overall = await peers.ask(peer, question, 'digests', { signal })
+    if (!overall.digests) return 'unsure'
+    if (combined(expected).equals(overall.digests)) return []
+
+    const { digests } = await peers.ask(peer, { ...question, isDetailed: true }, 'digests', { signal })
+    if (digests?.length !== expected.length) return 'unsure'
+
+    const differsAt = (at: number): boolean =>
+      expected.compare(digests, at, at + digestBytes, at, at + digestBytes) !== 0
+    return partitions.filter((_, index) => differsAt(index * digestBytes))
+  } catch (error) {
+    if (codeOf(error) === 'CALL_REFUSED' && codeOf((error as Error).cause) === 'PIN_INVALID') return 'outdated'
+    throw error
+  }
+}

@@ -1,0 +1,266 @@
+// What a coordinator knows about the copies of its dormant pins. A member *claims* a partition if its summary of that
+// partition equals the records. The claim stands in for its answers about single pins, and counts as long as the member
+// passes audits of samples. If it fails the audits of one pin repeatedly, it has to prove every pin on its own.
+// Nothing here is stored: after a start, the summaries are compared again. Times are monotonic.
+import { backOffMs } from '../../../base/backoff.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { partitionCount } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Tally } from '../../../core/summary/tally.ts'
+import { times } from '../../../core/times.ts'
+import { compareWith } from '../comparison.ts'
+import type { Context } from '../context.ts'
+import { pinLimits, pinTimes } from '../limits.ts'
+import { isWanted } from '../pin.ts'
+import { kindsIn, provenOf, provenOn } from '../summary.ts'
+import { type HolderAnswer, isConfirmed, noteClaim, type TrackedPin } from './tracked-pin.ts'
+
+export type ClaimsDeps = Pick<Context, 'peers' | 'presence' | 'clock' | 'log' | 'activity'>
+
+const states = { unknown: 0, claimed: 1, differs: 2, suspect: 3 }
+const never = Number.NEGATIVE_INFINITY
+
+interface Claim {
+  /** By partition, one of `states`. */
+  readonly states: Uint8Array
+  hasUnknown: boolean
+  comparedAtMs: number
+  /** Consecutive comparisons without a result. */
+  failures: number
+  retryAtMs: number
+  provenAtMs: number
+  suspectedAtMs: number
+  doubtedAtMs: number
+  /** The member's answer about the smallest pin for which it recently had no room. */
+  refusal?: { answer: HolderAnswer; sizeBytes: number }
+}
+
+export class PartitionClaims {
+  /** Grows whenever the state of a partition changes. */
+  changes = 0
+  /** By partition, the members that have to be asked about each of its pins. */
+  readonly toAsk = new Map<number, Set<PeerId>>()
+  readonly #deps: ClaimsDeps
+  readonly #tally: Tally
+  readonly #claims = new Map<PeerId, Claim>()
+  /** The partitions that this machine coordinates, ascending. */
+  #partitions: readonly number[] = []
+  /** False until there are dormant pins. */
+  #isNeeded = false
+
+  constructor(deps: ClaimsDeps, tally: Tally) {
+    this.#deps = deps
+    this.#tally = tally
+  }
+
+  get hasRefusals(): boolean {
+    return this.#claims.values().some(({ refusal }) => refusal !== undefined)
+  }
+
+  /** The time of the next comparison that is needed in order to count copies. Infinite if there is none. */
+  get dueAtMs(): number {
+    if (!this.#isNeeded) return Number.POSITIVE_INFINITY
+
+    const open = this.#onlineHolders().filter((peer) => this.#claimOf(peer).hasUnknown)
+    return Math.min(...open.map((peer) => this.#claimOf(peer).retryAtMs))
+  }
+
+  /** Forgets the claims for other partitions, since their holders report to another coordinator. */
+  coordinate(partitions: ReadonlySet<number>): void {
+    const lost = this.#partitions.filter((partition) => !partitions.has(partition))
+    for (const partition of lost) this.toAsk.delete(partition)
+    for (const claim of this.#claims.values()) {
+      for (const partition of lost) claim.states[partition] = states.unknown
+      claim.hasUnknown = true
+    }
+
+    this.#partitions = [...partitions]
+    this.changes++
+  }
+
+  /** Call when a member has returned, and may have lost its copies. */
+  forget(peer: PeerId): void {
+    if (!this.#claims.delete(peer)) return
+
+    for (const [partition, peers] of this.toAsk)
+      if (peers.delete(peer) && peers.size === 0) this.toAsk.delete(partition)
+    this.changes++
+  }
+
+  /** Pins of one kind have the same answers in partitions for which this is equal. */
+  standingIn(partition: number, peers: readonly PeerId[]): string {
+    return peers.map((peer) => this.#claims.get(peer)?.states[partition] ?? states.unknown).join('')
+  }
+
+  /** Gives a pin that was dormant the answers of its members. */
+  applyTo(tracked: TrackedPin): void {
+    const { pin, partition } = tracked
+    if (!isWanted(pin)) return
+
+    for (const [peer, { states: byPartition, provenAtMs, refusal }] of this.#claims) {
+      const state = provenOf(pin).includes(peer) ? byPartition[partition] : undefined
+      if (state === states.claimed || state === states.suspect)
+        noteClaim(tracked, peer, heldAnswer(pin.sizeBytes, provenAtMs, state === states.suspect))
+      else if (refusal && pin.sizeBytes >= refusal.sizeBytes && !pin.holders.includes(peer))
+        noteClaim(tracked, peer, { ...refusal.answer })
+    }
+  }
+
+  /** Call once every pin of the partition is in memory. Each becomes dormant again only when it is confirmed. */
+  noteAsked(partition: number): void {
+    for (const peer of this.toAsk.get(partition) ?? []) this.#claimOf(peer).states[partition] = states.claimed
+    this.toAsk.delete(partition)
+    this.changes++
+  }
+
+  /** Call when a pin becomes dormant. A claim must not cover a copy that is not confirmed. */
+  noteDormant(tracked: TrackedPin): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    this.#isNeeded = true
+
+    for (const peer of tracked.pin.proven ?? []) {
+      const claim = this.#claims.get(peer)
+      if (claim?.states[tracked.partition] !== states.claimed || isConfirmed(tracked, peer, nowMs)) continue
+
+      claim.states[tracked.partition] = states.unknown
+      claim.hasUnknown = true
+      this.changes++
+    }
+  }
+
+  /** Remembers which members have no room, so that they are not asked about each dormant pin in vain. */
+  noteRefusals({ pin, answers }: TrackedPin): void {
+    const { sizeBytes } = pin
+
+    for (const [peer, answer] of answers) {
+      const known = this.#claims.get(peer)?.refusal
+      const isOutdated = known !== undefined && answer.atMs - known.answer.atMs >= pinTimes.holderRetryMs
+
+      if (answer.state === 'full' && (!known || isOutdated || sizeBytes < known.sizeBytes))
+        this.#claimOf(peer).refusal = { answer: { ...answer }, sizeBytes }
+    }
+  }
+
+  /** Call when a member withdraws a dormant copy. More may be broken, so its summary is compared again. */
+  noteDamage(peer: PeerId): void {
+    const claim = this.#claims.get(peer)
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (!claim || nowMs - claim.doubtedAtMs < pinTimes.holderRetryMs) return
+
+    Object.assign(claim, { doubtedAtMs: nowMs, comparedAtMs: never, hasUnknown: true })
+  }
+
+  noteAudit(peer: PeerId, { failedAudits }: HolderAnswer): void {
+    const claim = this.#claims.get(peer)
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (claim && failedAudits === 0) claim.provenAtMs = nowMs
+    if (!claim || failedAudits < pinLimits.auditsFailedMax || nowMs - claim.suspectedAtMs < times.proofCountsMs) return
+
+    claim.suspectedAtMs = nowMs
+    for (const partition of this.#partitions) this.#ask(peer, partition, states.suspect)
+  }
+
+  /** No audit could arrive while this machine slept. */
+  noteSleep(sleptMs: number): void {
+    for (const claim of this.#claims.values()) claim.provenAtMs += sleptMs
+  }
+
+  /** Compares the summaries that are due. Returns true if it has learned about unknown partitions. */
+  async update(signal: AbortSignal): Promise<boolean> {
+    this.#isNeeded = true
+
+    const comparing = this.#onlineHolders().map((peer) => this.#compare(peer, this.#claimOf(peer), signal))
+    return (await Promise.all(comparing)).includes(true)
+  }
+
+  #onlineHolders(): PeerId[] {
+    const holders = new Set(kindsIn(this.#tally).flatMap(({ proven }) => proven))
+    return [...holders].filter((peer) => this.#deps.presence.seesPeer(peer))
+  }
+
+  async #compare(peer: PeerId, claim: Claim, signal: AbortSignal): Promise<boolean> {
+    const { clock, activity } = this.#deps
+    const nowMs = clock.monotonicMs()
+    const isRefresh = nowMs - claim.comparedAtMs >= times.pinsConfirmedMs && !activity?.isIdle
+    if (nowMs < claim.retryAtMs || !(isRefresh || claim.hasUnknown)) return false
+
+    const isOpen = (partition: number): boolean =>
+      claim.states[partition] === states.unknown || (isRefresh && claim.states[partition] === states.claimed)
+    const coordinated = this.#partitions
+    const partitions = coordinated.filter(isOpen)
+    const result = partitions.length > 0 ? await this.#differing(peer, partitions, signal) : []
+    // The members have changed meanwhile, so the question has to be asked again.
+    if (coordinated !== this.#partitions) return false
+
+    if (result === 'unsure') {
+      const backoff = { firstMs: pinTimes.unsettledMs, mostMs: pinTimes.unsettledMostMs }
+      claim.retryAtMs = clock.monotonicMs() + backOffMs(++claim.failures, backoff)
+      return false
+    }
+
+    const differing = new Set(result === 'outdated' ? partitions : result)
+    for (const partition of partitions.filter(isOpen)) {
+      // An older member is asked about each pin, and what it last said counts until then.
+      const stillCounts = result === 'outdated' && claim.states[partition] === states.claimed
+      if (differing.has(partition)) this.#ask(peer, partition, stillCounts ? states.claimed : states.differs)
+      else claim.states[partition] = states.claimed
+    }
+
+    const hadUnknown = claim.hasUnknown
+    Object.assign(claim, { hasUnknown: false, failures: 0, ...(isRefresh && { comparedAtMs: nowMs }) })
+    this.changes++
+    return hadUnknown
+  }
+
+  async #differing(peer: PeerId, partitions: number[], signal: AbortSignal): ReturnType<typeof compareWith> {
+    const { peers, presence, log } = this.#deps
+    const expected = this.#tally.digestsOf(provenOn(this.#tally, peer), partitions)
+
+    try {
+      const result = await compareWith(peers, peer, { of: 'replicas', partitions, expected, signal })
+      presence.noteAsked(peer, { answered: true })
+      return result
+    } catch (error) {
+      signal.throwIfAborted()
+      log.debug(`${peer} did not send the summary of its copies: ${sentenceOf(error)}`)
+      presence.noteAsked(peer, { answered: false })
+      return 'unsure'
+    }
+  }
+
+  #ask(peer: PeerId, partition: number, state: number): void {
+    this.#claimOf(peer).states[partition] = state
+    this.toAsk.set(partition, (this.toAsk.get(partition) ?? new Set<PeerId>()).add(peer))
+    this.changes++
+  }
+
+  #claimOf(peer: PeerId): Claim {
+    const claim = this.#claims.get(peer) ?? {
+      states: new Uint8Array(partitionCount),
+      hasUnknown: true,
+      comparedAtMs: never,
+      failures: 0,
+      retryAtMs: never,
+      provenAtMs: this.#deps.clock.monotonicMs(),
+      suspectedAtMs: never,
+      doubtedAtMs: never,
+    }
+    this.#claims.set(peer, claim)
+    return claim
+  }
+}
+
+function heldAnswer(doneBytes: number, provenAtMs: number, awaitsProof: boolean): HolderAnswer {
+  return {
+    state: 'held',
+    doneBytes,
+    why: undefined,
+    root: undefined,
+    atMs: never,
+    bytesPerSecond: 0,
+    advancedAtMs: provenAtMs,
+    provenAtMs,
+    failedAudits: 0,
+    awaitsProof,
+  }
+}

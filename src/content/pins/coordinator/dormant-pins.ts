@@ -1,0 +1,196 @@
+// A coordinator keeps in memory the pins that it is working on, and a limited number of others. The rest are *dormant*:
+// they exist only as records, and claims.ts stands in for their holders' answers. This class reads dormant pins on
+// demand, counts them from the summary, and draws samples for audits. review.ts finds those that need work.
+import type { Random } from '../../../base/random.ts'
+import { partitionCount } from '../../../core/limits.ts'
+import { viewKey } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { ringOf } from '../../placement/ring.ts'
+import { isWanted, pinOf, pinPrefix } from '../pin.ts'
+import type { LocalPinRecords, PinRecord } from '../ports.ts'
+import { atStartMs, kindOf, kindsIn, mayBeDormant, type PinKind } from '../summary.ts'
+import { type ClaimsDeps, PartitionClaims } from './claims.ts'
+import type { ClusterState } from './situation.ts'
+import { isConfirmed, noteDecision, type TrackedPin, track } from './tracked-pin.ts'
+
+export interface DormantDeps extends ClaimsDeps, ClusterState {
+  stored: LocalPinRecords
+  random: Random
+  /** The coordinator's pins in memory. */
+  inMemory: ReadonlyMap<string, TrackedPin>
+  /** The number of owners of each record. */
+  owners: () => number
+}
+
+export class DormantPins {
+  readonly claims: PartitionClaims
+  /** False as long as every pin has been in memory. */
+  hasAny = false
+  readonly #deps: DormantDeps
+  #coordinated = { of: '', partitions: new Set<number>() }
+  #examples = { of: '', counts: new Map<string, number>() }
+
+  constructor(deps: DormantDeps) {
+    this.#deps = deps
+    this.claims = new PartitionClaims(deps, deps.stored.tally)
+  }
+
+  get isPossible(): boolean {
+    return this.#deps.stored.isIndexed
+  }
+
+  /** The pins to load at the start. Undefined if there are at most `most`, and all are to be loaded. */
+  initialKeys(most: number): string[] | undefined {
+    const { stored } = this.#deps
+    const count = kindsIn(stored.tally).reduce((sum, { name }) => sum + stored.tally.totalOf(name).count, 0)
+    this.hasAny = stored.isIndexed && count > most
+    if (!this.hasAny) return undefined
+
+    const keys = stored.stoodInKeys().filter((key) => key.startsWith(pinPrefix))
+    for (const { key, dueMs } of stored.due(atStartMs)) {
+      if (dueMs > atStartMs) break
+      keys.push(key)
+    }
+    return keys
+  }
+
+  /** The partitions of which this machine is the first online owner. */
+  coordinated(): ReadonlySet<number> {
+    const { membership, presence, owners } = this.#deps
+    const view = membership.view()
+    const online = new Set(view.members.flatMap(({ peer }) => (presence.seesPeer(peer) ? peer : [])))
+    const of = [viewKey(view), owners(), ...online].join()
+    if (of === this.#coordinated.of) return this.#coordinated.partitions
+
+    const ring = ringOf(view)
+    const partitions = new Set<number>()
+    for (let partition = 0; partition < partitionCount; partition++)
+      if (ring.owners(partition, owners()).find((peer) => online.has(peer)) === membership.self)
+        partitions.add(partition)
+
+    this.#coordinated = { of, partitions }
+    this.claims.coordinate(partitions)
+    return partitions
+  }
+
+  /** See `PartitionClaims.update`. */
+  updateClaims(signal: AbortSignal): Promise<boolean> {
+    this.coordinated()
+    return this.claims.update(signal)
+  }
+
+  /** Builds a pin from its record and the claims. It is not kept. */
+  read(key: string): TrackedPin | undefined {
+    return this.from(key, () => this.#deps.stored.peek(key))
+  }
+
+  /** Like `read`, for a version of the record that is not stored any more. */
+  from(key: string, recordOf: () => PinRecord | undefined): TrackedPin | undefined {
+    const record = this.hasAny && key.startsWith(pinPrefix) ? recordOf() : undefined
+    const pin = record && pinOf(record)
+    if (!pin) return undefined
+
+    const tracked = track(key, { pin, context: record.context, isSplit: record.siblings.length > 1 })
+    noteDecision(tracked, { settledAtMs: this.#deps.clock.monotonicMs() }, [])
+    this.claims.applyTo(tracked)
+    return tracked
+  }
+
+  readAll(partition: number): TrackedPin[] {
+    const { stored, inMemory } = this.#deps
+    return stored.keysIn(partition, pinPrefix).flatMap((key) => (inMemory.has(key) ? [] : (this.read(key) ?? [])))
+  }
+
+  /** True unless a member is fetching the pin or is in doubt, which neither its record nor a claim would show. */
+  mayLeaveMemory(tracked: TrackedPin): boolean {
+    const { stored, presence, clock } = this.#deps
+    const { key, pin, isSplit, answers } = tracked
+    if (isSplit || !mayBeDormant(pin) || stored.isStandInFor(key)) return false
+
+    const isAtRest = (peer: PeerId): boolean =>
+      !presence.seesPeer(peer) || answers.get(peer)?.state === 'full' || isConfirmed(tracked, peer, clock.monotonicMs())
+    return !isWanted(pin) || answers.keys().every(isAtRest)
+  }
+
+  /**
+   * The wanted dormant pins that this machine coordinates. Each example stands for a number of pins with the same kind
+   * and answers.
+   */
+  examples(): [example: TrackedPin, count: number][] {
+    if (!this.hasAny) return []
+
+    const coordinated = this.coordinated()
+    const of = [this.#deps.stored.tally.changes, this.claims.changes].join()
+    if (of !== this.#examples.of) this.#examples = { of, counts: this.#countByExample(coordinated) }
+
+    return [...this.#examples.counts].flatMap(([key, count]) => {
+      const example = this.read(key)
+      return example ? [[example, count]] : []
+    })
+  }
+
+  noteDormant(tracked: TrackedPin): void {
+    this.hasAny = true
+    this.claims.noteDormant(tracked)
+    this.noteMoved()
+  }
+
+  /** Call when a pin enters or leaves memory. */
+  noteMoved(): void {
+    this.#examples.of = ''
+  }
+
+  /** The keys of random coordinated pins. With `coversAll`, further ones so that every holder has at least one. */
+  sample(count: number, { coversAll = false } = {}): string[] {
+    if (!this.hasAny) return []
+
+    const { stored, random } = this.#deps
+    const anyOf = <T>(items: readonly T[]): T | undefined => items[Math.floor(random.unit() * items.length)]
+    const coordinated = this.coordinated()
+    const used = this.#wantedKinds().flatMap(({ name }) => [...stored.tally.partitionsOf(name)])
+    const partitions = used.filter((partition) => coordinated.has(partition))
+    if (partitions.length === 0) return []
+
+    const keys = Array.from({ length: count }, () => anyOf(stored.keysIn(anyOf(partitions)!, pinPrefix)) ?? []).flat()
+
+    const covered = new Set<PeerId>()
+    for (const [{ key, pin }] of coversAll ? this.examples() : []) {
+      if (pin.holders.every((peer) => covered.has(peer))) continue
+      for (const peer of pin.holders) covered.add(peer)
+      keys.push(key)
+    }
+    return [...new Set(keys)]
+  }
+
+  #wantedKinds(): PinKind[] {
+    return kindsIn(this.#deps.stored.tally).filter(({ state }) => state === 'wanted')
+  }
+
+  #countByExample(coordinated: ReadonlySet<number>): Map<string, number> {
+    const { stored, inMemory } = this.#deps
+    const summarized = ({ key, pin, partition }: TrackedPin): boolean =>
+      !pin.group && coordinated.has(partition) && !stored.isStandInFor(key)
+    const loaded = Map.groupBy(inMemory.values().filter(summarized), ({ partition }) => partition)
+    const counts = new Map<string, number>()
+
+    for (const { name, proven } of this.#wantedKinds()) {
+      const classes = new Map<string, { partition: number; count: number }>()
+      for (const partition of stored.tally.partitionsOf(name)) {
+        if (!coordinated.has(partition)) continue
+        const count =
+          stored.tally.countOf(name, partition) -
+          (loaded.get(partition)?.filter(({ pin }) => kindOf(pin) === name).length ?? 0)
+        if (count <= 0) continue
+
+        const standing = this.claims.standingIn(partition, proven)
+        classes.set(standing, { partition, count: count + (classes.get(standing)?.count ?? 0) })
+      }
+
+      for (const { partition, count } of classes.values()) {
+        const example = this.readAll(partition).find(({ pin }) => kindOf(pin) === name)
+        if (example) counts.set(example.key, count)
+      }
+    }
+    return counts
+  }
+}

@@ -1,0 +1,233 @@
+// Finds the dormant pins (dormant-pins.ts) that need work, one slice at a time. There are four reasons to read a
+// partition: a claim on it has failed, its summary shows missing copies, one of its pins was *displaced* (it would have
+// other holders if all members were able), or the members have changed. Expiries come from the index.
+//
+// The displaced partitions are stored, so that a restart reads nothing. Losing them only delays a move by a week.
+import { decode, encode } from '@ipld/dag-cbor'
+import { logged } from '../../../base/failures.ts'
+import { sha256Text } from '../../../core/block.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
+import { viewKey } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Table } from '../../../core/ports.ts'
+import { times } from '../../../core/times.ts'
+import { bitmapOf, partitionsIn } from '../comparison.ts'
+import { hasExpiredRequest, mayBeRemoved } from '../expiry.ts'
+import { pinTimes } from '../limits.ts'
+import { isTrash, isWanted, pinPrefix } from '../pin.ts'
+import { atStartMs, dueMsOf, kindsIn, mayBeDormant, type PinKind } from '../summary.ts'
+import type { DecisionInput } from './decide.ts'
+import type { DormantDeps, DormantPins } from './dormant-pins.ts'
+import { isDisplaced, planFor } from './situation.ts'
+import { isWorthAsking, noteDecision, type TrackedPin } from './tracked-pin.ts'
+
+const placedRow = 'placed'
+
+export class DormantReview {
+  readonly #deps: DormantDeps & { table: Table }
+  readonly #dormant: DormantPins
+  /** A hash of the cluster state for which `#displaced` holds. */
+  #placement: string | undefined
+  #displaced = new Set<number>()
+  #isStored = true
+  /** The wall time at which all partitions were last queued. */
+  #reviewedMs = 0
+  /** The partitions to read now. */
+  readonly #queue = new Set<number>()
+  /** Monotonic times. */
+  #retryAtMs = Number.POSITIVE_INFINITY
+  #expiriesReadAtMs = Number.NEGATIVE_INFINITY
+  /** The cluster time of the first entry in the index that has not been handled. */
+  #nextDueMs = atStartMs + 1
+  #expiries: Iterator<{ key: string; dueMs: number }> | undefined
+
+  constructor(deps: DormantDeps & { table: Table }, dormant: DormantPins) {
+    this.#deps = deps
+    this.#dormant = dormant
+
+    const stored = deps.table.get(placedRow)
+    if (!stored) return
+    const [placement, bitmap, reviewedMs] = decode<[string, Uint8Array, number]>(stored)
+    this.#reviewedMs = reviewedMs
+    this.#placement = placement
+    this.#displaced = new Set(partitionsIn(bitmap))
+  }
+
+  get hasWork(): boolean {
+    return this.#queue.size + this.#dormant.claims.toAsk.size > 0 || this.#expiries !== undefined
+  }
+
+  /** Call when a pin becomes dormant. */
+  noteDormant(tracked: TrackedPin): void {
+    const { pin, partition } = tracked
+    this.#nextDueMs = Math.min(this.#nextDueMs, dueMsOf(pin) ?? Number.POSITIVE_INFINITY)
+    this.#retryAtMs = Math.min(this.#retryAtMs, this.#deps.clock.monotonicMs() + pinTimes.holderRetryMs)
+
+    // The summary shows the pins whose holders are not all proven.
+    const isProven = isWanted(pin) && pin.holders.length > 0 && pin.holders.length === pin.proven?.length
+    if (isProven && isDisplaced(this.#deps, tracked)) this.#mark(partition, true)
+  }
+
+  /** Queues the partitions that are due. `isChanged`: members have come or gone, or their claims are known now. */
+  async notice({ isChanged }: { isChanged: boolean }): Promise<void> {
+    const { clock, activity, stored } = this.#deps
+    const nowMs = clock.monotonicMs()
+    const isActive = !activity?.isIdle
+    const placement = this.#currentPlacement()
+    const isOverdue = isActive && Math.abs(clock.nowMs() - this.#reviewedMs) >= pinTimes.reviewEveryMs
+    const isFull = placement !== this.#placement || isOverdue
+    if (isFull) {
+      const kinds = this.#dormant.hasAny ? kindsIn(stored.tally) : []
+      this.#displaced = new Set(kinds.flatMap(({ name }) => [...stored.tally.partitionsOf(name)]))
+      this.#placement = placement
+      this.#reviewedMs = Math.round(clock.nowMs())
+      this.#isStored = false
+    }
+    if (!this.#dormant.hasAny) return
+
+    const isRetry = nowMs >= this.#retryAtMs && (isActive || this.#dormant.claims.hasRefusals)
+    if (isFull || isChanged || isRetry) this.#fillQueue(nowMs)
+
+    // Entries that were due but blocked, or in another coordinator's partition, are still at the head of the index.
+    if (isChanged || (isActive && nowMs - this.#expiriesReadAtMs >= times.pinsConfirmedMs)) {
+      this.#expiriesReadAtMs = nowMs
+      this.#nextDueMs = atStartMs + 1
+      this.#expiries = undefined
+    }
+
+    if (!this.#isStored && this.#queue.size === 0) await this.#store()
+  }
+
+  /** Reads one slice, and returns the pins to load. */
+  take(input: DecisionInput): TrackedPin[] {
+    if (!this.#dormant.hasAny) return []
+
+    const { toAsk } = this.#dormant.claims
+    const found = input.mayExpire ? this.#takeExpired(input) : []
+    if (!input.mayExpire) this.#expiries = undefined
+
+    for (let read = 0; read < limits.rowsPerSlice; read++) {
+      const partition = toAsk.keys().next().value ?? this.#queue.values().next().value
+      if (partition === undefined) break
+
+      const pins = this.#dormant.readAll(partition)
+      found.push(...this.#review(partition, pins, input))
+      read += pins.length
+    }
+    return found
+  }
+
+  #review(partition: number, pins: readonly TrackedPin[], input: DecisionInput): TrackedPin[] {
+    const { claims } = this.#dormant
+    if (this.#queue.delete(partition)) {
+      const { stored, inMemory } = this.#deps
+      const all = [...pins, ...stored.keysIn(partition, pinPrefix).flatMap((key) => inMemory.get(key) ?? [])]
+      const hasDisplaced = all.some((one) => isWanted(one.pin) && mayBeDormant(one.pin) && isDisplaced(input, one))
+      this.#mark(partition, hasDisplaced)
+    }
+    if (!this.#dormant.coordinated().has(partition)) {
+      claims.toAsk.delete(partition)
+      return []
+    }
+
+    const asked = claims.toAsk.get(partition)
+    const isAsked = ({ pin }: TrackedPin): boolean => isWanted(pin) && pin.holders.some((peer) => asked?.has(peer))
+    for (const tracked of pins.filter(isAsked)) noteDecision(tracked, { settledAtMs: undefined }, [])
+    if (asked) claims.noteAsked(partition)
+
+    return pins.filter((tracked) => isAsked(tracked) || needsWork(tracked, input))
+  }
+
+  #takeExpired(input: DecisionInput): TrackedPin[] {
+    const { stored, inMemory } = this.#deps
+    const { nowMs } = input.deadline
+    if (!this.#expiries && nowMs < this.#nextDueMs) return []
+    if (!this.#expiries) {
+      this.#expiries = stored.due(this.#nextDueMs)[Symbol.iterator]()
+      this.#nextDueMs = Number.POSITIVE_INFINITY
+    }
+
+    const coordinated = this.#dormant.coordinated()
+    const keys: string[] = []
+    for (let read = 0; this.#expiries && read < limits.rowsPerSlice; read++) {
+      const { key, dueMs = Number.POSITIVE_INFINITY } = this.#expiries.next().value ?? {}
+      if (dueMs > nowMs) {
+        this.#nextDueMs = Math.min(this.#nextDueMs, dueMs)
+        this.#expiries = undefined
+      } else if (coordinated.has(partitionOf(key)) && !inMemory.has(key)) keys.push(key)
+    }
+    return keys.flatMap((key) => this.#dormant.read(key) ?? []).filter((tracked) => needsWork(tracked, input))
+  }
+
+  #fillQueue(nowMs: number): void {
+    const { tally } = this.#deps.stored
+    const coordinated = this.#dormant.coordinated()
+
+    let pins = 0
+    for (const { name } of kindsIn(tally).filter((kind) => this.#isUnfinished(kind))) {
+      for (const partition of tally.partitionsOf(name)) if (coordinated.has(partition)) this.#queue.add(partition)
+      pins += tally.totalOf(name).count
+    }
+    for (const partition of this.#displaced) this.#queue.add(partition)
+
+    const delayMs = Math.max(pinTimes.holderRetryMs, pins * pinTimes.reviewMsPerPin)
+    this.#retryAtMs = this.#queue.size > 0 ? nowMs + delayMs : Number.POSITIVE_INFINITY
+  }
+
+  /** True if pins of this kind lack a copy that could be made, or have a holder that must be released. */
+  #isUnfinished({ state, copies, holders, proven, offloaders }: PinKind): boolean {
+    if (state !== 'wanted') return state === 'ending'
+
+    const { membership, presence } = this.#deps
+    const able = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !presence.isGone(peer))
+    const possible = able.filter(({ peer }) => !offloaders.includes(peer)).length
+    const sound = proven.filter((holder) => able.some(({ peer }) => peer === holder)).length
+    return sound < holders.length || sound < Math.min(copies, possible)
+  }
+
+  #currentPlacement(): string {
+    const { membership, presence } = this.#deps
+    const view = membership.view()
+    const isLost = (peer: PeerId): boolean => presence.isGone(peer) || presence.isUnresponsive(peer, { hasCopy: true })
+
+    return sha256Text([viewKey(view), ...view.members.map(({ peer }) => peer).filter(isLost)].join(), 'hex')
+  }
+
+  #mark(partition: number, isDisplaced: boolean): void {
+    if (this.#displaced.has(partition) === isDisplaced) return
+
+    if (isDisplaced) this.#displaced.add(partition)
+    else this.#displaced.delete(partition)
+    this.#isStored = false
+  }
+
+  async #store(): Promise<void> {
+    const { table, log } = this.#deps
+    const value = encode([this.#placement, bitmapOf(this.#displaced), this.#reviewedMs])
+
+    this.#isStored = true
+    await table
+      .write([{ put: placedRow, value }], { isDeferred: true })
+      .catch(logged(log, 'note which pins are placed'))
+  }
+}
+
+/** True if the coordinator could do something for a dormant pin now. Holders whose claims are unknown do not count. */
+function needsWork(tracked: TrackedPin, input: DecisionInput): boolean {
+  const { pin, answers, isSplit } = tracked
+  const { presence, deadline, nowMs } = input
+  if (isSplit) return true
+  if (hasExpiredRequest(input, pin, deadline)) return input.mayExpire
+  if (isTrash(pin)) return false
+
+  if (pin.pinRequests.length === 0) {
+    if (pin.holders.length === 0) return mayBeRemoved(input, pin, deadline.nowMs)
+    return pin.holders.every((peer) => presence.seesPeer(peer) || presence.isGone(peer))
+  }
+
+  const isOptimistic = answers.values().some((answer) => isWorthAsking(answer, nowMs))
+  const { toAdd, toRemove } = planFor(input, tracked, { nowMs, isOptimistic })
+  const unproven = pin.holders.filter((peer) => !pin.proven?.includes(peer))
+  return toRemove.length > 0 || [...toAdd, ...unproven].some((peer) => presence.seesPeer(peer))
+}

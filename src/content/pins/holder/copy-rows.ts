@@ -1,0 +1,95 @@
+// The table rows of the copies on this machine, and what their summary (../summary.ts) says about them. Pure, apart
+// from reading the table.
+import { decode, encode } from '@ipld/dag-cbor'
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Table, TableOperation } from '../../../core/ports.ts'
+import { rowAfter, rowsBelow } from '../../../core/rows.ts'
+import type { RowFacts, SummaryRules } from '../../../core/summary/summarized-table.ts'
+import { pinLimits } from '../limits.ts'
+import { decodePin, encodePin, endOf, isWanted, ownPrefix, type Pin, pinPrefix, replicaPrefix } from '../pin.ts'
+import { atStartMs, mayBeDormant, ownDigest, replicaDigest } from '../summary.ts'
+
+export interface ReplicaRow {
+  pin: Pin
+  isHeld: boolean
+  /** The first version of potluck did not store it. */
+  wasHeld: boolean | undefined
+}
+
+/** `held` and `removed` count the complete replicas of ungrouped pins, by whether they are wanted. */
+export const copyKinds = { held: 'held', removed: 'removed', own: 'own' }
+
+export function replicaRowOf(key: string, { pin, isHeld, wasHeld }: ReplicaRow): TableOperation {
+  return { put: replicaPrefix + key, value: encode([encodePin(pin), isHeld, wasHeld]) }
+}
+
+export function decodeReplicaRow(bytes: Uint8Array): ReplicaRow {
+  const [encoded, isHeld, wasHeld] = decode<[Uint8Array, boolean, boolean | undefined]>(bytes)
+  return { pin: decodePin(encoded), isHeld, wasHeld }
+}
+
+export function ownRowOf(key: string, pin: Pin | undefined): TableOperation {
+  return pin ? { put: ownPrefix + key, value: encodePin(pin) } : { delete: ownPrefix + key }
+}
+
+export const keyOfRow = (row: string): string => row.slice(row.indexOf('/') + 1)
+
+/** A large copy stays in memory, so that it is divided into groups when it can be. A series never is. */
+export function mayReplicaBeDormant({ pin, isHeld }: Pick<ReplicaRow, 'pin' | 'isHeld'>): boolean {
+  return isHeld && mayBeDormant(pin) && (pin.series !== undefined || pin.sizeBytes <= pinLimits.dormantBytesMax)
+}
+
+export function mayOwnBeDormant(pin: Pin): boolean {
+  return isKeptHere(pin) && mayReplicaBeDormant({ pin, isHeld: true })
+}
+
+function isKeptHere({ pinRequests }: Pin): boolean {
+  return pinRequests.some(({ offload }) => !offload)
+}
+
+function describe(row: string, bytes: Uint8Array): RowFacts {
+  const key = keyOfRow(row)
+  if (row.startsWith(ownPrefix)) {
+    const pin = decodePin(bytes)
+    const shares = isKeptHere(pin) ? [{ kind: copyKinds.own, digest: ownDigest(key) }] : []
+    return { shares, dueMs: mayOwnBeDormant(pin) ? undefined : atStartMs }
+  }
+
+  const replica = decodeReplicaRow(bytes)
+  const { pin, isHeld } = replica
+  const { sizeBytes } = pin
+  const atStart = mayReplicaBeDormant(replica) ? undefined : atStartMs
+  if (!isHeld) return { shares: [], dueMs: atStart }
+  if (isWanted(pin))
+    return { shares: [{ kind: copyKinds.held, digest: replicaDigest(key, pin), sizeBytes }], dueMs: atStart }
+
+  return {
+    shares: [{ kind: copyKinds.removed, sizeBytes }],
+    dueMs: atStart ?? Math.max(endOf(pin) ?? 0, atStartMs + 1),
+  }
+}
+
+export const copyRules: SummaryRules = {
+  subject: 'copies',
+  prefixes: [replicaPrefix + pinPrefix, ownPrefix + pinPrefix],
+  partitionOf: (row) => partitionOf(keyOfRow(row)),
+  describe,
+}
+
+/** The keys of all ungrouped pins with a replica or an own copy, each once, in slices. */
+export function* keysWithCopies(table: Table): Generator<string[]> {
+  const keysFrom = (prefix: string, first: string): string[] => {
+    const bounds = { ...rowsBelow(prefix + pinPrefix), from: prefix + first, limit: limits.rowsPerSlice }
+    return Array.from(table.range(bounds), ([row]) => keyOfRow(row))
+  }
+
+  for (let first = pinPrefix; ; ) {
+    const both = new Set([...keysFrom(replicaPrefix, first), ...keysFrom(ownPrefix, first)])
+    const keys = [...both].sort().slice(0, limits.rowsPerSlice)
+    if (keys.length === 0) return
+
+    first = rowAfter(keys.at(-1)!)
+    yield keys
+  }
+}

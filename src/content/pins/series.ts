@@ -1,0 +1,49 @@
+// Keeps a new root with the holders of the pin that it extends, so that they fetch and verify only its new blocks. The
+// pins then form a *series*, which is named and placed by its first CID. A series is not divided into groups, since
+// building those would visit every block for each new root.
+import type { CID } from 'multiformats/cid'
+import { acceptPartial } from '../../core/inconclusive.ts'
+import { limits } from '../../core/limits.ts'
+import { groupLimits } from './groups/limits.ts'
+import type { Parts } from './parts.ts'
+import { isFolderState, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
+import type { Series } from './ports.ts'
+import type { PinOptions } from './types.ts'
+
+/** The series that a new pin joins, if any. */
+export async function seriesFor(
+  parts: Parts,
+  cid: CID,
+  options: PinOptions & { copies: number },
+): Promise<Series | undefined> {
+  const { base, replaced, sizeBytes, blocks = 0, streamed, signal } = options
+  if (streamed || !(base ?? replaced) || !parts.upgrades.haveSeries) return undefined
+
+  const exceedsGroup = sizeBytes > parts.groups.bytesMax || blocks > groupLimits.blocksMax
+  if (exceedsGroup && !(base && fitsWhole(parts, options))) return undefined
+
+  const keys = [base, replaced].flatMap((earlier) => (earlier ? pinKey(earlier) : []))
+  for (const key of keys.filter((key) => key !== pinKey(cid))) {
+    const earlier = await pinUnder(parts, key, signal)
+    const name = earlier?.series?.name ?? key.slice(pinPrefix.length)
+    if (earlier && !isFolderState(earlier) && name.length <= limits.folderWriterCharactersMax)
+      return { name, others: [] }
+  }
+  return undefined
+}
+
+/** True if enough members could hold the whole pin, with as much room to spare. */
+function fitsWhole({ membership, groups, self }: Parts, options: PinOptions & { copies: number }): boolean {
+  const { sizeBytes, copies, offload } = options
+  const able = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !(offload && peer === self))
+  const large = able.filter(({ capacity }) => capacity >= 2 * sizeBytes)
+
+  return sizeBytes <= groupLimits.groupsPerSeries * groups.bytesMax && large.length >= Math.min(copies, able.length)
+}
+
+async function pinUnder(parts: Parts, key: string, signal: AbortSignal | undefined): Promise<Pin | undefined> {
+  const { replica, own } = parts.holdings.peek(key)
+  const known = parts.coordinator.get(key)?.pin ?? replica?.pin ?? own
+
+  return known ?? pinOf(acceptPartial(await parts.records.get(key, { signal })))
+}

@@ -1,0 +1,319 @@
+// A table that keeps a tally (tally.ts) of some of its rows, and an index of those that are due at some time, so that
+// nobody has to read them all. A small table is counted when it is opened. A large one has a *stored* summary: each
+// write also appends its difference to the tally and updates the index, in the same transaction. The worker merges
+// those differences, and recounts the rows from time to time.
+//
+// Before a summary is stored, older releases are excluded from the catalog, since they would change only the rows.
+// Callers must not have two writes of one row in flight.
+import { decode, encode } from '@ipld/dag-cbor'
+import { sameBytes } from '../../base/bytes.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import { limits } from '../limits.ts'
+import type { Deferrable, Table, TableOperation } from '../ports.ts'
+import { rowsBelow, slicesOf } from '../rows.ts'
+import { times } from '../times.ts'
+import { counted } from '../units.ts'
+import { type Share, Tally } from './tally.ts'
+
+export interface RowFacts {
+  /** What the row adds to the tally. */
+  shares: Share[]
+  /** The time under which the index lists the row. */
+  dueMs?: number | undefined
+}
+
+/** A release that changes the results of `describe` must also change `headRow`. */
+export interface SummaryRules {
+  /** What the rows are, for the worker's name. */
+  subject: string
+  prefixes: readonly string[]
+  partitionOf(row: string): number
+  describe(row: string, value: Uint8Array): RowFacts
+  /** The number of rows from which the summary is stored. */
+  storedFrom?: number | undefined
+}
+
+interface SummaryDeps {
+  table: Table
+  clock: Clock
+  log: Log
+}
+
+/** The effect of one write. */
+interface Change {
+  difference: Tally
+  index: TableOperation[]
+  partitions: Set<number>
+  /** The number of rows that it adds. */
+  added: number
+  /** One row that it changes, by which a failed write is examined. */
+  witness?: { row: string; value: Uint8Array | undefined }
+}
+
+/** Exists while the summary is stored, and has the wall time of the last recount. */
+const headRow = 'summary/head-1'
+const partPrefix = 'summary/part/'
+const duePrefix = 'summary/due/'
+/** Twelve hex digits sort by value, and last for 8,900 years. */
+const stampLength = 12
+const stamp = (value: number): string =>
+  Math.min(Math.max(0, Math.floor(value)), 16 ** stampLength - 1)
+    .toString(16)
+    .padStart(stampLength, '0')
+const dueRow = (row: string, dueMs: number): string => `${duePrefix}${stamp(dueMs)}/${row}`
+const numberOfPart = (row: string): number => Number.parseInt(row.slice(partPrefix.length), 16)
+const present = new Uint8Array(0)
+
+/** Include this in a write that changes summarized rows in another way. The next opening then counts them. */
+export const discardSummary: TableOperation = { delete: headRow }
+
+export class SummarizedTable extends WakeableWorker implements Table {
+  readonly name: string
+  readonly tally = new Tally()
+  /** True if the index is complete, and the next opening will not read the rows. */
+  isStored = false
+  readonly #deps: SummaryDeps
+  readonly #rules: SummaryRules
+  /** The numbers of the durable parts that `tally` includes, and how many cells they have. */
+  #parts = { numbers: [] as number[], cells: 0 }
+  #nextPart = 0
+  /** True once writes append their differences, which begins before `isStored`. */
+  #appends = false
+  /** The number of rows, until the summary is stored. */
+  #rows = 0
+  #recountedMs = 0
+  readonly #inFlight = new Map<Change, Promise<void>>()
+  /** During a recount, the partitions that have changed, and whose count therefore proves nothing. */
+  #changed: Set<number> | undefined
+
+  private constructor(deps: SummaryDeps, rules: SummaryRules) {
+    super()
+    this.name = `summarizing ${rules.subject}`
+    this.#deps = deps
+    this.#rules = rules
+  }
+
+  static async open(deps: SummaryDeps, rules: SummaryRules): Promise<SummarizedTable> {
+    const opened = new SummarizedTable(deps, rules)
+    opened.#load()
+
+    // On a full disk the table works without a stored summary, and the worker tries again.
+    if (opened.#isWorthStoring) await opened.#store().catch(logged(deps.log, `store the summary of ${rules.subject}`))
+    return opened
+  }
+
+  get(key: string): Uint8Array | undefined {
+    return this.#deps.table.get(key)
+  }
+
+  range(bounds: Parameters<Table['range']>[0]): ReturnType<Table['range']> {
+    return this.#deps.table.range(bounds)
+  }
+
+  write(operations: TableOperation[], options?: Deferrable): Promise<void> {
+    return this.writeWith(operations, (all) => this.#deps.table.write(all, options))
+  }
+
+  /** Like `write`, for a transaction that has other changes too. `commit` must apply `all` to the underlying table. */
+  writeWith(operations: TableOperation[], commit: (all: TableOperation[]) => Promise<unknown>): Promise<void> {
+    const change = this.#changeOf(operations)
+    if (!change.witness) return commit(operations) as Promise<void>
+
+    for (const partition of change.partitions) this.#changed?.add(partition)
+    const written = this.#commit(change, (more) => commit([...operations, ...more]))
+    this.#inFlight.set(change, written)
+    return written.finally(() => this.#inFlight.delete(change))
+  }
+
+  /** The indexed rows in the order of their times, from `fromMs` on. A caller must expect rows that are gone. */
+  *due(fromMs = 0): Generator<{ row: string; dueMs: number }> {
+    const bounds = { ...rowsBelow(duePrefix), from: duePrefix + stamp(fromMs) }
+
+    for (const slice of slicesOf(this, bounds))
+      for (const [entry] of slice) {
+        const time = entry.slice(duePrefix.length, duePrefix.length + stampLength)
+        yield { row: entry.slice(duePrefix.length + stampLength + 1), dueMs: Number.parseInt(time, 16) }
+      }
+  }
+
+  status(): string {
+    return this.isStored
+      ? `stored as ${counted(this.#parts.numbers.length, 'part')}`
+      : 'few enough to count at each start'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
+    if (this.#isWorthStoring) await this.#store(signal)
+    if (!this.isStored) return whileActive(times.recountEveryMs)
+
+    const isRecountDue = Math.abs(clock.nowMs() - this.#recountedMs) >= times.recountEveryMs
+    if (isRecountDue) await this.#recount(() => sleep(clock, times.recountPauseMs, signal))
+    if (isRecountDue || this.#isWorthMerging) await this.#merge()
+    return whileActive(times.batchEveryMs)
+  }
+
+  get #isWorthStoring(): boolean {
+    return !this.isStored && this.#rows >= (this.#rules.storedFrom ?? limits.rowsInMemoryMax)
+  }
+
+  /** A merge rewrites every cell, so it waits until the differences are a good part of them. */
+  get #isWorthMerging(): boolean {
+    return this.isStored && this.#parts.cells > 1.5 * this.tally.size + limits.rowsInMemoryMax
+  }
+
+  #load(): void {
+    const head = this.get(headRow)
+    this.isStored = this.#appends = head !== undefined
+    this.#recountedMs = head ? Number(decode(head)) : 0
+
+    // Without the head, the parts are left over from an interrupted attempt. The next merge deletes them.
+    for (const [row, part] of this.range(rowsBelow(partPrefix))) {
+      this.#parts.numbers.push(numberOfPart(row))
+      this.#nextPart = numberOfPart(row) + 1
+      if (head) this.#parts.cells += this.tally.addEncoded(part)
+    }
+    if (head) return
+
+    for (const prefix of this.#rules.prefixes)
+      for (const [row, value] of this.range(rowsBelow(prefix))) {
+        this.#count(this.tally, row, value, 1)
+        this.#rows++
+      }
+  }
+
+  /** Adds or subtracts a row, and returns its entry in the index. */
+  #count(tally: Tally, row: string, value: Uint8Array | undefined, sign: 1 | -1): string | undefined {
+    if (!value) return undefined
+
+    const partition = this.#rules.partitionOf(row)
+    const { shares, dueMs } = this.#rules.describe(row, value)
+    for (const share of shares) tally.add(share, partition, sign)
+
+    return dueMs === undefined ? undefined : dueRow(row, dueMs)
+  }
+
+  #changeOf(operations: readonly TableOperation[]): Change {
+    const change: Change = { difference: new Tally(), index: [], partitions: new Set(), added: 0 }
+    const values = new Map(operations.map((one) => ('put' in one ? [one.put, one.value] : [one.delete, undefined])))
+
+    for (const [row, value] of values) {
+      if (!this.#rules.prefixes.some((prefix) => row.startsWith(prefix))) continue
+      const before = this.get(row)
+      if (isSame(before, value)) continue
+
+      const oldEntry = this.#count(change.difference, row, before, -1)
+      const newEntry = this.#count(change.difference, row, value, 1)
+      if (oldEntry !== undefined && oldEntry !== newEntry) change.index.push({ delete: oldEntry })
+      if (newEntry !== undefined) change.index.push({ put: newEntry, value: present })
+
+      change.partitions.add(this.#rules.partitionOf(row))
+      change.added += Number(value !== undefined) - Number(before !== undefined)
+      change.witness = { row, value }
+    }
+    return change
+  }
+
+  async #commit(change: Change, commit: (more: TableOperation[]) => Promise<unknown>): Promise<void> {
+    const { difference, witness } = change
+    const parts = this.#appends ? this.#partsOf(difference) : []
+    const apply = (): void => {
+      this.tally.addAll(difference, 1)
+      this.#rows += change.added
+      for (const { put } of parts) this.#parts.numbers.push(numberOfPart(put))
+      if (parts.length > 0) this.#parts.cells += difference.size
+      if (this.#isWorthStoring || this.#isWorthMerging) this.wake()
+    }
+
+    try {
+      await commit(this.#appends ? [...parts, ...change.index] : [])
+    } catch (error) {
+      // A write can fail after its commit, for example in the final flush.
+      if (witness && isSame(this.get(witness.row), witness.value)) apply()
+      throw error
+    }
+    apply()
+  }
+
+  #partsOf(tally: Tally): { put: string; value: Uint8Array }[] {
+    return tally.encode().map((value) => ({ put: partPrefix + stamp(this.#nextPart++), value }))
+  }
+
+  async #store(signal?: AbortSignal): Promise<void> {
+    await this.#deps.table.excludeOlderReleases?.()
+
+    // Writes that began earlier carry neither their differences nor their entries in the index.
+    this.#appends = true
+    await Promise.allSettled(this.#inFlight.values())
+
+    await this.#recount(async () => signal?.throwIfAborted())
+    await this.#merge()
+    this.isStored = true
+  }
+
+  /** Replaces the parts with their sum. The parts of writes in flight stay, since `tally` lacks them. */
+  async #merge(): Promise<void> {
+    const merged = this.#parts.numbers.map((number) => partPrefix + stamp(number))
+    const savedCells = this.#parts.cells - this.tally.size
+    const parts = this.#partsOf(this.tally)
+    const head = { put: headRow, value: encode(this.#recountedMs) }
+
+    // List the new parts first: if the write fails after its commit, the next merge must delete them.
+    for (const { put } of parts) this.#parts.numbers.push(numberOfPart(put))
+    await this.#deps.table.write([...merged.map((row) => ({ delete: row })), ...parts, head])
+
+    this.#parts = { numbers: this.#parts.numbers.slice(merged.length), cells: this.#parts.cells - savedCells }
+  }
+
+  /** Corrects the tally in memory, and the index. A merge must follow. */
+  async #recount(pause: () => Promise<void>): Promise<void> {
+    const { table, clock, log } = this.#deps
+    const changed = new Set(this.#inFlight.keys().flatMap(({ partitions }) => partitions))
+    const fresh = new Tally()
+
+    this.#changed = changed
+    try {
+      for (const prefix of this.#rules.prefixes)
+        for (const slice of slicesOf(table, rowsBelow(prefix))) {
+          const entries = slice.flatMap(([row, value]) => this.#count(fresh, row, value, 1) ?? [])
+          const missing = entries.filter((entry) => !table.get(entry))
+          if (missing.length > 0) await table.write(missing.map((entry) => ({ put: entry, value: present })))
+          await pause()
+        }
+    } finally {
+      this.#changed = undefined
+    }
+
+    const error = new Tally()
+    error.addAll(fresh, 1, changed)
+    error.addAll(this.tally, -1, changed)
+    this.tally.addAll(error, 1)
+    if (error.size > 0) log.warn(`the summary of ${this.#rules.subject} was wrong, and has been corrected`)
+
+    await this.#dropStaleEntries(pause)
+    this.#recountedMs = Math.max(0, Math.round(clock.nowMs()))
+  }
+
+  async #dropStaleEntries(pause: () => Promise<void>): Promise<void> {
+    const isStale = (entry: string): boolean => {
+      const row = entry.slice(duePrefix.length + stampLength + 1)
+      const partition = this.#rules.partitionOf(row)
+      if (this.#inFlight.keys().some(({ partitions }) => partitions.has(partition))) return false
+
+      return this.#count(new Tally(), row, this.get(row), 1) !== entry
+    }
+
+    for (const slice of slicesOf(this, rowsBelow(duePrefix))) {
+      const stale = slice.map(([entry]) => entry).filter(isStale)
+      if (stale.length > 0) await this.#deps.table.write(stale.map((entry) => ({ delete: entry })))
+      await pause()
+    }
+  }
+}
+
+function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+  return a && b ? sameBytes(a, b) : a === b
+}

@@ -1,0 +1,154 @@
+// Sums over many rows: for each kind of row and each partition, a count, a size and a digest. The digest is the XOR of
+// the rows' hashes, so tallies can be added and subtracted in any order. Pure.
+import { bytesOfText } from '../../base/bytes.ts'
+import { chunksOf } from '../../base/parallel.ts'
+import { sha256Text } from '../block.ts'
+import { decodeCbor, encodeCbor } from '../cbor.ts'
+
+export const digestBytes = 16
+
+/** What one row adds to a tally. */
+export interface Share {
+  kind: string
+  digest?: Uint8Array
+  sizeBytes?: number
+}
+
+/** The encoding of a cell: its partition, count, size and digest. */
+const offsets = { count: 2, sizeBytes: 6, digest: 14 }
+const cellBytes = offsets.digest + digestBytes
+/** Keeps each encoded part within one page of the catalog. */
+const cellsPerPart = 56
+
+const noSlots: ReadonlyMap<number, number> = new Map()
+const scratch = Buffer.alloc(cellBytes)
+
+export function digestOf(content: Uint8Array | string): Uint8Array {
+  return bytesOfText(sha256Text(content).slice(0, digestBytes))
+}
+
+/** XORs the digest at `from` in `source` into the one at `to` in `target`. */
+export function mix(target: Uint8Array, to: number, source: Uint8Array, from: number): void {
+  for (let index = 0; index < digestBytes; index++) target[to + index]! ^= source[from + index]!
+}
+
+export class Tally {
+  /** Grows with every change. */
+  changes = 0
+  /** The number of cells that are not zero. */
+  size = 0
+  /** `slots` has, by partition, the offset of the cell in `#cells`. Objects would take four times the memory. */
+  readonly #kinds = new Map<string, { slots: Map<number, number>; count: number; sizeBytes: number }>()
+  /** The cells in their encoded form. */
+  #cells = Buffer.alloc(0)
+  #usedBytes = 0
+  readonly #freeSlots: number[] = []
+
+  kinds(): string[] {
+    return [...this.#kinds.keys()]
+  }
+
+  /** The partitions in which a kind's cell is not zero. */
+  partitionsOf(kind: string): IteratorObject<number> {
+    return (this.#kinds.get(kind)?.slots ?? noSlots).keys()
+  }
+
+  countOf(kind: string, partition: number): number {
+    const slot = this.#kinds.get(kind)?.slots.get(partition)
+    return slot === undefined ? 0 : this.#cells.readInt32BE(slot + offsets.count)
+  }
+
+  totalOf(kind: string): { count: number; sizeBytes: number } {
+    const { count = 0, sizeBytes = 0 } = this.#kinds.get(kind) ?? {}
+    return { count, sizeBytes }
+  }
+
+  /** The digest over all these kinds for each of the partitions, one after the other. */
+  digestsOf(kinds: readonly string[], partitions: readonly number[]): Buffer {
+    const digests = Buffer.alloc(partitions.length * digestBytes)
+
+    for (const { slots } of kinds.flatMap((kind) => this.#kinds.get(kind) ?? []))
+      partitions.forEach((partition, index) => {
+        const slot = slots.get(partition)
+        if (slot !== undefined) mix(digests, index * digestBytes, this.#cells, slot + offsets.digest)
+      })
+    return digests
+  }
+
+  /** Adds or subtracts one row. */
+  add({ kind, digest, sizeBytes = 0 }: Share, partition: number, sign: 1 | -1): void {
+    scratch.fill(0)
+    scratch.writeUInt16BE(partition)
+    scratch.writeInt32BE(1, offsets.count)
+    scratch.writeDoubleBE(sizeBytes, offsets.sizeBytes)
+    if (digest) scratch.set(digest, offsets.digest)
+
+    this.#addCell(kind, scratch, 0, sign)
+  }
+
+  addAll(other: Tally, sign: 1 | -1, except?: ReadonlySet<number>): void {
+    for (const [kind, { slots }] of other.#kinds)
+      for (const [partition, slot] of slots) if (!except?.has(partition)) this.#addCell(kind, other.#cells, slot, sign)
+  }
+
+  /** Small parts whose sum is this tally. */
+  encode(): Uint8Array[] {
+    const cellAt = (slot: number): Buffer => this.#cells.subarray(slot, slot + cellBytes)
+    const runs = [...this.#kinds].flatMap(([kind, { slots }]) =>
+      chunksOf([...slots.values()], cellsPerPart).map((some) => [kind, Buffer.concat(some.map(cellAt))]),
+    )
+
+    return chunksOf(runs, this.size <= cellsPerPart ? cellsPerPart : 1).map((some) => encodeCbor(some))
+  }
+
+  /** Adds a part from `encode`, and returns the number of its cells. */
+  addEncoded(part: Uint8Array): number {
+    let cells = 0
+
+    for (const [kind, bytes] of decodeCbor(part) as [string, Uint8Array][]) {
+      const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+      for (let at = 0; at < source.length; at += cellBytes, cells++) this.#addCell(kind, source, at, 1)
+    }
+    return cells
+  }
+
+  #addCell(kind: string, source: Buffer, at: number, sign: 1 | -1): void {
+    const sums = this.#kinds.get(kind) ?? { slots: new Map<number, number>(), count: 0, sizeBytes: 0 }
+    const partition = source.readUInt16BE(at)
+    const slot = sums.slots.get(partition) ?? this.#allocate(partition)
+    const cells = this.#cells
+    const count = sign * source.readInt32BE(at + offsets.count)
+    const sizeBytes = sign * source.readDoubleBE(at + offsets.sizeBytes)
+
+    sums.count += count
+    sums.sizeBytes += sizeBytes
+    cells.writeInt32BE(cells.readInt32BE(slot + offsets.count) + count, slot + offsets.count)
+    cells.writeDoubleBE(cells.readDoubleBE(slot + offsets.sizeBytes) + sizeBytes, slot + offsets.sizeBytes)
+    mix(cells, slot + offsets.digest, source, at + offsets.digest)
+
+    if (isZero(cells, slot + offsets.count, slot + cellBytes)) {
+      sums.slots.delete(partition)
+      this.#freeSlots.push(slot)
+      this.size--
+    } else sums.slots.set(partition, slot)
+
+    if (sums.slots.size === 0) this.#kinds.delete(kind)
+    else this.#kinds.set(kind, sums)
+    this.changes++
+  }
+
+  #allocate(partition: number): number {
+    const slot = this.#freeSlots.pop() ?? this.#usedBytes
+    this.#usedBytes = Math.max(this.#usedBytes, slot + cellBytes)
+    if (this.#usedBytes > this.#cells.length) this.#cells = Buffer.concat([this.#cells], 2 * this.#usedBytes)
+
+    this.#cells.writeUInt16BE(partition, slot)
+    this.size++
+    return slot
+  }
+}
+
+function isZero(bytes: Uint8Array, from: number, to: number): boolean {
+  for (let at = from; at < to; at++) if (bytes[at] !== 0) return false
+  return true
+}
