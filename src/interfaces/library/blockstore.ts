@@ -41,7 +41,7 @@ export class Blocks {
   has(cid: CID, options: Options): Promise<boolean> {
     return this.#run(cid, options, async (signal) => {
       await this.#deps.unpinned.finishDeleting(cid, signal)
-      return this.#deps.readable.has(cid)
+      return !(await this.#deps.store.isWithdrawn(cid)) && this.#deps.readable.has(cid)
     })
   }
 
@@ -55,7 +55,12 @@ export class Blocks {
   }
 
   async *get(cid: CID, options: Options): AsyncGenerator<Uint8Array> {
-    const offline = (await this.has(cid, options)) ? options.offline : options.offline || this.#isAlone()
+    const isHere = await this.has(cid, options)
+    const offline = isHere ? options.offline : options.offline || this.#isAlone()
+    // A read would find a deleted block that a lease still keeps.
+    if (!isHere && offline && this.#deps.store.loose.isDeleted(cid.multihash.bytes))
+      throw new NotFoundError('NOT_FOUND', `${cid} has been deleted`)
+
     try {
       yield await this.#deps.peer.reading.run(
         cid.toString(),
@@ -100,7 +105,13 @@ export class Blocks {
 
   async *getAll(): AsyncGenerator<CID> {
     refuseOnStorage(this.#deps.needOnline())
-    for (const bytes of this.#deps.store.loose.list()) yield CID.decode(new Uint8Array(bytes))
+    const { store } = this.#deps
+
+    for (const bytes of store.loose.list()) {
+      const cid = CID.decode(new Uint8Array(bytes))
+      // The block may have been lost, or deleted since this batch of the list was read.
+      if (store.has(cid) && store.loose.keeps(cid.multihash.bytes)) yield cid
+    }
   }
 
   #run<T>(cid: CID, options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {

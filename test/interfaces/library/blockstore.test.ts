@@ -35,9 +35,9 @@ test('a deletion that a running write delays takes effect after it', async () =>
     using _lease = storeOf(peer).lease('a write')
     await peer.blockstore.delete(await peer.blockstore.put(cid, bytes))
     await storeOf(peer).gc()
-    assert.equal(await peer.blockstore.has(cid), true)
+    assert.deepEqual([await peer.blockstore.has(cid), storeOf(peer).has(cid)], [false, true])
   }
-  assert.equal(await peer.blockstore.has(cid), false)
+  assert.deepEqual([await peer.blockstore.has(cid), storeOf(peer).has(cid)], [false, false])
 })
 
 test('blocks are verified, and count against the capacity until they are deleted', async () => {
@@ -122,4 +122,27 @@ test('risk and leave count the blocks that no member has pinned', async () => {
   assert.deepEqual((await peer.status({ preview: 'leave' })).unpinned, { blocks: 1, bytes: 5 })
   assert.deepEqual((await peer.leave()).unpinned, { blocks: 1, bytes: 5 })
   assert.ok(await peer.blockstore.has(blocks[0].cid))
+})
+
+test('has, get and getAll agree about a deleted block while a write is running, and during a listing', async () => {
+  await using peer = await temporary()
+  const [deleted, pinned, other] = ['deleted', 'pinned', 'other'].map(rawBlock)
+  using _lease = storeOf(peer).lease('a write')
+  for (const { cid, bytes } of [deleted, pinned, other]) await peer.blockstore.put(cid, bytes)
+  await peer.pinAdd(`${pinned.cid}`)
+
+  for (const { cid } of [deleted, pinned]) await peer.blockstore.delete(cid)
+  assert.deepEqual([await peer.blockstore.has(deleted.cid), await peer.blockstore.has(pinned.cid)], [false, true])
+  await assert.rejects(Array.fromAsync(peer.blockstore.get(deleted.cid)), { name: 'NotFoundError' })
+  await Array.fromAsync(peer.blockstore.get(pinned.cid))
+
+  await peer.blockstore.put(deleted.cid, deleted.bytes)
+  assert.ok(await peer.blockstore.has(deleted.cid))
+
+  let listed = 0
+  for await (const _ of peer.blockstore.getAll()) {
+    listed++
+    for (const { cid } of [deleted, other]) await peer.blockstore.delete(cid)
+  }
+  assert.equal(listed, 1)
 })
