@@ -18,14 +18,12 @@ export class Role<Command extends object, Answer extends object> implements Disp
   readonly #gone: Promise<never>
 
   /**
-   * Forks the module `name` from this directory. In a build, the child runs the compiled file too, because running from
-   * source takes 25 MB more memory than an installed peer.
+   * Forks the module `name` from this directory, or the one at a URL. In a build, the child runs the compiled file too,
+   * because running from source takes 25 MB more memory than an installed peer.
    */
-  constructor(name: string, signal: AbortSignal) {
-    this.#child = fork(join(import.meta.dirname, `${name}${extname(import.meta.filename)}`), {
-      serialization: 'json',
-      execArgv: [...heapFlags],
-    })
+  constructor(name: string | URL, signal: AbortSignal) {
+    const module = name instanceof URL ? name : join(import.meta.dirname, `${name}${extname(import.meta.filename)}`)
+    this.#child = fork(module, { serialization: 'json', execArgv: [...heapFlags] })
     this.#signal = signal
     this.#gone = once(this.#child, 'exit').then(() => {
       throw new Error('a process of the benchmark ended early')

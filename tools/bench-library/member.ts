@@ -1,0 +1,116 @@
+// One process of the benchmark: a potluck peer or a Helia node, which does what run.ts says.
+import { createHash } from 'node:crypto'
+import { buffer } from 'node:stream/consumers'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import type { Peer } from '../../src/index.ts'
+import { answerParent } from '../../src/lab/bench/role.ts'
+import { type NextRoot, recordBytes, type Shape, shapes } from './dags.ts'
+import { openHelia, openPotluck, type Store, storeOf } from './programs.ts'
+
+export type Command =
+  | { do: 'open'; program: 'potluck' | 'Helia'; home: string; port: number }
+  | { do: 'add'; from: number; to: number; inFlight: number }
+  | { do: 'build'; shape: Shape; size: number }
+  | { do: 'join'; invite: string }
+  | { do: 'invite' | 'read' | 'extend' | 'status' | 'heap' | 'close' | 'nothing' }
+
+interface Result {
+  invite?: string
+  heapBytes?: number
+  membersAlive?: number | undefined
+  underReplicated?: number | undefined
+}
+
+export interface Answer extends Result {
+  /** The wall and CPU time of this command. */
+  ms: number
+  cpuMs: number
+  /** The CPU time of the process so far. */
+  totalCpuMs: number
+}
+
+let peer: Peer
+let store: Store
+let nextRoot: NextRoot
+/** The CIDs of the first records, by their numbers. */
+const cids = new Map<number, string>()
+const cidsMax = 2_000
+
+const recordOf = (number: number): Buffer =>
+  createHash('shake128', { outputLength: recordBytes }).update(String(number)).digest()
+
+async function open({ program, home, port }: Extract<Command, { do: 'open' }>): Promise<undefined> {
+  if (program === 'Helia') {
+    store = await openHelia(home)
+    return
+  }
+
+  peer = await openPotluck(home, port)
+  store = storeOf(peer)
+}
+
+async function add({ from, to, inFlight }: Extract<Command, { do: 'add' }>): Promise<undefined> {
+  let next = from
+  const addInTurn = async (): Promise<void> => {
+    for (let number = next++; number < to; number = next++) {
+      const cid = await store.add(recordOf(number))
+      if (cids.size < cidsMax) cids.set(number, cid)
+    }
+  }
+  await Promise.all(Array.from({ length: inFlight }, addInTurn))
+}
+
+async function read(): Promise<undefined> {
+  for (const [number, cid] of cids)
+    if (!recordOf(number).equals(await buffer(store.cat(cid)))) throw new Error(`${cid} has other bytes`)
+}
+
+function heap(): Result {
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  return { heapBytes: process.memoryUsage().heapUsed }
+}
+
+async function perform(command: Command): Promise<Result | undefined> {
+  switch (command.do) {
+    case 'open':
+      return open(command)
+    case 'add':
+      return add(command)
+    case 'read':
+      return read()
+    case 'build':
+      nextRoot = await shapes[command.shape](peer, command.size)
+      return void (await nextRoot())
+    case 'extend':
+      return void (await nextRoot())
+    case 'invite':
+      return { invite: (await peer.invite()).line }
+    case 'join':
+      return void (await peer.join(command.invite))
+    case 'status': {
+      const { membersAlive, replicas } = await peer.status()
+      return { membersAlive, underReplicated: replicas?.underReplicated }
+    }
+    case 'heap':
+      return heap()
+    case 'close':
+      return void (await peer.close())
+    case 'nothing':
+      return undefined
+  }
+}
+
+function totalCpuMs(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1000
+}
+
+answerParent<Command, Answer>(async (command) => {
+  const before = { ms: performance.now(), cpuMs: totalCpuMs() }
+  const result = await perform(command)
+
+  const now = totalCpuMs()
+  return { ...result, ms: performance.now() - before.ms, cpuMs: now - before.cpuMs, totalCpuMs: now }
+})

@@ -1,0 +1,161 @@
+// Measures the library: beside Helia, with many records, and with new roots over old DAGs. It prints the tables of
+// docs/reference/performance.md. Run it after `npm run build`:
+//   npm run bench:library -- [helia] [records] [roots] [--records 0,2000,20000] [--chain 100,3000] [--tree 100,5000]
+import { execFileSync } from 'node:child_process'
+import { mkdtempDisposable } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { machine, median } from '../../src/lab/bench/report.ts'
+import { Cluster, startMember } from './cluster.ts'
+import { installHelia, requireBuild } from './programs.ts'
+
+type Column = Record<string, number | undefined>
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    records: { type: 'string', default: '0,2000,20000' },
+    chain: { type: 'string', default: '100,3000' },
+    tree: { type: 'string', default: '100,5000' },
+  },
+})
+
+const runs = 3
+const addsPerRun = 1000
+const rootsPerShape = 50
+const inFlight = 64
+
+const interrupted = new AbortController()
+process.once('SIGINT', () => interrupted.abort())
+const signal = AbortSignal.any([interrupted.signal, AbortSignal.timeout(6 * 3_600_000)])
+
+function sizesOf(option: keyof typeof values): number[] {
+  const sizes = values[option].split(',').map(Number)
+  if (!sizes.every((size) => Number.isSafeInteger(size) && size >= 0))
+    throw new Error(`--${option} takes whole numbers`)
+
+  return sizes.sort((a, b) => a - b)
+}
+
+function printTable(columns: Map<string, Column>): void {
+  const rows = new Set(columns.values().flatMap((column) => Object.keys(column)))
+  const cell = (value: number | undefined): string => value?.toLocaleString('en', { maximumSignificantDigits: 3 }) ?? ''
+
+  console.log(`\n| | ${[...columns.keys()].join(' | ')} |\n|---|${'---|'.repeat(columns.size)}`)
+  for (const row of rows) console.log(`| ${row} | ${[...columns.values()].map((one) => cell(one[row])).join(' | ')} |`)
+}
+
+async function ratesOf(program: 'potluck' | 'Helia', home: string): Promise<Column> {
+  using member = startMember(signal)
+  await member.ask({ do: 'open', program, home, port: 0 })
+
+  const single = await member.ask({ do: 'add', from: 0, to: addsPerRun, inFlight: 1 })
+  const parallel = await member.ask({ do: 'add', from: addsPerRun, to: 2 * addsPerRun, inFlight })
+  const reads = await member.ask({ do: 'read' })
+
+  return {
+    'Pinned adds per second, in sequence': (addsPerRun * 1000) / single.ms,
+    [`Pinned adds per second, ${inFlight} in flight`]: (addsPerRun * 1000) / parallel.ms,
+    'Reads per second, in sequence': (2 * addsPerRun * 1000) / reads.ms,
+  }
+}
+
+async function besideHelia(directory: string): Promise<Map<string, Column>> {
+  installHelia()
+  const rates = { potluck: [] as Column[], Helia: [] as Column[] }
+
+  for (let run = 0; run < runs; run++)
+    for (const program of ['potluck', 'Helia'] as const)
+      rates[program].push(await ratesOf(program, join(directory, `${program}-${run}`)))
+
+  const medians = (figureOf: (row: string, run: number) => number): Column => {
+    const rows = Object.keys(rates.potluck[0]!)
+    return Object.fromEntries(rows.map((row) => [row, median(rates.potluck.map((_, run) => figureOf(row, run)))]))
+  }
+  return new Map([
+    ['potluck', medians((row, run) => rates.potluck[run]![row]!)],
+    ['Helia', medians((row, run) => rates.Helia[run]![row]!)],
+    ['Ratio', medians((row, run) => rates.potluck[run]![row]! / rates.Helia[run]![row]!)],
+  ])
+}
+
+async function growTo(cluster: Cluster, from: number, to: number): Promise<Column> {
+  const added = await cluster.costOf(() => cluster.first.ask({ do: 'add', from, to, inFlight }))
+  await cluster.first.ask({ do: 'read' })
+
+  const statusMs = []
+  for (let run = 0; run < 5; run++) statusMs.push((await cluster.first.ask({ do: 'status' })).cpuMs)
+
+  const { heapBytes = 0 } = await cluster.first.ask({ do: 'heap' })
+  const homeBytes = Number.parseInt(execFileSync('du', ['-sk', cluster.homeOf(0)], { encoding: 'utf8' }), 10) * 1024
+
+  const openMs: number[] = []
+  const restart = async (crashes: boolean): Promise<number> =>
+    openMs.push((await cluster.restartFirst({ crashes })).cpuMs)
+  const restarted = await cluster.costOf(() => restart(false))
+  await cluster.costOf(() => restart(true))
+
+  return {
+    'Opening the home, CPU ms': openMs[0],
+    'The same after `kill -9`': openMs[1],
+    'Heap after adding, MB': heapBytes / 1e6,
+    '`status`, CPU ms': median(statusMs),
+    'Sent when it restarts, MB': restarted.sentBytes / 1e6,
+    'CPU time of all members for each record, ms': to > from ? added.cpuMs / (to - from) : undefined,
+    'Space for each record, kB': to > 0 ? homeBytes / to / 1000 : undefined,
+  }
+}
+
+async function manyRecords(directory: string): Promise<Map<string, Column>> {
+  const sizes = sizesOf('records')
+  using cluster = new Cluster(directory, signal)
+  await cluster.form()
+
+  const columns = new Map<string, Column>()
+  for (const [index, size] of sizes.entries())
+    columns.set(size.toLocaleString('en'), await growTo(cluster, sizes[index - 1] ?? 0, size))
+  return columns
+}
+
+async function newRoots(directory: string): Promise<Map<string, Column>> {
+  const dags = (['chain', 'tree'] as const).flatMap((shape) => sizesOf(shape).map((size) => ({ shape, size })))
+  using cluster = new Cluster(directory, signal)
+  await cluster.form()
+
+  const extend = async (): Promise<void> => {
+    for (let root = 0; root < rootsPerShape; root++) await cluster.first.ask({ do: 'extend' })
+  }
+  // Without a first round, compiling the code would be counted against the smallest DAG.
+  await cluster.first.ask({ do: 'build', shape: 'chain', size: 100 })
+  await extend()
+
+  const columns = new Map<string, Column>()
+  for (const { shape, size } of dags) {
+    await cluster.costOf(() => cluster.first.ask({ do: 'build', shape, size: Math.max(1, size) }))
+    const { cpuMs } = await cluster.costOf(extend)
+    columns.set(`${shape} of ${size.toLocaleString('en')}`, {
+      'CPU time of all members for a new root, ms': cpuMs / rootsPerShape,
+    })
+  }
+  return columns
+}
+
+const tables = new Map([
+  ['helia', besideHelia],
+  ['records', manyRecords],
+  ['roots', newRoots],
+])
+
+const unknown = positionals.find((name) => !tables.has(name))
+if (unknown !== undefined)
+  throw new Error(`there is no table '${unknown}': choose from ${[...tables.keys()].join(', ')}`)
+requireBuild()
+console.log(machine())
+
+for (const [name, measure] of tables) {
+  if (positionals.length > 0 && !positionals.includes(name)) continue
+
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-bench-'))
+  printTable(await measure(directory.path))
+}
