@@ -98,6 +98,8 @@ export const pinTimes = {
   unresponsiveMs: 30_000,
   /** Delay before a member that had no space for a pin, or failed to fetch it, is asked again. */
   holderRetryMs: 600_000,
+  /** The same for a member that did not know yet whether it has space. By then it has collected its garbage. */
+  undecidedRetryMs: 30_000,
   /** How often the copies here are compared with the cluster's pins, though messages trigger that too. */
   pinsReconcileEveryMs: 600_000,
   /** Minimum interval between full reads of a replica, even after a failed audit. */

@@ -23,7 +23,7 @@ import { lossesOf, probedLosses } from './groups/availability.ts'
 import { infoOfSet } from './groups/set-info.ts'
 import { isWaitingWorthIt, pollInitialStatus, targetsHaveRoom } from './initial-status.ts'
 import { pinTimes } from './limits.ts'
-import type { CoordinatorReport } from './messages.ts'
+import type { CoordinatorReport, ReportedHolder } from './messages.ts'
 import { countOnlyHere, type OnlyHereOptions } from './only-here.ts'
 import { openParts, type Parts } from './parts.ts'
 import {
@@ -61,7 +61,7 @@ import { waitingAnywhere } from './shortage.ts'
 import { infoOf, overruledBy } from './status.ts'
 import { trashOf } from './trash.ts'
 import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
-import { type GroupState, holdersOf } from './verdict.ts'
+import { type GroupState, holdersOf, isUndecided } from './verdict.ts'
 
 /** Opens pin replication on this peer. The caller must run its `workers`. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
@@ -362,7 +362,7 @@ export class Pins implements AsyncDisposable {
       const stalledMs = clock.monotonicMs() - last.atMs
       const possible = this.#possible(inspected, stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full'])
       if (possible >= count) possibleAtMs = clock.monotonicMs()
-      // Allow some time: a member that reported no room may yet find that it already stores most of the blocks.
+      // Allow some time: a member before 0.6.0 also reports no room while it is undecided.
       else if (clock.monotonicMs() - possibleAtMs >= pinTimes.roomCheckMs)
         throw tooFewMembers(info, { count, possible })
       const { held, why, bytesPerSecond } = info
@@ -386,12 +386,14 @@ export class Pins implements AsyncDisposable {
   /** How many members could hold the pin: those that are large enough, not excluded, and in no `unable` state. */
   #possible({ pin, info, states }: Inspected, unable: readonly string[]): number {
     const { coordinator } = this.#parts
-    const possibleFor = (pin: Pin, places: readonly { peer: PeerId; state: string }[]): number =>
-      coordinator.possibleFor(pin, new Set(places.flatMap(({ peer, state }) => (unable.includes(state) ? [peer] : []))))
+    const possibleFor = (pin: Pin, places: readonly Omit<ReportedHolder, 'doneBytes'>[]): number => {
+      const refusing = places.filter((place) => unable.includes(place.state) && !isUndecided(place))
+      return coordinator.possibleFor(pin, new Set(refusing.map(({ peer }) => peer)))
+    }
     if (!states)
       return possibleFor(
         pin,
-        info.places.map(({ peerId, state }) => ({ peer: peerId, state })),
+        info.places.map(({ peerId, state, why }) => ({ peer: peerId, state, why })),
       )
     const possibleOf = ({ pin, report }: GroupState) =>
       pin ? possibleFor(pin, report?.holders ?? []) : limits.copiesMax

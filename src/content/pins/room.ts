@@ -155,6 +155,12 @@ export class HolderSpace {
     return verdict
   }
 
+  /** True if only running fetches are in the way, or if this process has released content that awaits collection. */
+  mayFitLater(needBytes: number): boolean {
+    const hasGarbage = this.#releases > Math.max(1, this.#collected)
+    return hasGarbage || this.usedBytes + needBytes <= this.capacity
+  }
+
   /**
    * Reserves space for new bytes under a lease. Bytes beyond `needBytes` count as repairs, whose space is already
    * reserved.

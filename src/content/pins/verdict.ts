@@ -63,7 +63,18 @@ export const untrackedText =
   'the number of copies is unknown for some data, because no online machine reports where that data is stored; start any machines that are off'
 
 export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBehind'>): boolean {
-  return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
+  const isWorking = (holder: ReportedHolder): boolean =>
+    holder.state === 'fetching' || holder.state === 'asked' || isUndecided(holder)
+
+  return isBehind === true || report?.holders.some(isWorking) === true
+}
+
+/**
+ * True for a member that does not know yet whether it has room. It says `full` without a reason: another member is then
+ * asked, but a wait for the copy continues.
+ */
+export function isUndecided({ state, why }: Pick<PlaceInfo, 'state' | 'why'>): boolean {
+  return state === 'full' && why === undefined
 }
 
 /** True if no member but `self` has proven a copy yet, and that may be because the content is new. */

@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { pinTimes } from '../../../src/content/pins/limits.ts'
 import { HolderSpace, verdictOn } from '../../../src/content/pins/room.ts'
 import { times } from '../../../src/core/times.ts'
+import { pinReasons } from '../../../src/peer/operations/wait/decide.ts'
 import { type Dag, leafOf, nodeOf } from '../../network/exchange/dags.ts'
 import { World } from './world.ts'
 
@@ -141,6 +142,33 @@ test('a member that has just released content waits for the space instead of ref
   await world.pin('A', next, { copies: 1 })
   await world.rest(minuteMs)
   assert.equal(await heldBy(world, next), 1)
+})
+
+test('a wait for copies outlasts a member that does not know yet whether it has room', async () => {
+  await using world = await pair(12_000)
+  const [old, next] = [world.dag(10, 1_000), world.dag(10, 1_000)]
+  await world.pin('A', old, { copies: 1 })
+  await world.rest(minuteMs)
+  await world.run(world.peer('A').pins.unpin(old.root))
+  await world.rest(2_000)
+
+  await world.pin('A', next, { copies: 1 })
+  await world.rest(2_000)
+  assert.equal(pinReasons(await world.status(next))[0].kind, 'copying')
+  assert.equal((await world.run(world.peer('A').pins.wait(next.root, 1))).held, 1)
+})
+
+test('a wait for copies fails once the member knows that it has no room, even if its report is lost', async () => {
+  await using world = await pair(12_000)
+  await world.pin('A', world.dag(10, 1_000), { copies: 1 })
+  await world.rest(minuteMs)
+
+  world.reportsSlowly = () => Promise.reject(new Error('lost'))
+  const next = world.dag(10, 1_000)
+  await world.pin('A', next, { copies: 1 })
+  await world.rest(minuteMs)
+  assert.equal(pinReasons(await world.status(next))[0].kind, 'room')
+  await assert.rejects(world.run(world.peer('A').pins.wait(next.root, 1)), { code: 'COPIES_UNAVAILABLE' })
 })
 
 test('a fetch that waits for garbage collection still gets its space after a long sleep', async () => {

@@ -49,18 +49,23 @@ test('a decision is not written over a record that has changed since', async () 
   assert.deepEqual(puts, ['pin/other same'])
 })
 
-test('an answer that claims a copy does not undo a withdrawal that has overtaken it', async () => {
-  const pin = { cid: dagOf({ leaves: 1 }).root.toString(), sizeBytes: 1, pinRequests: [], ended: [], holders: [] }
-  const driven = track('pin/one', { pin, context: 'same', isSplit: false })
-  const ask = async () => {
-    noteAnswer(driven, 'p', { state: 'fetching', doneBytes: 0 }, 0)
-    return { progress: [{ state: 'held', doneBytes: 1 }] }
-  }
-  const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
-  const round = new Map([[driven, { ask: new Map([['p', request]]) }]])
-  await execute({ peers: { ask }, clock: systemClock, log: silentLog }, round, new AbortController().signal)
-  assert.equal(driven.answers.get('p').state, 'fetching')
-})
+for (const [answered, reported] of [
+  ['held', 'fetching'],
+  ['full', 'fetching'],
+  ['full', 'held'],
+])
+  test(`the answer '${answered}' does not undo the report '${reported}' that has overtaken it`, async () => {
+    const pin = { cid: dagOf({ leaves: 1 }).root.toString(), sizeBytes: 1, pinRequests: [], ended: [], holders: [] }
+    const driven = track('pin/one', { pin, context: 'same', isSplit: false })
+    const ask = async () => {
+      noteAnswer(driven, 'p', { state: reported, doneBytes: 0 }, 0)
+      return { progress: [{ state: answered, doneBytes: 1 }] }
+    }
+    const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
+    const round = new Map([[driven, { ask: new Map([['p', request]]) }]])
+    await execute({ peers: { ask }, clock: systemClock, log: silentLog }, round, new AbortController().signal)
+    assert.equal(driven.answers.get('p').state, 'fetching')
+  })
 
 test('if a retried member is still full, the pin is checked again to try the next member', async () => {
   const cid = dagOf({ leaves: 1 }).root.toString()
@@ -70,7 +75,7 @@ test('if a retried member is still full, the pin is checked again to try the nex
   const clock = new VirtualClock()
   const answers = ['full', 'full', 'full']
   const deps = {
-    peers: { ask: async () => ({ progress: [{ state: answers.pop(), doneBytes: 0 }] }) },
+    peers: { ask: async () => ({ progress: [{ state: answers.pop(), doneBytes: 0, why: 'no room' }] }) },
     clock,
     log: silentLog,
     copyLog,
@@ -191,7 +196,7 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
   const parts = {
     membership,
     presence,
-    peers: { ask: async (peer: PeerId) => ({ progress: [{ state: answer(peer), doneBytes: 1 }] }) },
+    peers: { ask: async (peer: PeerId) => ({ progress: [{ state: answer(peer), doneBytes: 1, why: 'a reason' }] }) },
     records: { put },
     clock,
     time: { hasReading: true, nowMs: () => 0 },

@@ -13,6 +13,7 @@ import type { Context } from '../context.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import { isWanted } from '../pin.ts'
 import { kindsIn, provenOf, provenOn } from '../summary.ts'
+import { isUndecided } from '../verdict.ts'
 import { type HolderAnswer, isConfirmed, noteClaim, type TrackedPin } from './tracked-pin.ts'
 
 export type ClaimsDeps = Pick<Context, 'peers' | 'presence' | 'clock' | 'log' | 'activity'>
@@ -136,7 +137,8 @@ export class PartitionClaims {
       const known = this.#claims.get(peer)?.refusal
       const isOutdated = known !== undefined && answer.atMs - known.answer.atMs >= pinTimes.holderRetryMs
 
-      if (answer.state === 'full' && (!known || isOutdated || sizeBytes < known.sizeBytes))
+      const isRefusal = answer.state === 'full' && !isUndecided(answer)
+      if (isRefusal && (!known || isOutdated || sizeBytes < known.sizeBytes))
         this.#claimOf(peer).refusal = { answer: { ...answer }, sizeBytes }
     }
   }

@@ -9,9 +9,10 @@ import { ringOf } from '../../placement/ring.ts'
 import { isWanted, pinOf, pinPrefix } from '../pin.ts'
 import type { LocalPinRecords, PinRecord } from '../ports.ts'
 import { atStartMs, kindOf, kindsIn, mayBeDormant, type PinKind } from '../summary.ts'
+import { isUndecided } from '../verdict.ts'
 import { type ClaimsDeps, PartitionClaims } from './claims.ts'
 import type { ClusterState } from './situation.ts'
-import { isConfirmed, noteDecision, type TrackedPin, track } from './tracked-pin.ts'
+import { type HolderAnswer, isConfirmed, noteDecision, type TrackedPin, track } from './tracked-pin.ts'
 
 export interface DormantDeps extends ClaimsDeps, ClusterState {
   stored: LocalPinRecords
@@ -107,9 +108,10 @@ export class DormantPins {
     const { key, pin, isSplit, answers } = tracked
     if (isSplit || !mayBeDormant(pin) || stored.isStandInFor(key)) return false
 
-    const isAtRest = (peer: PeerId): boolean =>
-      !presence.seesPeer(peer) || answers.get(peer)?.state === 'full' || isConfirmed(tracked, peer, clock.monotonicMs())
-    return !isWanted(pin) || answers.keys().every(isAtRest)
+    const hasRefused = (answer: HolderAnswer): boolean => answer.state === 'full' && !isUndecided(answer)
+    const isAtRest = ([peer, answer]: [PeerId, HolderAnswer]): boolean =>
+      !presence.seesPeer(peer) || hasRefused(answer) || isConfirmed(tracked, peer, clock.monotonicMs())
+    return !isWanted(pin) || answers.entries().every(isAtRest)
   }
 
   /**

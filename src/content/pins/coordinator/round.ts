@@ -86,14 +86,14 @@ async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, 
 }
 
 /**
- * A report that arrived during a request may be newer than the answer. If it contradicts a `held` or `failing` answer,
- * the member counts as fetching, so that it is asked again.
+ * A report that arrived during a request may be newer than the answer. If it contradicts the answer, the member
+ * counts as fetching, so that it is asked again.
  */
 function unlessOvertaken(answer: HolderProgress, report: HolderProgress | undefined): HolderProgress {
   const isContradicted =
     answer.state === 'held'
       ? report !== undefined && report.state !== 'held'
-      : answer.state === 'failing' && (report?.state === 'fetching' || report?.state === 'held')
+      : answer.state !== 'fetching' && (report?.state === 'fetching' || report?.state === 'held')
   return isContradicted ? { ...answer, state: 'fetching', why: undefined } : answer
 }
 

@@ -9,6 +9,7 @@ import { hasNewNotice, type Notice } from '../locks/notices.ts'
 import type { HolderProgress } from '../messages.ts'
 import { decodePin, type Pin } from '../pin.ts'
 import { isSmall } from '../small-pins.ts'
+import { isUndecided } from '../verdict.ts'
 
 /** A member's last answer about a pin. All times in this file are monotonic. */
 export interface HolderAnswer extends Readonly<HolderProgress> {
@@ -203,16 +204,21 @@ export function isUnfit(
   nowMs: number,
   { isOptimistic, others }: { isOptimistic: boolean; others: boolean },
 ): boolean {
-  const { state, atMs, failedAudits } = answer
+  const { state, failedAudits } = answer
   if (isUnproven(answer, nowMs)) return true
-  const isForgiven = isOptimistic && nowMs - atMs >= pinTimes.holderRetryMs
+  const isForgiven = isOptimistic && nowMs >= retryAtMs(answer)
   const isRefuted = failedAudits >= pinLimits.auditsFailedMax
   return !isForgiven && (isRefuted || state === 'full' || (state === 'failing' && others) || isStuck(answer, nowMs))
 }
 
 /** True if the member failed so long ago that it is asked again. */
 export function isWorthAsking(answer: HolderAnswer, nowMs: number): boolean {
-  const { state, atMs, failedAudits } = answer
+  const { state, failedAudits } = answer
   const hasFailed = state === 'full' || state === 'failing' || failedAudits >= pinLimits.auditsFailedMax
-  return (hasFailed || isStuck(answer, nowMs)) && nowMs - atMs >= pinTimes.holderRetryMs
+  return (hasFailed || isStuck(answer, nowMs)) && nowMs >= retryAtMs(answer)
+}
+
+/** An undecided member is asked again soon, since the report of its decision may be lost. */
+function retryAtMs(answer: HolderAnswer): number {
+  return answer.atMs + (isUndecided(answer) ? pinTimes.undecidedRetryMs : pinTimes.holderRetryMs)
 }

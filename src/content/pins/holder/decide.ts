@@ -28,6 +28,8 @@ export interface FetchState {
   readonly why: string | undefined
   /** True if the last attempt failed for lack of space. */
   readonly isFull: boolean
+  /** With `isFull`: the replica may still fit, once it has been measured or other work has ended. */
+  readonly isUndecided: boolean
   /** The number of consecutive attempts that have waited for space. */
   readonly waits: number
   /** The number of consecutive failures, which sets the retry delay. Lack of space or an invalid pin counts as many. */
@@ -40,7 +42,7 @@ export interface FetchState {
 }
 
 export const retryNow = { retryAtMs: 0, failures: 0 }
-export const noObstacle = { isFull: false, why: undefined }
+export const noObstacle = { isFull: false, isUndecided: false, why: undefined }
 
 /** The state for the replica's current revision, given the last one. */
 export function currentState({ cid, sizeBytes }: Replica, last: FetchState | undefined): FetchState {
@@ -138,6 +140,7 @@ export function afterFailure(
 export function progressOf({ isHeld, sizeBytes, pin, cid }: Replica, state: FetchState): HolderProgress {
   const [{ doneBytes, why, isFull }, root] = [state, pin.group && cid.toString()]
   if (isHeld) return { state: 'held', doneBytes: sizeBytes, why: undefined, root }
+  if (isFull && state.isUndecided) return { state: 'full', doneBytes, why: undefined, root }
   return { state: why === undefined ? 'fetching' : isFull ? 'full' : 'failing', doneBytes, why, root }
 }
 

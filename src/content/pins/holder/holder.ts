@@ -248,8 +248,10 @@ export class Holder extends WakeableWorker {
       this.#restart(replica, 'the content was added again', noObstacle)
     // Report `full` until the fetch has measured how much of the content is here already. Meanwhile the coordinator may
     // choose another member.
-    if (mayNotFit)
-      this.#update(replica, { isFull: true, why: refused?.why ?? 'checking which blocks are already stored' })
+    if (mayNotFit) {
+      const why = refused?.why ?? 'checking which blocks are already stored'
+      this.#update(replica, { isFull: true, isUndecided: !refused || room.mayFitLater(pin.sizeBytes), why })
+    }
     // Tolerate a failed write, because an unwritable disk may still hold the content. But if the group has locks, do
     // not report the copy as complete until they are stored.
     let isUnlocked = false
@@ -498,6 +500,11 @@ export class Holder extends WakeableWorker {
       const { hasFailed, state } = afterNoSpace(this.stateOf(replica), verdict, clock.monotonicMs())
       this.#update(replica, state)
       if (hasFailed) throw new PinsError('NO_ROOM', noRoom(needBytes, room))
+
+      if (this.stateOf(replica).isUndecided && !room.mayFitLater(needBytes)) {
+        this.#update(replica, { isUndecided: false, why: noRoom(needBytes, room) })
+        void this.#report([replica])
+      }
       return undefined
     }
     if (this.#update(replica, { waits: 0 }).isFull) {
@@ -529,7 +536,7 @@ export class Holder extends WakeableWorker {
     const [code, why] = [codeOf(error), sentenceOf(error)]
     const failure = { code, why, hasPartial: holdings.hasPartial(replica) }
     const { action, state } = afterFailure(replica, this.stateOf(replica), failure, clock.monotonicMs())
-    this.#update(replica, state)
+    this.#update(replica, { ...state, isUndecided: false })
     log.debug(`could not fetch a complete copy of ${replica.cid}: ${why}`)
     if (code === 'STORE_FULL') this.diskWatch.add(replica.key, 0)
     // Run garbage collection. Otherwise each attempt at a pin that is larger than stated would leave more blocks

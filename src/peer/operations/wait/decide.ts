@@ -3,7 +3,7 @@
 import type { PinInfo, Replication } from '../../../api/pins.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { hasPossibleCopies } from '../../../content/pins/verdict.ts'
+import { hasPossibleCopies, isUndecided } from '../../../content/pins/verdict.ts'
 import type { Membership } from '../../../core/ports.ts'
 import { patienceMs, waitLimits } from './limits.ts'
 
@@ -56,7 +56,7 @@ export function pinReasons(info: PinInfo): WaitReason[] {
   // If the pin reports an obstacle, count it as copying only while a member is fetching it. A member that was merely
   // asked for a copy may never start, for example if it is cut off from the majority.
   const isUnhindered = state === 'copying' && (why === undefined || cause === 'members')
-  const isCopying = isUnhindered || places.some((place) => place.state === 'fetching')
+  const isCopying = isUnhindered || places.some((place) => place.state === 'fetching' || isUndecided(place))
   return [{ kind: isCopying ? 'copying' : obstacleOf(cause), pin, copies: held, wanted, why }]
 }
 
