@@ -10,7 +10,7 @@ import { missingBlock } from '../../base/failures.ts'
 import { hasAllBlocks } from '../../core/walk.ts'
 import type { Context } from './context.ts'
 import { readManifest } from './groups/manifest.ts'
-import type { Replica } from './holder/holdings.ts'
+import type { Replica } from './holder/copy-index.ts'
 import { pinLimits } from './limits.ts'
 import { randomDescent } from './proof.ts'
 

@@ -6,7 +6,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { logged } from '../../base/failures.ts'
 import { Inconclusive } from '../../core/inconclusive.ts'
 import type { Context } from './context.ts'
-import type { Replica } from './holder/holdings.ts'
+import type { Replica } from './holder/copy-index.ts'
 import { pinLimits } from './limits.ts'
 import {
   cidVersionOf,

@@ -9,7 +9,7 @@ import { pinLimits, pinTimes } from '../limits.ts'
 import type { HolderProgress } from '../messages.ts'
 import { isTrash, type Pin } from '../pin.ts'
 import type { HolderSpace, Verdict } from '../room.ts'
-import type { Replica } from './holdings.ts'
+import type { Replica } from './copy-index.ts'
 
 /** What the holder remembers about fetching one replica. It is not stored. Times are monotonic. */
 export interface FetchState {

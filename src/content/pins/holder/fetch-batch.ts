@@ -6,7 +6,7 @@ import type { PeerInfo } from '../../../core/peer.ts'
 import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { smallPins } from '../small-pins.ts'
-import type { Replica } from './holdings.ts'
+import type { Replica } from './copy-index.ts'
 
 interface Batch {
   replicas: readonly Replica[]

@@ -19,8 +19,8 @@ import { isOfPin } from '../pin.ts'
 import type { Entry } from '../ports.ts'
 import { randomDescent } from '../proof.ts'
 import type { Reservation } from '../room.ts'
+import type { Replica } from './copy-index.ts'
 import { noRoom } from './decide.ts'
-import type { Replica } from './holdings.ts'
 
 /** What an attempt gets from the holder, and the callbacks through which it reports. */
 export interface Attempt {

@@ -23,6 +23,7 @@ import type { HolderProgress, HoldRequest, KeyedProgress } from '../messages.ts'
 import { decodePinOf, isOfPin, isWanted, setOfKey } from '../pin.ts'
 import type { Reservation } from '../room.ts'
 import { oldestTrash } from '../trash.ts'
+import type { Replica } from './copy-index.ts'
 import {
   admit,
   afterFailure,
@@ -38,7 +39,6 @@ import {
 } from './decide.ts'
 import { type Attempt, fetchGroup, fetchPin } from './fetch.ts'
 import { fetchBatch } from './fetch-batch.ts'
-import type { Replica } from './holdings.ts'
 import { type Gate, HoldObstacles } from './obstacles.ts'
 import { FetchQueue } from './queue.ts'
 

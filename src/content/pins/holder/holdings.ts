@@ -4,30 +4,16 @@
 //
 // An ungrouped pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its
 // last complete revision. `KEY/partial` names what has arrived of a copy that could not be completed.
-//
-// Beyond a limit, complete copies of ungrouped pins are *dormant*: only their rows exist. Asking for one by its key loads
-// it, and both copies of a key are loaded and unloaded together.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { logged } from '../../../base/failures.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
-import { partitionOf } from '../../../core/keyspace.ts'
-import { limits } from '../../../core/limits.ts'
-import type { PeerId } from '../../../core/peer.ts'
 import type { Deferrable, PreparedRows, TableOperation } from '../../../core/ports.ts'
-import {
-  type NamedRoots,
-  type Reason,
-  type RootEdit,
-  type RootsChange,
-  releasesOf,
-  superseded,
-} from '../../../core/roots.ts'
+import { type Reason, type RootEdit, type RootsChange, releasesOf, superseded } from '../../../core/roots.ts'
 import { rowsBelow } from '../../../core/rows.ts'
 import { SummarizedTable } from '../../../core/summary/summarized-table.ts'
-import { digestBytes } from '../../../core/summary/tally.ts'
 import type { Custody } from '../custody/custody.ts'
 import type { Locks } from '../locks/locks.ts'
 import type { HeldRevision } from '../messages.ts'
@@ -51,38 +37,8 @@ import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
 import { isSmall } from '../small-pins.ts'
 import { atStartMs } from '../summary.ts'
-import {
-  copyKinds,
-  copyRules,
-  decodeReplicaRow,
-  keyOfRow,
-  keysWithCopies,
-  mayOwnBeDormant,
-  mayReplicaBeDormant,
-  ownRowOf,
-  type ReplicaRow,
-  replicaRowOf,
-} from './copy-rows.ts'
-import { Residency } from './residency.ts'
-
-/** A pin or group that this machine holds or is fetching. */
-export interface Replica {
-  readonly key: string
-  /** The record as it was last seen. */
-  readonly pin: Pin
-  /** For a group, the newest known manifest. */
-  readonly cid: CID
-  /** For a group, the last manifest whose blocks were all verified here. */
-  readonly verified: CID | undefined
-  /** This machine keeps the content anyway, so it does not count against its capacity. */
-  readonly isPreferred: boolean
-  /** Every block below `cid` is durable here. */
-  readonly isHeld: boolean
-  /** The replica was complete once, so what is left of it may exist nowhere else. */
-  readonly wasHeld: boolean
-  /** The content's size. Once the replica is complete, only a new manifest changes it, whatever a record says. */
-  readonly sizeBytes: number
-}
+import { CopyIndex, type CopyIndexDeps, type Replica } from './copy-index.ts'
+import { copyRules, decodeReplicaRow, keyOfRow, ownRowOf, replicaRowOf } from './copy-rows.ts'
 
 /**
  * A pin request that is being written. If the process ends meanwhile, the next one reads the record to learn whether it
@@ -96,27 +52,18 @@ export interface PendingRequest {
   readonly hadRoot: boolean
 }
 
-type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots' | 'log' | 'clock'> & {
-  rowsInMemory?: number | undefined
-  named: NamedRoots
-  self: PeerId
-  custody?: Custody
-  locks?: Locks
-}
+type HoldingsDeps = CopyIndexDeps &
+  Pick<PinsDeps, 'table' | 'log' | 'clock'> & {
+    custody?: Custody
+    locks?: Locks
+  }
 
 const pendingPrefix = 'pending/'
 const recheckRow = 'doubted'
 const partialSuffix = '/partial'
 
-export class Holdings {
-  /** Every write of a copy's row goes through it. The caller must run it as a worker. */
-  readonly rows: SummarizedTable
-  readonly residency: Residency
+export class Holdings extends CopyIndex {
   readonly #deps: HoldingsDeps
-  readonly #replicas = new Map<string, Replica>()
-  readonly #groups = new Set<Replica>()
-  readonly #incomplete = new Set<Replica>()
-  readonly #own = new Map<string, Pin>()
   /** By key, the CIDs under `repinnedPrefix`. Their root stays until they have reached the record. */
   readonly #repinned: Map<string, CID[]>
   /** By ID, the requests that the last process was writing when it ended. */
@@ -124,20 +71,13 @@ export class Holdings {
   /** Copies that are gone from memory and whose release is not durable yet. */
   readonly #leaving = new Set<GuardedCopy>()
   readonly #turns = new TurnsByKey<string>()
-  readonly #bytes = { held: 0, open: 0, broken: 0 }
-  /** The complete replicas that are not in memory. */
-  readonly #dormant: { count: number; sizeBytes: number }
-  #hasDormant: boolean
-  /** The dormant replicas that lack a block, although their rows say that they are complete. */
-  readonly #broken = new Set<string>()
 
   private constructor(deps: HoldingsDeps, rows: SummarizedTable) {
+    super(deps, rows)
+    this.#deps = deps
+
     const below = (prefix: string): [string, Uint8Array][] =>
       Array.from(rows.range(rowsBelow(prefix)), ([row, bytes]) => [row.slice(prefix.length), bytes])
-    const most = deps.rowsInMemory ?? limits.rowsInMemoryMax
-    this.#deps = deps
-    this.rows = rows
-    this.residency = new Residency(most)
 
     for (const [id, bytes] of below(pendingPrefix)) {
       const [key, before, hadRoot] = decode(bytes) as [string, Uint8Array | null, boolean]
@@ -146,13 +86,7 @@ export class Holdings {
     const repinned = below(repinnedPrefix).map(([cid]) => CID.parse(cid))
     this.#repinned = Map.groupBy(repinned, pinKey)
 
-    const [held, removed, own] = [copyKinds.held, copyKinds.removed, copyKinds.own].map((one) =>
-      rows.tally.totalOf(one),
-    )
-    this.#dormant = { count: held!.count + removed!.count, sizeBytes: held!.sizeBytes + removed!.sizeBytes }
-    this.#hasDormant = rows.isStored && Math.max(this.#dormant.count, own!.count) > most
-
-    for (const key of this.#initialKeys()) this.#read(key)
+    for (const key of this.#initialKeys()) this.read(key)
   }
 
   /** Loads the copies, and repairs mismatches of rows and roots, as after a crash before 0.4.0 or an offline unpin. */
@@ -162,7 +96,7 @@ export class Holdings {
     const holdings = new Holdings(deps, rows)
 
     const rootless = holdings.ownKeys().filter((key) => !roots.has(cidOfKey(key)))
-    for (const key of rootless) holdings.#own.delete(key)
+    for (const key of rootless) holdings.own.delete(key)
     const unpinned = Array.from(table.range(rowsBelow(unpinnedPrefix)), ([row]) => row)
     await rows.write([
       ...rootless.map((key) => ownRowOf(key, undefined)),
@@ -179,154 +113,6 @@ export class Holdings {
     return holdings
   }
 
-  /** False as long as every copy has been in memory. */
-  get hasDormant(): boolean {
-    return this.#hasDormant
-  }
-
-  /** Bytes of the complete replicas, as if no block were in two of them. */
-  get heldBytes(): number {
-    return this.#bytes.held + this.#dormant.sizeBytes
-  }
-
-  /** The part of `heldBytes` that is in dormant replicas. */
-  get dormantBytes(): number {
-    return this.#dormant.sizeBytes
-  }
-
-  /** Like `heldBytes`, for the incomplete replicas. */
-  get openBytes(): number {
-    return this.#bytes.open
-  }
-
-  /** The part of `openBytes` that was complete before. */
-  get brokenBytes(): number {
-    return this.#bytes.broken
-  }
-
-  get size(): number {
-    return this.#replicas.size + this.#dormant.count
-  }
-
-  get openCount(): number {
-    return this.#incomplete.size
-  }
-
-  /** The replicas in memory. */
-  all(): Iterable<Replica> {
-    return this.#replicas.values()
-  }
-
-  groups(): Iterable<Replica> {
-    return this.#groups
-  }
-
-  /** The incomplete replicas. */
-  open(): Iterable<Replica> {
-    return this.#incomplete
-  }
-
-  load(key: string): void {
-    if (this.isDormant(key)) this.#read(key)
-  }
-
-  get(key: string): Replica | undefined {
-    this.load(key)
-    return this.#replicas.get(key)
-  }
-
-  /** The copies under a key, without loading them. Those of a dormant key are only for reading. */
-  peek(key: string): { replica: Replica | undefined; own: Pin | undefined } {
-    if (!this.isDormant(key)) return { replica: this.#replicas.get(key), own: this.#own.get(key) }
-
-    const { replica, own } = this.#rowsOf(key)
-    return { replica: replica && this.#replicaFrom(key, replica), own }
-  }
-
-  hasCopy(key: string): boolean {
-    return this.#replicas.has(key) || this.#own.has(key) || this.isDormant(key)
-  }
-
-  isDormant(key: string): boolean {
-    if (!this.#hasDormant || isGroupKey(key) || this.#isInMemory(key)) return false
-
-    return this.rows.get(replicaPrefix + key) !== undefined || this.rows.get(ownPrefix + key) !== undefined
-  }
-
-  isDormantReplica(root: CID): boolean {
-    if (!this.#hasDormant) return false
-
-    const key = pinKey(root)
-    return !this.#isInMemory(key) && this.rows.get(replicaPrefix + key) !== undefined
-  }
-
-  /**
-   * In slices, the keys of all ungrouped pins with a copy, if any may be dormant. A pass over all copies handles those
-   * in memory first, and then these.
-   */
-  *storedKeys(): Generator<string[]> {
-    if (this.#hasDormant) yield* keysWithCopies(this.rows)
-  }
-
-  /** The dormant replicas whose pins were removed, by the time at which they leave the trash. */
-  *dormantTrash(): Generator<{ key: string; endMs: number }> {
-    if (!this.#hasDormant) return
-
-    for (const { row, dueMs } of this.rows.due(atStartMs + 1))
-      if (this.isDormant(keyOfRow(row))) yield { key: keyOfRow(row), endMs: dueMs }
-  }
-
-  /** For each partition, the digest of the complete replicas of wanted pins, and with `hasOwn` of the own copies too. */
-  digests(partitions: readonly number[], { hasOwn }: { hasOwn: boolean }): Buffer {
-    const digests = this.rows.tally.digestsOf(hasOwn ? [copyKinds.held, copyKinds.own] : [copyKinds.held], partitions)
-
-    // The row of a damaged replica may still say that it is complete, as on a disk that refuses writes.
-    const damaged = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
-    const spoiled = new Set([...damaged.map(({ key }) => key), ...this.#broken].map((key) => partitionOf(key)))
-    for (const [index, partition] of partitions.entries())
-      if (spoiled.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
-    return digests
-  }
-
-  /** Makes a dormant replica incomplete without loading it. It does nothing to one in memory. */
-  noteBroken(key: string): void {
-    if (this.isDormant(key)) this.#broken.add(key)
-  }
-
-  isNotedBroken(key: string): boolean {
-    return this.#broken.has(key)
-  }
-
-  get hasNotedBroken(): boolean {
-    return this.#broken.size > 0
-  }
-
-  /** Lets the copies beyond the limit become dormant. */
-  trim(): void {
-    this.residency.trim((key) => this.#unload(key))
-  }
-
-  /** False once the replica has been released, even if its key has a new replica. */
-  has(replica: Replica): boolean {
-    return this.#replicas.get(replica.key) === replica
-  }
-
-  /** The record as it was when the content was pinned here. */
-  ownPin(key: string): Pin | undefined {
-    this.load(key)
-    return this.#own.get(key)
-  }
-
-  /** False if the own copy has been released or pinned again since `pin` was read. */
-  isOwn(key: string, pin: Pin | undefined): boolean {
-    return requestIds(this.peek(key).own) === requestIds(pin)
-  }
-
-  /** The keys of the own copies in memory. */
-  ownKeys(): string[] {
-    return [...this.#own.keys()]
-  }
-
   rootsOf({ key, cid, pin, wasHeld }: Replica): CID[] {
     if (!pin.group && wasHeld) return [cid]
     return [key, key + partialSuffix].flatMap((name) => this.#deps.named.kept(name) ?? [])
@@ -336,7 +122,7 @@ export class Holdings {
    * The last revision of a group that was complete here. The record may name a later one that was lost with its writer.
    */
   lastComplete(key: string): HeldRevision | undefined {
-    const row = isGroupKey(key) && this.#replicas.has(key) && this.#deps.table.get(replicaPrefix + key)
+    const row = isGroupKey(key) && this.replicas.has(key) && this.#deps.table.get(replicaPrefix + key)
     const manifest = row && this.#deps.named.kept(key)
     if (!manifest) return undefined
     const { subject } = decodeReplicaRow(row).pin.group ?? {}
@@ -390,17 +176,17 @@ export class Holdings {
   async take(key: string, pin: Pin): Promise<Replica> {
     const known = this.get(key)
     if (known) {
-      if (!known.isHeld && !pin.group) this.#change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
+      if (!known.isHeld && !pin.group) this.change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
       return known
     }
-    const replica = this.#replicaOf(key, pin)
-    this.#add(replica)
+    const replica = this.replicaOf(key, pin)
+    this.add(replica)
     if (isSmall(pin)) return replica
 
     try {
       await this.#write(replica)
     } catch (error) {
-      if (this.has(replica)) this.#remove(replica)
+      if (this.has(replica)) this.remove(replica)
       throw error
     }
     return replica
@@ -417,9 +203,9 @@ export class Holdings {
     // A change of a small pin's holders needs no write, because each hold request lists the sources.
     const ignored = { proven: undefined, ...(isSmall(pin) && { holders: [] }) }
     const isNew = pin !== before && !equals(encodePin({ ...pin, ...ignored }), encodePin({ ...before, ...ignored }))
-    this.#change(replica, { pin, isPreferred: this.#isPreferred(pin) })
+    this.change(replica, { pin, isPreferred: this.isPreferred(pin) })
     if (pin.group && pin.cid !== before.cid)
-      this.#change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
+      this.change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
     if (pin.group?.locks) await this.#turns.run(key, () => this.#applyLocks(replica, pin))
     if (custody?.tracks(key)) await custody.observe(key, pin)
     // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
@@ -471,27 +257,27 @@ export class Holdings {
         await this.rows.write([row])
       }
       if (this.has(replica))
-        this.#change(replica, { isHeld: root.equals(replica.cid), wasHeld: true, verified: pin.group && root })
+        this.change(replica, { isHeld: root.equals(replica.cid), wasHeld: true, verified: pin.group && root })
     })
   }
 
   /** Marks a replica as not held, until `complete` is called again. Call it when a block is missing. */
   async incomplete(replica: Replica): Promise<void> {
     if (!replica.isHeld || !this.has(replica)) return
-    this.#change(replica, { isHeld: false })
+    this.change(replica, { isHeld: false })
     await this.#write(replica)
   }
 
   /** Forgets which manifest of a group was verified, so that the next fetch reads every block again. */
   unverify(replica: Replica): void {
-    this.#change(replica, { verified: undefined })
+    this.change(replica, { verified: undefined })
   }
 
   /** Releases a replica. The root of an ungrouped pin stays if there is an own copy too. */
   async release(replica: Replica, reason: Reason): Promise<void> {
     if (!this.has(replica)) return
-    this.#remove(replica)
-    await this.#release(guarded(replica), reason, () => this.#add(replica))
+    this.remove(replica)
+    await this.#release(guarded(replica), reason, () => this.add(replica))
   }
 
   /**
@@ -504,16 +290,16 @@ export class Holdings {
     const operations = [ownRowOf(key, pin), { put: pendingPrefix + id, value }]
     const keep = (rows: PreparedRows) => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer })
     this.load(key)
-    this.#touch(key)
-    this.#own.set(key, pin)
+    this.touch(key)
+    this.own.set(key, pin)
     try {
       await this.#turns.run(key, () => this.#writeWith(operations, keep))
       if (custody?.tracks(key)) await custody.observe(key, pin)
     } catch (error) {
       if (table.get(pendingPrefix + id))
         await this.withdraw(pending).catch(logged(this.#deps.log, 'withdraw a failed pin request'))
-      else if (this.#own.get(key) === pin && before) this.#own.set(key, before)
-      else if (this.#own.get(key) === pin) this.#own.delete(key)
+      else if (this.own.get(key) === pin && before) this.own.set(key, before)
+      else if (this.own.get(key) === pin) this.own.delete(key)
       throw error
     }
   }
@@ -523,7 +309,7 @@ export class Holdings {
     const [own, { custody }] = [this.ownPin(key), this.#deps]
     if (!own || (own.set?.id === set?.id && own.isBalanced === isBalanced)) return
     const pin = { ...own, set, isBalanced }
-    this.#own.set(key, pin)
+    this.own.set(key, pin)
     // Only a change of `set` must be written to disk.
     if (own.set?.id === set?.id) return
     await this.#writeOwn(key, [])
@@ -555,16 +341,16 @@ export class Holdings {
     this.#interrupted.delete(id)
     const own = this.ownPin(key)
     if (!own) return
-    this.#touch(key)
+    this.touch(key)
     const requests = new Map(
       [...(before?.pinRequests ?? []), ...own.pinRequests].map((request) => [request.id, request]),
     )
     requests.delete(id)
     // Update memory first, because a full disk may refuse the writes below. If that leaves an own copy without
     // requests, the reconciler releases it later.
-    this.#own.set(key, { ...own, pinRequests: [...requests.values()] })
+    this.own.set(key, { ...own, pinRequests: [...requests.values()] })
     if (requests.size === 0 && !hadRoot) await this.removeOwn(key, { kind: 'withdrawn', isVoluntary: true })
-    else if (requests.size === 0) this.#own.delete(key)
+    else if (requests.size === 0) this.own.delete(key)
     await this.#writeOwn(key, [{ delete: pendingPrefix + id }])
   }
 
@@ -572,9 +358,9 @@ export class Holdings {
   async removeOwn(key: string, reason: Reason): Promise<void> {
     const pin = this.ownPin(key)
     if (!pin) return
-    this.#touch(key)
-    this.#own.delete(key)
-    await this.#release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.#own.set(key, pin))
+    this.touch(key)
+    this.own.delete(key)
+    await this.#release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.own.set(key, pin))
   }
 
   /**
@@ -583,16 +369,16 @@ export class Holdings {
    */
   #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
     const [{ roots, named }, { key }] = [this.#deps, copy]
-    const [prefix, copies] = copy.kind === 'own' ? [ownPrefix, this.#own] : [replicaPrefix, this.#replicas]
+    const [prefix, copies] = copy.kind === 'own' ? [ownPrefix, this.own] : [replicaPrefix, this.replicas]
     this.#leaving.add(copy)
     return this.#turns.run(key, async () => {
       try {
         if (copies.has(key)) return
-        const names = this.#replicas.has(key) ? [] : [key + partialSuffix, ...(isGroupKey(key) ? [key] : [])]
+        const names = this.replicas.has(key) ? [] : [key + partialSuffix, ...(isGroupKey(key) ? [key] : [])]
         const change = { edits: releasesOf(names), reason, subject: pinnedCidOf(copy.pin) }
-        const isShared = this.#replicas.has(key) || this.#own.has(key) || this.#repinned.has(key)
+        const isShared = this.replicas.has(key) || this.own.has(key) || this.#repinned.has(key)
         // A root that stays for a small replica needs that replica's row, or it would be taken for an import.
-        const sharing = this.rows.get(replicaPrefix + key) ? undefined : this.#replicas.get(key)
+        const sharing = this.rows.get(replicaPrefix + key) ? undefined : this.replicas.get(key)
         await this.#writeWith([{ delete: prefix + key }, ...(sharing ? [rowOf(sharing)] : [])], (rows) =>
           isGroupKey(key) || isShared
             ? named.change({ ...change, rows })
@@ -637,14 +423,14 @@ export class Holdings {
   #writeOwn(key: string, more: TableOperation[]): Promise<void> {
     return this.#turns.run(key, () => {
       const isLeaving = this.#leaving.values().some((copy) => copy.key === key && copy.kind === 'own')
-      return this.rows.write(isLeaving ? more : [ownRowOf(key, this.#own.get(key)), ...more])
+      return this.rows.write(isLeaving ? more : [ownRowOf(key, this.own.get(key)), ...more])
     })
   }
 
   #initialKeys(): Set<string> {
     const keysBelow = (prefix: string): string[] =>
       Array.from(this.rows.range(rowsBelow(prefix)), ([row]) => keyOfRow(row))
-    if (!this.#hasDormant) return new Set([...keysBelow(replicaPrefix), ...keysBelow(ownPrefix)])
+    if (!this.hasDormant) return new Set([...keysBelow(replicaPrefix), ...keysBelow(ownPrefix)])
 
     const keys = new Set([...keysBelow(replicaPrefix + groupPrefix), ...keysBelow(unpinnedPrefix)])
     for (const { key } of this.#interrupted.values()) keys.add(key)
@@ -655,109 +441,8 @@ export class Holdings {
     return keys
   }
 
-  /** True if memory has the last word on a key, even if its rows have yet to be deleted. */
-  #isInMemory(key: string): boolean {
-    return this.#replicas.has(key) || this.#own.has(key) || this.residency.has(key)
-  }
-
-  #touch(key: string): void {
-    if (!isGroupKey(key)) this.residency.touch(key)
-  }
-
-  #rowsOf(key: string): { replica: ReplicaRow | undefined; own: Pin | undefined } {
-    const replica = this.rows.get(replicaPrefix + key)
-    const own = this.rows.get(ownPrefix + key)
-    return { replica: replica && decodeReplicaRow(replica), own: own && decodePin(own) }
-  }
-
-  #read(key: string): void {
-    const { replica, own } = this.#rowsOf(key)
-    this.#touch(key)
-    if (own) this.#own.set(key, own)
-    if (!replica) return
-
-    this.#add(this.#replicaFrom(key, replica, own))
-    this.#broken.delete(key)
-    if (replica.isHeld && !replica.pin.group) this.#countDormant(replica.pin.sizeBytes, -1)
-  }
-
-  /** Returns false if the key must stay in memory for now: its rows are being written, or a write of them has failed. */
-  #unload(key: string): boolean {
-    const replica = this.#replicas.get(key)
-    const own = this.#own.get(key)
-    // A change of such a copy touches its key again.
-    if ((replica && !mayReplicaBeDormant(replica)) || (own && !mayOwnBeDormant(own))) return true
-    if (this.#turns.has(key) || this.interrupted(key).length > 0 || ((replica || own) && !this.rows.isStored))
-      return false
-
-    const stored = this.#rowsOf(key)
-    const isCurrent =
-      requestIds(stored.replica?.pin) === requestIds(replica?.pin) && requestIds(stored.own) === requestIds(own)
-    if (!isCurrent || stored.replica?.isHeld === false) return false
-
-    this.#hasDormant ||= replica !== undefined || own !== undefined
-    this.#own.delete(key)
-    if (!replica || !stored.replica) return true
-
-    this.#count(replica, -1)
-    this.#replicas.delete(key)
-    this.#countDormant(stored.replica.pin.sizeBytes, 1)
-    return true
-  }
-
-  #countDormant(sizeBytes: number, sign: 1 | -1): void {
-    this.#dormant.count += sign
-    this.#dormant.sizeBytes += sign * sizeBytes
-  }
-
-  #replicaFrom(key: string, { pin, isHeld: isClaimed, wasHeld }: ReplicaRow, own?: Pin): Replica {
-    const { roots, named } = this.#deps
-    const replica = this.#replicaOf(key, pin)
-    const { cid } = replica
-    const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
-    const isHeld = isClaimed && hasRoot && !this.#broken.has(key)
-    const hadRoot = wasHeld ?? (roots.has(cid) && !own)
-    return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
-  }
-
-  #replicaOf(key: string, pin: Pin): Replica {
-    const [cid, { sizeBytes }, isPreferred] = [CID.parse(pin.cid), pin, this.#isPreferred(pin)]
-    return { key, pin, cid, sizeBytes, isPreferred, isHeld: false, wasHeld: false, verified: undefined }
-  }
-
-  #isPreferred({ group }: Pin): boolean {
-    return group?.placement.preferred.includes(this.#deps.self) === true
-  }
-
-  #add(replica: Replica): void {
-    this.#touch(replica.key)
-    this.#replicas.set(replica.key, replica)
-    if (replica.pin.group) this.#groups.add(replica)
-    this.#count(replica, 1)
-  }
-
-  #remove(replica: Replica): void {
-    this.#change(replica, { isHeld: false })
-    this.#count(replica, -1)
-    this.#replicas.delete(replica.key)
-    this.#groups.delete(replica)
-  }
-
-  #change(replica: Replica, change: Partial<Replica>): void {
-    const isCounted = this.has(replica)
-    if (isCounted) this.#count(replica, -1)
-    Object.assign(replica, change)
-    if (isCounted) this.#count(replica, 1)
-    if (isCounted) this.#touch(replica.key)
-  }
-
-  #count(replica: Replica, sign: 1 | -1): void {
-    const { isHeld, wasHeld, verified, isPreferred, sizeBytes } = replica
-    if (!isHeld) this.#incomplete[sign > 0 ? 'add' : 'delete'](replica)
-    if (isPreferred) return
-    const isWhole = isHeld || verified !== undefined
-    this.#bytes[isWhole ? 'held' : 'open'] += sign * sizeBytes
-    if (wasHeld && !isWhole) this.#bytes.broken += sign * sizeBytes
+  protected override isBeingWritten(key: string): boolean {
+    return this.#turns.has(key) || this.interrupted(key).length > 0
   }
 }
 
@@ -767,8 +452,4 @@ function guarded({ key, pin, isPreferred }: Replica): GuardedCopy {
 
 function rowOf({ key, pin, sizeBytes, isHeld, wasHeld }: Replica): TableOperation {
   return replicaRowOf(key, { pin: { ...pin, sizeBytes }, isHeld, wasHeld })
-}
-
-function requestIds(pin: Pin | undefined): string | undefined {
-  return pin?.pinRequests.map(({ id }) => id).join()
 }

@@ -3,7 +3,7 @@
 
 import { pinLimits } from '../limits.ts'
 import { setOfKey } from '../pin.ts'
-import type { Replica } from './holdings.ts'
+import type { Replica } from './copy-index.ts'
 
 /** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
 export type Gate = (signal: AbortSignal, replica: Replica) => Promise<void>

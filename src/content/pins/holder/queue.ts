@@ -7,8 +7,8 @@
 import { isPrivateBlock } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isSmall, smallPins } from '../small-pins.ts'
+import type { Replica } from './copy-index.ts'
 import type { FetchState } from './decide.ts'
-import type { Replica } from './holdings.ts'
 
 interface QueueDeps {
   stateOf: (replica: Replica) => FetchState

@@ -8,7 +8,7 @@
 // reason for a release, also those of other callers.
 import type { PeerId } from '../../../core/peer.ts'
 import { compareRevisions } from '../groups/record.ts'
-import type { Replica } from '../holder/holdings.ts'
+import type { Replica } from '../holder/copy-index.ts'
 import { copiesOf, hasUnreadable, isGroup, isTrash, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
 

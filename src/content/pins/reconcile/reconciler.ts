@@ -15,7 +15,7 @@ import type { Reason } from '../../../core/roots.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
-import type { Replica } from '../holder/holdings.ts'
+import type { Replica } from '../holder/copy-index.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import type { CoordinatorReport } from '../messages.ts'
 import {

@@ -1,0 +1,339 @@
+// The copies on this machine as they are looked up and counted. It writes nothing; holdings.ts extends it with that.
+//
+// Beyond a limit, complete copies of ungrouped pins are *dormant*: only their rows exist. Asking for one by its key loads
+// it, and both copies of a key are loaded and unloaded together.
+
+import { CID } from 'multiformats/cid'
+import { partitionOf } from '../../../core/keyspace.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { NamedRoots } from '../../../core/roots.ts'
+import type { SummarizedTable } from '../../../core/summary/summarized-table.ts'
+import { digestBytes } from '../../../core/summary/tally.ts'
+import { decodePin, isGroupKey, ownPrefix, type Pin, pinKey, replicaPrefix } from '../pin.ts'
+import type { PinsDeps } from '../ports.ts'
+import { atStartMs } from '../summary.ts'
+import {
+  copyKinds,
+  decodeReplicaRow,
+  keyOfRow,
+  keysWithCopies,
+  mayOwnBeDormant,
+  mayReplicaBeDormant,
+  type ReplicaRow,
+} from './copy-rows.ts'
+import { Residency } from './residency.ts'
+
+/** A pin or group that this machine holds or is fetching. */
+export interface Replica {
+  readonly key: string
+  /** The record as it was last seen. */
+  readonly pin: Pin
+  /** For a group, the newest known manifest. */
+  readonly cid: CID
+  /** For a group, the last manifest whose blocks were all verified here. */
+  readonly verified: CID | undefined
+  /** This machine keeps the content anyway, so it does not count against its capacity. */
+  readonly isPreferred: boolean
+  /** Every block below `cid` is durable here. */
+  readonly isHeld: boolean
+  /** The replica was complete once, so what is left of it may exist nowhere else. */
+  readonly wasHeld: boolean
+  /** The content's size. Once the replica is complete, only a new manifest changes it, whatever a record says. */
+  readonly sizeBytes: number
+}
+
+export type CopyIndexDeps = Pick<PinsDeps, 'roots'> & {
+  rowsInMemory?: number | undefined
+  named: NamedRoots
+  self: PeerId
+}
+
+export abstract class CopyIndex {
+  /** Every write of a copy's row goes through it. The caller must run it as a worker. */
+  readonly rows: SummarizedTable
+  readonly residency: Residency
+  readonly #deps: CopyIndexDeps
+  protected readonly replicas = new Map<string, Replica>()
+  readonly #groups = new Set<Replica>()
+  readonly #incomplete = new Set<Replica>()
+  protected readonly own = new Map<string, Pin>()
+  readonly #bytes = { held: 0, open: 0, broken: 0 }
+  /** The complete replicas that are not in memory. */
+  readonly #dormant: { count: number; sizeBytes: number }
+  #hasDormant: boolean
+  /** The dormant replicas that lack a block, although their rows say that they are complete. */
+  readonly #broken = new Set<string>()
+
+  protected constructor(deps: CopyIndexDeps, rows: SummarizedTable) {
+    const most = deps.rowsInMemory ?? limits.rowsInMemoryMax
+    this.#deps = deps
+    this.rows = rows
+    this.residency = new Residency(most)
+
+    const [held, removed, own] = [copyKinds.held, copyKinds.removed, copyKinds.own].map((one) =>
+      rows.tally.totalOf(one),
+    )
+    this.#dormant = { count: held!.count + removed!.count, sizeBytes: held!.sizeBytes + removed!.sizeBytes }
+    this.#hasDormant = rows.isStored && Math.max(this.#dormant.count, own!.count) > most
+  }
+
+  /** False as long as every copy has been in memory. */
+  get hasDormant(): boolean {
+    return this.#hasDormant
+  }
+
+  /** Bytes of the complete replicas, as if no block were in two of them. */
+  get heldBytes(): number {
+    return this.#bytes.held + this.#dormant.sizeBytes
+  }
+
+  /** The part of `heldBytes` that is in dormant replicas. */
+  get dormantBytes(): number {
+    return this.#dormant.sizeBytes
+  }
+
+  /** Like `heldBytes`, for the incomplete replicas. */
+  get openBytes(): number {
+    return this.#bytes.open
+  }
+
+  /** The part of `openBytes` that was complete before. */
+  get brokenBytes(): number {
+    return this.#bytes.broken
+  }
+
+  get size(): number {
+    return this.replicas.size + this.#dormant.count
+  }
+
+  get openCount(): number {
+    return this.#incomplete.size
+  }
+
+  /** The replicas in memory. */
+  all(): Iterable<Replica> {
+    return this.replicas.values()
+  }
+
+  groups(): Iterable<Replica> {
+    return this.#groups
+  }
+
+  /** The incomplete replicas. */
+  open(): Iterable<Replica> {
+    return this.#incomplete
+  }
+
+  load(key: string): void {
+    if (this.isDormant(key)) this.read(key)
+  }
+
+  get(key: string): Replica | undefined {
+    this.load(key)
+    return this.replicas.get(key)
+  }
+
+  /** The copies under a key, without loading them. Those of a dormant key are only for reading. */
+  peek(key: string): { replica: Replica | undefined; own: Pin | undefined } {
+    if (!this.isDormant(key)) return { replica: this.replicas.get(key), own: this.own.get(key) }
+
+    const { replica, own } = this.#rowsOf(key)
+    return { replica: replica && this.#replicaFrom(key, replica), own }
+  }
+
+  hasCopy(key: string): boolean {
+    return this.replicas.has(key) || this.own.has(key) || this.isDormant(key)
+  }
+
+  isDormant(key: string): boolean {
+    if (!this.#hasDormant || isGroupKey(key) || this.#isInMemory(key)) return false
+
+    return this.rows.get(replicaPrefix + key) !== undefined || this.rows.get(ownPrefix + key) !== undefined
+  }
+
+  isDormantReplica(root: CID): boolean {
+    if (!this.#hasDormant) return false
+
+    const key = pinKey(root)
+    return !this.#isInMemory(key) && this.rows.get(replicaPrefix + key) !== undefined
+  }
+
+  /**
+   * In slices, the keys of all ungrouped pins with a copy, if any may be dormant. A pass over all copies handles those
+   * in memory first, and then these.
+   */
+  *storedKeys(): Generator<string[]> {
+    if (this.#hasDormant) yield* keysWithCopies(this.rows)
+  }
+
+  /** The dormant replicas whose pins were removed, by the time at which they leave the trash. */
+  *dormantTrash(): Generator<{ key: string; endMs: number }> {
+    if (!this.#hasDormant) return
+
+    for (const { row, dueMs } of this.rows.due(atStartMs + 1))
+      if (this.isDormant(keyOfRow(row))) yield { key: keyOfRow(row), endMs: dueMs }
+  }
+
+  /** For each partition, the digest of the complete replicas of wanted pins, and with `hasOwn` of the own copies too. */
+  digests(partitions: readonly number[], { hasOwn }: { hasOwn: boolean }): Buffer {
+    const digests = this.rows.tally.digestsOf(hasOwn ? [copyKinds.held, copyKinds.own] : [copyKinds.held], partitions)
+
+    // The row of a damaged replica may still say that it is complete, as on a disk that refuses writes.
+    const damaged = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
+    const spoiled = new Set([...damaged.map(({ key }) => key), ...this.#broken].map((key) => partitionOf(key)))
+    for (const [index, partition] of partitions.entries())
+      if (spoiled.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
+    return digests
+  }
+
+  /** Makes a dormant replica incomplete without loading it. It does nothing to one in memory. */
+  noteBroken(key: string): void {
+    if (this.isDormant(key)) this.#broken.add(key)
+  }
+
+  isNotedBroken(key: string): boolean {
+    return this.#broken.has(key)
+  }
+
+  get hasNotedBroken(): boolean {
+    return this.#broken.size > 0
+  }
+
+  /** Lets the copies beyond the limit become dormant. */
+  trim(): void {
+    this.residency.trim((key) => this.#unload(key))
+  }
+
+  /** False once the replica has been released, even if its key has a new replica. */
+  has(replica: Replica): boolean {
+    return this.replicas.get(replica.key) === replica
+  }
+
+  /** The record as it was when the content was pinned here. */
+  ownPin(key: string): Pin | undefined {
+    this.load(key)
+    return this.own.get(key)
+  }
+
+  /** False if the own copy has been released or pinned again since `pin` was read. */
+  isOwn(key: string, pin: Pin | undefined): boolean {
+    return requestIds(this.peek(key).own) === requestIds(pin)
+  }
+
+  /** The keys of the own copies in memory. */
+  ownKeys(): string[] {
+    return [...this.own.keys()]
+  }
+
+  /** True while the rows of a key may be behind its copies in memory. */
+  protected abstract isBeingWritten(key: string): boolean
+
+  /** True if memory has the last word on a key, even if its rows have yet to be deleted. */
+  #isInMemory(key: string): boolean {
+    return this.replicas.has(key) || this.own.has(key) || this.residency.has(key)
+  }
+
+  protected touch(key: string): void {
+    if (!isGroupKey(key)) this.residency.touch(key)
+  }
+
+  #rowsOf(key: string): { replica: ReplicaRow | undefined; own: Pin | undefined } {
+    const replica = this.rows.get(replicaPrefix + key)
+    const own = this.rows.get(ownPrefix + key)
+    return { replica: replica && decodeReplicaRow(replica), own: own && decodePin(own) }
+  }
+
+  protected read(key: string): void {
+    const { replica, own } = this.#rowsOf(key)
+    this.touch(key)
+    if (own) this.own.set(key, own)
+    if (!replica) return
+
+    this.add(this.#replicaFrom(key, replica, own))
+    this.#broken.delete(key)
+    if (replica.isHeld && !replica.pin.group) this.#countDormant(replica.pin.sizeBytes, -1)
+  }
+
+  /** Returns false if the key must stay in memory for now: its rows are being written, or a write of them has failed. */
+  #unload(key: string): boolean {
+    const replica = this.replicas.get(key)
+    const own = this.own.get(key)
+    // A change of such a copy touches its key again.
+    if ((replica && !mayReplicaBeDormant(replica)) || (own && !mayOwnBeDormant(own))) return true
+    if (this.isBeingWritten(key) || ((replica || own) && !this.rows.isStored)) return false
+
+    const stored = this.#rowsOf(key)
+    const isCurrent =
+      requestIds(stored.replica?.pin) === requestIds(replica?.pin) && requestIds(stored.own) === requestIds(own)
+    if (!isCurrent || stored.replica?.isHeld === false) return false
+
+    this.#hasDormant ||= replica !== undefined || own !== undefined
+    this.own.delete(key)
+    if (!replica || !stored.replica) return true
+
+    this.#count(replica, -1)
+    this.replicas.delete(key)
+    this.#countDormant(stored.replica.pin.sizeBytes, 1)
+    return true
+  }
+
+  #countDormant(sizeBytes: number, sign: 1 | -1): void {
+    this.#dormant.count += sign
+    this.#dormant.sizeBytes += sign * sizeBytes
+  }
+
+  #replicaFrom(key: string, { pin, isHeld: isClaimed, wasHeld }: ReplicaRow, own?: Pin): Replica {
+    const { roots, named } = this.#deps
+    const replica = this.replicaOf(key, pin)
+    const { cid } = replica
+    const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
+    const isHeld = isClaimed && hasRoot && !this.#broken.has(key)
+    const hadRoot = wasHeld ?? (roots.has(cid) && !own)
+    return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
+  }
+
+  protected replicaOf(key: string, pin: Pin): Replica {
+    const [cid, { sizeBytes }, isPreferred] = [CID.parse(pin.cid), pin, this.isPreferred(pin)]
+    return { key, pin, cid, sizeBytes, isPreferred, isHeld: false, wasHeld: false, verified: undefined }
+  }
+
+  protected isPreferred({ group }: Pin): boolean {
+    return group?.placement.preferred.includes(this.#deps.self) === true
+  }
+
+  protected add(replica: Replica): void {
+    this.touch(replica.key)
+    this.replicas.set(replica.key, replica)
+    if (replica.pin.group) this.#groups.add(replica)
+    this.#count(replica, 1)
+  }
+
+  protected remove(replica: Replica): void {
+    this.change(replica, { isHeld: false })
+    this.#count(replica, -1)
+    this.replicas.delete(replica.key)
+    this.#groups.delete(replica)
+  }
+
+  protected change(replica: Replica, change: Partial<Replica>): void {
+    const isCounted = this.has(replica)
+    if (isCounted) this.#count(replica, -1)
+    Object.assign(replica, change)
+    if (isCounted) this.#count(replica, 1)
+    if (isCounted) this.touch(replica.key)
+  }
+
+  #count(replica: Replica, sign: 1 | -1): void {
+    const { isHeld, wasHeld, verified, isPreferred, sizeBytes } = replica
+    if (!isHeld) this.#incomplete[sign > 0 ? 'add' : 'delete'](replica)
+    if (isPreferred) return
+    const isWhole = isHeld || verified !== undefined
+    this.#bytes[isWhole ? 'held' : 'open'] += sign * sizeBytes
+    if (wasHeld && !isWhole) this.#bytes.broken += sign * sizeBytes
+  }
+}
+
+function requestIds(pin: Pin | undefined): string | undefined {
+  return pin?.pinRequests.map(({ id }) => id).join()
+}
