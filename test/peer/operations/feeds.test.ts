@@ -91,6 +91,19 @@ test('appends do not wait for a holder that has just gone, and the reason names 
   )
 })
 
+test('appends do not wait for a holder that is only suspected', async () => {
+  using machines = await withFeed()
+  const { holders, cid } = await machines.append()
+  const [writer, ...others] = machines
+  const lost = others.find(({ online }) => holders.includes(online.components.members.self))
+  const { self } = lost.online.components.members
+
+  machines.cluster.crash(lost.sim, { power: true })
+  await machines.run(120_000, () => writer.online.components.members.member(self).liveness === 'suspect')
+  const next = await machines.call(writer.peer.dag.putValue({ before: CID.parse(cid) }, { replaces: cid }))
+  assert.match(next.note, /stays pinned for now.*a member does not answer/)
+})
+
 test('a feed that is larger than a group is extended without new groups', async () => {
   using machines = await withFeed({ recordBytes: 4_000, settings: () => ({ capacity: 32_000_000 }) })
   await machines.append()

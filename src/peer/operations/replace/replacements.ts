@@ -120,6 +120,12 @@ export class PinReplacements extends WakeableWorker {
     const online = components.members.members().filter(({ liveness, capacity }) => liveness === 'alive' && capacity > 0)
     if (pins && online.length < needed) return 'too few members are online for the copies of the new pin'
 
+    // A suspected member is still asked to coordinate and to hold pins, so a wait could only run out.
+    const isAnySuspected = components.members
+      .members()
+      .some(({ liveness, capacity }) => liveness === 'suspect' && capacity > 0)
+    if (pins && isAnySuspected) return 'a member does not answer'
+
     const successor = CID.parse(replacement.successor)
     const away = components.members.members().filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
     const awaitsAbsent = async (signal: AbortSignal): Promise<boolean> => {
