@@ -3,6 +3,7 @@
 // cancelled, so where `execve` and /bin/sh exist, the process replaces itself with a shell that exits with the same
 // code. For the catalog that is a crash, which loses nothing that was acknowledged.
 import { existsSync } from 'node:fs'
+import { sleep, stayAwake, systemClock } from '../../base/clock.ts'
 import { isWorkerThread } from '../../base/platform.ts'
 import type { Transactions } from './commit-queue.ts'
 
@@ -15,7 +16,7 @@ function onUncaught(error: unknown): void {
 }
 
 function onExit(code: number): void {
-  if (!process.execve || isWorkerThread() || !existsSync(shell)) return
+  if (!process.execve || !existsSync(shell)) return
   const listeners = process.listeners('exit')
   try {
     for (const later of listeners.slice(listeners.indexOf(onExit) + 1)) later.call(process, code)
@@ -27,8 +28,27 @@ function onExit(code: number): void {
   process.execve(shell, [shell, '-c', `exit ${Number(process.exitCode ?? code) & 255}`], {})
 }
 
+type Database = Transactions & { transactionSync<T>(work: () => T): T }
+
+/**
+ * A worker thread can end at any moment, and lmdb's writer thread would then use its freed memory and crash the process.
+ * So a worker thread commits by itself, once other work has had a turn to join the transaction.
+ */
+function commitInThisThread(database: Database): void {
+  database.transaction = async (work) => {
+    await sleep(systemClock, 0).finally(stayAwake())
+    return database.transactionSync(work)
+  }
+  database.batch = database.transaction
+}
+
 /** Wraps `database.transaction`, so that the exit listeners are installed only while a transaction is pending. */
-export function guardExit(database: Transactions): void {
+export function guardExit(database: Database): void {
+  if (isWorkerThread()) {
+    commitInThisThread(database)
+    return
+  }
+
   const transaction = database.transaction.bind(database)
   database.transaction = async (work) => {
     if (waiting++ === 0) process.on('exit', onExit).on('uncaughtExceptionMonitor', onUncaught)
