@@ -70,6 +70,25 @@ test('the pins of an offline member count as short, and move once it is gone', a
   assert.equal(totals(world).copies, 3 * count)
 })
 
+test('pins whose expiry has to wait for a majority do not cause endless comparisons', async () => {
+  await using world = await World.of(names, { rowsInMemory: 2 })
+  const expiresMs = world.clock.nowMs() + 120_000
+  const dags = Array.from({ length: count }, () => world.dag(2, 500))
+  for (const dag of dags) await world.pin('A', dag, { expiresMs })
+  await world.rest()
+
+  for (const name of ['C', 'D']) world.away(name)
+  await world.rest(120_000)
+
+  // The summary of an older member never matches, so each of its pins is loaded.
+  let comparisons = 0
+  world.older.add('B')
+  world.digestsSlowly = async () => assert.ok(++comparisons < 100)
+  await world.restart('A')
+  await world.rest()
+  assert.ok(comparisons < 20, `${comparisons} comparisons`)
+})
+
 test('a member that returns with an empty disk gets its copies again', async () => {
   await using world = await filled()
   await world.wipe('C')

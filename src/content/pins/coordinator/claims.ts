@@ -114,15 +114,20 @@ export class PartitionClaims {
     this.changes++
   }
 
+  /** The holders whose claims would cover the pin if it were dormant, although they have not confirmed their copies. */
+  unconfirmedHolders(tracked: TrackedPin): PeerId[] {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const isClaimed = (peer: PeerId): boolean => this.#claims.get(peer)?.states[tracked.partition] === states.claimed
+
+    return (tracked.pin.proven ?? []).filter((peer) => isClaimed(peer) && !isConfirmed(tracked, peer, nowMs))
+  }
+
   /** Call when a pin becomes dormant. A claim must not cover a copy that is not confirmed. */
   noteDormant(tracked: TrackedPin): void {
-    const nowMs = this.#deps.clock.monotonicMs()
     this.#isNeeded = true
 
-    for (const peer of tracked.pin.proven ?? []) {
-      const claim = this.#claims.get(peer)
-      if (claim?.states[tracked.partition] !== states.claimed || isConfirmed(tracked, peer, nowMs)) continue
-
+    for (const peer of this.unconfirmedHolders(tracked)) {
+      const claim = this.#claimOf(peer)
       claim.states[tracked.partition] = states.unknown
       claim.hasUnknown = true
       this.changes++

@@ -107,11 +107,15 @@ export class DormantPins {
     const { stored, presence, clock } = this.#deps
     const { key, pin, isSplit, answers } = tracked
     if (isSplit || !mayBeDormant(pin) || stored.isStandInFor(key)) return false
+    if (!isWanted(pin)) return true
+
+    // Leaving would end that claim, and the next comparison could load the pin again, without end.
+    if (this.claims.unconfirmedHolders(tracked).some((peer) => presence.seesPeer(peer))) return false
 
     const hasRefused = (answer: HolderAnswer): boolean => answer.state === 'full' && !isUndecided(answer)
     const isAtRest = ([peer, answer]: [PeerId, HolderAnswer]): boolean =>
       !presence.seesPeer(peer) || hasRefused(answer) || isConfirmed(tracked, peer, clock.monotonicMs())
-    return !isWanted(pin) || answers.entries().every(isAtRest)
+    return answers.entries().every(isAtRest)
   }
 
   /**
