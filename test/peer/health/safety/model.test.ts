@@ -19,7 +19,12 @@ const machines = Object.keys(zones)
 const zoneOf = (peer) => zones[peer]
 
 function stateOf(places, copies = 3) {
-  const holders = Object.entries(places).map(([peer, state]) => ({ peer, state, doneBytes: 0 }))
+  const holders = Object.entries(places).map(([peer, state]) => ({
+    peer,
+    state,
+    doneBytes: 0,
+    ...(state === 'full' && { why: 'no room' }),
+  }))
   const absent = holders.flatMap(({ peer, state }) => (state === 'away' ? [peer] : []))
   const pin = { pinRequests: [{ id: 'w', by: 'A', copies }], group: { blocks: 1, placement: {} } }
   return { key: 'group/set/0', pin, report: { holders, absent, possible: machines.length } }
