@@ -19,17 +19,6 @@ export const gatewayLimits = {
   mediaTypeBytes: 4 * KiB,
   /** A directory listing is sorted only if it has at most this many entries. */
   folderPageSorted: 2_000,
-  /** Wrong passwords that one client may try for a link within `gatewayTimes.linkGuessesMs`. */
-  linkGuessesPerClient: 10,
-  /**
-   * Wrong passwords that all clients together may try for a link within `gatewayTimes.linkGuessesMs`. This allows for
-   * typos, while guessing a password of eight letters takes over a thousand years.
-   */
-  linkGuesses: 100,
-  /** Concurrent password checks. Each uses 32 MiB of memory. */
-  linkGuessesAtATime: 2,
-  /** Entries in the cache of password attempt counters, and in the cache of verified passwords. */
-  linkGuessersMax: 10_000,
   /** The largest request body accepted from a link's password form. */
   linkFormBytesMax: 8 * KiB,
   /** Bytes of a text file that a link's page shows as a preview. */
@@ -55,6 +44,4 @@ export const gatewayTimes = {
   gatewayMs: 30_000,
   /** An idle connection is closed after this time, or after twice as long if the client has stopped reading. */
   idleMs: 60_000,
-  /** The time in which a used-up allowance of password attempts for a link refills completely. */
-  linkGuessesMs: 900_000,
 } as const

@@ -8,12 +8,12 @@ import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { type Worker, WorkerLoop } from '../../base/worker.ts'
+import { clientOf } from '../../core/address.ts'
 import { type Certificate, readCertificate } from '../../peer/home/certificate.ts'
 import type { Config } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { Admission } from './admission.ts'
 import { listen } from './listen.ts'
-import { clientOf } from './request-rate.ts'
 
 const exposedLimits = {
   connectionsMax: 1_024,

@@ -1,8 +1,10 @@
 // Per-client limits on request rate and concurrency. Each address has a token bucket in an in-memory LRU cache. This
 // keeps one client from monopolizing a server, but is no defense against an attacker with many addresses.
+
 import type { Server, Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { RateLimiter } from '../../base/token-bucket.ts'
+import { clientOf } from '../../core/address.ts'
 import { httpLimits } from './limits.ts'
 
 export class RequestRate {
@@ -65,14 +67,4 @@ export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: stri
 // Whether an address is loopback: a local program, or a proxy that serves many clients and limits them itself.
 export function isLoopbackClient(address: string): boolean {
   return /^(127\.|::1$|::ffff:127\.)/.test(address)
-}
-
-// The rate-limiting key of an address. For IPv6 it is the /64 prefix, since a household can use any address in it.
-export function clientOf(address: string): string {
-  if (!address.includes(':') || address.startsWith('::ffff:')) return address
-  const [head = '', tail] = address.split('::')
-  const groups = head.split(':')
-  if (tail === undefined) return groups.slice(0, 4).join(':')
-  const missing = 8 - groups.length - tail.split(':').length
-  return [...groups, ...Array.from({ length: missing }, () => '0'), ...tail.split(':')].slice(0, 4).join(':')
 }

@@ -1,8 +1,19 @@
-// The limits and intervals for testing who can reach this machine's links, and for keeping their content current.
+// The limits and intervals for testing who can reach this machine's links, for their passwords, and for their updates.
 
 export const linkLimits = {
   /** The most members that are asked to probe the addresses at which links are served. */
   askedMax: 4,
+  /** Wrong passwords that one client may try for a link within `linkTimes.linkGuessesMs`. */
+  linkGuessesPerClient: 10,
+  /**
+   * Wrong passwords that all clients together may try for a link within `linkTimes.linkGuessesMs`. This allows for
+   * typos, while guessing a password of eight letters takes over a thousand years.
+   */
+  linkGuesses: 100,
+  /** Concurrent password checks. Each uses 32 MiB of memory. */
+  linkGuessesAtATime: 2,
+  /** Entries in the cache of password attempt counters, and in the cache of verified passwords. */
+  linkGuessersMax: 10_000,
 } as const
 
 export const linkTimes = {
@@ -14,4 +25,6 @@ export const linkTimes = {
   triedMs: 60_000,
   /** How often the current content of a linked name or folder is fetched, to be served while others are offline. */
   followEveryMs: 600_000,
+  /** The time in which a used-up allowance of password attempts for a link refills completely. */
+  linkGuessesMs: 900_000,
 } as const

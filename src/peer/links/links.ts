@@ -31,6 +31,7 @@ import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
 import { linkTimes } from './limits.ts'
 import { hashed, keyOf, type Link, LinkTable } from './link-table.ts'
+import { PasswordGate } from './password-gate.ts'
 import type { Base, LinkReachability } from './reachability.ts'
 import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
 import { SourceLookup } from './source.ts'
@@ -59,6 +60,7 @@ const secretBytes = 16
 
 export class Links extends WakeableWorker implements PeerLinks {
   readonly name = 'links'
+  readonly passwords: PasswordGate
   readonly #deps: LinksDeps
   readonly #kept: LinkTable
   readonly #receiving: Receiving
@@ -72,6 +74,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   constructor(deps: LinksDeps) {
     super()
     this.#deps = deps
+    this.passwords = new PasswordGate(deps)
     this.#kept = new LinkTable(deps.store.table('links'))
     this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#kept.put(link) })
   }

@@ -1,13 +1,14 @@
 // Links as visitors see them, over a real socket with in-memory content: pages, isolation of content, passwords, expiry
 // and revocation.
+
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { gatewayLimits, gatewayTimes } from '../../../src/interfaces/gateway/limits.ts'
-import { linkTimes } from '../../../src/peer/links/limits.ts'
+import { gatewayTimes } from '../../../src/interfaces/gateway/limits.ts'
+import { linkLimits, linkTimes } from '../../../src/peer/links/limits.ts'
 import { Links } from '../../../src/peer/links/links.ts'
 import { until } from '../../twins/until.ts'
 import { endless, openLinks } from './links.ts'
@@ -138,10 +139,10 @@ test('the right password opens a link, and guesses are rate-limited', async () =
   })
   assert.equal((await visit(`${url}/one.jpg`, { headers: basic('pässword') })).status, 200)
   assert.equal((await visit(`${url}/one.jpg`, { headers: { accept: '*/*' } })).status, 401)
-  for (let guess = 1; guess < gatewayLimits.linkGuessesPerClient; guess++) await enter(`guess ${guess}`)
+  for (let guess = 1; guess < linkLimits.linkGuessesPerClient; guess++) await enter(`guess ${guess}`)
   assert.equal((await enter('one more')).status, 429)
   assert.equal((await visit(`${url}/one.jpg?raw`, { headers })).status, 200, 'who is in stays in')
-  await clock.advance(gatewayTimes.linkGuessesMs)
+  await clock.advance(linkTimes.linkGuessesMs)
   assert.equal((await enter('one more')).status, 403)
 })
 

@@ -1,10 +1,11 @@
 // The limits on guessing a link's password hold whoever has entered it before.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { gatewayLimits } from '../../../src/interfaces/gateway/limits.ts'
-import { PasswordGate } from '../../../src/interfaces/gateway/links/password-gate.ts'
+import { linkLimits } from '../../../src/peer/links/limits.ts'
 import { hashed } from '../../../src/peer/links/link-table.ts'
+import { PasswordGate } from '../../../src/peer/links/password-gate.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 const link = { secret: 'secret', password: await hashed('sésame', seededRandom(1)) }
@@ -19,7 +20,7 @@ async function enteredByFriend() {
 for (const client of ['stranger', 'friend'])
   test(`over its limit, a ${client} gets the same answer for the right password`, async () => {
     const enter = await enteredByFriend()
-    for (let guess = 0; guess < gatewayLimits.linkGuessesPerClient; guess++)
+    for (let guess = 0; guess < linkLimits.linkGuessesPerClient; guess++)
       assert.equal(await enter('typo', client), 'wrong')
 
     assert.deepEqual([await enter('typo', client), await enter('sésame', client)], ['busy', 'busy'])
@@ -28,7 +29,7 @@ for (const client of ['stranger', 'friend'])
 
 test('the limit for all clients stops new ones, but not those who have entered', async () => {
   const enter = await enteredByFriend()
-  for (let guess = 0; guess < gatewayLimits.linkGuesses; guess++) await enter('typo', `client ${guess}`)
+  for (let guess = 0; guess < linkLimits.linkGuesses; guess++) await enter('typo', `client ${guess}`)
 
   assert.deepEqual([await enter('typo', 'new'), await enter('sésame', 'new')], ['busy', 'busy'])
   assert.deepEqual([await enter('typo', 'friend'), await enter('sésame', 'friend')], ['wrong', 'open'])

@@ -12,6 +12,7 @@ import type { BlockReader } from '../../../core/ports.ts'
 import { describeError, NodeError } from '../../../peer/home/errors.ts'
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { Links } from '../../../peer/links/links.ts'
+import type { PasswordResult } from '../../../peer/links/password-gate.ts'
 import type { Reading } from '../../../peer/operations/reading.ts'
 import { ThumbnailFailure } from '../../../peer/thumbnails/failure.ts'
 import { type ThumbnailSize, thumbnailSizeOf } from '../../../peer/thumbnails/sizes.ts'
@@ -21,16 +22,16 @@ import { filenameParameters, matchesIfNoneMatch } from '../../http/content-heade
 import { leaksAddress } from '../../http/media-type.ts'
 import { escaped } from '../page.ts'
 import { type Reply, ranged, unstored } from '../reply.ts'
+import { checkCredentials, cookieHeader } from './credentials.ts'
 import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
 import { folderPage, isTile, kindOf } from './folder.ts'
 import { cardPage } from './layout.ts'
 import { entriesIn, LinkListingCache } from './listing.ts'
-import { cookieHeader, PasswordGate, type PasswordResult } from './password-gate.ts'
 import { common, noteOf, page, plain } from './replies.ts'
 import { answerUpload, type UploadRequest } from './upload.ts'
 
 export interface LinkPagesDeps {
-  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive'>
+  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive' | 'passwords'>
   reading: Pick<Reading, 'run'>
   thumbnails: Pick<Thumbnails, 'of'>
   clock: Clock
@@ -56,12 +57,10 @@ interface Wanted {
 
 export class LinkPages {
   readonly #deps: LinkPagesDeps
-  readonly #passwordGate: PasswordGate
   readonly #listings = new LinkListingCache()
 
   constructor(deps: LinkPagesDeps) {
     this.#deps = deps
-    this.#passwordGate = new PasswordGate(deps)
   }
 
   async answer(request: LinkRequest): Promise<void> {
@@ -108,8 +107,8 @@ export class LinkPages {
 
   async #open(link: Link, { headers, address, form }: LinkRequest): Promise<PasswordResult> {
     const client = clientBehind(address, headers)
-    if (form) return await this.#passwordGate.enter(link, form.get('password') ?? '', client)
-    return await this.#passwordGate.isOpen(link, { headers, client })
+    if (form) return await this.#deps.links.passwords.enter(link, form.get('password') ?? '', client)
+    return await checkCredentials(this.#deps.links.passwords, link, { headers, client })
   }
 
   async #sendContent(wanted: Wanted, request: LinkRequest): Promise<void> {
