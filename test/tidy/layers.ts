@@ -49,6 +49,7 @@ const components: Record<string, Component> = {
     'compress-commons',
     'node:stream',
     'node:stream/promises',
+    'node:zlib',
     '@ipld/*',
     '@multiformats/murmur3',
     '@napi-rs/xattr',

@@ -4,11 +4,12 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { encode } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import { tarOf } from '../../../src/content/files/read/tar.ts'
-import { ZipMemoryBudget, zipOf } from '../../../src/content/files/read/zip.ts'
+import { ZipMemoryBudget, zipOf, zipSize } from '../../../src/content/files/read/zip.ts'
 import { Block } from '../../../src/core/block.ts'
 import { blocks, entry, fileIn, folder, kept, leaf } from '../../twins/gateway.ts'
 import { settled } from '../../twins/until.ts'
@@ -89,3 +90,49 @@ for (const [format, write] of Object.entries(writers)) {
     await assert.rejects(Array.fromAsync(write({ get }, huge)), /lost block/)
   })
 }
+
+const named = { name: 'top', atMs: 0 }
+
+test('any range of a ZIP equals that part of the whole, whether or not its checksums are cached', async () => {
+  const offsets = [0, 1, 34, 35, 40, 44, 45, 80, 84, 65_619, 65_620, 65_621, 327_779, 327_780, 327_800, 328_000]
+
+  for (const offset of offsets) {
+    // New content each time. The large file ends exactly with a deflate block.
+    const part = (length) => leaf(Buffer.alloc(length, `${offset} `))
+    const large = await fileIn([await part(200_000), await part(127_675)])
+    const tree = await folder(entry('a', await part(10)), entry('b', large), entry('c', root))
+    const sizeBytes = await zipSize(blocks, tree, named)
+    const read = (length) => buffer(zipOf(blocks, tree, { ...named, range: { offset, length } }))
+
+    const uncached = await read(sizeBytes - offset)
+    const whole = await buffer(zipOf(blocks, tree, named))
+
+    assert.equal(whole.length, sizeBytes)
+    assert.ok(uncached.equals(whole.subarray(offset)), `from ${offset}`)
+    assert.ok((await read(70_000)).equals(whole.subarray(offset, offset + 70_000)), `within, from ${offset}`)
+  }
+})
+
+test('a continued ZIP does not read again what was sent', async () => {
+  let offset = 0
+  for await (const chunk of zipOf(blocks, huge, named)) {
+    offset += chunk.length
+    if (offset > 145 * 2 ** 20) break
+  }
+
+  let reads = 0
+  const get = (cid) => ++reads && blocks.get(cid)
+  const length = (await zipSize({ get }, huge, named)) - offset
+
+  assert.equal((await buffer(zipOf({ get }, huge, { ...named, range: { offset, length } }))).length, length)
+  assert.ok(reads < 15, `${reads} reads`)
+})
+
+test('a directory that states a wrong size gives a whole ZIP, but no range', async () => {
+  const tree = await folder({ ...entry('a', await leaf('eleven byte')), tsize: 3 })
+
+  assert.ok((await buffer(zipOf(blocks, tree, named))).includes('eleven byte'))
+  await assert.rejects(buffer(zipOf(blocks, tree, { ...named, range: { offset: 50, length: 9 } })), {
+    code: 'DAG_INVALID',
+  })
+})

@@ -1,21 +1,26 @@
 // Streams a directory as an uncompressed ZIP archive; large files, such as photos and videos, are usually compressed
 // already. Streaming readers such as Java's ZipInputStream accept a stored entry only if its checksum precedes it.
 // Small files are therefore read whole and stored, and larger ones are streamed as deflate at level 0, which marks its
-// own end.
-import { PassThrough } from 'node:stream'
-import { finished } from 'node:stream/promises'
-import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
+// own end. The layout depends only on names and sizes, so any range of an archive can be produced again.
+import type { ZipArchiveEntry } from 'compress-commons'
 import type { Abortable } from '../../../base/abort.ts'
-import { abandoned } from '../../../base/failures.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
-import { ArchiveOutput, insideOf } from './archive.ts'
+import { insideOf } from './archive.ts'
 import { type Entry as Listed, listDirectory } from './list.ts'
-import { fileOf, readFile } from './read.ts'
+import { fileOf } from './read.ts'
 import { type Resolved, resolvePath } from './resolve.ts'
-import { compactDirectory } from './zip-directory.ts'
+import { ChecksummedFile } from './zip-checksums.ts'
+import { ZipWriter } from './zip-directory.ts'
 
+/** Raise this with any change to the bytes of an archive, or a download could be continued with another layout. */
+export const zipLayout = 1
+
+/** An uncompressed deflate block has a header, and 16 bits for its length. */
+const deflateBlock = { headerBytes: 5, contentBytes: 0xffff }
+/** The size of a stored entry's local header, not counting the path. */
+const localHeaderBytes = 30
 const storedBytesMax = 256 * 1024
 /** The format has 16 bits for the length of a path. */
 const pathBytesMax = 0xffff
@@ -56,6 +61,8 @@ export interface ZipOptions extends Abortable {
   /** The names of the directory's entries to include; default: all. */
   only?: readonly string[] | undefined
   room?: ZipMemoryBudget
+  /** The part of the archive to produce; default: all. */
+  range?: { offset: number; length: number }
 }
 
 /**
@@ -65,43 +72,92 @@ export interface ZipOptions extends Abortable {
 export async function* zipOf(
   reader: BlockReader,
   { cid }: Pick<Resolved, 'cid'>,
-  { name: top, atMs, only, signal, room = sharedBudget }: ZipOptions,
+  options: ZipOptions,
 ): AsyncGenerator<Uint8Array> {
-  const entries = only
+  const { range, signal } = options
+  const zip = await writerFor(range ?? { offset: 0, length: Infinity })
+  using memory = reservationIn(options.room)
+
+  for await (const listed of entriesOf(reader, cid, options, memory.take)) {
+    const { entry } = listed
+    const isFile = listed.type === 'file'
+    // A range relies on the sizes that directories state, as `zipSize` does. A whole archive tolerates wrong ones.
+    const sizeBytes = isFile && !range ? fileOf(await reader.get(listed.cid, { signal })).sizeBytes : listed.sizeBytes
+    const file = isFile ? new ChecksummedFile(reader, listed.cid, sizeBytes ?? 0) : undefined
+    setSize(entry, sizeBytes)
+
+    if (file && entry.getMethod() === methods.deflated) yield* streamEntry(zip, entry, file, { signal })
+    else await storeEntry(zip, entry, file, { signal })
+
+    yield* zip.output.takeAll()
+    if (zip.isPastRange) return
+  }
+
+  zip.finish()
+  yield* zip.output.takeAll()
+}
+
+/** The length of the archive that `zipOf` produces. It lists the tree, and reads no content. */
+export async function zipSize(
+  reader: BlockReader,
+  { cid }: Pick<Resolved, 'cid'>,
+  options: ZipOptions,
+): Promise<number> {
+  const zip = await writerFor({ offset: 0, length: 0 })
+  using memory = reservationIn(options.room)
+
+  for await (const { entry, sizeBytes } of entriesOf(reader, cid, options, memory.take)) {
+    setSize(entry, sizeBytes)
+    zip.beginEntry(entry)
+    zip.skip(entry.getCompressedSize())
+    zip.endEntry(entry)
+  }
+
+  zip.finish()
+  return zip.offset
+}
+
+async function writerFor({ offset, length }: NonNullable<ZipOptions['range']>): Promise<ZipWriter> {
+  const { ZipArchiveOutputStream } = await import('compress-commons')
+  return new ZipWriter(new ZipArchiveOutputStream(), { from: offset, to: offset + length })
+}
+
+/** One archive's share of the budget. */
+function reservationIn(room = sharedBudget): Disposable & { take(bytes: number): void } {
+  let takenBytes = 0
+
+  return {
+    take(bytes) {
+      room.take(bytes)
+      takenBytes += bytes
+    },
+    [Symbol.dispose]: () => room.giveBack(takenBytes),
+  }
+}
+
+async function* entriesOf(
+  reader: BlockReader,
+  cid: Resolved['cid'],
+  { name: top, atMs, only, signal }: ZipOptions,
+  reserve: (bytes: number) => void,
+): AsyncGenerator<Listed & { entry: ZipArchiveEntry }> {
+  const all = only
     ? await selected(reader, cid, only, { signal })
     : listDirectory(reader, cid, { recursive: true, signal })
-  const { ZipArchiveEntry: Entry, ZipArchiveOutputStream: Zip } = await import('compress-commons')
-  // The package's type declarations omit the `zlib` option.
-  const zip = new Zip({ zlib: { level: 0, chunkSize: storedBytesMax } } as object)
-  compactDirectory(zip)
-  const output = new ArchiveOutput()
-  const ended = finished(zip.on('data', (chunk: Uint8Array) => output.write(chunk)))
-  // Avoid an unhandled rejection: `ended` rejects if the archive is abandoned, and nothing awaits it then.
-  ended.catch(abandoned)
-  let takenBytes = 0
-  try {
-    for await (const { name, type, cid: child } of entries) {
-      if (type !== 'file' && type !== 'directory') continue
-      const path = pathOf(top, name, type)
-      const entry = new Entry()
-      entry.setName(path)
-      entry.setTime(new Date(atMs))
-      entry.setUnixMode(type === 'file' ? 0o644 : 0o755)
-      const costBytes = entryBytes + Buffer.byteLength(path)
-      room.take(costBytes)
-      takenBytes += costBytes
-      const sizeBytes = type === 'file' ? fileOf(await reader.get(child, { signal })).sizeBytes : 0
-      const content = type === 'file' ? readFile(reader, child, { signal }) : []
-      if (sizeBytes > storedBytesMax) yield* streamEntry(zip, entry, content, output)
-      else await addEntry(zip, entry, Buffer.concat(await Array.fromAsync(content)))
-      yield* output.takeAll()
-    }
-    zip.finish()
-    await ended
-    yield* output.takeAll()
-  } finally {
-    room.giveBack(takenBytes)
-    zip.destroy()
+  const { ZipArchiveEntry: Entry } = await import('compress-commons')
+
+  for await (const listed of all) {
+    const { name, type } = listed
+    if (type !== 'file' && type !== 'directory') continue
+
+    const path = pathOf(top, name, type)
+    reserve(entryBytes + Buffer.byteLength(path))
+
+    const entry = new Entry()
+    entry.setName(path)
+    entry.setTime(new Date(atMs))
+    entry.setUnixMode(type === 'file' ? 0o644 : 0o755)
+    yield { ...listed, entry }
   }
 }
 
@@ -114,11 +170,11 @@ async function selected(
   root: Resolved['cid'],
   names: readonly string[],
   { signal }: Abortable,
-): Promise<AsyncIterable<Omit<Listed, 'sizeBytes'>>> {
-  const tops: Omit<Listed, 'sizeBytes'>[] = []
+): Promise<AsyncIterable<Listed>> {
+  const tops: Listed[] = []
   for (const name of new Set(names)) {
-    const { cid, type } = await resolvePath(reader, { root, path: [name] }, { signal })
-    tops.push({ name, cid, type })
+    const { cid, type, sizeBytes } = await resolvePath(reader, { root, path: [name] }, { signal })
+    tops.push({ name, cid, type, sizeBytes })
   }
   return (async function* () {
     for (const top of tops) {
@@ -139,30 +195,70 @@ function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
   return path
 }
 
-function addEntry(zip: ZipArchiveOutputStream, entry: ZipArchiveEntry, source: Buffer | PassThrough): Promise<void> {
-  entry.setMethod(Buffer.isBuffer(source) ? methods.stored : methods.deflated)
-  return new Promise((resolve, reject) => {
-    zip.entry(entry, source, (error) => (error ? reject(error) : resolve()))
-  })
+function setSize(entry: ZipArchiveEntry, sizeBytes = 0): void {
+  const isStored = sizeBytes <= storedBytesMax
+
+  entry.setMethod(isStored ? methods.stored : methods.deflated)
+  entry.setSize(sizeBytes)
+  entry.setCompressedSize(isStored ? sizeBytes : deflatedSize(sizeBytes))
 }
 
-async function* streamEntry(
-  zip: ZipArchiveOutputStream,
+function deflatedSize(sizeBytes: number): number {
+  return sizeBytes + deflateBlock.headerBytes * Math.ceil(sizeBytes / deflateBlock.contentBytes)
+}
+
+/** Writes a small file, or a directory if there is no `file`. */
+async function storeEntry(
+  zip: ZipWriter,
   entry: ZipArchiveEntry,
-  content: AsyncIterable<Uint8Array> | Uint8Array[],
-  output: ArchiveOutput,
+  file: ChecksummedFile | undefined,
+  options: Abortable,
+): Promise<void> {
+  const isUnwanted = zip.unwantedBytes >= localHeaderBytes + Buffer.byteLength(entry.getName()!) + entry.getSize()
+  const skippedBytes = isUnwanted ? entry.getSize() : 0
+  const chunks = await Array.fromAsync(file?.read(skippedBytes, options) ?? [])
+  entry.setCrc(file?.crc ?? 0)
+
+  zip.beginEntry(entry)
+  zip.skip(skippedBytes)
+  for (const chunk of chunks) zip.write(chunk)
+  zip.endEntry(entry)
+}
+
+/** Writes a large file as deflate blocks of a fixed size. zlib would choose sizes that cannot be predicted. */
+async function* streamEntry(
+  zip: ZipWriter,
+  entry: ZipArchiveEntry,
+  file: ChecksummedFile,
+  options: Abortable,
 ): AsyncGenerator<Uint8Array> {
-  const source = new PassThrough()
-  const added = addEntry(zip, entry, source)
-  added.catch(() => source.destroy())
-  try {
-    for await (const chunk of content) {
-      await new Promise((resolve) => source.write(chunk, resolve))
-      yield* output.takeAll()
+  const { headerBytes, contentBytes } = deflateBlock
+  zip.beginEntry(entry)
+
+  const unwantedBlocks = Math.floor(zip.unwantedBytes / (headerBytes + contentBytes))
+  let offset = Math.min(entry.getSize(), unwantedBlocks * contentBytes)
+  zip.skip(deflatedSize(offset))
+
+  for await (let rest of file.read(offset, options)) {
+    while (rest.byteLength > 0) {
+      if (offset % contentBytes === 0) zip.write(blockHeader(entry.getSize() - offset))
+
+      const part = rest.subarray(0, contentBytes - (offset % contentBytes))
+      zip.write(part)
+      offset += part.byteLength
+      rest = rest.subarray(part.byteLength)
     }
-  } finally {
-    // End the entry even after a failure, to free the deflate stream. The end of a truncated entry is never sent.
-    source.end()
-    await added
+
+    yield* zip.output.takeAll()
+    if (zip.isPastRange) return
   }
+
+  entry.setCrc(file.crc)
+  zip.endEntry(entry)
+}
+
+/** Whether the block is the last, its length, and the complement of that length (RFC 1951, section 3.2.4). */
+function blockHeader(remainingBytes: number): Uint8Array {
+  const length = Math.min(remainingBytes, deflateBlock.contentBytes)
+  return Uint8Array.of(Number(length === remainingBytes), length, length >> 8, ~length, ~length >> 8)
 }
