@@ -2,6 +2,8 @@
 #
 #   POTLUCK_DOMAIN=hub.example POTLUCK_INVITE=potluckhub1-… docker compose up --detach
 #   POTLUCK_DOMAIN=hub.example POTLUCK_NETWORK=open docker compose up --detach
+#
+# With POTLUCK_HUB_LINKS=true it also serves the links of 'potluck link --web', and sees their content and passwords.
 
 x-service: &service
   restart: unless-stopped
@@ -24,6 +26,8 @@ services:
       POTLUCK_NETWORK: ${POTLUCK_NETWORK:-private}
       POTLUCK_INVITE: ${POTLUCK_INVITE:-}
       POTLUCK_RELAY_PEERS: ${POTLUCK_RELAY_PEERS:-}
+      POTLUCK_SET_HUB_LINKS: ${POTLUCK_HUB_LINKS:-false}
+      POTLUCK_SET_LINKS_URL: https://${POTLUCK_DOMAIN}
       PROXY_IP: ${POTLUCK_SUBNET:-10.213.41}.200
     healthcheck:
       test: [CMD, node, docker/health.js]

@@ -142,7 +142,7 @@ const invited = object({
       'present if no member can be reached from elsewhere: what third parties learn with `rendezvous` set to `public`',
     ),
   ),
-  role: optional(word(roles, 'present if the invite is a ticket, which works only while this machine is reachable')),
+  role: optional(word(roles, 'present if the invite has no secret, and so works only while this machine is reachable')),
   zone: optional(text('the zone that the invited machine takes')),
   warning: zoneWarning,
   grants: optional(

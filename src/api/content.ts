@@ -73,6 +73,7 @@ const got = object({
   sources: record(count(), 'bytes received from each peer; empty if all content was local'),
   removed: optional(count('files that `delete` removed')),
   foreign: optional(list(text(), 'the first paths that are not part of the content and that `delete` kept')),
+  setAside: optional(list(text(), 'with `follow`: the new paths of your own files whose places were needed')),
 })
 export type Got = TypeOf<typeof got>
 
@@ -137,7 +138,7 @@ export const contentOperations = {
   }),
   get: operation({
     path: 'get',
-    summary: "Fetch and verify content and write it to a path on the peer's machine",
+    summary: "Fetch and verify the content of a REF or a ticket, and write it to a path on the peer's machine",
     allows: 'write',
     positional: byRef,
     options: {
@@ -146,8 +147,10 @@ export const contentOperations = {
       ),
       overwrite: optional(flag('replace existing files whose content differs; otherwise they cause an error')),
       delete: optional(flag('delete unmodified files written by an earlier `get` that the source no longer has')),
-      preserveMode: optional(flag('restore stored permissions')),
-      preserveMtime: optional(flag('restore stored modification times')),
+      preserveMode: optional(flag('restore stored permissions; default: only for a ticket')),
+      preserveMtime: optional(flag('restore stored modification times; default: only for a ticket')),
+      password: optional(text('the password of a ticket')),
+      follow: optional(flag('with a ticket: keep the directory current from now on')),
       ...bounded,
     },
     result: got,

@@ -11,10 +11,10 @@ export const conversionOptions = {
 
 const affected = object({
   kind: word(
-    ['key', 'device', 'upload link', 'link'],
-    'a link continues to show the plaintext; keys, devices and upload links stop working for the folder',
+    ['key', 'device', 'upload link', 'link', 'publication'],
+    'a link or publication continues to show the plaintext; keys, devices and upload links stop working for the folder',
   ),
-  name: text('the name of a key or device, or the REF of a link'),
+  name: text('the name of a key or device, the REF of a link, or a published CID'),
   peerId: optional(text<PeerId>('the machine that serves a link')),
 })
 export type Affected = TypeOf<typeof affected>

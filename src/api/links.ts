@@ -4,18 +4,20 @@ import { byRef } from './content.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
+export const reaches = ['machine', 'home', 'everybody'] as const
+
 const link = object({
   url: text('grants read access to the linked content only, or with `upload` only lets files be sent'),
-  opens: word(
-    ['machine', 'home', 'everybody'],
-    'who can open the link, as far as tested: this machine, its local network or everybody',
-  ),
+  opens: word(reaches, 'who can open the link, as far as tested: this machine, its local network or everybody'),
   expires: nullable(text(), 'ISO 8601; null if the link does not expire'),
   ref: text('the linked REF, as given'),
   name: text('title shown to visitors'),
   type: word(['file', 'directory']),
   follows: flag('true if the link follows changes to a name or folder; false if it shows fixed content'),
   gone: optional(flag('the link shows nothing, because its target was removed; it works again if that is restored')),
+  web: optional(flag('the URL is at a hub, which sees the content')),
+  ticket: optional(text('lets another potluck fetch the link; `url` is the same if no gateway serves the link')),
+  ticketNote: optional(text('from where the ticket works, as tested when it was made')),
   password: flag('whether a password is required'),
   made: text('ISO 8601'),
   upload: optional(
@@ -46,6 +48,8 @@ export const linkOperations = {
       password: optional(text('password that visitors must enter')),
       name: optional(text('title shown to visitors; default: the last segment of the REF')),
       asItIsNow: optional(flag('link to the content as it is now, instead of following changes to the name or folder')),
+      web: optional(flag('make a URL at a hub that has `hub.links`; that hub sees the content and the password')),
+      ticket: optional(flag('also make a ticket, for `get` or with `upload` for `sendTo`')),
       upload: optional(flag('receive files into this directory of a shared folder, and show nothing')),
       maxSize: optional(quantity('size', 'with `upload`: total bytes that the link accepts; default: 1 GB')),
     },
@@ -62,7 +66,7 @@ export const linkOperations = {
     path: 'link/rm',
     summary: 'Revoke a link, or all links to a REF; also affects visitors who have it open',
     allows: 'write',
-    positional: positional<[link: string]>({ link: text('the URL of a link, or a linked REF') }),
+    positional: positional<[link: string]>({ link: text('the URL or ticket of a link, or a linked REF') }),
     result: object({ urls: list(text(), 'the revoked links') }),
   }),
 }

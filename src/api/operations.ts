@@ -19,12 +19,16 @@ import type { Methods } from './operation.ts'
 import { overviewOperations } from './overview.ts'
 import { peerOperations, type StatusMethod } from './peer.ts'
 import { pinOperations } from './pins.ts'
+import { publishingOperations } from './publishing.ts'
 import { setup } from './setup.ts'
+import { ticketOperations } from './tickets.ts'
 import { wait } from './wait.ts'
 
 export const operations = {
   ...contentOperations,
   ...pinOperations,
+  ...publishingOperations,
+  ...ticketOperations,
   ...clusterOperations,
   ...peerOperations,
   ...eventOperations,

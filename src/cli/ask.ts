@@ -18,3 +18,8 @@ export function askLine(question: string, signal: AbortSignal, { isSecret = fals
     if (isHidden) process.stderr.write('\n')
   })
 }
+
+/** Undefined unless the command was given `--password`. */
+export async function passwordFlag(flags: Record<string, unknown>, signal: AbortSignal): Promise<string | undefined> {
+  return flags.password ? await askLine('Password: ', signal, { isSecret: true }) : undefined
+}

@@ -28,8 +28,14 @@ const programGroups: Groups = {
     rotate: 'replace the cluster secret',
     secret: 'print the secret for a new cluster of servers',
   },
+  'Sharing with other people': {
+    send: 'send files to another person, who runs get',
+    follow: 'list or stop the directories that follow a ticket',
+    link: 'share or receive files through a URL or a ticket',
+    publish: 'serve content to the open IPFS network',
+    unpublish: 'stop serving published content',
+  },
   'Access to files': {
-    link: 'share or receive files through a URL',
     mount: 'mount a folder and fetch its files on demand',
     unmount: 'unmount a folder',
     key: 'manage access keys for S3, WebDAV and other programs',

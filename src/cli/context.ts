@@ -176,7 +176,7 @@ export class Context {
 
   /** The running peer. Throws NO_PEER. */
   async runningPeer(): Promise<Peer> {
-    const running = await this.#running()
+    const running = await this.peerIfRunning()
     if (running) return running
     this.isHomeMissing = await this.home.isMissing()
     throw new NodeError('NO_PEER', noPeer)
@@ -207,7 +207,7 @@ export class Context {
     doing: string,
     { online = false, log }: { online?: boolean; log?: Log | undefined } = {},
   ): Promise<Peer> {
-    const running = await this.#running()
+    const running = await this.peerIfRunning()
     if (running) return running
     await this.requireOwner()
     const { openPeer } = await import('../peer/operations/open.ts')
@@ -217,13 +217,14 @@ export class Context {
       return await openPeer({ home, online, doing, ...(log && { log }), hasDesktop: true, signal: this.signal })
     } catch (error) {
       // A peer may have started since the check above.
-      const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.#running() : undefined
+      const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.peerIfRunning() : undefined
       if (begun) return begun
       throw error
     }
   }
 
-  async #running(): Promise<Peer | undefined> {
+  /** The running peer, if there is one. */
+  async peerIfRunning(): Promise<Peer | undefined> {
     const remote = await runningPeerOf(this.home, { signal: this.signal })
     if (!remote) return undefined
     // A peer of an older release does not report machine names.

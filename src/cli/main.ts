@@ -26,9 +26,11 @@ import { registerMounts } from './commands/mounts.ts'
 import { registerNames } from './commands/names.ts'
 import { registerOverview } from './commands/overview.ts'
 import { registerPins } from './commands/pins.ts'
+import { registerPublish } from './commands/publish.ts'
 import { registerRead } from './commands/read.ts'
 import { registerRisk } from './commands/risk.ts'
 import { registerSecret } from './commands/secret.ts'
+import { registerSend } from './commands/send.ts'
 import { registerSetup } from './commands/setup.ts'
 import { registerShell } from './commands/shell.ts'
 import { registerSim } from './commands/sim.ts'
@@ -72,7 +74,9 @@ export function program(): Command {
     registerNames,
     registerFolders,
     registerMounts,
+    registerSend,
     registerLinks,
+    registerPublish,
     registerKeys,
     registerKits,
     registerCluster,

@@ -71,6 +71,8 @@ const table = {
     text: 'release the removed content that machines still keep',
     writes: /^release\//,
   },
+  publish: { least: 'admin', text: 'publish', operation: 'publish', writes: /^release\/public\// },
+  unpublish: { least: 'admin', text: 'unpublish', operation: 'unpublish' },
   writeRecords: { least: 'member', text: 'write names, pins and folders' },
 } satisfies Record<string, Permission>
 export type Action = keyof typeof table

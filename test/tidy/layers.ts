@@ -192,6 +192,8 @@ const subsystems = [
   'kubo',
   'links',
   'mounts',
+  'publishing',
+  'tickets',
   'thumbnails',
 ]
 

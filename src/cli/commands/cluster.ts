@@ -3,6 +3,7 @@
 
 import * as commands from '../../advice/commands.ts'
 import { inviteFor } from '../../advice/invites.ts'
+import * as ticketAdvice from '../../advice/tickets.ts'
 import type { Invited, InviteOptions, Rotated } from '../../api/cluster.ts'
 import type { ListedFolder } from '../../api/folders.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -112,6 +113,7 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
       "the new machine's copies count as off-site only in a zone of its own: add '--zone NAME' if it is in another house",
     )
   if (invited.grants || offered.length > 0) output.say(grantsText(invited))
+  if (!hub && role !== 'storage') output.say(ticketAdvice.insteadOfInvite)
   const warning = hub
     ? 'the invite lets a machine connect and relay'
     : warningOf(invited.role, terms.once ?? invited.grants !== undefined)

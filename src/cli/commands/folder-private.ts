@@ -13,6 +13,7 @@ import { keyAdvice } from './folder-access.ts'
 const lockedText = `the folder's unencrypted copies stay on the machines that store them until its locks expire; see '${commands.folderLocks()}'`
 
 function affectedLine({ kind, name, peerId }: Affected): string {
+  if (kind === 'publication') return `  what was published from it stays public until '${commands.unpublish(name)}'`
   if (kind === 'link')
     return `  the link to ${JSON.stringify(name)} on ${peerId} continues to show its content to anybody who has the URL, later files included`
   return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for this folder`

@@ -1,22 +1,26 @@
 // `potluck link`: manages URLs through which people without potluck can view a file or directory, or upload files.
 
-import { existsSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import { basename, resolve, sep } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
 import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
+import { isWithin } from '../../content/files/write/names.ts'
+import { downloadPrefix, followDirectory } from '../../content/files/write/temporary.ts'
 import { untilGap } from '../../core/inconclusive.ts'
 import { formatSize, givenSize, parseSize } from '../../core/units.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
-import { askLine } from '../ask.ts'
-import { define, onPeer, type Register } from '../define.ts'
+import { passwordFlag } from '../ask.ts'
+import { type Action, define, onPeer, type Register } from '../define.ts'
+import type { Output } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
 
 interface Flags {
   expires?: string
-  password?: boolean
+  ticket?: boolean
+  web?: boolean
   name?: string
   asItIsNow?: boolean
   upload?: boolean
@@ -33,6 +37,8 @@ export const registerLinks: Register = (parent) => {
       ['--password', 'protect the link with a password, read from a prompt or the first line of piped stdin'],
       ['--name <name>', 'title shown to visitors (default: the last segment of REF)'],
       ['--as-it-is-now', 'link to the current content instead of following later changes to the name or folder'],
+      ['--web', 'make a URL that opens in any browser, through a hub that has hub.links; the hub sees the content'],
+      ['--ticket', "print a ticket, which another person's potluck can fetch or follow, also through a hub"],
       ['--upload', 'receive files into a directory of a shared folder; senders cannot see or replace files'],
       ['--max-size <size>', 'with --upload: maximum total size of the uploads (default: 1GB)'],
     ],
@@ -41,50 +47,67 @@ export const registerLinks: Register = (parent) => {
       'potluck link ~/Videos/party.mp4 --expires 2d',
       'potluck link bafy… --name "Summer 2026" --password',
       'potluck link photos/party --upload --max-size 5GB',
+      'potluck link photos/family --ticket         for a relative who has potluck',
       'potluck link ls',
       'potluck link rm http://192.168.1.7:8101/link/…',
     ],
-    async action(context, [ref = ''], flags) {
-      const { output, signal } = context
-      const { expires, password, name, asItIsNow, upload } = flags as Flags
-      const expiresMs = expiresFlag(output, expires)
-      if (upload && expires !== undefined && expiresMs === undefined)
-        throw new NodeError('REQUEST_INVALID', "an upload link must expire: give a time, such as '--expires 30d'")
-      const maxSize = flags.maxSize === undefined ? undefined : parseSize(String(flags.maxSize))
-      await using peer = await context.runningPeer()
-      const common = { signal, onProgress: output.progress }
-      const options = {
-        expiresMs,
-        password: password ? await askLine('Password: ', signal, { isSecret: true }) : undefined,
-        asItIsNow,
-        upload,
-        maxSize,
-        ...common,
-      }
-      const ofPath = async () => {
-        const found = await refOfPath(peer, resolve(ref), { ...common, upload })
-        return await peer.links.create(found, { ...options, name: name ?? basename(resolve(ref)) })
-      }
-      const make = () => peer.links.create(ref, { ...options, name })
-      const isThere = existsSync(ref)
-      const link = await (isThere && /^\.{0,2}\//.test(ref)
-        ? ofPath()
-        : make().catch((error) => {
-            if (isThere && /^REF_/.test(describeError(error).code)) return ofPath()
-            throw error
-          }))
-      if (upload && !link.upload) {
-        // A peer of an older version ignores `upload`, and has made a link that exposes the directory. Revoke it.
-        await peer.links.remove(link.url)
-        throw new NodeError('PEER_OUTDATED', 'the running peer has no upload links; restart it with this release')
-      }
-      // Omit the QR code if only this machine can open the link.
-      const code = link.opens === 'machine' ? '' : `\n\n${renderUnicodeCompact(link.url)}\n`
-      await output.result(link, `${link.url}${code}`, link.url)
-      output.say(about(link))
-    },
+    action: createLink,
   })
   registerManaging(parent.commands.find((command) => command.name() === 'link')!)
+}
+
+const createLink: Action = async (context, [ref = ''], flags) => {
+  const { output, signal } = context
+  const { expires, name, asItIsNow, upload, ticket, web } = flags as Flags
+  const expiresMs = expiresFlag(output, expires)
+  if (upload && expires !== undefined && expiresMs === undefined)
+    throw new NodeError('REQUEST_INVALID', "an upload link must expire: give a time, such as '--expires 30d'")
+  const maxSize = flags.maxSize === undefined ? undefined : parseSize(String(flags.maxSize))
+
+  await using peer = await context.runningPeer()
+  const common = { signal, onProgress: output.progress }
+  const password = await passwordFlag(flags, signal)
+  const options = { expiresMs, password, asItIsNow, upload, ticket, web, maxSize, ...common }
+
+  const ofPath = async () => {
+    const found = await refOfPath(peer, ticket ? realpathSync(ref) : resolve(ref), { ...common, upload, ticket })
+    return await peer.links.create(found, { ...options, name: name ?? basename(resolve(ref)) })
+  }
+  const make = () => peer.links.create(ref, { ...options, name })
+  const isThere = existsSync(ref)
+  const link = await (isThere && /^\.{0,2}\//.test(ref)
+    ? ofPath()
+    : make().catch((error) => {
+        if (isThere && /^REF_/.test(describeError(error).code)) return ofPath()
+        throw error
+      }))
+
+  // A peer of an older version ignores these flags, and has made another kind of link. Revoke it.
+  const lacking = (['upload', 'ticket', 'web'] as const).find((kind) => flags[kind] && !link[kind])
+  if (lacking) {
+    await peer.links.remove(link.url)
+    throw new NodeError('PEER_OUTDATED', `the running peer has no ${lacking} links; restart it with this release`)
+  }
+
+  await reportLink(output, link)
+}
+
+/** Prints the ticket, the URL or both, whichever was asked for. */
+async function reportLink(output: Output, link: LinkInfo): Promise<void> {
+  const { url, opens, note, ticket, ticketNote, expires, upload } = link
+  const showsUrl = !ticket || link.web
+  const addresses = [showsUrl && url, ticket].filter(Boolean).join('\n')
+
+  // Omit the QR code if only this machine can open the link.
+  const code = showsUrl && opens !== 'machine' ? `\n\n${renderUnicodeCompact(url)}\n` : ''
+  await output.result(link, addresses + code, addresses)
+
+  const end = expires === null ? `'${commands.linkRm()}' revokes it` : `it expires ${timeOf(expires)}`
+  const lines = [`the link ${upload ? '' : 'shows '}${shows(link)}; ${end}`]
+  if (showsUrl) lines.push(`it opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`)
+  if (ticketNote)
+    lines.push(ticketNote, `the other person runs '${upload ? commands.sendTo('PATH') : commands.get('TICKET')}'`)
+  output.say(lines.join('\n'))
 }
 
 const registerManaging: Register = (link) => {
@@ -95,6 +118,7 @@ const registerManaging: Register = (link) => {
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const one of peer.links.list({ signal })) {
         await output.result(one, line(one))
+        if (one.ticketNote) output.say(one.ticketNote)
         if (one.gone)
           output.say(
             `that link shows nothing: the '${one.ref}' that it was made for was removed, or can no longer be read here`,
@@ -105,7 +129,7 @@ const registerManaging: Register = (link) => {
   define(link, {
     name: 'rm',
     args: '<link...>',
-    summary: 'revoke a link by URL, or all links to a REF; also affects visitors who have it open',
+    summary: 'revoke a link by URL or ticket, or all links to a REF; also affects visitors who have it open',
     examples: ['potluck link rm http://192.168.1.7:8101/link/…', 'potluck link rm photos/summer'],
     action: onPeer(async ({ peer, output, signal }, links) => {
       for (const one of links) {
@@ -123,7 +147,7 @@ const registerManaging: Register = (link) => {
 async function refOfPath(
   peer: Peer,
   path: string,
-  { upload, ...options }: LongOptions & { upload: boolean | undefined },
+  { upload, ticket, ...options }: LongOptions & Record<'upload' | 'ticket', boolean | undefined>,
 ): Promise<string> {
   const { signal } = options
   // An incomplete list still has every folder that is open here.
@@ -135,8 +159,19 @@ async function refOfPath(
     return [folder.name, ...path.slice(folder.path!.length).split(sep)].filter((part) => part !== '').join('/')
   if (upload)
     throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; '${commands.folderShare()}' makes one`)
+
+  const inner = ticket && folders.find((one) => one.path !== null && isWithin(one.path, path))
+  if (inner)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `'${path}' contains the shared folder '${inner.name}', whose ignored files the link would show; link to that folder, or use '${commands.send('PATH')}'`,
+    )
+
+  // A ticket gives what `send` would.
+  const ignore = [followDirectory, `${downloadPrefix}*`]
+  const whole = ticket && { hidden: true, ignore, preserveMode: true, preserveMtime: true }
   // No pin is needed: the link protects the content from garbage collection.
-  return (await peer.add(path, { ...options, pin: false })).cid
+  return (await peer.add(path, { ...options, ...whole, pin: false })).cid
 }
 
 const whom = {
@@ -163,12 +198,7 @@ function line(link: LinkInfo): string {
     `opens ${whom[opens]}`,
     password ? 'has a password' : '',
     expires ? `ends ${timeOf(expires)}` : '',
+    link.ticket && link.ticket !== url ? `ticket ${link.ticket}` : '',
   ]
   return `${url}  ${facts.filter((fact) => fact !== '').join(', ')}`
-}
-
-function about(link: LinkInfo): string {
-  const { opens, expires, note } = link
-  const end = expires === null ? `'${commands.linkRm()}' revokes it` : `it expires ${timeOf(expires)}`
-  return `the link ${link.upload ? '' : 'shows '}${shows(link)}; ${end}\nit opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`
 }

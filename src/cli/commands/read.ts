@@ -1,14 +1,16 @@
 // `potluck get`, `cat`, `ls`, `stat` and `find`: read content from the store or from other peers, and find its
 // providers.
+
 import { resolve } from 'node:path'
-import type { Got } from '../../api/content.ts'
+import { isForGuest } from '../../core/input/pasted-message.ts'
 import { lastName } from '../../core/ref.ts'
-import { formatSize, formatTime, parseSize } from '../../core/units.ts'
+import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { maxSizeFlag, maxSizeOf } from '../pin-text.ts'
 import { targetAt, writeToStream } from '../target.ts'
+import { reportGot } from './got-text.ts'
 
 export const registerRead: Register = (parent) => {
   registerGet(parent)
@@ -22,7 +24,7 @@ const registerGet: Register = (parent) =>
   define(parent, {
     name: 'get',
     args: '<ref>',
-    summary: 'fetch and verify a file or directory and write it to disk; run it again to resume',
+    summary: 'fetch and verify a file or directory, by REF or ticket, and write it to disk; run it again to resume',
     flags: [
       ['-o, --output <path>', "output path; '-' is stdout (default: the last segment of REF)"],
       ['--overwrite', 'replace existing files whose content differs'],
@@ -33,14 +35,19 @@ const registerGet: Register = (parent) =>
       ['--preserve-mode', "restore the permissions stored by 'add --preserve-mode'"],
       ['--preserve-mtime', "restore the modification times stored by 'add --preserve-mtime'"],
       maxSizeFlag,
+      ['--password', 'with a ticket: read its password from a prompt or the first line of piped stdin'],
+      ['--follow', 'with a ticket: keep the directory current; without a running peer, until interrupted'],
     ],
     examples: [
       'potluck get bafy… -o photos',
       'potluck get team/handbook',
       'potluck get team/site -o /srv/site --overwrite --delete     update a mirror',
       'potluck get /ipns/k51…/2024',
+      'potluck get potluckticket1-…                                 what another person has sent',
     ],
     async action(context, [ref = ''], flags) {
+      if (isForGuest(ref, flags)) return await (await import('./get-ticket.ts')).getTicket(context, ref, flags)
+
       const { output, signal } = context
       const path = (flags.output as string | undefined) ?? resolve(lastName(ref))
       const target = await targetAt(path)
@@ -75,29 +82,9 @@ const registerGet: Register = (parent) =>
           if (signal.aborted && process.stderr.isTTY)
             output.say('the data fetched so far is kept; run the same command to resume')
         })
-      await output.result(got, gotText(got))
-      if (got.removed)
-        output.say(`${got.removed} ${got.removed === 1 ? 'file' : 'files'} removed that the source no longer has`)
-      if (got.foreign?.length) output.say(foreignText(got.foreign))
+      await reportGot(output, got)
     },
   })
-
-function gotText(got: Got): string {
-  const sources = Object.keys(got.sources).length
-  const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
-  const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
-  const from =
-    sources === 0 ? 'already stored on this machine' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
-  const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
-
-  return `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}`
-}
-
-function foreignText(foreign: readonly string[]): string {
-  const shown = foreign.slice(0, 5).map((path) => `\n  ${oneLine(path)}`)
-  const more = foreign.length > 5 ? `\n  and ${foreign.length - 5} more` : ''
-  return `these files were left alone, since they are not from the source, or were changed here:${shown.join('')}${more}`
-}
 
 const registerCat: Register = (parent) =>
   define(parent, {

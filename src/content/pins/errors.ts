@@ -12,6 +12,7 @@ export type PinsErrorCode =
   | 'NO_ROOM'
   | 'PIN_INVALID'
   | 'PINS_UNREACHED'
+  | 'STILL_NAMED'
   | 'UPGRADE_NEEDED'
 
 export class PinsError extends CodedError<PinsErrorCode> {}

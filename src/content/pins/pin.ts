@@ -367,6 +367,15 @@ export function turnsOf(id: string): { stem: string; turns: number } {
   return { stem, turns: Number(turns) }
 }
 
+/**
+ * The records of published content. Every release that has roles lets only admins write below `release/`. Under a new
+ * prefix, older members would accept any member's record, and the others would then refuse their listings.
+ */
+export const publicationPrefix = 'release/public/'
+export const publicationKey = (cid: CID): string => publicationPrefix + cid.toV1().toString()
+/** Marks the request of a pin that is or was published, so that other pins are removed without a further read. */
+export const publicationTag = 'public'
+
 /** The tag that a pin request was made with; its ID is then `TAG~abc`. */
 export function tagOf({ id }: Pick<PinRequest, 'id'>): string | undefined {
   return id.includes('~') ? id.slice(0, id.indexOf('~')) : undefined

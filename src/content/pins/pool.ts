@@ -21,7 +21,7 @@ import { groupLimits } from './groups/limits.ts'
 import type { LiveSetDeps } from './groups/live-set.ts'
 import { coveredRow, LiveSet } from './groups/live-set.ts'
 import { localRange, localRows } from './groups/local-groups.ts'
-import { readManifest } from './groups/manifest.ts'
+import { isManifestNode, readManifest } from './groups/manifest.ts'
 import type { PinSets } from './groups/pin-sets.ts'
 import { roleChange, withPlacement } from './groups/placement.ts'
 import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
@@ -293,4 +293,9 @@ export async function disownGroups(table: Table): Promise<void> {
     value: localRows.encode({ ...localRows.decode(value), isMine: false }),
   }))
   await table.write(disowned)
+}
+
+/** True for a block that is part of a manifest and leads to the blocks of a group. */
+export function listsGroupBlocks(block: Block, links: readonly CID[]): boolean {
+  return links.length > 0 && isManifestNode(block)
 }

@@ -4,7 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
-import { acceptPartial } from '../../core/inconclusive.ts'
+import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { requireRight } from '../../core/rights.ts'
 import { PinsError } from './errors.ts'
 import type { Parts } from './parts.ts'
@@ -20,6 +20,9 @@ import {
   type Pin,
   pinKey,
   pinOf,
+  publicationKey,
+  publicationTag,
+  tagOf,
   turnsOf,
 } from './pin.ts'
 import type { ReadRecord } from './ports.ts'
@@ -46,6 +49,8 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
       ? removedVersion(known, cid.version, time.nowMs(), trashMs)
       : removedTag(known, tag, time.nowMs(), trashMs)
   if (after === known) return false
+  if (hasPublicationRequest(known) && !hasPublicationRequest(after)) await requireUnpublished(deps, cid, { signal })
+
   // Release custody first, so that the command can be repeated if this fails.
   if (releases && !isWanted(after)) await history.releasePin(cid, known, trashMs, { signal })
   if (known.pinRequests.length > 0) {
@@ -60,6 +65,18 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   reconciler.release([key])
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
   return true
+}
+
+function hasPublicationRequest({ pinRequests }: Pin): boolean {
+  return pinRequests.some((request) => tagOf(request) === publicationTag && !isRemoved(request))
+}
+
+/** Somebody who removes a pin would not expect its content to stay public. */
+async function requireUnpublished({ records }: Parts, cid: CID, options: Abortable): Promise<void> {
+  const { siblings } = requireConclusive(await records.get(publicationKey(cid), options))
+
+  if (siblings.some(({ value }) => value))
+    throw new PinsError('STILL_NAMED', `${cid} is kept: it is published, so an admin must unpublish it first`)
 }
 
 /** Includes local requests that have not reached the record yet, which would otherwise revive a removed pin. */

@@ -1,5 +1,5 @@
 // Decides which paths are excluded from a folder. Synchronized directories and mounts both use these rules. Pure.
-import { isTemporary } from '../../content/files/write/temporary.ts'
+import { isGuestState, isTemporary } from '../../content/files/write/temporary.ts'
 import { isGitTransient } from '../git/transient.ts'
 import { matcherOf } from './patterns.ts'
 import { syncthingMatcher } from './syncthing.ts'
@@ -20,7 +20,7 @@ export function isNeverShared(path: string): boolean {
   if (isGitTransient(path) || deletedButOpen.test(path) || ofThisMachine.test(path)) return true
   // Exclude the names of potluck's temporary files. An uploaded file with such a name would be cleaned up as a
   // leftover, and then be reported as deleted.
-  return path.includes('.potluck-') && path.split('/').some(isTemporary)
+  return path.includes('.potluck-') && path.split('/').some((name) => isTemporary(name) || isGuestState(name))
 }
 
 /** Serializes the parsed ignore files and Syncthing's rules. Equal rules give the same text. */

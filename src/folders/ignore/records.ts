@@ -11,6 +11,9 @@ const checkedNames = ['last-rules', 'moved-ignores'] as const
 type CheckedName = (typeof checkedNames)[number]
 export type RecordName = CheckedName | 'ignore-check'
 
+/** Where the table of folders has a record of a synchronized directory. */
+export const ignoreRecordKey = (folderId: string, name: RecordName): string => `disk/closed.${folderId}/${name}`
+
 export interface RecordStorage {
   read(name: RecordName): Uint8Array | undefined
   /** Durable when it resolves. Writes the records together, or else in order. */

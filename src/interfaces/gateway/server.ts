@@ -11,13 +11,14 @@ import { times } from '../../core/times.ts'
 import type { Listen, Listening } from '../../peer/links/home-listener.ts'
 import { listen } from '../http/listen.ts'
 import { abortOnDisconnect, drained, writeAndFlush } from '../http/replies.ts'
-import { ConcurrencyLimiter, shareConnections } from '../http/request-rate.ts'
+import { ConcurrencyLimiter, limitBody, shareConnections } from '../http/request-rate.ts'
 import { showsContent } from './access.ts'
 import { type AnswerDeps, type AnswerOptions, answer, errorReplyFor, type GatewayCaches } from './answer.ts'
 import { gatewayLimits, gatewayTimes } from './limits.ts'
+import { formIn, hasFiles } from './links/form.ts'
 import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
 import { PathCache } from './path-cache.ts'
-import { Refused, type Reply } from './reply.ts'
+import type { Reply } from './reply.ts'
 
 export interface Gateway extends AsyncDisposable {
   /** `http://127.0.0.1:8101` */
@@ -144,34 +145,6 @@ function listening(server: Server): Parameters<typeof listen>[0] {
 }
 
 /**
- * Closes the connection unless the whole request body arrives within `routingIdleMs`. Returns a function that suspends
- * this limit for an upload. The timer then restarts once the response has been sent.
- */
-function limitBody(clock: Clock, request: IncomingMessage, response: ServerResponse): () => void {
-  const { headers, socket } = request
-  if (headers['transfer-encoding'] === undefined && !Number(headers['content-length'])) return () => {}
-  let cancel = (): void => {}
-  const limit = (): void => {
-    cancel()
-    if (request.complete || socket.destroyed) return
-    cancel = clock.timer(times.routingIdleMs, () => request.complete || socket.destroy())
-  }
-  const end = (): void => {
-    cancel()
-    socket.off('close', end)
-  }
-  request.once('close', end)
-  socket.once('close', end)
-  // Drain the body: some clients read a refusal only after they have finished sending.
-  response.once('finish', () => request.resume())
-  limit()
-  return () => {
-    cancel()
-    response.once('finish', limit)
-  }
-}
-
-/**
  * Takes a concurrency slot for a request and returns the function that frees it. Returns undefined if it has already
  * answered the request: for OPTIONS, for a method that is not allowed, or when no slot is free.
  */
@@ -223,14 +196,14 @@ async function respond(
     const { method = '', url = '', headers, socket } = request
     if (!isLink(url)) return await answer(deps, options, { request, signal: gone.signal, send })
     const { signal } = gone
-    const hasFiles = method === 'PUT' || (method === 'POST' && /^multipart\//i.test(headers['content-type'] ?? ''))
-    const form = method === 'POST' && !hasFiles ? await formIn(request) : undefined
+    const isUpload = hasFiles(method, headers['content-type'])
+    const form = method === 'POST' && !isUpload ? await formIn(request) : undefined
     const files = (): AsyncIterable<Uint8Array> => {
       begun()
       deps.liftLimit()
       return request.iterator({ destroyOnReturn: false })
     }
-    const body = hasFiles ? files : undefined
+    const body = isUpload ? files : undefined
     const asking = { method, url, headers, address: socket.remoteAddress ?? '', form, body, signal, send }
     await (await deps.pages()).answer({ ...asking, hasBegun: () => response.headersSent })
   } catch (error) {
@@ -245,16 +218,6 @@ async function respond(
   } finally {
     begun()
   }
-}
-
-/** Reads the URL-encoded password form of a link. Throws Refused if it is too large. */
-async function formIn(request: IncomingMessage): Promise<URLSearchParams> {
-  let text = ''
-  for await (const piece of request.setEncoding('latin1')) {
-    text += piece
-    if (text.length > gatewayLimits.linkFormBytesMax) throw new Refused(413, 'the password form is too large')
-  }
-  return new URLSearchParams(text)
 }
 
 /** Sends a reply with backpressure. Headers wait for the first chunk, so an early failure gets an error status. */

@@ -1,10 +1,12 @@
 // Per-client limits on request rate and concurrency. Each address has a token bucket in an in-memory LRU cache. This
 // keeps one client from monopolizing a server, but is no defense against an attacker with many addresses.
 
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { RateLimiter } from '../../base/token-bucket.ts'
 import { clientOf } from '../../core/address.ts'
+import { times } from '../../core/times.ts'
 import { httpLimits } from './limits.ts'
 
 export class RequestRate {
@@ -62,6 +64,34 @@ export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: stri
     if (end) socket.once('close', end)
     else socket.destroy()
   })
+}
+
+/**
+ * Closes the connection unless the whole request body arrives within `routingIdleMs`. Returns a function that suspends
+ * this limit for an upload. The timer then restarts once the response has been sent.
+ */
+export function limitBody(clock: Clock, request: IncomingMessage, response: ServerResponse): () => void {
+  const { headers, socket } = request
+  if (headers['transfer-encoding'] === undefined && !Number(headers['content-length'])) return () => {}
+  let cancel = (): void => {}
+  const limit = (): void => {
+    cancel()
+    if (request.complete || socket.destroyed) return
+    cancel = clock.timer(times.routingIdleMs, () => request.complete || socket.destroy())
+  }
+  const end = (): void => {
+    cancel()
+    socket.off('close', end)
+  }
+  request.once('close', end)
+  socket.once('close', end)
+  // Drain the body: some clients read a refusal only after they have finished sending.
+  response.once('finish', () => request.resume())
+  limit()
+  return () => {
+    cancel()
+    response.once('finish', limit)
+  }
 }
 
 // Whether an address is loopback: a local program, or a proxy that serves many clients and limits them itself.

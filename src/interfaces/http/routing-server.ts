@@ -1,9 +1,9 @@
 // A hub's HTTP server, which offers the routing API (routing.ts) on a separate port. It is publicly reachable, so it
 // never serves the peer's API, and it limits connections, requests per address, concurrent searches, request size and
 // time. In a private network it requires a network token and refuses requests from web pages. In the open network it
-// accepts all clients.
+// accepts all clients. Requests below `/at/` are for web links, which need no token and have limits of their own.
 
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -11,9 +11,10 @@ import { limits } from '../../core/limits.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import { times } from '../../core/times.ts'
 import { describeError } from '../../peer/home/errors.ts'
+import { webLimits } from '../../peer/links/web-protocol.ts'
 import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
-import { ConcurrencyLimiter, isLoopbackClient, RequestRate, shareConnections } from './request-rate.ts'
+import { ConcurrencyLimiter, isLoopbackClient, limitBody, RequestRate, shareConnections } from './request-rate.ts'
 import { refuse, routeRouting } from './routing.ts'
 
 export interface RoutingServer extends AsyncDisposable {
@@ -28,9 +29,27 @@ interface Proxies {
   clientOf(request: IncomingMessage): { ip: string; isProxied: boolean }
 }
 
+/** A request for a web link. */
+export interface Visit {
+  request: IncomingMessage
+  response: ServerResponse
+  /** The visitor's address, as limits count it. */
+  address: string
+  /** Suspends the server's time limits until the response has been sent. */
+  liftLimits(): void
+}
+
+export type ForwardVisit = (visit: Visit) => Promise<void>
+
+interface RoutingServerDeps {
+  index: RoutingIndex
+  clock: Clock
+  forwardVisit?: ForwardVisit
+}
+
 /** Starts a hub's routing server. Throws NodeError API_FAILED. */
 export async function openRoutingServer(
-  deps: { index: RoutingIndex; clock: Clock },
+  deps: RoutingServerDeps,
   { host, port, proxies }: { host: string; port: number; proxies: Proxies },
 ): Promise<RoutingServer> {
   const app = Fastify({
@@ -39,12 +58,14 @@ export async function openRoutingServer(
     forceCloseConnections: true,
     connectionTimeout: times.routingIdleMs,
     keepAliveTimeout: times.routingIdleMs,
-    requestTimeout: times.routingIdleMs,
+    // Uploads to web links have no time limit; `limitBody` ends all other slow requests.
+    requestTimeout: 0,
     http: { maxHeaderSize: httpLimits.routingHeaderBytesMax, headersTimeout: times.routingIdleMs },
     routerOptions: { maxParamLength: limits.cidCharactersMax },
   })
   app.server.maxConnections = httpLimits.routingConnectionsMax
   shareConnections(app.server, (ip) => proxies.has(ip))
+  divertVisits(app, deps, proxies)
   admit(app, deps, proxies)
   app.setErrorHandler((error, _request, reply) => {
     const status = (error as { statusCode?: number }).statusCode
@@ -64,15 +85,42 @@ export async function openRoutingServer(
   return { address: `http://${host}:${bound}`, port: bound, [Symbol.asyncDispose]: async () => app.close() }
 }
 
+function addressOf(request: IncomingMessage, proxies: Proxies): string {
+  const { ip, isProxied } = proxies.clientOf(request)
+
+  // Loopback addresses are exempt from per-client limits, but a client behind a proxy must not be. If the proxy
+  // reports a loopback address, prefix it so that it no longer looks like one.
+  return isProxied && isLoopbackClient(ip) ? `proxied ${ip}` : ip
+}
+
+/** Limits the time for every request's body, and hands over the requests for web links. */
+function divertVisits(app: FastifyInstance, { clock, forwardVisit }: RoutingServerDeps, proxies: Proxies): void {
+  app.addHook('onRequest', async ({ raw: request }, reply) => {
+    const liftBodyLimit = limitBody(clock, request, reply.raw)
+    if (!forwardVisit || !request.url?.startsWith('/at/')) return
+
+    const { socket } = request
+    const response = reply.hijack().raw
+    const liftLimits = (): void => {
+      liftBodyLimit()
+      socket.setTimeout(0)
+    }
+
+    await forwardVisit({ request, response, address: addressOf(request, proxies), liftLimits }).catch(() =>
+      response.destroy(),
+    )
+
+    // The visitor may never read the end of the response.
+    if (!response.writableFinished) socket.setTimeout(webLimits.idleMs)
+  })
+}
+
 function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; clock: Clock }, proxies: Proxies): void {
   const rate = new RequestRate(clock)
   const open = new ConcurrencyLimiter({ perClient: httpLimits.routingSearchesMax / 4, total: Number.POSITIVE_INFINITY })
   let searches = 0
   app.addHook('onRequest', async (request, reply) => {
-    const { ip, isProxied } = proxies.clientOf(request.raw)
-    // Loopback addresses are exempt from per-client limits, but a client behind a proxy must not be. If the proxy
-    // reports a loopback address, prefix it so that it no longer looks like one.
-    const client = isProxied && isLoopbackClient(ip) ? `proxied ${ip}` : ip
+    const client = addressOf(request.raw, proxies)
     const waitMs = rate.waitMs(client)
     const end = open.begin(client)
     if (end) reply.raw.once('close', end)

@@ -16,6 +16,7 @@ import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import type { Gateway } from '../gateway/server.ts'
 import { serveDevices } from '../http/devices/serve.ts'
 import type { ApiServer } from '../http/server.ts'
+import { answerVisits, forwardVisits, offerLinks } from './web-links.ts'
 
 export interface ServersDeps {
   peer: LocalPeer
@@ -44,6 +45,7 @@ export async function openServers(
     const atHome = scope.use(peer.opening.home)
     await atHome.start(gateway.listenAtHome, wanted['links.home'] ?? '').catch((error) => log.warn(sentenceOf(error)))
   }
+  scope.defer(answerVisits(peer))
   await serveDevices(peer)
   if (api) {
     await home.writeApi({ address: api.address, token, pid: process.pid })
@@ -52,19 +54,20 @@ export async function openServers(
   return { api, gateway }
 }
 
-/** Serves a hub's routing API, announces its port to connected peers, and returns its URL. Throws API_FAILED. */
+/** Serves a hub's routing API and web links, announces its port to connected peers, and returns its URL. Throws API_FAILED. */
 export async function openHubIndex({ peer, log, scope }: ServersDeps): Promise<string> {
   const { openRoutingServer } = await import('../http/routing-server.ts')
   const index = peer.routing
   const { routing, proxies } = peer.settings
   const server = scope.use(
     await openRoutingServer(
-      { index, clock: systemClock },
+      { index, clock: systemClock, forwardVisit: forwardVisits(peer) },
       { ...hostPort(routing), proxies: new Proxies(proxies, log) },
     ),
   )
   // Do not announce the port behind a proxy, where other peers cannot reach it.
   if (proxies.length === 0) index.servedAt(server.port)
+  scope.defer(offerLinks(peer, proxies.length === 0 ? server.port : 0))
   return server.address
 }
 

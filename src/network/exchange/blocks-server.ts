@@ -11,7 +11,7 @@ import { varintBytes } from '../../base/frames.ts'
 import { matches } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Share } from '../../core/peer-budget.ts'
-import type { BlockStore, Channel } from '../../core/ports.ts'
+import type { Channel } from '../../core/ports.ts'
 import {
   decodeQuestion,
   decodeRefusal,
@@ -25,7 +25,7 @@ import { crowdLimits, crowdTimes } from './crowd/limits.ts'
 import type { PassingBlocks } from './crowd/passing-blocks.ts'
 import { Incoming } from './incoming.ts'
 import { exchangeLimits } from './limits.ts'
-import { Loans } from './loans.ts'
+import { Loans, type ServedStore } from './loans.ts'
 import type { MemoryBudgets } from './memory-budgets.ts'
 import type { Throttle } from './throttle.ts'
 
@@ -40,9 +40,11 @@ const concurrentReads = 8
 const answerBytes = 256
 
 export interface ServingDeps {
-  store: BlockStore
+  store: ServedStore
   /** False for a block that is reported as missing to this client. */
   mayGet?: (cid: CID) => boolean
+  /** Awaited with the CIDs of each request, before `mayGet` or the store is asked about them. */
+  prepare?: (cids: readonly CID[]) => Promise<void>
   /** Returns undefined while this client takes no part in crowds. */
   referrer?: () => Referrer | undefined
   /** Given on a stream of the crowd protocol. */
@@ -71,6 +73,8 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
       await answers.reserve(sampleBytes)
       return await answers.add(sampleBytes, new Uint8Array(sampleBytes))
     }
+
+    if (deps.prepare) await deps.prepare([...decodeQuestion(frame).cids])
 
     const { question, cids } = decodeQuestion(frame)
     if (question === 'want') return await sendBlocks(cids, deps, stream)

@@ -46,8 +46,7 @@ import { Pacing } from './pacing.ts'
 import { Siblings } from './siblings.ts'
 import { withStreamSlots } from './stream-slots.ts'
 import type { Seeder, Supplier, SupplierEvents } from './supplier.ts'
-import { Throttle } from './throttle.ts'
-import { type Throttles, throttledNetwork } from './throttled-network.ts'
+import { newThrottles, type Throttles, throttledNetwork } from './throttled-network.ts'
 
 export interface ExchangeDeps {
   network: Network
@@ -88,9 +87,7 @@ export interface ExchangeStatus {
 
 /** Starts serving both protocols, and returns the exchange through which this peer fetches. */
 export async function openExchange(given: ExchangeDeps, options: ExchangeOptions = {}): Promise<Exchange> {
-  const throttles = { upload: new Throttle(given), download: new Throttle(given) }
-  throttles.upload.limit(options.uploadRate)
-  throttles.download.limit(options.downloadRate)
+  const throttles = newThrottles(given.clock, { upload: options.uploadRate, download: options.downloadRate })
   const network = throttledNetwork(given.network, throttles)
   const deps = { ...given, ...throttles, network }
   const held = newMemoryBudgets()
@@ -165,6 +162,11 @@ export class Exchange implements Fetcher, AsyncDisposable {
         },
       }),
     )
+  }
+
+  /** For block traffic on other streams, which counts against the same limits. */
+  get throttles(): Throttles {
+    return this.#deps
   }
 
   /** Applies new rate limits, also to running transfers. */

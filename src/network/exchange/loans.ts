@@ -5,12 +5,14 @@ import type { LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, Channel } from '../../core/ports.ts'
 
+export type ServedStore = Pick<BlockStore, 'has' | 'sizeOf' | 'get' | 'unverified' | 'lendUnverified'>
+
 export class Loans implements Disposable {
-  readonly #store: BlockStore
+  readonly #store: ServedStore
   readonly #lent = new Map<Uint8Array, LentMemory>()
   #mayBorrow: boolean
 
-  constructor(store: BlockStore, { copies = false }: Pick<Channel, 'copies'>) {
+  constructor(store: ServedStore, { copies = false }: Pick<Channel, 'copies'>) {
     this.#store = store
     this.#mayBorrow = copies
   }

@@ -1,8 +1,10 @@
 // Limits the bytes per second of one direction of block traffic, for all streams together. Streams pass their bytes in
 // small slices, in the order of their requests, so each gets an equal share and makes steady progress even if one block
 // takes minutes.
+
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { Turns } from '../../base/turns.ts'
 import { exchangeLimits } from './limits.ts'
 
 interface Request {
@@ -32,11 +34,11 @@ export class Throttle {
   }
 
   get isLimited(): boolean {
-    return this.#bytesPerSecond !== Number.POSITIVE_INFINITY
+    return this.bytesPerSecond !== Number.POSITIVE_INFINITY
   }
 
   get sliceBytes(): number {
-    const bytes = Math.ceil((this.#bytesPerSecond * exchangeLimits.sliceMs) / 1_000)
+    const bytes = Math.ceil((this.bytesPerSecond * exchangeLimits.sliceMs) / 1_000)
     return Math.min(bytes, exchangeLimits.sliceBytesMax)
   }
 
@@ -80,7 +82,7 @@ export class Throttle {
   }
 
   #startTransfers(): void {
-    const most = Math.max(1, Math.floor(this.#bytesPerSecond / exchangeLimits.shareBytesPerSecondMin))
+    const most = Math.max(1, Math.floor(this.bytesPerSecond / exchangeLimits.shareBytesPerSecondMin))
     for (const start of this.#transfers.values().take(most)) start()
   }
 
@@ -100,5 +102,24 @@ export class Throttle {
       this.#requests.delete(request)
       request.grant()
     }
+  }
+}
+
+/** Gives any number of streams the share of one, so that strangers cannot crowd out members. */
+export class ThrottleShare extends Throttle {
+  readonly #whole: Throttle
+  readonly #turns = new Turns()
+
+  constructor(deps: { clock: Clock }, whole: Throttle) {
+    super(deps)
+    this.#whole = whole
+  }
+
+  override get bytesPerSecond(): number {
+    return this.#whole.bytesPerSecond
+  }
+
+  override take(bytes: number, signal: AbortSignal): Promise<void> {
+    return this.#turns.run(() => this.#whole.take(bytes, signal))
   }
 }

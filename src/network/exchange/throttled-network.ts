@@ -4,12 +4,13 @@
 // A receiver cannot slow down bytes that are already on the wire. Here they only wait for their turn; pacing.ts sees
 // that backlog and holds back further requests.
 import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
 import { inParts } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
 import { delegating } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Network } from '../../core/ports.ts'
-import type { Throttle } from './throttle.ts'
+import { Throttle } from './throttle.ts'
 
 export interface Throttles {
   upload: Throttle
@@ -26,7 +27,7 @@ export function throttledNetwork(network: Network, throttles: Throttles): Networ
   }
 }
 
-class ThrottledChannel implements Channel {
+export class ThrottledChannel implements Channel {
   readonly peer: PeerId
   readonly protocol: string
   readonly copies: boolean
@@ -129,4 +130,12 @@ class ThrottledChannel implements Channel {
 
 function sizeOf(pieces: Uint8Array[]): number {
   return pieces.reduce((sum, { byteLength }) => sum + byteLength, 0)
+}
+
+/** The rates are in bytes per second; 0 or undefined is no limit. */
+export function newThrottles(clock: Clock, rates: Partial<Record<keyof Throttles, number | undefined>>): Throttles {
+  const throttles = { upload: new Throttle({ clock }), download: new Throttle({ clock }) }
+  throttles.upload.limit(rates.upload)
+  throttles.download.limit(rates.download)
+  return throttles
 }

@@ -9,6 +9,7 @@ export type NetErrorCode =
   | 'GOSSIP_TOO_LARGE'
   | 'IDENTITY_INVALID'
   | 'INVITE_INVALID'
+  | 'TICKET_INVALID'
   | 'LIBP2P_CHANGED'
   | 'LISTEN_FAILED'
   | 'NO_DHT_SERVERS'

@@ -25,7 +25,7 @@ import { limitConnections } from './connections/limit.ts'
 import { type DhtNetwork, Libp2pDht } from './dht/dht.ts'
 import { SelfLookup } from './dht/self-lookup.ts'
 import type { Door } from './door/door.ts'
-import { forwardVisitors } from './door/forward.ts'
+import { forwardGuests, forwardVisitors } from './door/forward.ts'
 import { envelopesOf } from './envelopes.ts'
 import { NetError } from './errors.ts'
 import { listenFailure } from './failures.ts'
@@ -44,6 +44,7 @@ import { startPunching } from './punch/puncher.ts'
 import { announcedAddresses } from './reach/announced-addresses.ts'
 import { keepReachable, type Reachable, type ReachOptions } from './reach/keep-reachable.ts'
 import type { Reach } from './reach/verdict.ts'
+import type { RelayRateLimit } from './relay/rate-limit.ts'
 import type { RelayStatus } from './relay/server.ts'
 import type { RendezvousStatus } from './rendezvous/transport.ts'
 import { Keyring, noAdmission } from './secrets/keyring.ts'
@@ -116,6 +117,8 @@ export interface Host extends AsyncDisposable {
   readonly envelopes: Envelopes
   /** Services for machines that have no cluster key. */
   readonly door: Pick<Door, 'handle' | 'receive'>
+  /** Limits everything that this peer passes on for others. */
+  readonly relayRate: Pick<RelayRateLimit, 'take'>
   readonly admission: Admission
   /** Only in the open network. */
   readonly neighborhood?: Neighborhood | undefined
@@ -177,6 +180,8 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     { ...(options.relay ?? { alwaysRelay: false, relayRate: 0 }), private: keyring !== undefined },
     scope,
   )
+  const relayRate = reachable.rateLimit.forGuests
+  scope.defer(forwardGuests({ ...created, network, clock }, { relaysFor: reachable.relaysFor, rateLimit: relayRate }))
   startAutoDialer({ ...deps, autoDialer, node, network, ownCopy, keyring, listening }, options, scope)
   const protectedPeers = () =>
     new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
@@ -193,6 +198,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     signer,
     envelopes: envelopesOf(options.identity, deps.random),
     door: created.door,
+    relayRate,
     neighborhood: keyring ? undefined : created.neighborhood,
     admission: keyring ?? noAdmission,
     hubTokens: () => keyring?.hubTokens(),
@@ -203,7 +209,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
       const addresses = announce.map(parseAddress)
       if (keyring && setting) await rendezvous.change(setting)
       await created.announceOnly(addresses)
-      reachable.limitRelaying(relayRate)
+      reachable.rateLimit.bytesPerSecond = relayRate
     },
     status: () => statusOf({ network, dht, autoDialer, reachable, rendezvous, isOpen: !keyring }),
     stayConnected: (targets) => stayConnected({ ...created, autoDialer }, targets) && reachable.hubsChanged(),

@@ -1,5 +1,5 @@
 // The settings that say where browsers reach the page and links. They are part of `configKeys` in config.ts.
-import { invalid, listener, webUrls } from './config-parsers.ts'
+import { flag, invalid, listener, webUrls } from './config-parsers.ts'
 import { NodeError } from './errors.ts'
 
 export interface WebConfig {
@@ -9,6 +9,8 @@ export interface WebConfig {
   readonly 'links.url': string
   /** The HOST:PORT at which links are served to the local network; empty if they are not. */
   readonly 'links.home': string
+  /** Whether this hub passes browsers' requests to the owners of web links. */
+  readonly 'hub.links': boolean
 }
 
 function origins(value: unknown): string[] {
@@ -30,7 +32,7 @@ export const webKeys = {
     atOnce: true,
     fallback: '',
     explain:
-      'base URL of links when the gateway is behind a reverse proxy, such as https://files.example; empty: the address of the gateway',
+      'base URL of links when the gateway, or a hub with hub.links, is behind a reverse proxy, such as https://files.example; empty: the address of the gateway',
     parse: (value: unknown) => {
       const [url = ''] = value === '' ? [] : webUrls('a URL such as https://files.example')(value)
       return url
@@ -41,6 +43,13 @@ export const webKeys = {
     fallback: '',
     explain: 'HOST:PORT at which links are served to the local network, such as 0.0.0.0:8103; empty: off',
     parse: listener(8103),
+  },
+  'hub.links': {
+    atOnce: true,
+    fallback: false,
+    explain:
+      "on a hub: serve other machines' web links on the port of the routing API; the hub sees their content and passwords",
+    parse: flag,
   },
 } as const
 

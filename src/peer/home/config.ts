@@ -30,6 +30,7 @@ import {
   transferRate,
 } from './config-parsers.ts'
 import { type PresenceConfig, presenceKeys } from './config-presence.ts'
+import { type PublicConfig, publicKeys } from './config-public.ts'
 import { type RendezvousConfig, rendezvousKeys } from './config-rendezvous.ts'
 import { requireSeparateOrigins, type WebConfig, webKeys } from './config-web.ts'
 import { type ZoneConfig, zoneKeys } from './config-zones.ts'
@@ -45,6 +46,7 @@ export interface Config
     ZoneConfig,
     RendezvousConfig,
     LockConfig,
+    PublicConfig,
     HubConfig {
   /** This machine's display name. */
   readonly name: string
@@ -271,6 +273,7 @@ export const configKeys: KeyDocs = {
     parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 16MB, or 0 for no limit'),
   },
   ...hubKeys,
+  ...publicKeys,
   profile: {
     atOnce: true,
     fallback: 'unixfs-v1-2025',

@@ -36,6 +36,8 @@ export type NodeErrorCode =
   | 'KIT_UNKNOWN'
   | 'LINK_ENDED'
   | 'LINK_FULL'
+  | 'LINK_PASSWORD'
+  | 'LINK_UNAVAILABLE'
   | 'LOGINS_LIMITED'
   | 'MOUNT_BUSY'
   | 'MOUNT_FAILED'
@@ -236,6 +238,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   GOSSIP_TOO_LARGE: [failed, 413],
   IDENTITY_INVALID: [failed, 500],
   INVITE_INVALID: [usage, 400],
+  TICKET_INVALID: [usage, 400],
   LIBP2P_CHANGED: [failed, 500],
   LISTEN_FAILED: [failed, 500],
   NO_DHT_SERVERS: [failed, 503],
@@ -310,6 +313,8 @@ const meanings: Record<AnyErrorCode, Row> = {
   JOIN_UNREACHED: [unavailable, 502],
   LINK_ENDED: [notFound, 410],
   LINK_FULL: [failed, 413],
+  LINK_PASSWORD: [refused, 403],
+  LINK_UNAVAILABLE: [unavailable, 502],
   MOUNT_BUSY: [failed, 409],
   MOUNT_FAILED: [failed, 500],
   MOUNT_REFUSED: [failed, 409],

@@ -28,6 +28,9 @@ export interface ApiFile {
 /** The files that tie a home directory to a cluster. */
 export type HomeFile = 'cluster.key' | 'identity.key' | 'config.json'
 
+/** `public-identity.key` is the identity under which this machine serves published content. */
+export type KeyFile = 'identity.key' | 'cluster.key' | 'public-identity.key'
+
 const changeFile = 'change.json'
 const retry = sharingRetry()
 
@@ -66,7 +69,7 @@ export class Home {
    * reason; opening it then reports the error.
    */
   async isMissing(): Promise<boolean> {
-    const own = ['catalog', 'blocks', 'config.json', 'identity.key', 'cluster.key', 'lock', changeFile]
+    const own = ['catalog', 'blocks', 'config.json', 'identity.key', 'cluster.key', 'lock', 'follows', changeFile]
     return await readdir(this.path).then(
       (names) => !names.some((name) => own.includes(name)),
       (error) => codeOf(error) === 'ENOENT',
@@ -97,7 +100,7 @@ export class Home {
   }
 
   /** The decoded content of a key file, or undefined if the file does not exist. */
-  async readSecret(name: 'identity.key' | 'cluster.key'): Promise<Uint8Array | undefined> {
+  async readSecret(name: KeyFile): Promise<Uint8Array | undefined> {
     const text = await this.#read(name)
     if (text === undefined) return undefined
     const bytes = Buffer.from(text.trim(), 'base64url')
@@ -106,7 +109,7 @@ export class Home {
     return new Uint8Array(bytes)
   }
 
-  async writeSecret(name: 'identity.key' | 'cluster.key', secret: Uint8Array): Promise<void> {
+  async writeSecret(name: KeyFile, secret: Uint8Array): Promise<void> {
     await this.#write(name, secretText(secret))
   }
 

@@ -13,8 +13,7 @@ import { Crowd } from '../../network/exchange/crowd/crowd.ts'
 import { Exchange } from '../../network/exchange/exchange.ts'
 import { newMemoryBudgets } from '../../network/exchange/memory-budgets.ts'
 import { Pacing } from '../../network/exchange/pacing.ts'
-import { Throttle } from '../../network/exchange/throttle.ts'
-import { throttledNetwork } from '../../network/exchange/throttled-network.ts'
+import { newThrottles, throttledNetwork } from '../../network/exchange/throttled-network.ts'
 import { bareAddress, isAddress, parseAddress, peerOfAddress } from '../../network/p2p/addresses.ts'
 import { openOutboundHost } from '../../network/p2p/outbound.ts'
 import type { RpcDeps } from './deps.ts'
@@ -38,8 +37,7 @@ export async function fetchFromOutside(
   { root, lease, origins, signal }: { root: CID; lease: Lease; origins: PeerInfo[]; signal: AbortSignal },
 ): Promise<void> {
   await using host = await openOutboundHost({ clock, random, log })
-  const throttles = { upload: new Throttle({ clock }), download: new Throttle({ clock }) }
-  throttles.download.limit(peer.settings['limit.download'])
+  const throttles = newThrottles(clock, { download: peer.settings['limit.download'] })
   const common = { ...throttles, network: throttledNetwork(host.network, throttles), clock, log }
   await using nothing = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
   await using bitswap = await Bitswap.open({ ...common, store: nothing, held: newMemoryBudgets(), onSent: () => {} })

@@ -1,15 +1,20 @@
 // Stores this machine's links, so that they survive a restart. The secret in a URL is stored in plain text: anyone who
 // can read this disk can read the linked content anyway, and users want to see a URL again. Passwords, which people
 // reuse elsewhere, are stored as salted scrypt hashes.
+
 import { createHash, scrypt, timingSafeEqual } from 'node:crypto'
+import { base32 } from 'multiformats/bases/base32'
+import { reaches } from '../../api/links.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { PreparedRows, TransactionalTable } from '../../core/ports.ts'
-import { cid, count, exactBytes, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
+import { cid, count, exactBytes, flag, list, map, maybe, message, type TypeOf, text, word } from '../../core/shapes.ts'
+import { lastDateMs } from '../../core/units.ts'
 import { NodeError } from '../home/errors.ts'
 
 const hashBytes = 32
 const saltBytes = 16
+const secretBytes = 16
 
 const password = map('password', { salt: exactBytes('salt', saltBytes), hash: exactBytes('hash', hashBytes) })
 type Password = TypeOf<typeof password>
@@ -57,6 +62,16 @@ const link = map('link', {
   source: maybe(source),
   /** The last conclusive lookup found nothing, so `shown` is not served when a later one fails. */
   wasGone: maybe(flag),
+  /** Set only for a link that may be opened through a hub: its base URL there, and who can reach that. */
+  web: maybe(map('address', { url: text('URL', limits.refCharactersMax), opens: word('reach', reaches) })),
+  /** Set only for a link that guests may open at the door. */
+  ticket: maybe(
+    map('ticket', {
+      text: text('ticket', limits.inviteMessageCharactersMax),
+      opens: word('reach', reaches),
+      note: text('note', limits.refCharactersMax),
+    }),
+  ),
 })
 export type Link = TypeOf<typeof link>
 
@@ -93,6 +108,21 @@ export class LinkTable {
   removal({ secret }: Pick<Link, 'secret'>): PreparedRows {
     return this.#table.prepare([{ delete: keyOf(secret) }])
   }
+}
+
+/** It is written in base32, because some programs cut punctuation off the end of a URL. */
+export function newSecret(random: Random): string {
+  return base32.baseEncode(random.bytes(secretBytes))
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireTerms(
+  { expiresMs, password }: { expiresMs?: number | undefined; password?: string | undefined },
+  nowMs: number,
+): void {
+  if (expiresMs !== undefined && !(expiresMs > nowMs && expiresMs <= lastDateMs))
+    throw new NodeError('REQUEST_INVALID', 'the expiry of a link must be in the future, and before the year 275760')
+  if (password === '') throw new NodeError('REQUEST_INVALID', 'a password must have at least one character')
 }
 
 export function keyOf(secret: string): string {

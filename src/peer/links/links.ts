@@ -3,7 +3,6 @@
 // follows a name or folder is resolved and fetched periodically, so that it stays current and works while other
 // machines are offline.
 
-import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
@@ -20,27 +19,38 @@ import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Store } from '../../content/store/open.ts'
+import { hasTicket } from '../../core/input/pasted-message.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
 import type { Reason } from '../../core/roots.ts'
-import { lastDateMs } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { decodeGuestTicket, encodeGuestTicket } from '../../network/p2p/door/ticket.ts'
 import { NodeError } from '../home/errors.ts'
+import type { Online } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
+import type { Issued, TicketTerms } from '../tickets/owner/issue.ts'
 import { linkTimes } from './limits.ts'
-import { hashed, keyOf, type Link, LinkTable } from './link-table.ts'
+import { gatewayBase, infoOf } from './link-info.ts'
+import { hashed, keyOf, type Link, LinkTable, newSecret, requireTerms } from './link-table.ts'
 import { PasswordGate } from './password-gate.ts'
 import type { Base, LinkReachability } from './reachability.ts'
 import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
 import { SourceLookup } from './source.ts'
+import { webBase } from './web.ts'
 
 export interface LinksDeps extends ReceivingDeps {
   log: Log
   store: Pick<Store, 'table' | 'pins'>
   reading: Pick<Reading, 'run'>
   operations: Operations
+  needOnline: () => Online
+  tickets: {
+    issue(terms: TicketTerms, options: Abortable): Promise<Issued>
+    /** Ends a running `send`. False if none has this secret. */
+    revoke(secret: string): boolean
+  }
   /** Determines the base URL of links, and who can reach it. */
   opening: LinkReachability
   /** While the peer is online, provides the open folders, the labels of pins and the proof of elapsed time. */
@@ -53,10 +63,7 @@ export interface LinksDeps extends ReceivingDeps {
   random: Random
 }
 
-/**
- * The length of a link's secret. It is written in base32, because some programs cut punctuation off the end of a URL.
- */
-const secretBytes = 16
+type LinkOptions = NonNullable<Parameters<PeerLinks['create']>[1]>
 
 export class Links extends WakeableWorker implements PeerLinks {
   readonly name = 'links'
@@ -79,64 +86,104 @@ export class Links extends WakeableWorker implements PeerLinks {
     this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#kept.put(link) })
   }
 
-  create: PeerLinks['create'] = (
-    ref,
-    { password, name, asItIsNow = false, upload = false, maxSize, ...options } = {},
-  ) => {
-    const { clock, random, opening, operations } = this.#deps
-    return operations.run(options, async (signal) => {
-      const madeMs = Math.floor(clock.nowMs())
-      const { expiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined } = options
-      if (upload ? asItIsNow : maxSize !== undefined)
-        throw new NodeError(
-          'REQUEST_INVALID',
-          'only an upload link has a size limit, and only a download link can be fixed to the current content',
-        )
-      if (expiresMs !== undefined && !(expiresMs > madeMs && expiresMs <= lastDateMs))
-        throw new NodeError('REQUEST_INVALID', 'the expiry of a link must be in the future, and before the year 275760')
-      if (password === '') throw new NodeError('REQUEST_INVALID', 'a password must have at least one character')
-      if ([ref, name ?? ''].some((text) => text.length > limits.refCharactersMax))
-        throw new NodeError('REQUEST_INVALID', `a REF or a name can have at most ${limits.refCharactersMax} characters`)
-      if (this.#active().length >= limits.linksMax)
-        throw new NodeError(
-          'REQUEST_INVALID',
-          `there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
-        )
-      // This throws if there is no gateway, before a link is created that nobody could open.
-      const base = await opening.base({ signal })
-      const secret = base32.baseEncode(random.bytes(secretBytes))
-      const link = {
-        secret,
-        ref,
-        name: name ?? (contentIn(ref)?.path.length === 0 ? '' : lastName(ref)),
-        follows: !asItIsNow && !contentIn(ref),
-        madeMs,
-        expiresMs,
-        inbox: undefined,
-        source: undefined,
-        wasGone: undefined,
-        password: password === undefined ? undefined : await hashed(password, random),
-      }
-      if (upload) {
-        const inbox = await this.#receiving.inboxAt(ref, maxSize ?? inboxLimits.defaultBytes, signal)
-        const made = { ...link, inbox, shown: undefined, isFolder: true, follows: false }
-        await this.#kept.put(made)
-        this.wake()
-        return infoOf(made, base)
-      }
+  create: PeerLinks['create'] = (ref, options = {}) =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { opening } = this.#deps
+      const draft = await this.#draft(ref, options)
+
+      // These throw before a link is created that nobody could open.
+      const web = options.web ? await webBase(this.#deps, { signal }) : undefined
+      const base = web ?? (options.ticket && !opening.hasGateway ? undefined : await opening.base({ signal }))
+
       try {
-        const made = await this.#fetch(link, { ...options, signal }, async ({ isPinned, isPrivate, ...shown }) => {
-          // Skip the label for private content: looking it up would reveal the CID to other members.
-          const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
-          return { ...link, ...shown, name: called, follows: link.follows && !isPinned }
-        })
+        const link = await this.#store(
+          { ...draft, web: web && { url: web.url, opens: web.opens } },
+          { ...options, signal },
+        )
+        const info = options.ticket ? await this.#addTicket(link, base, { signal }) : infoOf(link, base)
         this.wake()
-        return infoOf(made, base)
+        return info
       } catch (error) {
-        await this.#end(link)
+        await this.#end(draft)
         throw error
       }
     })
+
+  /** Checks the options, and returns a link that has no content yet. */
+  async #draft(
+    ref: string,
+    { password, name, asItIsNow = false, upload, maxSize, ...options }: LinkOptions,
+  ): Promise<Link> {
+    const { clock, random } = this.#deps
+    const madeMs = Math.floor(clock.nowMs())
+    const { expiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined } = options
+
+    if (upload ? asItIsNow : maxSize !== undefined)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        'only an upload link has a size limit, and only a download link can be fixed to the current content',
+      )
+    requireTerms({ expiresMs, password }, madeMs)
+    if ([ref, name ?? ''].some((text) => text.length > limits.refCharactersMax))
+      throw new NodeError('REQUEST_INVALID', `a REF or a name can have at most ${limits.refCharactersMax} characters`)
+    if (this.#active().length >= limits.linksMax)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
+      )
+
+    return {
+      secret: newSecret(random),
+      ref,
+      name: name ?? (contentIn(ref)?.path.length === 0 ? '' : lastName(ref)),
+      isFolder: true,
+      shown: undefined,
+      follows: !upload && !asItIsNow && !contentIn(ref),
+      madeMs,
+      expiresMs,
+      inbox: undefined,
+      source: undefined,
+      wasGone: undefined,
+      web: undefined,
+      ticket: undefined,
+      password: password === undefined ? undefined : await hashed(password, random),
+    }
+  }
+
+  /** Stores a new link with its content, or with the directory that receives its uploads. */
+  async #store(
+    link: Link,
+    { upload, maxSize, signal, onProgress }: LinkOptions & { signal: AbortSignal },
+  ): Promise<Link> {
+    if (upload) {
+      const made = {
+        ...link,
+        inbox: await this.#receiving.inboxAt(link.ref, maxSize ?? inboxLimits.defaultBytes, signal),
+      }
+      await this.#kept.put(made)
+      return made
+    }
+
+    return await this.#fetch(link, { signal, onProgress }, async ({ isPinned, isPrivate, ...shown }) => {
+      // Skip the label for private content: looking it up would reveal the CID to other members.
+      const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
+      return { ...link, ...shown, name: called, follows: link.follows && !isPinned }
+    })
+  }
+
+  async #addTicket(
+    { secret, follows, shown, expiresMs }: Link,
+    base: Base | undefined,
+    options: Abortable,
+  ): Promise<LinkInfo> {
+    const issued = await this.#deps.tickets.issue({ secret, root: follows ? undefined : shown, expiresMs }, options)
+
+    const stored = this.find(secret)
+    if (!stored) throw new NodeError('LINK_ENDED', 'the link ended while it was being made')
+    const link = { ...stored, ticket: { text: issued.ticket, opens: issued.opens, note: issued.note } }
+    await this.#kept.put(link)
+
+    return infoOf(link, base)
   }
 
   list: PeerLinks['list'] = (options = {}) => {
@@ -152,10 +199,10 @@ export class Links extends WakeableWorker implements PeerLinks {
     return operations.stream(options, async function* (signal) {
       const all = links()
       if (all.length === 0) return
-      const base = await opening.base({ signal })
+      const base = await gatewayBase(opening, all, { signal })
       const served = all.some(needsLookup) ? await receiving.folderIds(signal) : undefined
       for (const link of all) {
-        const { upload, ...info } = infoOf(link, base)
+        const { upload, ...info } = infoOf(link, link.web ?? base)
         const isClosed = link.inbox && served?.has(link.inbox.folderId) === false
         const gone = await isTargetGone(link, served, { signal })
         yield {
@@ -169,13 +216,18 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   remove: PeerLinks['remove'] = (link, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      const all = this.#kept.all()
-      const found = all.filter(({ secret, ref }) => link === ref || link.split(/[/?#]/).includes(secret))
+      const { tickets, opening } = this.#deps
+      const ticket = hasTicket(link) ? decodeGuestTicket(link) : undefined
+      if (ticket && tickets.revoke(ticket.secret)) return { urls: [encodeGuestTicket(ticket)] }
+
+      const secrets = ticket ? [ticket.secret] : link.split(/[/?#]/)
+      const found = this.#kept.all().filter(({ secret, ref }) => link === ref || secrets.includes(secret))
       if (found.length === 0)
         throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; '${commands.linkLs()}' shows all`)
-      const { url } = await this.#deps.opening.base({ signal })
+
+      const base = await gatewayBase(opening, found, { signal })
       for (const one of found) await this.#end(one)
-      return { urls: found.map(({ secret }) => urlOf(url, secret)) }
+      return { urls: found.map((one) => infoOf(one, one.web ?? base).url) }
     })
 
   /** The gateway's response to a reachability probe. */
@@ -307,7 +359,13 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
   async #follow(link: Link, signal: AbortSignal): Promise<void> {
-    const following = this.#fetch(link, { signal }, async ({ shown, isFolder }) => ({ ...link, shown, isFolder }))
+    // A new link may get its ticket meanwhile.
+    const following = this.#fetch(link, { signal }, async ({ shown, isFolder }) => ({
+      ...link,
+      ticket: this.find(link.secret)?.ticket,
+      shown,
+      isFolder,
+    }))
     const noteIfGone = async (error: unknown): Promise<void> => {
       if (!isGone(error)) throw error
       await this.#note(link, { wasGone: true })
@@ -348,6 +406,11 @@ export class Links extends WakeableWorker implements PeerLinks {
       await this.#note(before, { wasGone: undefined })
       return link
     })
+  }
+
+  /** Keeps a lookup of the link's REF to the folder or name that the link was made for. */
+  restrictionOf(link: Link): SourceLookup['restrict'] {
+    return this.#lookupFor(link).restrict
   }
 
   #lookupFor(link: Link | undefined): SourceLookup {
@@ -395,29 +458,6 @@ export class Links extends WakeableWorker implements PeerLinks {
   #hasEnded({ expiresMs, shown, inbox }: Link, nowMs = this.#deps.clock.nowMs()): boolean {
     return (shown ?? inbox) === undefined || (expiresMs !== undefined && expiresMs <= nowMs)
   }
-}
-
-function infoOf(
-  { secret, ref, name, isFolder, follows, madeMs, expiresMs, password, inbox }: Link,
-  { url, opens, note }: Base,
-): LinkInfo {
-  return {
-    url: urlOf(url, secret),
-    opens,
-    expires: expiresMs === undefined ? null : new Date(expiresMs).toISOString(),
-    ref,
-    name,
-    type: isFolder ? 'directory' : 'file',
-    follows,
-    password: password !== undefined,
-    made: new Date(madeMs).toISOString(),
-    ...(inbox && { upload: { maxSize: inbox.maxBytes, size: inbox.bytes, files: inbox.files } }),
-    ...(note !== undefined && { note }),
-  }
-}
-
-function urlOf(base: string, secret: string): string {
-  return `${base}/link/${secret}`
 }
 
 /** The name of the store root that protects a link's content from garbage collection. */

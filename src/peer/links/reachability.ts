@@ -61,6 +61,10 @@ export class LinkReachability {
     this.#key = deps.random.bytes(32)
   }
 
+  get hasGateway(): boolean {
+    return this.#gateway !== undefined
+  }
+
   /** Records the address at which the gateway listens. */
   servedAt(address: string): void {
     this.#gateway = address

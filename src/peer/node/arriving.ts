@@ -1,7 +1,8 @@
 // Handles the content that a machine brings into another cluster: lists it for `join`, and withdraws its folders so
 // that they do not merge with the cluster's. Both read the store directly, so that they work without a running peer.
 import type { Visible } from '../../api/cluster.ts'
-import { localRecords } from '../../content/records/local-records.ts'
+import { publicationPrefix } from '../../content/pins/pin.ts'
+import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
 import type { Store } from '../../content/store/open.ts'
 import { locallyDefined, withdrawFolders, withdrawnFolders } from '../../folders/registry/withdrawn.ts'
 import type { Change } from '../home/change.ts'
@@ -15,10 +16,16 @@ const dueRow = 'due'
 /** Written as part of joining another cluster, so that `prepareArrival` runs when the peer next goes online. */
 export const arrivalDue: Change['tables'] = { [arrivalTable]: [[dueRow, 'AQ==']] }
 
-/** Withdraws this machine's folder definitions if it has just joined. Call it before the records are opened. */
+/** Withdraws folder definitions and publications after a join. Call it before the records are opened. */
 export async function prepareArrival(store: Tables): Promise<void> {
   if (!store.table(arrivalTable).get(dueRow)) return
-  await withdrawFolders({ records: store.table(clusterTables.records), folders: store.table('folders') })
+
+  const records = store.table(clusterTables.records)
+  await withdrawFolders({ records, folders: store.table('folders') })
+
+  // The new cluster's admins decide what it publishes, and its members would refuse the records of anybody else.
+  for (const { key } of localRecords(records, publicationPrefix)) await deleteLocalRecords(records, key)
+
   await store.table(arrivalTable).write([{ delete: dueRow }])
 }
 

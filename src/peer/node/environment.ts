@@ -20,7 +20,7 @@ import { readCertificate } from '../home/certificate.ts'
 import type { Config } from '../home/config.ts'
 import { noticeCopy } from '../home/copied.ts'
 import { NodeError } from '../home/errors.ts'
-import type { Home } from '../home/home.ts'
+import type { Home, KeyFile } from '../home/home.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
 import { version } from '../home/version.ts'
 import { assemble } from './assemble.ts'
@@ -83,7 +83,7 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   return await assembleOnline(ports, config, scope)
 }
 
-function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | undefined): HostOptions {
+export function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | undefined): HostOptions {
   return {
     identity,
     listen: [...config.listen],
@@ -112,9 +112,9 @@ function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | 
   }
 }
 
-async function readOrMake(
+export async function readOrMake(
   home: Home,
-  name: 'identity.key' | 'cluster.key',
+  name: KeyFile,
   make: () => Uint8Array | Promise<Uint8Array>,
 ): Promise<Uint8Array> {
   const present = await home.readSecret(name)

@@ -9,6 +9,7 @@ import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere, logged } from '../../base/failures.ts'
+import { Listeners } from '../../base/listeners.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { disclosureOf } from '../../core/rendezvous.ts'
@@ -45,6 +46,8 @@ import { requireMayBeOpen, withFormerMembers } from './open-network.ts'
 import { unpinnedData } from './unpinned.ts'
 
 export class OnlineLifecycle implements AsyncDisposable {
+  /** Reports the settings in force after the user has changed one. */
+  readonly changes: Listeners<Config>
   readonly #deps: OnlineDeps
   readonly #stop = new AbortController()
   readonly #appliers = new Map<ConfigKey, (config: Config) => unknown>()
@@ -62,6 +65,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   #defaultCapacity: number
 
   constructor(deps: OnlineDeps, config: Config) {
+    this.changes = new Listeners(deps.log, 'settings')
     this.#deps = deps
     this.#config = config
     this.#defaultCapacity = this.#capacityOfDisks()
@@ -301,8 +305,9 @@ export class OnlineLifecycle implements AsyncDisposable {
     return this.#inTurn({}, async () => {
       const set = { [key as ConfigKey]: parseSetting(key as ConfigKey, value) }
       // Validate addresses now: an invalid one would make the next start fail.
-      if (key === 'listen' || key === 'announce' || key === 'bootstrap')
-        for (const text of set[key] as string[]) if (key !== 'bootstrap' || text !== publicBootstrap) parseAddress(text)
+      if (key && /^(public\.)?(listen|announce|bootstrap)$/.test(key))
+        for (const text of set[key] as string[])
+          if (!key.endsWith('bootstrap') || text !== publicBootstrap) parseAddress(text)
       if (key === 'zone' && !this.#online) await this.#warnOfStoredZones(set[key] as string)
       if (set.network === 'open') await requireMayBeOpen(this.#deps)
       if (key === 'bootstrap')
@@ -313,6 +318,7 @@ export class OnlineLifecycle implements AsyncDisposable {
         await this.#appliers.get(key as ConfigKey)?.(config)
         await this.#online?.change(config)
         this.#config = config
+        this.changes.emit(config)
         this.#deps.observer?.wake()
       }
       return await configure(home, key, value)

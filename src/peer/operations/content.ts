@@ -83,7 +83,7 @@ interface Guess {
 }
 
 /** Opens its fetch session only when a block is missing, because a session costs more than reading a small file. */
-class OnlineContent implements Content {
+export class OnlineContent implements Content {
   readonly #store: BlockStore
   readonly #open: () => FetchSession
   readonly #guess: Guess | undefined
@@ -92,7 +92,7 @@ class OnlineContent implements Content {
   readonly #ahead: Promise<void>[] = []
   #isOver = false
 
-  constructor(store: BlockStore, open: () => FetchSession, guess: Guess | undefined) {
+  constructor(store: BlockStore, open: () => FetchSession, guess?: Guess) {
     this.#guess = guess
     this.#store = store
     this.#open = open
@@ -269,10 +269,15 @@ export async function writeContent(
     preserveMtime,
     requirePlace,
     attributesAt,
+    limitAttributes,
     maxSize,
     signal,
     onProgress,
-  }: GetOptions & Pick<WriteOptions, 'attributesAt'> & { name: string; requirePlace?: (path: string) => Promise<void> },
+  }: GetOptions &
+    Pick<WriteOptions, 'attributesAt' | 'limitAttributes'> & {
+      name: string
+      requirePlace?: (path: string) => Promise<void>
+    },
 ): Promise<Got> {
   const startMs = clock.monotonicMs()
   const placed = new PlacedFiles()
@@ -295,6 +300,7 @@ export async function writeContent(
     preserveMode,
     preserveMtime,
     attributesAt,
+    limitAttributes,
     placed,
   })
   const clearing = { placed, remove, signal }

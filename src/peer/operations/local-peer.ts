@@ -31,6 +31,7 @@ import { readFile } from '../../content/files/read/read.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { Activities } from '../../core/activities.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
+import { isForGuest } from '../../core/input/pasted-message.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Passing } from '../../core/ports.ts'
 import { fetchingAndWriting } from '../../core/progress.ts'
@@ -51,8 +52,6 @@ import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { peerKits } from '../kits/kits.ts'
 import { Rpc } from '../kubo/rpc.ts'
-import { Links } from '../links/links.ts'
-import { type LinkReachability, linkReachabilityOf } from '../links/reachability.ts'
 import { Mounts } from '../mounts/mounts.ts'
 import { requireNoMount } from '../mounts/places.ts'
 import { giveRole } from '../node/access/give-role.ts'
@@ -90,6 +89,7 @@ import { guardOperations } from './role-guard.ts'
 import { routingIndex } from './routing-index.ts'
 import { inviteFriend, previewFriend } from './setup/friend.ts'
 import { peerSetup, type SetupDeps } from './setup/setup.ts'
+import { assembleSharing, type Sharing } from './sharing.ts'
 import { withFetchLimit } from './size-limit.ts'
 import { stat } from './stat.ts'
 import { checkup, connectionsOf, type OwnFacts, wholeStatus } from './status.ts'
@@ -120,7 +120,7 @@ export class LocalPeer implements Peer {
   readonly served: ServedFolders
   readonly uploads: Uploads
   readonly rpc: Rpc
-  readonly links: Links
+  readonly #sharing: Sharing
   readonly overview: Overview
   readonly service: Peer['service']
   readonly setup: Peer['setup']
@@ -129,8 +129,6 @@ export class LocalPeer implements Peer {
   readonly wait: Peer['wait']
   readonly alerts: Peer['alerts']
   readonly #monitor: Monitor
-  /** Determines from where this machine's links can be reached. */
-  readonly opening: LinkReachability
   /** Resolves when the peer has ended by itself, with the reason. */
   readonly ended: Promise<Error>
   readonly #lifecycle: OnlineLifecycle
@@ -193,9 +191,8 @@ export class LocalPeer implements Peer {
       { ...deps, inheritKey: this.keys.inherit, ...hooks, served: this.served },
       config,
     )
-    this.opening = linkReachabilityOf(deps, this.#lifecycle)
-    const linked = { reading: this.reading, opening: this.opening, peer: this.#lifecycle }
-    this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })
+    const requireRoom = (sizeBytes: number) => this.uploads.requireRoom(sizeBytes)
+    this.#sharing = assembleSharing({ ...ofPins, lifecycle: this.#lifecycle, requireRoom })
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     this.overview = new Overview({ ...parts, ...settings, pins, safety })
     this.service = peerService(parts)
@@ -212,6 +209,19 @@ export class LocalPeer implements Peer {
   }
 
   readonly follow: OnlineLifecycle['follow'] = (attach) => this.#lifecycle.follow(attach)
+
+  get links(): Sharing['links'] {
+    return this.#sharing.links
+  }
+
+  /** Determines from where this machine's links can be reached. */
+  get opening(): Sharing['opening'] {
+    return this.#sharing.opening
+  }
+
+  get follows(): Peer['follows'] {
+    return this.#sharing.tickets.follows
+  }
 
   /** The settings in force. */
   get settings(): Config {
@@ -231,6 +241,8 @@ export class LocalPeer implements Peer {
     runWorkers(this.#scope, this.#deps, [...workers, this.#replacements, ...this.#monitor.workers])
     this.#scope.defer(this.follow((online) => this.#replacements.follow(online)))
     await this.#scope.use(this.rpc).resume()
+    await this.#sharing.publishing.start(this.#scope)
+    await this.#sharing.tickets.start(this.#scope)
     this.mounts.resume()
   }
 
@@ -278,6 +290,12 @@ export class LocalPeer implements Peer {
       ),
     }))
 
+  readonly send: Peer['send'] = (path, options) => this.#sharing.tickets.send(path, options)
+  readonly sendTo: Peer['sendTo'] = (path, ticket, options) => this.#sharing.tickets.sendTo(path, ticket, options)
+  readonly publish: Peer['publish'] = (ref, options) => this.#sharing.publishing.publish(ref, options)
+  readonly publishList: Peer['publishList'] = (options) => this.#sharing.publishing.list(options)
+  readonly unpublish: Peer['unpublish'] = (cid, options) => this.#sharing.publishing.unpublish(cid, options)
+
   gc(options: LongOptions = {}): Promise<Collected> {
     return this.#operations.run(options, (signal) => this.#collect({ ...options, signal, isOrdered: true }))
   }
@@ -286,16 +304,18 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, (signal) => verifyStore(this.#own, { ...options, signal }))
   }
 
-  get(ref: string, given: GetOptions = {}): Promise<Got> {
+  async get(ref: string, given: GetOptions = {}): Promise<Got> {
+    const requirePlace = (path: string): Promise<void> =>
+      requireNoMount(this.#deps, path, 'write it elsewhere and copy it in')
+    if (isForGuest(ref, given)) return await this.#sharing.tickets.get(ref, { ...given, requirePlace })
+
     const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
     const deps = { ...this.#deps, table: this.#deps.store.table('written') }
-    return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
+    return await this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
       const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined
       const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
       // For private content, do not record where its blocks are in the written files, or they would be served to peers.
       const writing = resolved.space ? { ...deps, pieces: undefined } : deps
-      const requirePlace = (path: string): Promise<void> =>
-        requireNoMount(deps, path, 'write it elsewhere and copy it in')
       return await writeContent(content, resolved, writing, {
         ...options,
         name: lastName(ref),

@@ -3,6 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import * as ticketAdvice from '../../advice/tickets.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -11,6 +12,7 @@ import { PinsError } from '../../content/pins/errors.ts'
 import { pinKey, pinOf, pinPrefix } from '../../content/pins/pin.ts'
 import { type Block, isPrivateBlock } from '../../core/block.ts'
 import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
+import { hasInvite, ticketStart } from '../../core/input/pasted-message.ts'
 import type { BlockStore, FetchOptions } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
 import type { Space } from '../../folders/private/private-folder.ts'
@@ -97,6 +99,10 @@ export class Reading {
       signal,
     }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'isByKey' | 'offline' | 'restrict'> & { isLasting?: boolean },
   ): Promise<Resolved> {
+    // A lookup would show the secret to other machines.
+    if (ref.search(ticketStart) >= 0) throw new NodeError('REQUEST_INVALID', ticketAdvice.onlyForGet)
+    if (hasInvite(ref)) throw new NodeError('REQUEST_INVALID', ticketAdvice.notATicket)
+
     const online = this.#online()
     const folders = isByKey ? undefined : online?.folders
     let named: Resolved | undefined

@@ -15,12 +15,12 @@ const storageOperations = new Set([
   ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
   ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks', 'overview.activity'],
   // A machine may have had mounts before it became a storage machine.
-  ...['mounts.list', 'mounts.remove'],
+  ...['mounts.list', 'mounts.remove', 'follows.list', 'follows.remove'],
   ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait', 'setup', 'stopCheck'],
 ])
 
 /** Status displays ask for these lists, which are empty on a storage machine. */
-const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.status', 'links.list'])
+const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.status', 'links.list', 'publishList'])
 
 interface GuardDeps {
   home: Home

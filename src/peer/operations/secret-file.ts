@@ -31,7 +31,9 @@ export async function readSecretFile(home: Home, path: string, flags: Partial<Co
 
   const invite = await inviteIn(expandPath(path))
   if ('token' in invite || invite.key.kind !== 'member')
-    throw invalid(`${path} has a ticket or a hub's invite instead of a cluster secret; give it to '${commands.join()}'`)
+    throw invalid(
+      `${path} has an invite for a role or a hub instead of a cluster secret; give it to '${commands.join()}'`,
+    )
 
   return secretsOf(invite.key, invite.generation)
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Throttle } from '../../../src/network/exchange/throttle.ts'
+import { Throttle, ThrottleShare } from '../../../src/network/exchange/throttle.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { type Dag, dagOf, leafOf, nodeOf } from './dags.ts'
 import { assertHas, failureOf, fetchAll, World, type WorldPeer } from './world.ts'
@@ -179,4 +179,19 @@ test('a throttle never passes more than its rate and one burst in any interval',
     }),
     { numRuns: 30, seed: 1 },
   )
+})
+
+test('twenty streams on a share delay another stream as one would', async () => {
+  const clock = new VirtualClock()
+  const { signal } = new AbortController()
+  const whole = new Throttle({ clock })
+  whole.limit(1_000)
+  const share = new ThrottleShare({ clock }, whole)
+
+  const guests = Array.from({ length: 20 }, () => share.take(1_000, signal))
+  await clock.until(guests[0].then(() => whole.take(1_000, signal)))
+  assert.ok(clock.monotonicMs() <= 3_000)
+
+  await clock.until(Promise.all(guests))
+  assert.ok(clock.monotonicMs() >= 20_000)
 })

@@ -35,6 +35,8 @@ export interface AddOptions extends StreamOptions, Preserving {
   hidden?: boolean
   /** Globs of entries to leave out, as in a .gitignore. */
   ignore?: string[]
+  /** Decides instead of `ignore`, by the path below the added directory. It may be asked twice about an entry. */
+  isIgnored?: (path: string, isFolder: boolean) => boolean
   /** A directory that is excluded with all its contents: the peer's home directory, which holds its secrets. */
   except?: string
   /** Further real paths to exclude: the block directories on the peer's added disks. */
@@ -128,8 +130,7 @@ export async function addStream(
 }
 
 /** Returns a predicate for the directory entries that the options `ignore` and `hidden` exclude. */
-function leavingOut({ ignore = [], hidden = false }: AddOptions): LeftOut {
-  const isIgnored = ignoring(ignore)
+function leavingOut({ ignore = [], isIgnored = ignoring(ignore), hidden = false }: AddOptions): LeftOut {
   return (entry, relative) => (!hidden && entry.name.startsWith('.')) || isIgnored(relative, entry.isDirectory())
 }
 
@@ -190,7 +191,7 @@ class Tree {
     this.#lanes = lanes
     this.#options = options
     this.#home = except
-    this.#ignored = ignoring(options.ignore ?? [])
+    this.#ignored = options.isIgnored ?? ignoring(options.ignore ?? [])
     this.#canBatch = !options.reference && !options.preserveMode && !options.preserveMtime
   }
 

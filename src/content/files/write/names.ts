@@ -45,3 +45,8 @@ export function foldedName(name: string): string {
 export function pathIn(folder: string, name: string): string {
   return folder.endsWith(sep) ? folder + name : folder + sep + name
 }
+
+/** True if a normalized absolute path is the directory or is below it. */
+export function isWithin(path: string, directory: string): boolean {
+  return pathIn(path, '').startsWith(pathIn(directory, ''))
+}

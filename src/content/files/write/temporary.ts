@@ -159,3 +159,14 @@ function isOtherProcess(id: number): boolean {
     return codeOf(error) === 'EPERM'
   }
 }
+
+/** At the top of a followed directory. It marks the directory, and has the trash and what is being downloaded. */
+export const followDirectory = '.potluck-follow'
+
+/** Begins the name of a download's state, which a guest without a home directory keeps beside its target. */
+export const downloadPrefix = '.potluck-get-'
+
+/** Such a directory has secrets, or files that their owner has withdrawn, and must not be shared onward. */
+export function isGuestState(name: string): boolean {
+  return name === followDirectory || name.startsWith(downloadPrefix)
+}

@@ -50,9 +50,18 @@ export interface WriteOptions extends Abortable, Reporting {
   preserveMtime?: boolean | undefined
   /** Looks up attributes that are stored outside the blocks, by the path segments below the target. */
   attributesAt?: ((names: readonly string[]) => Promise<Attributes>) | undefined
+  /** Reduces the attributes that a stranger may set. `wasThere`: this run has not created the path. */
+  limitAttributes?: ((attributes: Attributes, entry: Attributed) => Attributes) | undefined
   /** Collects every file and link that this run writes. */
   placed?: PlacedFiles
 }
+
+interface Attributed {
+  isFolder: boolean
+  wasThere: boolean
+}
+
+const keptFile: Attributed = { isFolder: false, wasThere: true }
 
 export interface Written {
   /** Absolute path of the target. */
@@ -254,16 +263,17 @@ class Writing implements AsyncDisposable {
     return removeLeftovers(folder, new Set(Array.from(this.#begun.values(), ({ path }) => path)))
   }
 
-  async #attributesOf(block: Block | undefined, path: string): Promise<Attributes> {
-    const { preserveMode, preserveMtime, attributesAt } = this.#options
+  async #attributesOf(block: Block | undefined, path: string, entry: Attributed): Promise<Attributes> {
+    const { preserveMode, preserveMtime, attributesAt, limitAttributes } = this.#options
     if (!preserveMode && !preserveMtime) return {}
     const names = path.slice(this.#target.length).split(sep).filter(Boolean)
     const { mode, mtimeMs } = (await attributesAt?.(names)) ?? (block ? attributesOf(block) : {})
-    return { mode: preserveMode ? mode : undefined, mtimeMs: preserveMtime ? mtimeMs : undefined }
+    const wanted = { mode: preserveMode ? mode : undefined, mtimeMs: preserveMtime ? mtimeMs : undefined }
+    return limitAttributes?.(wanted, entry) ?? wanted
   }
 
   async #fill(directory: Block, path: string, { fresh }: Place): Promise<void> {
-    const attributes = await this.#attributesOf(directory, path)
+    const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
     if (attributes.mode !== undefined || attributes.mtimeMs !== undefined) this.#late.push({ path, attributes })
     const there = new Set(fresh ? [] : (await this.#removeLeftovers(path)).map(foldedName))
     const names = new Set<string>()
@@ -329,13 +339,13 @@ class Writing implements AsyncDisposable {
 
   async #file(root: Block, path: string, place: Place): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
-    const attributes = await this.#attributesOf(root, path)
+    const attributes = await this.#attributesOf(root, path, { isFolder: false, wasThere: false })
     // A single-block file is in memory already. A larger one needs a share of the memory budget for its read-ahead.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
     try {
       const put = { place: (temporary: string) => this.#place(temporary, path, { cid: root.cid, sizeBytes }) }
       if (!place.fresh && (await this.#isThere(root.cid, path, sizeBytes))) {
-        await setAttributes(path, attributes)
+        await setAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
         this.#kept++
         this.#reportProgress(sizeBytes, path)
       } else if (!place.fresh && this.#replacing && (await describe(path))) {
@@ -410,7 +420,7 @@ class Writing implements AsyncDisposable {
       if (stats) this.#replacing?.push(file)
       return stats !== undefined && this.#replacing !== undefined
     }
-    await setAttributes(file.path, await this.#attributesOf(undefined, file.path))
+    await setAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
     if (!this.#pieces?.isRecorded(file)) this.#whole?.add(file)
     this.#kept++
     this.#files++

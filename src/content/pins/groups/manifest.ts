@@ -79,6 +79,18 @@ function rootIn(node: Block): Root {
   return root
 }
 
+/** True for a root or a page of a plain manifest. A shelf is only a list of links, but leads to pages. */
+export function isManifestNode({ bytes }: Block): boolean {
+  return [roots, plainPages].some((format) => {
+    try {
+      format.decode(bytes)
+      return true
+    } catch {
+      return false
+    }
+  })
+}
+
 const emptyRoot: Root = { format, live: [], retired: [], missing: [], basis: new Uint8Array() }
 export const noContents: Contents = { live: [], retired: [], missing: [] }
 

@@ -1,5 +1,6 @@
 // Keeps files ignored when their rule no longer matches them, because their directory was moved on this machine or the
 // rule was updated ahead of a move.
+
 import { codeOf } from '../../../base/errors.ts'
 import { sha256 } from '../../../core/block.ts'
 import type { Table } from '../../../core/ports.ts'
@@ -7,6 +8,7 @@ import { IgnoreKeeper, type LocalTree } from '../../ignore/keeper.ts'
 import type { Ignores } from '../../ignore/left-out.ts'
 import type { MovedPath } from '../../ignore/moved-paths.ts'
 import type { RecordName, RecordStorage } from '../../ignore/records.ts'
+import { ignoreRecordKey } from '../../ignore/records.ts'
 import type { FolderState } from '../../types.ts'
 import { pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
@@ -36,7 +38,7 @@ export type Renamed = ReadonlyMap<string, { entry: IndexEntry }>
  * folder.
  */
 export function openKeeper({ table, index }: TreeDeps, folderId: string): IgnoreKeeper {
-  const keyOf = (name: RecordName): string => `disk/closed.${folderId}/${name}`
+  const keyOf = (name: RecordName): string => ignoreRecordKey(folderId, name)
   const storage: RecordStorage = {
     read: (name) => table.get(keyOf(name)),
     write: (records) => table.write(records.map(([name, value]) => ({ put: keyOf(name), value }))),

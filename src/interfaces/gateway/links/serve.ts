@@ -6,7 +6,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { type Resolved, resolvePath } from '../../../content/files/read/resolve.ts'
-import { zipOf } from '../../../content/files/read/zip.ts'
+import { zipLayout, zipOf, zipSize } from '../../../content/files/read/zip.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { describeError, NodeError } from '../../../peer/home/errors.ts'
@@ -57,9 +57,12 @@ interface Wanted {
 
 export class LinkPages {
   readonly #deps: LinkPagesDeps
+  readonly #shows: (link: Link) => boolean
   readonly #listings = new LinkListingCache()
 
-  constructor(deps: LinkPagesDeps) {
+  /** A link that `shows` rejects is answered like one that does not exist. */
+  constructor(deps: LinkPagesDeps, { shows = () => true }: { shows?: (link: Link) => boolean } = {}) {
+    this.#shows = shows
     this.#deps = deps
   }
 
@@ -68,7 +71,7 @@ export class LinkPages {
     const [, secret = '', below, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []
     if (secret === 'try') return await send(plain(200, this.#deps.links.answer(String(below).slice(1))))
     const isBrowser = /\btext\/html\b/.test(String(headers.accept))
-    const link = this.#deps.links.find(secret)
+    const link = this.#find(secret)
     const names = namesIn(below ?? '')
     if (link?.inbox && !names && request.body) return await send(plain(400, 'this file name is not allowed'))
     if (!link || !names) return await send(ended(isBrowser))
@@ -103,6 +106,11 @@ export class LinkPages {
       if (request.hasBegun() || signal.aborted) throw error
       await send(failed(error, isBrowser))
     }
+  }
+
+  #find(secret: string): Link | undefined {
+    const link = this.#deps.links.find(secret)
+    return link && this.#shows(link) ? link : undefined
   }
 
   async #open(link: Link, { headers, address, form }: LinkRequest): Promise<PasswordResult> {
@@ -157,20 +165,31 @@ async function folderReply(context: ReplyContext): Promise<Reply> {
   const { link, names, as, content, found, request, listings, atMs, signal } = context
   const title = titleOf(link)
   const name = names.at(-1) ?? title
-  if (as === 'download') {
-    const headers = {
-      ...common,
-      'content-type': 'application/zip',
-      'content-disposition': `attachment${filenameParameters(`${name}.zip`)}`,
-    }
-    return { status: 200, headers, body: zipOf(content, found, { name, atMs, signal }) }
-  }
+  if (as === 'download') return await archiveReply(context, name)
   if (!/\/(\?|$)/.test(request.url)) return moved(`./${encodeURIComponent(name)}/`)
   const entries = (await listings.sorted(content, found.cid, signal)) ?? entriesIn(content, found.cid, signal)
   const { links } = unixfsOf(found.block) as { links: { tsize: number }[] }
   const sizeBytes = links.reduce((all, { tsize }) => all + tsize, 0)
   const body = folderPage({ names: [title, ...names], entries, sizeBytes, note: noteOf(link, atMs) })
   return acceptsGzip(request.headers) ? page(200, gzipped(body), gzipHeaders) : page(200, body)
+}
+
+/** Every entry has the time at which the link was made, so an unchanged directory always gives the same bytes. */
+async function archiveReply({ link, content, found, request, signal }: ReplyContext, name: string): Promise<Reply> {
+  const options = { name, atMs: link.madeMs, signal }
+  const headers = {
+    ...common,
+    'content-type': 'application/zip',
+    'content-disposition': `attachment${filenameParameters(`${name}.zip`)}`,
+    'accept-ranges': 'bytes',
+    etag: `"${found.cid}.zip${zipLayout}"`,
+  }
+
+  // Only a range needs the size, for which the whole tree must be listed before the first byte is sent.
+  if (request.headers.range === undefined) return { status: 200, headers, body: zipOf(content, found, options) }
+
+  const sizeBytes = await zipSize(content, found, options)
+  return ranged(request.headers, headers, sizeBytes, (range) => zipOf(content, found, { ...options, range }))
 }
 
 async function fileReply(context: ReplyContext): Promise<Reply> {

@@ -89,14 +89,18 @@ export function Consequences({ locked, affected, unasked }) {
       ({ kind, name, peerId = '' }) => html`
         <p class="banner care">
           <span class="wraps">
-            ${
-              kind === 'link'
-                ? html`The link to <bdi>${name}</bdi> on ${names([peerId])} keeps working for anyone who has the address.`
-                : html`The ${kind} <bdi>${name}</bdi> stops working for this folder.`
-            }
+            ${consequenceOf(kind, name, names([peerId]))}
           </span>
         </p>`,
     )}
     ${unasked.length > 0 && html`<p class="quiet">Links on ${names(unasked)} could not be checked.</p>`}
   `
+}
+
+/** @param {string} kind @param {string} name @param {unknown} machine */
+function consequenceOf(kind, name, machine) {
+  if (kind === 'publication') return html`What was published from it as <bdi>${name}</bdi> stays public.`
+  if (kind === 'link')
+    return html`The link to <bdi>${name}</bdi> on ${machine} keeps working for anyone who has the address.`
+  return html`The ${kind} <bdi>${name}</bdi> stops working for this folder.`
 }

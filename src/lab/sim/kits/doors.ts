@@ -40,7 +40,7 @@ export class Doors {
       const handler = this.#handlers.get(`${holder.peer} ${service}`)
       if (!handler) throw new NetError('PROTOCOL_UNSUPPORTED', `${address} has no such service`)
       const [inner, outer] = this.#pair(service, identity, holder.peer)
-      handler(inner, () => {}).then(() => inner.close(), inner.abort)
+      handler(inner, () => {}, identity).then(() => inner.close(), inner.abort)
       return outer
     }
     return { identity, envelopes: simulatedEnvelopes(identity), knock }

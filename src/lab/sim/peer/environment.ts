@@ -191,6 +191,7 @@ function hostOf(
       mapped: false,
       why: 'it is simulated',
     }),
+    relayRate: { take: nothing },
     door: { handle: () => () => {}, receive: nothing, ...doors?.doorOf(signer.self) },
     hubTokens: () => undefined,
     findPeer: nothing,

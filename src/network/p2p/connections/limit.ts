@@ -85,8 +85,8 @@ export class HandshakeLimiter {
    * Registers a handshake. Above the limit, aborts the oldest handshake of the site that has the most. Call the
    * returned function when the handshake ends.
    */
-  enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>): () => void {
-    this.#waiting.set(socket, siteOf(socket.remoteAddr))
+  enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>, from = siteOf(socket.remoteAddr)): () => void {
+    this.#waiting.set(socket, from)
     if (this.#waiting.size > this.#most) {
       const sites = [...Map.groupBy(this.#waiting, ([, site]) => site).values()]
       const [[oldest]] = sites.sort((a, b) => b.length - a.length)[0]! as [[Pick<MultiaddrConnection, 'abort'>, string]]

@@ -1,6 +1,7 @@
 // The door lets a visitor, a machine without any cluster key, talk to one service of this peer over TCP, WebSocket or
 // the rendezvous. A visitor never becomes a libp2p connection, so it cannot reach the DHT, identify, gossip or the
 // relay. While no service is registered, inbound sockets go to libp2p untouched.
+
 import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface'
 import * as multistream from '@libp2p/multistream-select'
 import { abortable, withDeadline } from '../../../base/abort.ts'
@@ -8,6 +9,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Channel } from '../../../core/ports.ts'
+import { siteOf } from '../addresses.ts'
 import { StreamChannel } from '../channel.ts'
 import { HandshakeLimiter } from '../connections/limit.ts'
 import { NetError } from '../errors.ts'
@@ -20,12 +22,13 @@ import { Tunnel } from './tunnel.ts'
 /**
  * Serves one visitor, whose proven identity is `channel.peer`. The visitor is dropped after `doorLimits.acceptMs`
  * unless the handler has called `accept`, which throws STREAM_BROKEN if too many are being served. The channel is
- * closed when the handler returns, and aborted when it throws.
+ * closed when the handler returns, and aborted when it throws. `site` is the visitor's network (`siteOf`).
  */
-export type DoorHandler = (channel: Channel, accept: () => void) => Promise<void>
+export type DoorHandler = (channel: Channel, accept: () => void, site: string) => Promise<void>
 
 interface Service {
   handler: DoorHandler
+  isForGuests: boolean
   visitors: Set<MultiaddrConnection>
 }
 
@@ -35,6 +38,8 @@ export class Door {
   readonly #services = new Map<string, Service>()
   readonly #waiting = new HandshakeLimiter(doorLimits.waitingMax)
   readonly #accepted = new Set<MultiaddrConnection>()
+  /** With their sites. */
+  readonly #guests = new Map<MultiaddrConnection, string>()
 
   constructor(deps: { clock: Clock; log: Log }, identity: Uint8Array) {
     this.#deps = deps
@@ -45,9 +50,9 @@ export class Door {
    * Registers the handler for `service`, a protocol name. The returned function ends the service and drops its
    * visitors.
    */
-  handle(service: string, handler: DoorHandler): () => void {
+  handle(service: string, handler: DoorHandler, { isForGuests = false } = {}): () => void {
     if (this.#services.has(service)) throw new Error(`${service} already has a handler`)
-    const entry: Service = { handler, visitors: new Set() }
+    const entry: Service = { handler, isForGuests, visitors: new Set() }
     this.#services.set(service, entry)
     return () => {
       if (this.#services.get(service) === entry) this.#services.delete(service)
@@ -59,13 +64,13 @@ export class Door {
    * Takes over an inbound socket and returns true if its first byte matches the door's `greeting`. Otherwise, or while
    * no service is registered, returns false without consuming any bytes.
    */
-  async intercept(socket: MultiaddrConnection): Promise<boolean> {
+  async intercept(socket: MultiaddrConnection, site?: string): Promise<boolean> {
     if (this.#services.size === 0) return false
     const first = await withDeadline(this.#deps.clock, networkTimes.handshakeMs, 'a handshake', () =>
       peekFirstByte(socket),
     )
     if (first !== greeting[0]) return false
-    this.#serve(socket).catch((error) => {
+    this.#serve(socket, site ?? siteOf(socket.remoteAddr)).catch((error) => {
       this.#deps.log.debug(`a non-member connection from ${socket.remoteAddr} was dropped: ${sentenceOf(error)}`)
       socket.abort(error)
     })
@@ -73,19 +78,19 @@ export class Door {
   }
 
   /** Serves a visitor that the peer at the other end of the channel forwards. Resolves when the visit is over. */
-  async receive(channel: Channel): Promise<void> {
+  async receive(channel: Channel, site?: string): Promise<void> {
     const socket = new Tunnel(channel, 'inbound')
     const closed = new Promise((resolve) => socket.addEventListener('close', resolve))
-    if (!(await this.intercept(socket)))
+    if (!(await this.intercept(socket, site)))
       socket.abort(dropped('the forwarded connection is not a request that this peer serves'))
     await closed
   }
 
-  async #serve(socket: MultiaddrConnection): Promise<void> {
+  async #serve(socket: MultiaddrConnection, site: string): Promise<void> {
     const { clock } = this.#deps
     const closed = new AbortController()
     const { signal } = closed
-    const leave = this.#waiting.enter(socket)
+    const leave = this.#waiting.enter(socket, site)
     const cancel = clock.timer(doorLimits.acceptMs, () => socket.abort(dropped('its request was not accepted in time')))
     const stopWaiting = () => {
       leave()
@@ -94,6 +99,7 @@ export class Door {
     const onClose = () => {
       stopWaiting()
       this.#accepted.delete(socket)
+      this.#guests.delete(socket)
       for (const { visitors } of this.#services.values()) visitors.delete(socket)
       closed.abort(dropped('the connection closed'))
     }
@@ -106,15 +112,33 @@ export class Door {
     if (!service || signal.aborted) throw dropped('the service has ended')
     service.visitors.add(socket)
     const channel = new StreamChannel(stream, peer, { clock })
-    await service.handler(channel, () => {
+    const accept = (): void => {
       signal.throwIfAborted()
-      if (!this.#accepted.has(socket) && this.#accepted.size >= doorLimits.acceptedMax)
-        throw dropped('this peer is serving too many machines from outside its cluster; try again later')
-      this.#accepted.add(socket)
+      if (service.isForGuests) this.#takeGuestSlot(socket, site)
+      else this.#takeSlot(socket)
       stopWaiting()
-    })
+    }
+    await service.handler(channel, accept, site)
+
+    if (service.isForGuests && !signal.aborted) {
+      const drop = (): void => socket.abort(dropped('the visit is over'))
+      signal.addEventListener('abort', clock.timer(doorLimits.acceptMs, drop))
+    }
     // The visitor closes the socket: closing it here could discard data that it has not read yet.
     await channel.close({ signal })
+  }
+
+  #takeSlot(socket: MultiaddrConnection): void {
+    if (!this.#accepted.has(socket) && this.#accepted.size >= doorLimits.acceptedMax) throw tooMany()
+
+    this.#accepted.add(socket)
+  }
+
+  #takeGuestSlot(socket: MultiaddrConnection, site: string): void {
+    const fromSite = [...this.#guests.values()].filter((other) => other === site).length
+    if (this.#guests.size >= doorLimits.guestsMax || fromSite >= doorLimits.guestsPerSite) throw tooMany()
+
+    this.#guests.set(socket, site)
   }
 }
 
@@ -138,6 +162,10 @@ function onlyStream(muxer: StreamMuxer, socket: MultiaddrConnection): Promise<St
       streams++ === 0 ? resolve(stream) : socket.abort(dropped('the remote peer opened a second stream'))
     muxer.addEventListener('stream', ({ detail }) => onStream(detail))
   })
+}
+
+function tooMany(): NetError {
+  return dropped('this peer is serving too many machines from outside its cluster; try again later')
 }
 
 function dropped(why: string): NetError {

@@ -1,22 +1,29 @@
-// Lets a visitor (a machine without a cluster key) reach the door of a member that it cannot dial, through a member
-// that it can dial. A peer forwards only to connected peers that opt in by supporting `forwardedProtocol`, and offers
-// the forwarding service only while such a peer is connected.
+// Lets a visitor (a machine without a cluster key) reach the door of a member that it cannot dial, through a peer that it
+// can dial. A peer forwards only to connected peers that opt in by supporting a route's protocol, and offers the route's
+// service only while such a peer is connected. Joining machines and guests have separate routes, and so separate limits.
 import type { Libp2p } from '@libp2p/interface'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { ByteReader, frameOf } from '../../../base/frames.ts'
+import { ByteReader, frameOf, inParts } from '../../../base/frames.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { Channel } from '../../../core/ports.ts'
+import type { Channel, Network } from '../../../core/ports.ts'
 import { NetError } from '../errors.ts'
 import type { Libp2pNetwork } from '../network.ts'
 import { plainPeerId } from '../peer-id.ts'
-import type { Door } from './door.ts'
+import type { RelayRateLimit } from '../relay/rate-limit.ts'
+import type { Door, DoorHandler } from './door.ts'
 import { doorLimits } from './limits.ts'
 
 /** The forwarding member's door service. The visitor sends a framed PeerId, gets one byte back, then is forwarded. */
 export const forwardService = '/potluck/forward/1'
 /** The protocol from the forwarding member to the target peer, which passes the stream to `Door.receive`. */
 export const forwardedProtocol = '/potluck/forwarded/1'
+
+export const forwardGuestService = '/potluck/forward-guest/1'
+/** Like `forwardedProtocol`, but the target first gets the guest's site as a frame, and answers with one byte. */
+const forwardedGuestProtocol = '/potluck/forwarded-guest/1'
+
+const goAhead = (): Uint8Array[] => [Uint8Array.of(1)]
 
 interface ForwardDeps {
   node: Libp2p
@@ -25,54 +32,141 @@ interface ForwardDeps {
   clock: Clock
 }
 
-/** Starts forwarding. Returns a function that stops it. */
+interface GuestTerms {
+  rateLimit: Pick<RelayRateLimit, 'take'>
+  relaysFor: (peer: PeerId) => boolean
+}
+
+/** Starts forwarding machines that join. Returns a function that stops it. */
 export function forwardVisitors({ node, network, door, clock }: ForwardDeps): () => void {
-  const targets = new Set<PeerId>()
-  let close: (() => void) | undefined
+  const isTarget = (peer: PeerId): boolean => network.speaks(peer, forwardedProtocol)
   let underWay = 0
+
   const forward = async (visitor: Channel, accept: () => void, signal: AbortSignal): Promise<void> => {
-    const request = await new ByteReader((options) => visitor.read(options)).frame(doorLimits.peerBytesMax, { signal })
-    const peer = Buffer.from(request ?? []).toString() as PeerId
+    const peer = (await readText(visitor, signal)) as PeerId
     if (!targets.has(peer) || underWay >= doorLimits.forwardedMax) return
     accept()
+
     underWay++
     try {
-      await join(visitor, await network.open(peer, [forwardedProtocol], { signal }), signal)
+      await join(visitor, await network.open(peer, [forwardedProtocol], { signal }), { clock, signal })
     } finally {
       underWay--
     }
   }
+
+  const handler: DoorHandler = (visitor, accept) =>
+    withDeadline(clock, doorLimits.forwardMs, 'forwarding', (signal) => forward(visitor, accept, signal))
+  const { targets, stop } = offerWhileNeeded(node, isTarget, () => door.handle(forwardService, handler))
+  return stop
+}
+
+/** Like `forwardVisitors`, for guests. A visit has no deadline here, because its target drops idle and refused guests. */
+export function forwardGuests({ node, network, door, clock }: ForwardDeps, terms: GuestTerms): () => void {
+  const isTarget = (peer: PeerId): boolean => terms.relaysFor(peer) && network.speaks(peer, forwardedGuestProtocol)
+
+  const forward: DoorHandler = async (guest, accept, site) => {
+    const signal = guest.gone
+    const peer = (await readText(guest, signal)) as PeerId
+    if (!targets.has(peer)) return
+
+    const target = await network.open(peer, [forwardedGuestProtocol], { signal })
+    try {
+      await target.write([frameOf([Buffer.from(site)])], { signal })
+      await target.read({ signal })
+      accept()
+    } catch (error) {
+      target.abort(error as Error)
+      throw error
+    }
+
+    // A slow guest must neither time out, nor fill the connection that all guests of the target share.
+    for (const channel of [guest, target]) channel.followReader?.()
+    await join(guest, target, { clock, rateLimit: terms.rateLimit, signal: AbortSignal.any([signal, target.gone]) })
+  }
+
+  const offer = (): (() => void) => door.handle(forwardGuestService, forward, { isForGuests: true })
+  const { targets, stop } = offerWhileNeeded(node, isTarget, offer)
+  return stop
+}
+
+/** Lets the peers that this one `trusts` forward guests to this peer's door. Returns a function that stops it. */
+export function receiveGuests(
+  { network, door }: { network: Pick<Network, 'handle'>; door: Pick<Door, 'receive'> },
+  { clock, trusts }: { clock: Clock; trusts: (peer: PeerId) => boolean },
+): Promise<() => Promise<void>> {
+  return network.handle(forwardedGuestProtocol, { streamsMax: doorLimits.guestsMax }, async (channel) => {
+    if (!trusts(channel.peer))
+      throw new NetError('PROTOCOL_UNSUPPORTED', 'only its own hubs forward guests to this peer')
+
+    const site = await withDeadline(clock, doorLimits.acceptMs, 'forwarding', (signal) => readText(channel, signal))
+    await channel.write(goAhead())
+
+    channel.followReader?.()
+    await door.receive(channel, site)
+  })
+}
+
+/** Keeps a service open while some connected peer is a target. `offer` returns the function that closes it. */
+function offerWhileNeeded(
+  node: Libp2p,
+  isTarget: (peer: PeerId) => boolean,
+  offer: () => () => void,
+): { targets: ReadonlySet<PeerId>; stop: () => void } {
+  const targets = new Set<PeerId>()
+  let close: (() => void) | undefined
+
   const update = (id: { toString(): string }): void => {
     const peer = plainPeerId(id)
-    if (network.speaks(peer, forwardedProtocol)) targets.add(peer)
+    if (isTarget(peer)) targets.add(peer)
     else targets.delete(peer)
-    if (targets.size > 0)
-      close ??= door.handle(forwardService, (visitor, accept) =>
-        withDeadline(clock, doorLimits.forwardMs, 'forwarding', (signal) => forward(visitor, accept, signal)),
-      )
+
+    if (targets.size > 0) close ??= offer()
     else {
       close?.()
       close = undefined
     }
   }
-  const stop = new AbortController()
-  node.addEventListener('peer:identify', ({ detail }) => update(detail.peerId), { signal: stop.signal })
-  node.addEventListener('peer:disconnect', ({ detail }) => update(detail), { signal: stop.signal })
-  return () => {
-    stop.abort()
+
+  const listening = new AbortController()
+  node.addEventListener('peer:identify', ({ detail }) => update(detail.peerId), { signal: listening.signal })
+  node.addEventListener('peer:disconnect', ({ detail }) => update(detail), { signal: listening.signal })
+  for (const peer of node.getPeers()) update(peer)
+
+  const stop = (): void => {
+    listening.abort()
     close?.()
   }
+  return { targets, stop }
 }
 
-async function join(visitor: Channel, target: Channel, signal: AbortSignal): Promise<void> {
+async function readText(channel: Channel, signal: AbortSignal): Promise<string> {
+  const frame = await new ByteReader((options) => channel.read(options)).frame(doorLimits.peerBytesMax, { signal })
+  return Buffer.from(frame ?? []).toString()
+}
+
+async function join(
+  visitor: Channel,
+  target: Channel,
+  { clock, rateLimit, signal }: { clock: Clock; rateLimit?: GuestTerms['rateLimit']; signal: AbortSignal },
+): Promise<void> {
   const copy = async (from: Channel, to: Channel): Promise<void> => {
     for (let pieces = await from.read({ signal }); pieces; pieces = await from.read({ signal }))
-      await to.write(pieces, { signal })
+      for (const part of inParts(pieces, () => doorLimits.forwardedBytesMax)) {
+        await rateLimit?.take(
+          part.reduce((sum, { byteLength }) => sum + byteLength, 0),
+          { signal },
+        )
+        await to.write(part, { signal })
+      }
     await to.close({ signal })
   }
+
   try {
-    await visitor.write([Uint8Array.of(1)], { signal })
-    await Promise.all([copy(visitor, target), copy(target, visitor)])
+    await visitor.write(goAhead(), { signal })
+    const directions = [copy(visitor, target), copy(target, visitor)]
+    await Promise.race(directions)
+    await withDeadline(clock, doorLimits.forwardMs, 'ending a visit', () => Promise.all(directions))
   } catch (error) {
     target.abort(error as Error)
     throw error

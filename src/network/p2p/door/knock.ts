@@ -72,7 +72,7 @@ export async function knock({ clock, log }: { clock: Clock; log: Log }, options:
  */
 export async function knockThrough(
   deps: { clock: Clock; log: Log },
-  { peer, ...options }: KnockOptions & { peer: PeerId },
+  { peer, route = forwardService, ...options }: KnockOptions & { peer: PeerId; route?: string },
 ): Promise<Channel> {
   const { clock } = deps
   for (let tries = 1; ; tries++) {
@@ -80,10 +80,11 @@ export async function knockThrough(
     const open = async (signal: AbortSignal): Promise<Channel> => {
       await askToForward(outer!, peer, signal)
       isForwarded = true
+      outer!.followReader?.()
       return await openChannel(new Tunnel(outer!, 'outbound'), { ...options, clock, signal }, peer)
     }
     try {
-      outer = await knock(deps, { ...options, service: forwardService })
+      outer = await knock(deps, { ...options, service: route })
       return await withDeadline(clock, doorLimits.knockMs, 'connecting through another member', open, options)
     } catch (error) {
       outer?.abort(error as Error)

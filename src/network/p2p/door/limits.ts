@@ -3,9 +3,18 @@
 
 export const doorLimits = {
   /** Visitors that no handler has accepted yet. One more evicts the oldest from the busiest network (`siteOf`). */
-  waitingMax: 16,
+  waitingMax: 64,
   /** Accepted visitors at a time. Each may have a full stream window in memory. */
   acceptedMax: 8,
+  /**
+   * Connections of guests at a time, served or forwarded. They do not count towards `acceptedMax`, so they cannot block
+   * a join or a recovery. A guest has up to two.
+   */
+  guestsMax: 128,
+  /** The part of `guestsMax` that one network can take: enough for a classroom. */
+  guestsPerSite: 64,
+  /** The largest part that is forwarded at once. Under a rate limit, every visitor then keeps receiving something. */
+  forwardedBytesMax: 32 * 1024,
   /**
    * Timeout from a visitor's first byte until a handler accepts it. Long enough for a handshake and one request over a
    * slow link.
@@ -18,11 +27,11 @@ export const doorLimits = {
    * a recovery key.
    */
   forwardedMax: 4,
-  /** Timeout for a whole forwarded visit. The target's door drops a visitor without a valid ticket much sooner. */
+  /** Timeout for a whole forwarded visit. The target's door drops a visitor without a valid invite much sooner. */
   forwardMs: 90_000,
   /**
    * How often a visitor tries to be forwarded. The first try may be too early: members start forwarding to an admin
-   * only a moment after it issues its first ticket.
+   * only a moment after it issues its first invite.
    */
   forwardTries: 3,
   forwardRetryMs: 1_500,

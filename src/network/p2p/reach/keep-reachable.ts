@@ -40,8 +40,9 @@ export interface ReachOptions {
 
 export interface Reachable {
   reach(): Reach
-  /** Bytes per second that this peer relays from now on; 0 is no limit. */
-  limitRelaying(bytesPerSecond: number): void
+  rateLimit: RelayRateLimit
+  /** Whether this peer relays content for that one. */
+  relaysFor(peer: PeerId): boolean
   /** The status of this peer's relay server. */
   relaying(): RelayStatus
   /**
@@ -126,9 +127,8 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
   const relayPeers = () => [...circuit.reservations.keys(), ...relay.reservedPeers()]
   return {
     reach,
-    limitRelaying: (bytesPerSecond) => {
-      rateLimit.bytesPerSecond = bytesPerSecond
-    },
+    rateLimit,
+    relaysFor: (peer) => isTrusted(options, peer),
     relaying: () => relay.status(),
     relayPeers,
     hubsChanged: () => reservations.wake(),
@@ -203,6 +203,10 @@ function mappedOf(components: ReachableDeps['components']): Multiaddr[] {
   return all.filter(({ type }) => type === 'ip-mapping').map(({ multiaddr }) => multiaddr)
 }
 
+function isTrusted({ private: isPrivate, relayPeers = [] }: Options, peer: string): boolean {
+  return isPrivate || relayPeers.includes('all') || relayPeers.includes(peer)
+}
+
 function relayServerOf(
   { components, node, clock, log }: ReachableDeps,
   options: Options,
@@ -211,8 +215,7 @@ function relayServerOf(
   const { registrar, connectionManager } = components
   const addresses = () => node.getMultiaddrs().filter((address) => relayOfAddress(address) === undefined)
   const trusted = { ...memberTerms, circuitsMax: options.relayConnections ?? memberTerms.circuitsMax }
-  const named = new Set(options.relayPeers)
-  const terms: TermsOf = (peer) => (options.private || named.has('all') || named.has(peer) ? trusted : strangerTerms)
+  const terms: TermsOf = (peer) => (isTrusted(options, peer) ? trusted : strangerTerms)
   return new RelayServer({ registrar, connectionManager, addresses, rateLimit, clock, log }, terms)
 }
 

@@ -1,15 +1,18 @@
 // Encodes and decodes invites. An invite is `potluck1-` (`potluckhub1-` for a hub), then base64url of dag-cbor and a
 // checksum, so that a damaged invite is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token
 // in place of the secret.
-import { createHash } from 'node:crypto'
+
 import * as dagCbor from '@ipld/dag-cbor'
 import * as inviteAdvice from '../../../advice/invites.ts'
+import * as ticketAdvice from '../../../advice/tickets.ts'
 import { isLoopback } from '../../../core/address.ts'
+import { hasTicket, withoutMarkup } from '../../../core/input/pasted-message.ts'
 import { limits } from '../../../core/limits.ts'
 import { isRendezvous } from '../../../core/rendezvous.ts'
 import { type Role, roles } from '../../../core/rights.ts'
 import { exactBytes, list, map, maybe, message, text, word } from '../../../core/shapes.ts'
 import { NetError } from '../errors.ts'
+import { bodyAtStart, withChecksum } from './checked-text.ts'
 import { secretBytes } from './keys.ts'
 import { rotationLimits } from './limits.ts'
 
@@ -52,7 +55,7 @@ export const grantCharacters = 6
 /** Folders per ticket. Each lengthens the invite, and adds two ledger statements while the new machine waits. */
 export const grantsMax = 100
 export const tokenBytes = 16
-const checksumBytes = 4
+const domain = 'potluck invite'
 
 const refuse = (what: string): NetError => invalid(`this invite was made by another program: it has ${what}`)
 const addressList = list(
@@ -116,7 +119,7 @@ export function encodeInvite({ key, generation, addresses, zone, further = [] }:
 }
 
 function textOfBody(body: Uint8Array): string {
-  const text = Buffer.concat([body, checksumOf(body)]).toString('base64url')
+  const text = withChecksum(body, domain)
   if (text.length > rotationLimits.inviteCharactersMax)
     throw invalid("this machine's addresses are too long for an invite")
   return text
@@ -135,6 +138,7 @@ export function decodeInvite(message: string): Invite | Ticket {
     if (version !== '1') throw invalid(`this invite has format version ${version}: update potluck on this machine`)
     return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
   })
+  if (!first && hasTicket(text)) throw invalid(ticketAdvice.notAnInvite)
   if (!first)
     throw invalid(`this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; ${inviteAdvice.print}`)
   if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
@@ -146,39 +150,12 @@ const lineOf = (invite: Invite | Ticket): string => ('token' in invite ? encodeT
 const tooLong = 'this text is too long to be an invite'
 const several = 'this text has several invites: paste only the one to use'
 
-/** Removes quoted-printable breaks, HTML, invisible characters and quote marks such as `> ` and `Anna> `. */
-function withoutMarkup(message: string): string {
-  return message
-    .replace(/=\r?\n|<wbr ?\/?>|&shy;|\p{Cf}/gu, '')
-    .replace(/<\/?(br|p|div|span|code|pre|blockquote)\b[^<>]*>|&(gt|lt|nbsp|quot);|[=%](20|0A|0D|3E)|\\r\\n|\\n/g, '\n')
-    .replace(/^[ \t]*(\p{L}{1,12}> (?=[\w-])|[>|][>| ]*)/gmu, '')
-}
-
-/**
- * Joins pieces of base64url until the checksum matches, which also shows where the invite ends and other text begins.
- */
 function findBody(text: string): Uint8Array {
   if (/^[\w-]*/.exec(text)![0].length > rotationLimits.inviteCharactersMax) throw invalid(tooLong)
-  // Typography turns `-` or `--` into a dash, and some programs add a hyphen where they wrap a line.
-  const repairs = [text.replace(/—/g, '--'), text.replace(/[–—]/g, '--'), text, text.replace(/-[\r\n]/g, '\n')]
-  for (const repaired of new Set(repairs)) {
-    let joined = ''
-    for (const [piece] of repaired.replace(/[\p{Pd}−]/gu, '-').matchAll(/[\w-]+/g)) {
-      joined += piece
-      if (joined.length > rotationLimits.inviteCharactersMax) break
-      const body = checkedBody(joined)
-      if (body) return body
-    }
-  }
-  throw invalid('this invite is damaged or not complete: copy all of it again, or send it as a file')
-}
 
-function checkedBody(text: string): Uint8Array | undefined {
-  const bytes = Buffer.from(text, 'base64url')
-  const body = new Uint8Array(bytes.subarray(0, -checksumBytes))
-  // Node's decoder ignores the unused bits of the last character. Encode again and compare, to detect damage there.
-  const whole = bytes.toString('base64url') === text && bytes.byteLength > checksumBytes
-  return whole && checksumOf(body).equals(bytes.subarray(-checksumBytes)) ? body : undefined
+  const body = bodyAtStart(text, domain)
+  if (!body) throw invalid('this invite is damaged or not complete: copy all of it again, or send it as a file')
+  return body
 }
 
 function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
@@ -197,10 +174,6 @@ function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
     ...(typeof zone === 'string' && { zone }),
     ...(further !== undefined && { further: addressList.read(further, refuse) }),
   }
-}
-
-function checksumOf(body: Uint8Array): Buffer {
-  return createHash('sha256').update('potluck invite').update(body).digest().subarray(0, checksumBytes)
 }
 
 function invalid(sentence: string): NetError {

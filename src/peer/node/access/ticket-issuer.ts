@@ -73,7 +73,7 @@ export class TicketIssuer implements AsyncDisposable {
   static async open(deps: TicketIssuerDeps): Promise<TicketIssuer> {
     const issuer = new TicketIssuer(deps)
     // A full disk must not keep the peer from starting.
-    await issuer.#store.prune(issuer.#state).catch(logged(deps.log, 'delete expired tickets'))
+    await issuer.#store.prune(issuer.#state).catch(logged(deps.log, 'delete expired invites'))
     if (issuer.#store.count > 0) await issuer.#serve()
     return issuer
   }
@@ -143,7 +143,7 @@ export class TicketIssuer implements AsyncDisposable {
     const { clock, host, members } = this.#deps
     const reader = new ByteReader((options) => channel.read(options))
     const read = (signal: AbortSignal) => reader.frame(ticketLimits.requestBytesMax, { signal })
-    const request = await withDeadline(clock, times.callMs, 'reading a ticket', read)
+    const request = await withDeadline(clock, times.callMs, 'reading an invite', read)
     const { token, peer, signature } = redeemRequests.decode(request ?? new Uint8Array(0))
     const isKnown = this.#store.get(token) && host.signer.verify(peer, redemptionBytes(members.self, token), signature)
     const answer = isKnown ? await this.#inTurn(() => this.#redeem(token, peer, accept)) : refused('unknown')

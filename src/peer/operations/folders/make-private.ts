@@ -1,11 +1,13 @@
 // `folder set NAME --private`: the checks before a plain folder is made private, and what the user has to confirm.
 // src/folders/conversion does the work.
+
 import * as commands from '../../../advice/commands.ts'
 import type { Affected, Converted } from '../../../api/folder-conversion.ts'
 import type { PeerKeys } from '../../../api/operations.ts'
 import { sleep } from '../../../base/clock.ts'
 import { CodedError, sentenceOf } from '../../../base/errors.ts'
 import { keyOfBlock } from '../../../core/block.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { times } from '../../../core/times.ts'
@@ -20,6 +22,7 @@ import type { Components } from '../../node/assemble.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import { linksAt, type PlainLink } from '../../node/link-lists.ts'
 import type { OnlineDeps } from '../../node/online.ts'
+import { listRecords, publicationOf } from '../../publishing/record.ts'
 import { type AccessDeps, ownRecoveryKey } from './access.ts'
 import { requireFlag } from './arguments.ts'
 import { lockedOf } from './locked.ts'
@@ -136,7 +139,18 @@ async function affectedBy(
   const links = (await linksInto(deps, folder, all, signal)).map(
     ({ ref, shown, peerId }): Affected => ({ kind: shown ? 'link' : 'upload link', name: ref, peerId }),
   )
-  return { affected: [...keys, ...links], unasked: members.filter((_, at) => !answers[at]) }
+
+  const records = acceptPartial(await listRecords(components.records, { signal }))
+  const published = records.flatMap((found) => publicationOf(found, components.ledger) ?? [])
+  const exposing = await linksInto(
+    deps,
+    folder,
+    published.map(({ ref, cid }) => ({ ref, shown: cid })),
+    signal,
+  )
+  const publications = exposing.map(({ shown }): Affected => ({ kind: 'publication', name: shown.toString() }))
+
+  return { affected: [...keys, ...links, ...publications], unasked: members.filter((_, at) => !answers[at]) }
 }
 
 /** The links whose REF is in the folder, and the links that expose some of its content under another REF. */

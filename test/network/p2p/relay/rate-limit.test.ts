@@ -52,3 +52,15 @@ test('a new rate applies to the next caller, however long earlier ones still wai
   assert.equal(clock.monotonicMs() - startMs, 900)
   await clock.until(before)
 })
+
+test('twenty guests delay a member as one would', async () => {
+  const clock = new VirtualClock()
+  const limit = new RelayRateLimit({ clock }, { bytesPerSecond: 10_000 })
+
+  const guests = Array.from({ length: 20 }, () => limit.forGuests.take(10_000))
+  await clock.until(guests[0].then(() => limit.take(10_000)))
+  assert.ok(clock.monotonicMs() <= 3_000)
+
+  await clock.until(Promise.all(guests))
+  assert.ok(clock.monotonicMs() >= 20_000)
+})

@@ -1,0 +1,38 @@
+// Operations on public content: fixed DAGs that the cluster pins, and that members serve to the open network.
+import { byRef } from './content.ts'
+import { operation, positional } from './operation.ts'
+import { list, object, optional, type TypeOf, text } from './schema.ts'
+
+const published = object({
+  cid: text(),
+  ref: text('the published REF, as given'),
+  since: text('ISO 8601'),
+  servers: list(text(), 'the peer IDs of the members that serve it now'),
+  addresses: list(text(), 'the multiaddrs of those members in the open network, with their public peer IDs'),
+  note: optional(text('why no member serves it, or why others may not find it')),
+})
+export type Published = TypeOf<typeof published>
+
+export const publishingOperations = {
+  publish: operation({
+    path: 'publish',
+    summary: 'Pin the current CID of a REF, and serve it to the open network; those who fetch it can keep it for good',
+    allows: 'manage',
+    positional: byRef,
+    result: published,
+  }),
+  publishList: operation({
+    path: 'publish/ls',
+    summary: 'List the published content',
+    allows: 'read',
+    gives: 'many',
+    result: published,
+  }),
+  unpublish: operation({
+    path: 'unpublish',
+    summary: 'Stop serving published content; it stays pinned',
+    allows: 'manage',
+    positional: positional<[cid: string]>({ cid: text() }),
+    result: object({ cid: text(), note: optional(text('the members that may still serve it')) }),
+  }),
+}

@@ -1,0 +1,80 @@
+// Operations with tickets, which give another person's potluck one file or directory and nothing else. `get` fetches a
+// ticket, and `link` makes a lasting one.
+import { reaches } from './links.ts'
+import { type OptionsOf, operation, positional } from './operation.ts'
+import { count, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
+
+const source = path("a file or directory on the peer's machine")
+const ignored = count("files and directories left out because a shared folder ignores them, or they are potluck's own")
+
+const sent = object({
+  ticket: text('lets anybody who has it fetch this content'),
+  cid: text(),
+  size: count('content bytes'),
+  files: count(),
+  ignored,
+  skipped: count('sockets, pipes, devices, and entries whose names are not UTF-8'),
+  opens: word(reaches, 'from where the ticket works: this machine, its local network or anywhere'),
+  note: text('the same for people, with what was tested'),
+})
+export type Sent = TypeOf<typeof sent>
+
+const uploaded = object({
+  files: count('including those of an interrupted attempt'),
+  size: count('bytes sent by this call'),
+  ignored,
+  refused: list(text(), 'the paths that a link does not take, such as hidden files and symbolic links'),
+})
+export type Uploaded = TypeOf<typeof uploaded>
+
+const follow = object({
+  path: text(),
+  cid: nullable(text(), 'the version in the directory; null before the first is complete'),
+  updated: nullable(text(), 'when that version was written, ISO 8601'),
+  state: word(['current', 'updating', 'waiting', 'ended', 'unchecked'], "the result of this peer's last check"),
+  checked: optional(text('when it was found current, ISO 8601')),
+  why: optional(text('why it waits or has ended')),
+})
+export type FollowInfo = TypeOf<typeof follow>
+
+export const ticketOperations = {
+  send: operation({
+    path: 'send',
+    summary: 'Give a ticket for a path, and serve it until the call ends; nothing is stored, pinned or replicated',
+    allows: 'write',
+    positional: positional<[path: string]>({ path: source }),
+    options: {
+      expiresMs: optional(quantity('future', 'when the ticket and the call end, milliseconds since 1970')),
+      password: optional(text('password that guests must give')),
+    },
+    gives: 'watch',
+    result: sent,
+  }),
+  sendTo: operation({
+    path: 'send/to',
+    summary: "Add files to another person's folder, with the ticket of an upload link",
+    allows: 'write',
+    positional: positional<[path: string, ticket: string]>({ path: source, ticket: text() }),
+    options: { password: optional(text("the link's password")) },
+    result: uploaded,
+  }),
+  follows: {
+    list: operation({
+      path: 'follow/ls',
+      summary: 'List the directories that follow a ticket',
+      allows: 'read',
+      gives: 'many',
+      result: follow,
+    }),
+    remove: operation({
+      path: 'follow/rm',
+      summary: 'Stop following; the files stay',
+      allows: 'write',
+      positional: positional<[path: string]>({ path: path('the followed directory') }),
+      result: object({ path: text() }),
+    }),
+  },
+}
+
+export type SendOptions = OptionsOf<typeof ticketOperations.send>
+export type UploadOptions = OptionsOf<typeof ticketOperations.sendTo>

@@ -1,0 +1,76 @@
+// `potluck get TICKET`. The command is the guest itself, so it needs no peer. Only following is passed to a running one.
+import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
+import type { GetOptions } from '../../api/content.ts'
+import { sleep } from '../../base/clock.ts'
+import { countingLog } from '../../base/failures.ts'
+import { silentLog } from '../../base/log.ts'
+import { nodesIn } from '../../core/rendezvous.ts'
+import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { countBuffersAsHeap } from '../../peer/node/heap.ts'
+import { Follows } from '../../peer/tickets/follow/follows.ts'
+import { getByTicket } from '../../peer/tickets/guest/get.ts'
+import { type GuestDeps, guestDepsOf } from '../../peer/tickets/guest/visit.ts'
+import { passwordFlag } from '../ask.ts'
+import type { Context } from '../context.ts'
+import { maxSizeOf } from '../pin-text.ts'
+import { targetAt } from '../target.ts'
+import { reportGot } from './got-text.ts'
+
+export async function getTicket(context: Context, ticket: string, flags: Record<string, unknown>): Promise<void> {
+  const { output, signal } = context
+  if (nodesIn(decodeGuestTicket(ticket).addresses))
+    output.say("this ticket may lead through a rendezvous, whose nodes then see this machine's IP address")
+
+  const path = flags.output as string | undefined
+  if (path !== undefined && (await targetAt(path)) !== 'place')
+    throw new NodeError('REQUEST_INVALID', 'a ticket needs a file or directory as output')
+
+  const options = {
+    output: path && resolve(path),
+    overwrite: flags.overwrite === true,
+    delete: flags.delete === true,
+    password: await passwordFlag(flags, signal),
+    ...maxSizeOf(flags),
+    signal,
+    onProgress: output.progress,
+  }
+
+  await context.requireOwner()
+  countBuffersAsHeap()
+  const deps = await guestDepsOf(context.home)
+  if (flags.follow) await follow(context, deps, ticket, options)
+  else await reportGot(output, await getByTicket(deps, ticket, options))
+}
+
+async function follow(context: Context, deps: GuestDeps, ticket: string, options: GetOptions): Promise<void> {
+  const { output, signal } = context
+  const { clock } = deps
+  const log = countingLog({ ...silentLog, info: (text) => output.say(text), warn: (text) => output.warn(text) }, clock)
+
+  // Without a peer, only the time for which this command has run is certain to have passed.
+  const start = { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() }
+  const expiredBeforeMs = (periodMs: number): number => {
+    const beyondMs = clock.monotonicMs() - start.monotonicMs - periodMs
+    return beyondMs > 0 ? Math.min(start.wallMs + beyondMs, clock.nowMs() - periodMs) : Number.NEGATIVE_INFINITY
+  }
+  const follows = new Follows({ ...deps, log, expiredBeforeMs })
+
+  await using peer = await context.peerIfRunning()
+  if (peer) {
+    const path = options.output ?? (await follows.prepare(ticket, options)).path
+    await reportGot(output, await peer.get(ticket, { ...options, output: path, follow: true }))
+    return output.say(`the peer keeps it current; '${commands.followRm(path)}' ends that`)
+  }
+
+  const got = await follows.add(ticket, options)
+  await reportGot(output, got)
+  output.say(
+    await context.adaptAdvice(`following until interrupted; a running peer ('${commands.start()}') continues that`),
+  )
+
+  const follower = follows.followerOf(got.path)
+  for (let step = await follower.step(signal); step.next === 'later'; step = await follower.step(signal))
+    await sleep(clock, step.delayMs, signal)
+}

@@ -1,0 +1,29 @@
+// What `potluck get` prints when it has written its files. It is the same for a REF and for a ticket.
+import type { Got } from '../../api/content.ts'
+import { formatSize, formatTime } from '../../core/units.ts'
+import { type Output, oneLine } from '../output.ts'
+
+export async function reportGot(output: Output, got: Got): Promise<void> {
+  await output.result(got, gotText(got))
+  if (got.removed)
+    output.say(`${got.removed} ${got.removed === 1 ? 'file' : 'files'} removed that the source no longer has`)
+  if (got.foreign?.length) output.say(foreignText(got.foreign))
+  for (const path of got.setAside ?? []) output.say(`your version was kept as ${oneLine(path)}`)
+}
+
+function gotText(got: Got): string {
+  const sources = Object.keys(got.sources).length
+  const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
+  const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
+  const from =
+    sources === 0 ? 'already stored on this machine' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
+  const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
+
+  return `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}`
+}
+
+function foreignText(foreign: readonly string[]): string {
+  const shown = foreign.slice(0, 5).map((path) => `\n  ${oneLine(path)}`)
+  const more = foreign.length > 5 ? `\n  and ${foreign.length - 5} more` : ''
+  return `these files were left alone, since they are not from the source, or were changed here:${shown.join('')}${more}`
+}

@@ -1,0 +1,66 @@
+// `potluck publish` and `unpublish`: manage the content that members serve to the open IPFS network.
+import * as commands from '../../advice/commands.ts'
+import type { Published } from '../../api/publishing.ts'
+import { counted } from '../../core/units.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { define, type OnPeer, onPeer, type Register } from '../define.ts'
+
+export const registerPublish: Register = (parent) => {
+  define(parent, {
+    name: 'publish',
+    args: '[ref]',
+    summary: 'pin a REF as it is now, and serve it to the open IPFS network; those who fetch it can keep it for good',
+    flags: [['--list', 'list the published content, and how many members serve it']],
+    examples: [
+      'potluck config public.listen /ip4/0.0.0.0/tcp/4001     on each member that should serve',
+      'potluck config public.bootstrap public',
+      'potluck publish photos/summer',
+      'potluck publish --list',
+    ],
+    async action(context, [ref], flags) {
+      if ((ref === undefined) !== (flags.list === true))
+        throw new NodeError('REQUEST_INVALID', 'give either a REF to publish, or --list')
+
+      await using peer = await context.runningPeer()
+      const on = { peer, output: context.output, signal: context.signal }
+      await (ref === undefined ? list(on) : publish(on, ref))
+    },
+  })
+
+  define(parent, {
+    name: 'unpublish',
+    args: '<cid>',
+    summary: 'stop serving published content; it stays pinned, and those who have fetched it keep their copies',
+    examples: ['potluck unpublish bafy…'],
+    action: onPeer(async ({ peer, output, signal }, [cid = '']) => {
+      const ended = await peer.unpublish(cid, { signal })
+
+      await output.result(ended, `${ended.cid}  is no longer published`)
+      output.say(`those who have fetched it keep their copies; it stays pinned until '${commands.pinRm(ended.cid)}'`)
+      if (ended.note) output.say(`warning: ${ended.note}`)
+    }),
+  })
+}
+
+async function publish({ peer, output, signal }: OnPeer, ref: string): Promise<void> {
+  const published = await peer.publish(ref, { signal, onProgress: output.progress })
+  const { cid, addresses, note } = published
+
+  await output.result(published, line(published), cid)
+  for (const address of addresses) output.say(`served at ${address}`)
+  output.say(
+    `it cannot be taken back from those who have fetched it; '${commands.unpublish(cid)}' only stops serving it`,
+  )
+  if (note) output.say(`warning: ${note}`)
+}
+
+async function list({ peer, output, signal }: OnPeer): Promise<void> {
+  for await (const published of peer.publishList({ signal })) {
+    await output.result(published, line(published))
+    if (published.note) output.say(`warning: ${published.note}`)
+  }
+}
+
+function line({ cid, ref, since, servers }: Published): string {
+  return `${cid}  ${since.slice(0, 10)}  served by ${counted(servers.length, 'member')}${ref === cid ? '' : `  ${ref}`}`
+}

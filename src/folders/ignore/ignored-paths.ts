@@ -1,0 +1,54 @@
+// Tells which local paths the synchronized directories ignore, without opening their folders. The saved rules and those on
+// the disk both apply, since either may be the newer.
+
+import { join, resolve, sep } from 'node:path'
+import { platform } from '../../base/platform.ts'
+import { describe, readSmall, realPath } from '../../content/files/system/disk.ts'
+import { isWithin } from '../../content/files/write/names.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table } from '../../core/ports.ts'
+import { privateTables } from '../private/tables.ts'
+import { openRows } from '../registry/open-rows.ts'
+import { unreadableRules } from './in-force.ts'
+import { type Ignores, ignoring, rulesText } from './left-out.ts'
+import { MovedPaths } from './moved-paths.ts'
+import { parseRules, ruleFileNames } from './patterns.ts'
+import { ignoreRecordKey } from './records.ts'
+import { readSyncthingRules, syncthingRulesName } from './syncthing.ts'
+
+/** The result takes absolute paths at or below `top`, which must be a real path. Throws FOLDER_PAUSED for unreadable rules. */
+export async function ignoredPaths(folders: Table, top: string): Promise<Ignores> {
+  const all: Ignores[] = []
+
+  for (const table of [folders, ...privateTables(folders)])
+    for (const { id, path } of openRows(table))
+      if (path !== undefined && (isWithin(top, path) || isWithin(path, top))) all.push(await ignoredIn(table, id, path))
+
+  return (path, isFolder) => all.some((ignores) => ignores(path, isFolder))
+}
+
+async function ignoredIn(table: Table, id: string, root: string): Promise<Ignores> {
+  const saved = ignoring(Buffer.from(table.get(ignoreRecordKey(id, 'last-rules')) ?? []).toString())
+  const moved = new MovedPaths(table.get(ignoreRecordKey(id, 'moved-ignores')), async () => {})
+  const present = await rulesOnDisk(root).catch((error: unknown) => Promise.reject(unreadableRules(root, error)))
+  const prefix = join(root, sep)
+
+  return (absolute, isFolder) => {
+    if (!absolute.startsWith(prefix)) return false
+
+    const path = absolute.slice(prefix.length).replaceAll(sep, '/')
+    return saved(path, isFolder) || present(path, isFolder) || moved.has(path)
+  }
+}
+
+async function rulesOnDisk(root: string): Promise<Ignores> {
+  const read = async (name: string): Promise<Uint8Array> =>
+    readSmall(await realPath(resolve(root, name)), limits.folderRulesBytesMax)
+  const exists = async (name: string): Promise<boolean> => (await describe(join(root, name)))?.isDirectory() === false
+
+  const rules: string[] = []
+  for (const name of ruleFileNames) if (await exists(name)) rules.push(parseRules(await read(name)))
+
+  const syncthing = (await exists(syncthingRulesName)) ? await readSyncthingRules(read, platform.name) : undefined
+  return ignoring(rulesText(rules, syncthing))
+}

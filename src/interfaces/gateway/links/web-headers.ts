@@ -1,0 +1,71 @@
+// Decides which headers a hub passes between a visitor and a link's owner. All owners share the hub's origin, so none
+// may get credentials that are meant for another, or send a header that has an effect beyond its own path. Pure.
+import type { IncomingHttpHeaders } from 'node:http'
+import { type HeaderList, headerList } from '../../../peer/links/web-protocol.ts'
+import { common } from './replies.ts'
+
+const requestNames = [
+  'accept',
+  'accept-encoding',
+  'content-length',
+  'content-range',
+  'content-type',
+  'if-none-match',
+  'if-range',
+  'range',
+  'user-agent',
+  'x-forwarded-proto',
+]
+
+const any = /^[ -~]*$/
+
+/** The headers that an owner may send, and their permitted values. */
+const replyValues = new Map([
+  ['accept-ranges', any],
+  ['allow', any],
+  ['cache-control', /^no-store$/],
+  ['content-disposition', any],
+  ['content-encoding', any],
+  ['content-length', /^\d{1,15}$/],
+  ['content-range', any],
+  ['content-security-policy', any],
+  ['content-type', any],
+  ['etag', any],
+  // Only relative paths, so that the hub does not redirect to other sites.
+  ['location', /^(\.|\w+)\/[!-~]*$/],
+  ['retry-after', any],
+  // Without Path and Domain, a cookie applies only below the URL that set it.
+  ['set-cookie', /^potluck-link=\w{1,128}; HttpOnly; SameSite=Lax(; Secure)?$/],
+  ['vary', any],
+])
+
+/** Browsers enforce this as well as the owner's policy. It has no hash of the script, which differs between releases. */
+const hubPolicy =
+  "default-src 'self' data: 'unsafe-inline'; worker-src 'none'; form-action 'self'; frame-ancestors 'self'"
+
+export function headersForOwner(headers: IncomingHttpHeaders): HeaderList {
+  const cookies = headers.cookie?.split(/;\s*/).filter((cookie) => cookie.startsWith('potluck-link='))
+
+  return headerList({
+    ...Object.fromEntries(requestNames.map((name) => [name, headers[name]])),
+    cookie: cookies?.join('; '),
+    authorization: headers.authorization?.match(/^Basic .*/i)?.[0],
+  })
+}
+
+export function headersForVisitor(
+  { status, headers }: { status: number; headers: HeaderList },
+  owner: string,
+): Record<string, string> {
+  const permitted = headers.filter(({ name, value }) => replyValues.get(name)?.test(value))
+  const given = Object.fromEntries(permitted.map(({ name, value }) => [name, value]))
+
+  return {
+    ...common,
+    ...given,
+    'content-security-policy': `${hubPolicy}, ${given['content-security-policy'] ?? 'sandbox'}`,
+    'x-content-type-options': 'nosniff',
+    // A browser repeats a password to every URL of the origin that names the same realm.
+    ...(status === 401 && { 'www-authenticate': `Basic realm="link at ${owner}", charset="UTF-8"` }),
+  }
+}

@@ -1,0 +1,84 @@
+// The owner's end of a web link: answers the requests that a hub passes on. They reach only the link pages, and there
+// only the links that were made for the web.
+import { linkedController } from '../../../base/abort.ts'
+import { BaseError } from '../../../base/errors.ts'
+import { abandoned } from '../../../base/failures.ts'
+import type { Channel } from '../../../core/ports.ts'
+import { headerList, readHead, replyHeads, requestHeads, writeHead } from '../../../peer/links/web-protocol.ts'
+import { gatewayTimes } from '../limits.ts'
+import { Refused, type Reply } from '../reply.ts'
+import { formIn, hasFiles } from './form.ts'
+import { plain } from './replies.ts'
+import { LinkPages, type LinkPagesDeps } from './serve.ts'
+
+export class WebLinkOwner {
+  readonly #clock: LinkPagesDeps['clock']
+  readonly #links: LinkPagesDeps['links']
+  readonly #pages: LinkPages
+
+  constructor(deps: LinkPagesDeps) {
+    this.#clock = deps.clock
+    this.#links = deps.links
+    this.#pages = new LinkPages(deps, { shows: (link) => link.web !== undefined })
+  }
+
+  /** If this throws, the caller must drop the stream, so that the visitor does not take a part for the whole. */
+  async answer(channel: Channel): Promise<void> {
+    const { controller, detach } = linkedController(channel.gone)
+    const late = (): void => controller.abort(new BaseError('TIMED_OUT', 'the reply did not begin in time'))
+    const liftDeadline = this.#clock.timer(gatewayTimes.gatewayMs, late)
+
+    try {
+      await this.#answer(channel, controller.signal, liftDeadline)
+    } finally {
+      liftDeadline()
+      detach()
+    }
+
+    // The hub drops the stream once it has the whole reply, and with it the rest of a refused upload.
+    await channel.close().catch(abandoned)
+  }
+
+  async #answer(channel: Channel, signal: AbortSignal, liftDeadline: () => void): Promise<void> {
+    const { head, body: content } = await readHead(channel, requestHeads, { signal })
+    const { method, url, address } = head
+    const headers = Object.fromEntries(head.headers.map(({ name, value }) => [name, value]))
+
+    let hasBegun = false
+    const begin = async ({ status, headers }: Reply): Promise<void> => {
+      hasBegun = true
+      liftDeadline()
+      await writeHead(channel, replyHeads, { status, headers: headerList(headers) }, { signal })
+    }
+
+    // The head waits for the first piece, so that an early failure gets an error status.
+    const send = async (reply: Reply): Promise<void> => {
+      for await (const piece of method === 'HEAD' ? [] : piecesOf(reply)) {
+        if (!hasBegun) await begin(reply)
+        await channel.write([typeof piece === 'string' ? Buffer.from(piece) : piece], { signal })
+      }
+      if (!hasBegun) await begin(reply)
+    }
+
+    const files = (): AsyncIterable<Uint8Array> => {
+      liftDeadline()
+      return content()
+    }
+
+    try {
+      const body = hasFiles(method, headers['content-type']) ? files : undefined
+      // Without the secret, an unfinished form must not occupy one of the hub's slots.
+      const isKnown = this.#links.find(url.split(/[/?]/)[2] ?? '')?.web !== undefined
+      const form = method === 'POST' && !body && isKnown ? await formIn(content()) : undefined
+      await this.#pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun: () => hasBegun })
+    } catch (error) {
+      if (hasBegun || !(error instanceof Refused)) throw error
+      await send(plain(error.status, error.message))
+    }
+  }
+}
+
+function piecesOf({ body }: Reply): AsyncIterable<Uint8Array | string> | (Uint8Array | string)[] {
+  if (body === undefined) return []
+  return typeof body === 'string' || body instanceof Uint8Array ? [body] : body
+}

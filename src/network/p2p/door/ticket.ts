@@ -1,0 +1,98 @@
+// Encodes and decodes tickets, with which a guest reaches one link at a peer's door. A ticket is `potluckticket1-` and
+// checked text. It does not look like a URL, because a chat program would fetch that for a preview.
+import { multiaddr } from '@multiformats/multiaddr'
+import * as ticketAdvice from '../../../advice/tickets.ts'
+import { hasInvite, ticketStart, withoutMarkup } from '../../../core/input/pasted-message.ts'
+import { limits } from '../../../core/limits.ts'
+import {
+  bytes,
+  cid,
+  count,
+  list,
+  maybe,
+  message,
+  peerId,
+  row,
+  type Shape,
+  type TypeOf,
+  text,
+} from '../../../core/shapes.ts'
+import { parseAddress } from '../addresses.ts'
+import { NetError } from '../errors.ts'
+import { bodyAtStart, withChecksum } from '../secrets/checked-text.ts'
+import { rotationLimits } from '../secrets/limits.ts'
+
+/** A guest dials each address, so a ticket cannot make it probe many hosts. */
+export const ticketAddressesMax = 8
+export const secretText = text('secret', 64)
+
+const domain = 'potluckticket'
+const addressBytes = bytes('address', 1_024)
+
+const address: Shape<string> = {
+  pack: (value) => parseAddress(value).bytes,
+  read(value, refuse) {
+    const packed = addressBytes.read(value, refuse)
+    try {
+      return parseAddress(multiaddr(packed).toString()).toString()
+    } catch {
+      throw refuse('a bad address')
+    }
+  },
+}
+
+const ticket = row('form', {
+  peer: peerId,
+  secret: secretText,
+  /** An address with a peer ID is that of a peer that forwards. One without is the owner's. */
+  addresses: list('list of addresses', address, ticketAddressesMax),
+  /** Set for fixed content. */
+  root: maybe(cid('CID')),
+  /** Only explains a refusal. The owner enforces the expiry. */
+  expiresMs: maybe(count('time')),
+})
+export type GuestTicket = TypeOf<typeof ticket>
+
+const tickets = message(ticket, {
+  refuse: (what) => invalid(`this ticket was made by another program: it has ${what}`),
+})
+
+/** Leaves out the last addresses if the ticket would be too long. */
+export function encodeGuestTicket(given: GuestTicket): string {
+  const body = withChecksum(tickets.encode(given), domain)
+  if (body.length <= rotationLimits.inviteCharactersMax) return `potluckticket1-${body}`
+
+  return encodeGuestTicket({ ...given, addresses: given.addresses.slice(0, -1) })
+}
+
+/** Reads the ticket in a line or a pasted message. Throws TICKET_INVALID. */
+export function decodeGuestTicket(pasted: string): GuestTicket {
+  if (pasted.length > limits.inviteMessageCharactersMax) throw invalid('this text is too long to be a ticket')
+
+  const text = withoutMarkup(pasted)
+  const starts = [...text.matchAll(ticketStart)]
+  if (starts.length > rotationLimits.invitesInMessageMax) throw several()
+
+  const [first, ...others] = starts.map(({ 0: prefix, 1: version, index }) => {
+    if (version !== '1') throw invalid('this ticket has a newer format: update potluck on this machine')
+
+    const body = bodyAtStart(text.slice(index + prefix.length), domain)
+    if (!body) throw invalid('this ticket is damaged or not complete: copy all of it again')
+    if (/^[\w-]+\/\S/.test(text.slice(index + prefix.length)))
+      throw invalid('a ticket takes no path: leave out what follows it')
+    return tickets.decode(body)
+  })
+
+  if (!first && hasInvite(text)) throw invalid(ticketAdvice.notATicket)
+  if (!first) throw invalid("this is not a ticket: a ticket starts with 'potluckticket1-'")
+  if (others.some(({ secret }) => secret !== first.secret)) throw several()
+  return first
+}
+
+function several(): NetError {
+  return invalid('this text has several tickets: paste only the one to use')
+}
+
+function invalid(sentence: string): NetError {
+  return new NetError('TICKET_INVALID', sentence)
+}

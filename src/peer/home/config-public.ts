@@ -1,0 +1,32 @@
+// The settings of the second host, with which a member serves published content. They are part of `configKeys`.
+import { textList } from './config-parsers.ts'
+
+export interface PublicConfig {
+  /** Empty if this machine serves no published content. */
+  readonly 'public.listen': readonly string[]
+  readonly 'public.bootstrap': readonly string[]
+  readonly 'public.announce': readonly string[]
+}
+
+export const publicKeys = {
+  'public.listen': {
+    atOnce: true,
+    fallback: [],
+    explain:
+      'multiaddrs at which this member serves published content to everybody, such as /ip4/0.0.0.0/tcp/4001; it then stores all of that content; empty: off',
+    parse: textList,
+  },
+  'public.bootstrap': {
+    atOnce: true,
+    fallback: [],
+    explain:
+      'with `public.listen`: multiaddrs of the DHT in which published content is announced; `public` selects the well-known IPFS peers',
+    parse: textList,
+  },
+  'public.announce': {
+    atOnce: true,
+    fallback: [],
+    explain: 'multiaddrs to advertise instead of those of `public.listen`, such as /dns4/home.example/tcp/4001',
+    parse: textList,
+  },
+} as const

@@ -1,0 +1,36 @@
+// Describes a stored link to its owner, with the address at which it opens. That is the gateway's, a hub's, or only a ticket.
+import type { LinkInfo } from '../../api/links.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { Link } from './link-table.ts'
+import type { Base, LinkReachability } from './reachability.ts'
+
+/** Undefined if there is no gateway, but some of the links work without one. */
+export async function gatewayBase(
+  opening: LinkReachability,
+  links: readonly Link[],
+  options: Abortable,
+): Promise<Base | undefined> {
+  const someWork = links.some(({ web, ticket }) => web ?? ticket)
+  return someWork && !opening.hasGateway ? undefined : await opening.base(options)
+}
+
+export function infoOf(
+  { secret, ref, name, isFolder, follows, madeMs, expiresMs, password, inbox, web, ticket }: Link,
+  base: Base | undefined,
+): LinkInfo {
+  return {
+    url: !base && ticket ? ticket.text : `${base?.url ?? ''}/link/${secret}`,
+    opens: (base ?? ticket)?.opens ?? 'machine',
+    expires: expiresMs === undefined ? null : new Date(expiresMs).toISOString(),
+    ref,
+    name,
+    type: isFolder ? 'directory' : 'file',
+    follows,
+    ...(web && { web: true }),
+    ...(ticket && { ticket: ticket.text, ticketNote: ticket.note }),
+    password: password !== undefined,
+    made: new Date(madeMs).toISOString(),
+    ...(inbox && { upload: { maxSize: inbox.maxBytes, size: inbox.bytes, files: inbox.files } }),
+    ...(base?.note !== undefined && { note: base.note }),
+  }
+}

@@ -1,0 +1,69 @@
+// Resolves the REF of `publish` to a fixed CID, checks that all its content may be public, and pins it.
+import type { CID } from 'multiformats/cid'
+import type { LongOptions } from '../../api/operation.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
+import { publicationTag } from '../../content/pins/pin.ts'
+import { type Block, impliedBytes, isPrivateBlock } from '../../core/block.ts'
+import type { BlockReader, BlockStore } from '../../core/ports.ts'
+import type { Online } from '../node/online.ts'
+import { defaultLabelOf, type PinningDeps, pinContent } from '../operations/pins.ts'
+import type { Reading, Resolved } from '../operations/reading.ts'
+import type { NameResolvers } from '../operations/refs.ts'
+import { privateContent, publicLinks, storedContents } from './contents.ts'
+
+export interface PublicPinDeps {
+  store: BlockStore
+  reading: Reading
+  pinning: () => PinningDeps
+  needOnline: () => Online
+}
+
+/** Throws REQUEST_INVALID for private content and for a folder's history. */
+export async function pinForPublishing(deps: PublicPinDeps, ref: string, options: LongOptions): Promise<CID> {
+  const { folders } = deps.needOnline()
+  const { resolved, isPlain } = await resolveOrigin(deps, ref, options)
+
+  // A plain folder or pin may have the same file as a private folder. Otherwise a plain block proves nothing: it may
+  // be left over from before its folder was made private.
+  const checked = (cid: CID): CID => {
+    const isInPrivateFolder = !isPlain && !impliedBytes(cid) && folders?.privateWith(cid)
+    if (isPrivateBlock(cid) || isInPrivateFolder) throw privateContent(`${cid}`)
+    return cid
+  }
+
+  return await deps.reading.run(ref, 'publish', { ...options, resolved }, async (content, _resolved, signal) => {
+    // Check each CID before it is fetched, which would reveal it to other members.
+    const reader: BlockReader = { get: async (cid, more) => await content.get(checked(cid), more) }
+    const linksOf = (block: Block): CID[] => publicLinks(block).map(checked)
+
+    const { cid } = await resolvePath(reader, resolved, { signal })
+    await content.fetchDag(checked(cid), { signal, linksOf, copiesReferences: true })
+
+    const { storedBytes: dagBytes } = await storedContents(deps.store, cid, { signal })
+    await pinContent(deps.pinning(), cid, { label: defaultLabelOf(ref) }, { dagBytes, tag: publicationTag, signal })
+    return cid
+  })
+}
+
+/** `isPlain`: the REF starts at a plain folder or at a pin. */
+async function resolveOrigin(
+  { reading, needOnline }: PublicPinDeps,
+  ref: string,
+  { signal }: LongOptions,
+): Promise<{ resolved: Resolved; isPlain: boolean }> {
+  let folderRoot: CID | undefined
+  const restrict = (namers: NameResolvers): NameResolvers => ({
+    ...namers,
+    async folder(name, options) {
+      folderRoot = await namers.folder?.(name, options)
+      return folderRoot
+    },
+  })
+
+  const resolved = await reading.resolve(ref, { isLasting: true, restrict, signal })
+  if (resolved.space || isPrivateBlock(resolved.root)) throw privateContent(`'${ref}'`)
+  if (folderRoot?.equals(resolved.root)) return { resolved, isPlain: true }
+
+  const { ids } = await needOnline().components.pins.requestsOf(resolved.root, { signal })
+  return { resolved, isPlain: ids.length > 0 }
+}

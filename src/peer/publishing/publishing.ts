@@ -1,0 +1,223 @@
+// Published content: the operations, and the life cycle of this member's server. A publication is a pin and a record
+// that only admins may write. A peer that neither publishes nor serves runs no worker and registers no protocol.
+import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
+import type { Peer } from '../../api/operations.ts'
+import type { Published } from '../../api/publishing.ts'
+import { sleep } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
+import { chunksOf } from '../../base/parallel.ts'
+import type { Scope } from '../../base/scope.ts'
+import { Turns } from '../../base/turns.ts'
+import { publicationKey } from '../../content/pins/pin.ts'
+import { parseCid } from '../../core/cid.ts'
+import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
+import { limits } from '../../core/limits.ts'
+import type { Member } from '../../core/member.ts'
+import type { Calls } from '../../core/ports.ts'
+import { may } from '../../core/rights.ts'
+import { timeOf } from '../../core/units.ts'
+import { NodeError } from '../home/errors.ts'
+import { requireMember } from '../node/membership.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
+import type { Operations } from '../operations/in-flight.ts'
+import { type PublicPinDeps, pinForPublishing } from './pinning.ts'
+import { listRecords, type Publication, publicationOf, publicationValues } from './record.ts'
+import {
+  type Answer,
+  askedMax,
+  publishingProtocol,
+  type Question,
+  questions,
+  type Report,
+  reports,
+  servingOf,
+  stateOf,
+  unconfirmedNote,
+} from './reports.ts'
+import { hasPublicCopies, PublicServer } from './server.ts'
+
+/** How long a command waits for the servers to follow, before it reports what they are doing. */
+const settleMs = 5_000
+const settlePollMs = 200
+
+interface PublishingDeps extends OnlineDeps, Omit<PublicPinDeps, 'store'> {
+  operations: Operations
+  lifecycle: OnlineLifecycle
+}
+
+export class Publishing {
+  readonly #deps: PublishingDeps
+  /** A server must have closed before the next one takes its port. */
+  readonly #turns = new Turns()
+  #server: PublicServer | undefined
+  #calls: Promise<Calls> | undefined
+
+  constructor(deps: PublishingDeps) {
+    this.#deps = deps
+  }
+
+  async start(scope: Scope): Promise<void> {
+    scope.defer(() => this.#turns.run(() => this.#closeServer()))
+    scope.defer(this.#deps.lifecycle.follow((online) => this.#attach(online)))
+  }
+
+  readonly publish: Peer['publish'] = (given, options = {}) =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { records, ledger } = requireMember(this.#deps.needOnline().components)
+      const cid = await pinForPublishing(this.#deps, given, { onProgress: options.onProgress, signal })
+
+      const key = publicationKey(cid)
+      const found = acceptPartial(await records.get(key, { signal }))
+      const ref = given.slice(0, limits.refCharactersMax).toWellFormed()
+      const value = publicationValues.encode({ cid, ref })
+      const { siblings } = await records.put(key, value, { context: found.context, signal })
+
+      const written = publicationOf({ ...found, siblings }, ledger)
+      const sinceMs = written?.sinceMs ?? this.#deps.clock.nowMs()
+      return infoOf({ cid, ref, sinceMs }, await this.#settle(cid, ['starting', 'unknown', 'fetching'], signal))
+    })
+
+  readonly list: Peer['publishList'] = (options = {}) =>
+    this.#deps.operations.stream(options, (signal) => this.#list(signal))
+
+  readonly unpublish: Peer['unpublish'] = (given, options = {}) =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { records } = requireMember(this.#deps.needOnline().components)
+      const advice = `'${commands.publishList()}' lists the published CIDs`
+      const cid = parseCid(given.trim())
+      if (!cid) throw new NodeError('REQUEST_INVALID', `'${given.slice(0, 80)}' is not a CID; ${advice}`)
+
+      const read = await records.get(publicationKey(cid), { signal })
+      const { key, siblings, context } = acceptPartial(read)
+      if (!siblings.some(({ value }) => value)) {
+        requireConclusive(read)
+        throw new NodeError('REF_NOT_FOUND', `${cid} is not published; ${advice}`)
+      }
+
+      await records.remove(key, { context, signal })
+      return { cid: cid.toString(), ...unconfirmedNote(await this.#settle(cid, ['serving', 'fetching'], signal)) }
+    })
+
+  async *#list(signal: AbortSignal): AsyncGenerator<Published> {
+    const { records, ledger } = requireMember(this.#deps.needOnline().components)
+    const listing = await listRecords(records, { signal })
+    const publications = acceptPartial(listing).flatMap((found) => publicationOf(found, ledger) ?? [])
+
+    for (const some of chunksOf(publications, askedMax)) {
+      const answers = await this.#askAll({ cids: some.map(({ cid }) => cid), hasChanged: false }, signal)
+      yield* some.map((publication, at) => infoOf(publication, answers, at))
+    }
+
+    requireConclusive(listing)
+  }
+
+  /** Asks the members until none is in a `passing` state, or the time is up. */
+  async #settle(cid: CID, passing: ReturnType<typeof stateOf>['kind'][], signal: AbortSignal): Promise<Answer[]> {
+    const { clock } = this.#deps
+    const untilMs = clock.monotonicMs() + settleMs
+
+    for (let round = 0; ; round++) {
+      const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0 }, signal)
+      if (clock.monotonicMs() >= untilMs || !answers.some((one) => passing.includes(stateOf(one).kind))) return answers
+
+      await sleep(clock, settlePollMs, signal)
+    }
+  }
+
+  async #askAll(question: Question, signal: AbortSignal): Promise<Answer[]> {
+    const online = this.#deps.needOnline()
+    const { membership } = online.components.circles.readable
+    const calls = await this.#openCalls(online)
+
+    const ask = async ({ peer, liveness }: Member): Promise<Answer['report']> => {
+      if (peer === membership.self) return await this.#answer(question)
+      if (liveness === 'dead') return { kind: 'silent' }
+
+      try {
+        return reports.decode(await calls.call(peer, questions.encode(question), { signal }))
+      } catch (error) {
+        signal.throwIfAborted()
+        return { kind: codeOf(error) === 'PROTOCOL_UNSUPPORTED' ? 'off' : 'silent' }
+      }
+    }
+
+    const members = membership.members().filter(({ state }) => state !== 'left')
+    return await Promise.all(
+      members.map(async (member) => {
+        const { peer } = member
+        return { peer, name: online.machines.names.get(peer) ?? peer, report: await ask(member) }
+      }),
+    )
+  }
+
+  #answer({ cids, hasChanged }: Question): Promise<Report> {
+    return this.#turns.run(async () => {
+      if (hasChanged) this.#server?.wake()
+
+      return this.#server?.report(cids) ?? { kind: 'off' }
+    })
+  }
+
+  #openCalls({ components }: Online): Promise<Calls> {
+    this.#calls ??= components.openCalls({
+      protocol: publishingProtocol,
+      answer: async (request) => reports.encode(await this.#answer(questions.decode(request))),
+    })
+
+    return this.#calls
+  }
+
+  /** Replaces the server whenever its settings or this machine's role change. The returned function ends that. */
+  #attach(online: Online): () => void {
+    const { lifecycle, store } = this.#deps
+    const { members, ledger } = online.components
+    let applied: string | undefined
+
+    const update = (): void => {
+      const { config } = lifecycle
+      const isMember = members.standing === 'member'
+      const isServing = isMember && config['public.listen'].length > 0 && may(ledger, members.self, 'writeRecords')
+      const addresses = [config['public.listen'], config['public.bootstrap'], config['public.announce']]
+      const wanted = JSON.stringify([isMember, isServing && addresses])
+
+      if (wanted === applied) return
+      applied = wanted
+
+      this.#inTurn(async () => {
+        await this.#closeServer()
+        if (online !== lifecycle.online || !isMember || !(isServing || hasPublicCopies(store))) return
+
+        this.#server = new PublicServer({ ...this.#deps, online, config: () => lifecycle.config }, { isServing })
+        await this.#openCalls(online)
+      })
+    }
+
+    const stops = [lifecycle.changes.add(update), members.onChange(update), ledger.onChange(update)]
+    update()
+
+    return () => {
+      for (const stop of stops) stop()
+      this.#inTurn(() => this.#closeServer())
+
+      // Not in turn, because closing waits for the answers that are queued.
+      this.#calls?.then((calls) => calls[Symbol.asyncDispose]()).catch(logged(this.#deps.log, 'close a protocol'))
+      this.#calls = undefined
+    }
+  }
+
+  #inTurn(change: () => Promise<void>): void {
+    this.#turns.run(change).catch(logged(this.#deps.log, 'start or stop serving published content'))
+  }
+
+  async #closeServer(): Promise<void> {
+    await using _server = this.#server
+    this.#server = undefined
+  }
+}
+
+function infoOf({ cid, ref, sinceMs }: Publication, answers: readonly Answer[], at = 0): Published {
+  return { cid: cid.toString(), ref, since: timeOf(sinceMs), ...servingOf(answers, at) }
+}

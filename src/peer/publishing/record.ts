@@ -1,0 +1,63 @@
+// The record of one publication. Its author and time are those of the signed write.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
+import { parseVersion } from '../../content/records/encoding.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found } from '../../content/records/types.ts'
+import { covers } from '../../content/records/version.ts'
+import { isPrivateBlock } from '../../core/block.ts'
+import { type Concluded, joinReads, mapRead, pagesBelow } from '../../core/inconclusive.ts'
+import { limits } from '../../core/limits.ts'
+import type { Rights } from '../../core/rights.ts'
+import { cid, map, message, text } from '../../core/shapes.ts'
+import { lastDateMs } from '../../core/units.ts'
+import { NodeError } from '../home/errors.ts'
+
+export interface Publication {
+  cid: CID
+  ref: string
+  sinceMs: number
+}
+
+export const publicationValues = message(
+  map('publication', { cid: cid('CID'), ref: text('REF', limits.refCharactersMax) }),
+  { refuse: (what) => new NodeError('REQUEST_INVALID', `a publication has ${what}`) },
+)
+
+/**
+ * Undefined unless the record has a valid value by an admin. Receivers check the author too, but may have accepted the
+ * write before they learned of a change of roles.
+ */
+export function publicationOf({ key, siblings }: Found, rights: Pick<Rights, 'wasAdmin'>): Publication | undefined {
+  for (const { value, author, atMs } of siblings) {
+    if (!value || !rights.wasAdmin(author, atMs)) continue
+
+    try {
+      const { cid, ref } = publicationValues.decode(value)
+      const sinceMs = Math.min(atMs, lastDateMs)
+      if (publicationKey(cid) === key && !isPrivateBlock(cid)) return { cid, ref, sinceMs }
+    } catch {
+      // An unreadable value publishes nothing.
+    }
+  }
+
+  return undefined
+}
+
+/** The records of all publications, including ended ones. */
+export async function listRecords(records: Records, options: Abortable): Promise<Concluded<Found[]>> {
+  const versions: Pick<Records, 'list'> = { list: (prefix, page = {}) => records.listVersions(prefix, page) }
+  const pages = pagesBelow(versions, publicationPrefix, options)
+
+  return joinReads(await Array.fromAsync(pages, (page) => mapRead(page, ({ entries }) => entries)))
+}
+
+/** `found`, unless `known` already includes all its writes. */
+export function laterRecord(known: Found | undefined, found: Found): Found {
+  if (!known) return found
+
+  const { seen } = parseVersion(known.context)
+  const hasNews = [...parseVersion(found.context).seen].some(([store, count]) => !covers(seen, { store, count }))
+  return hasNews ? found : known
+}

@@ -1,0 +1,91 @@
+// The protocol by which a member asks the others what they serve, and the conclusions from their answers. Pure.
+import * as commands from '../../advice/commands.ts'
+import type { Published } from '../../api/publishing.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { cid, flag, list, map, maps, message, sentence, type TypeOf } from '../../core/shapes.ts'
+import { NodeError } from '../home/errors.ts'
+
+export const publishingProtocol = '/potluck/publishing/1.0.0'
+
+/** These three keep an answer far below the size limit of a call. */
+export const askedMax = 100
+export const addressesMax = 16
+const textMax = 400
+
+const why = sentence('reason', textMax)
+const copyState = maps('copy', 'kind', { unknown: {}, fetching: {}, serving: {}, failing: { why } })
+export type CopyState = TypeOf<typeof copyState>
+
+const report = maps('report', 'kind', {
+  off: {},
+  starting: {},
+  failing: { why },
+  listening: {
+    addresses: list('list of addresses', sentence('address', textMax), addressesMax),
+    hasDht: flag,
+    isUnreachable: flag,
+    /** In the order of the question. */
+    copies: list('list of copies', copyState, askedMax),
+  },
+})
+export type Report = TypeOf<typeof report>
+
+const refuse = (what: string): Error => new NodeError('REQUEST_INVALID', `a member sent ${what}`)
+export const reports = message(report, { refuse })
+
+/** `hasChanged`: the sender has just written these records, so the receiver should read them again. */
+const question = map('question', { cids: list('list of CIDs', cid('CID'), askedMax), hasChanged: flag })
+export type Question = TypeOf<typeof question>
+export const questions = message(question, { refuse })
+
+export interface Answer {
+  peer: PeerId
+  name: string
+  report: Report | { kind: 'silent' }
+}
+
+/** What a member does with the CID at this index of the question. */
+export function stateOf({ report }: Answer, at = 0): CopyState | { kind: 'off' | 'starting' | 'silent' } {
+  return report.kind === 'listening' ? (report.copies[at] ?? { kind: 'unknown' }) : report
+}
+
+export function servingOf(answers: readonly Answer[], at = 0): Pick<Published, 'servers' | 'addresses' | 'note'> {
+  const serving = answers.filter((answer) => stateOf(answer, at).kind === 'serving')
+  const hosts = serving.flatMap(({ report }) => (report.kind === 'listening' ? [report] : []))
+  const found = { servers: serving.map(({ peer }) => peer), addresses: hosts.flatMap(({ addresses }) => addresses) }
+
+  if (hosts.length === 0) return { ...found, note: whyUnserved(answers, at) }
+  if (hosts.every(({ isUnreachable }) => isUnreachable))
+    return { ...found, note: 'others cannot connect to the members that serve it; open the port of public.listen' }
+  if (found.addresses.length === 0)
+    return { ...found, note: 'no serving member knows an address at which others reach it; set public.announce there' }
+  if (hosts.some(({ hasDht }) => hasDht)) return found
+
+  const advice = `'${commands.config('public.bootstrap', 'public')}' on a serving member joins the public one`
+  return { ...found, note: `it is served but not announced, because no DHT has been reached; ${advice}` }
+}
+
+function whyUnserved(answers: readonly Answer[], at: number): string {
+  const reasons = answers.flatMap((answer) => {
+    const state = stateOf(answer, at)
+    if (state.kind === 'off') return []
+    if (state.kind === 'silent') return `${answer.name} does not answer`
+    if (state.kind === 'failing') return `${answer.name} has failed (${state.why})`
+
+    return `${answer.name} ${state.kind === 'fetching' ? 'is still fetching it' : 'has not begun yet'}`
+  })
+
+  const kinds = answers.map(({ report }) => report.kind)
+  if (kinds.every((kind) => kind === 'off' || kind === 'silent'))
+    reasons.push(`run '${commands.config('public.listen', '/ip4/0.0.0.0/tcp/4001')}' on a member that others can reach`)
+
+  return `no member ${kinds.includes('silent') ? 'is known to serve' : 'serves'} it: ${reasons.join('; ')}`
+}
+
+/** After `unpublish`: names the members that have not confirmed it. */
+export function unconfirmedNote(answers: readonly Answer[]): { note?: string } {
+  const names = answers.filter((one) => ['serving', 'silent'].includes(stateOf(one).kind)).map(({ name }) => name)
+  if (names.length === 0) return {}
+
+  return { note: `not confirmed by ${names.join(', ')}; a member with public.listen serves it until it learns of this` }
+}

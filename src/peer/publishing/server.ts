@@ -1,0 +1,225 @@
+// Runs on a member with `public.listen`: opens the public host, and serves a copy for each publication in the records.
+// After that setting is cleared, it only releases the copies.
+import type { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../base/errors.ts'
+import { Lru } from '../../base/lru.ts'
+import { Scope } from '../../base/scope.ts'
+import { Slots } from '../../base/slots.ts'
+import { runWorkers, type StepResult, WakeableWorker, WorkerLoop, whileActive } from '../../base/worker.ts'
+import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
+import type { Found } from '../../content/records/types.ts'
+import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
+import type { Config } from '../home/config.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import { openPublicHost, type PublicHost } from './public-host.ts'
+import { laterRecord, listRecords, publicationOf } from './record.ts'
+import { addressesMax, type Report } from './reports.ts'
+import { rootPrefix, ServedCopy, untilWoken } from './served-copy.ts'
+
+/** Changes arrive through a watch. Listings only make up for lost messages. */
+const relistMs = 60_000
+/** Turns a burst of events into few listings. */
+const listRestMs = 1_000
+/** Several, so that one unavailable DAG does not delay the others. */
+const fetchesMax = 4
+/** A record's latest version matters only until every owner has it. */
+const versionsMax = 10_000
+/** The roots of copies that are no longer served, and wait for their release. */
+const endedPrefix = 'unpublished/'
+
+export function hasPublicCopies({ pins }: OnlineDeps['store']): boolean {
+  return [rootPrefix, endedPrefix].some((prefix) => pins.names(prefix).length > 0)
+}
+
+interface ServerDeps extends OnlineDeps {
+  online: Online
+  config: () => Config
+}
+
+interface Served {
+  copy: ServedCopy
+  loop: WorkerLoop
+}
+
+export class PublicServer extends WakeableWorker implements AsyncDisposable {
+  readonly name = 'serving published content'
+  readonly #deps: ServerDeps
+  readonly #isServing: boolean
+  readonly #scope = new Scope()
+  readonly #fetches = new Slots(fetchesMax)
+  /** By record key. */
+  readonly #served = new Map<string, Served>()
+  /** Copies that are hidden, but may still be fetching or announced. */
+  readonly #ending: Served[] = []
+  /** Keeps an outdated answer from reviving a publication. */
+  readonly #latest = new Lru<string, Found>(versionsMax)
+  #host: PublicHost | undefined
+  #failure: string | undefined
+
+  constructor(deps: ServerDeps, { isServing }: { isServing: boolean }) {
+    super()
+    this.#deps = deps
+    this.#isServing = isServing
+
+    this.#scope.defer(() => this.#close())
+    runWorkers(this.#scope, deps, [this])
+    if (!isServing) return
+
+    const { records, ledger } = deps.online.components
+    this.#scope.defer(records.watch(publicationPrefix, (found) => this.#apply(found)))
+    this.#scope.defer(records.onGap((gap) => (gap === 'likely' ? this.wake() : deps.activity?.note())))
+    this.#scope.defer(ledger.onChange(() => this.wake()))
+    this.#scope.defer(deps.store.onLost(() => this.#checkCopies()))
+  }
+
+  status(): string {
+    return `publications: ${this.#served.size}`
+  }
+
+  restMs(): number {
+    return listRestMs
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    if (!this.#isServing) return (await this.#release(signal)) ? untilWoken : whileActive(relistMs)
+
+    this.#host ??= await this.#openHost()
+    await this.#list(signal)
+    await this.#release(signal)
+
+    return whileActive(relistMs)
+  }
+
+  report(cids: readonly CID[]): Report {
+    if (!this.#isServing) return { kind: 'off' }
+    if (!this.#host) return this.#failure ? { kind: 'failing', why: this.#failure } : { kind: 'starting' }
+
+    return {
+      kind: 'listening',
+      addresses: this.#host.network.addresses().slice(0, addressesMax),
+      hasDht: this.#host.dht.size() > 0,
+      isUnreachable: this.#host.reach().kind === 'unreachable',
+      copies: cids.map((cid) => this.#served.get(publicationKey(cid))?.copy.state ?? { kind: 'unknown' }),
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  async #openHost(): Promise<PublicHost> {
+    try {
+      return await openPublicHost(this.#deps, this.#deps.config(), this.#deps.online.components.exchange.throttles)
+    } catch (error) {
+      this.#failure = `public.listen: ${sentenceOf(error)}`
+      throw error
+    }
+  }
+
+  async #list(signal: AbortSignal): Promise<void> {
+    // A publication that arrives during the listing may be missing from it, so note the earlier ones now.
+    const known = [...this.#keptRoots(), ...Array.from(this.#served.values(), ({ copy }) => copy.cid)]
+    const listing = await listRecords(this.#deps.online.components.records, { signal })
+
+    const found = acceptPartial(listing)
+    for (const record of found) this.#apply(record)
+
+    const listed = new Set(found.map(({ key }) => key))
+    for (const cid of known) {
+      const key = publicationKey(cid)
+      if (listed.has(key)) continue
+
+      // While its record's owners are silent, content that was public before a restart stays public.
+      if (!(listing instanceof Inconclusive)) this.#end(key)
+      else if (!this.#latest.get(key)) this.#serve(cid)
+    }
+  }
+
+  #apply(found: Found): void {
+    const latest = laterRecord(this.#latest.get(found.key), found)
+    this.#latest.set(found.key, latest)
+
+    const publication = publicationOf(latest, this.#deps.online.components.ledger)
+    if (publication) this.#serve(publication.cid)
+    else this.#end(found.key)
+  }
+
+  #serve(cid: CID): void {
+    const key = publicationKey(cid)
+    if (!this.#host || this.#served.has(key)) return
+
+    const { online, clock, log } = this.#deps
+    const deps = { ...this.#deps, components: online.components, host: this.#host, fetches: this.#fetches }
+    const copy = new ServedCopy(deps, cid)
+    const loop = new WorkerLoop({ worker: copy, clock, log })
+
+    this.#served.set(key, { copy, loop })
+    loop.start()
+  }
+
+  #end(key: string): void {
+    const served = this.#served.get(key)
+    if (!served) return
+
+    void served.loop.stop()
+    served.copy.hide()
+
+    this.#served.delete(key)
+    this.#ending.push(served)
+    this.wake()
+  }
+
+  /** Withdraws and releases the copies that are not served. False if one has to stay for now. */
+  async #release(signal: AbortSignal): Promise<boolean> {
+    const { store, online } = this.#deps
+    const isServed = (cid: CID): boolean => this.#served.has(publicationKey(cid))
+
+    for (const { copy, loop } of [...this.#ending]) {
+      await loop.stop()
+      if (!isServed(copy.cid)) await this.#host?.announcer.withdraw(copy.cid)
+      this.#ending.shift()
+    }
+
+    // Rename the roots first, so that a restart cannot take them for published ones.
+    for (const cid of this.#keptRoots()) {
+      if (isServed(cid)) continue
+
+      await store.pins.keep(endedPrefix + cid.toV1(), cid, { drops: rootPrefix + cid.toV1() })
+      this.#served.get(publicationKey(cid))?.copy.wake()
+    }
+
+    for (const name of store.pins.names(endedPrefix)) {
+      if (await this.#isLastCopy(store.pins.kept(name)!, signal)) continue
+
+      await store.pins.release([name], { kind: 'cache' })
+      online.collectSoon()
+    }
+
+    return store.pins.names(endedPrefix).length === 0
+  }
+
+  /** True while the content is pinned and no holder has it. Repair then needs this copy. */
+  async #isLastCopy(cid: CID, signal: AbortSignal): Promise<boolean> {
+    const { pins, ledger, members } = this.#deps.online.components
+    if (ledger.roleOf(members.self) === 'storage') return false
+
+    return (await pins.status(cid, { signal }))?.held === 0
+  }
+
+  #keptRoots(): CID[] {
+    const { pins } = this.#deps.store
+
+    return pins.names(rootPrefix).flatMap((name) => pins.kept(name) ?? [])
+  }
+
+  #checkCopies(): void {
+    for (const { copy } of this.#served.values()) copy.wake()
+  }
+
+  async #close(): Promise<void> {
+    for (const key of this.#served.keys()) this.#end(key)
+
+    await Promise.all(this.#ending.map(({ loop }) => loop.stop()))
+    await this.#host?.[Symbol.asyncDispose]()
+  }
+}

@@ -1,0 +1,120 @@
+// Applies staged changes to a followed directory. It only moves files, and never over another one:
+// - A file that is exactly what the owner had goes to the trash, which keeps it for 30 days.
+// - Anything else is the follower's own. It stays, under a new name if the owner's version needs its place.
+import { rm } from 'node:fs/promises'
+import { dirname, join, parse } from 'node:path'
+import { missingBlock } from '../../../base/failures.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import {
+  describe,
+  makeFolders,
+  markAt,
+  moveNew,
+  readFolder,
+  remove,
+  removeFolder,
+  syncPath,
+} from '../../../content/files/system/disk.ts'
+import { followDirectory } from '../../../content/files/write/temporary.ts'
+import { type Change, isOnDisk, type Versions } from './plan.ts'
+import { stagedNameOf, stagingOf } from './stage.ts'
+
+const trashOf = (top: string): string => join(top, followDirectory, 'trash')
+
+/** A name is cut to this many characters before it gets a suffix, so that it fits in 255 bytes. */
+const stemCharactersMax = 50
+
+/** Returns the new paths of the follower's files that were renamed. After a failure it applies the rest, and then throws. */
+export async function applyChanges(versions: Versions, changes: readonly Change[], nowMs: number): Promise<string[]> {
+  const { top, signal } = versions
+  const trash = join(trashOf(top), new Date(nowMs).toISOString().replaceAll(':', '_'))
+  const setAside: string[] = []
+  const failures: unknown[] = []
+
+  for (const change of changes) {
+    signal.throwIfAborted()
+    try {
+      await requireRealParents(top, change.names)
+      await clearOwners(versions, change, trash)
+      if (change.after) setAside.push(...(await place(top, change)))
+    } catch (error) {
+      failures.push(error)
+    }
+  }
+  if (failures.length > 0) throw failures[0]
+
+  // The caller will record the new version, and never look at these paths again.
+  for (const directory of new Set(changes.map(({ names }) => dirname(join(top, ...names)))))
+    if ((await describe(directory))?.isDirectory()) await syncPath(directory)
+
+  await rm(stagingOf(top), { recursive: true, force: true })
+  return setAside
+}
+
+/** On a disk that ignores case, an earlier change may have put a symbolic link in the place of a parent. */
+async function requireRealParents(top: string, names: readonly string[]): Promise<void> {
+  for (let depth = 1; depth < names.length; depth++) {
+    const parent = join(top, ...names.slice(0, depth))
+    if (!(await describe(parent))?.isDirectory())
+      throw new FilesError('FILE_CHANGED', `'${parent}' is no longer a directory`)
+  }
+}
+
+async function clearOwners({ top, stored, signal }: Versions, { names, before }: Change, trash: string): Promise<void> {
+  const path = join(top, ...names)
+  const found = markAt(path)
+  if (!found) return
+  if (found.isFolder) return void (await removeFolder(path))
+
+  for (const cid of before) {
+    const isOwners = await isOnDisk(stored, cid, path, signal).catch(missingBlock)
+    signal.throwIfAborted()
+    if (!isOwners) continue
+
+    const kept = join(trash, ...names)
+    await makeFolders(dirname(kept))
+    if (markAt(path)?.mark === found.mark) await moveNew(path, kept)
+    return
+  }
+}
+
+async function place(top: string, change: Change): Promise<string[]> {
+  const path = join(top, ...change.names)
+  const staged = join(stagingOf(top), stagedNameOf(change))
+  const setAside: string[] = []
+
+  while (!(await moveNew(staged, path))) setAside.push(await renameAsOwn(path))
+  return setAside
+}
+
+async function renameAsOwn(path: string): Promise<string> {
+  const { dir, name, ext } = parse(path)
+  const stem = [...name].slice(0, stemCharactersMax).join('')
+
+  for (let number = 1; ; number++) {
+    const own = join(dir, `${stem} (my version${number > 1 ? ` ${number}` : ''})${ext.slice(0, 10)}`)
+    if (await moveNew(path, own)) return own
+  }
+}
+
+/** Deletes what went to the trash before this time. */
+export async function emptyTrash(top: string, beforeMs: number): Promise<void> {
+  const trash = trashOf(top)
+  if (!(await describe(trash))?.isDirectory()) return
+
+  for (const { name } of (await readFolder(trash)).entries) {
+    const trashedMs = Date.parse(name.replaceAll('_', ':'))
+    if (trashedMs < beforeMs) await removeUnedited(join(trash, name), trashedMs)
+  }
+}
+
+/** A file that was written after it came here has an edit of the follower, for example from a program that had it open. */
+async function removeUnedited(path: string, trashedMs: number): Promise<void> {
+  const stats = await describe(path)
+  if (!stats) return
+
+  if (stats.isDirectory()) {
+    for (const { name } of (await readFolder(path)).entries) await removeUnedited(join(path, name), trashedMs)
+    await removeFolder(path)
+  } else if (Math.floor(stats.mtimeMs) <= trashedMs) await remove(path)
+}

@@ -1,0 +1,162 @@
+// One followed directory, and its stored state: a row and a guest store in `follows/` of the home directory. They are
+// outside the catalog, so that a command can follow without locking the home. Each change holds the store's lock.
+
+import { join } from 'node:path'
+import type { Got } from '../../../api/content.ts'
+import type { LongOptions } from '../../../api/operation.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { describe, makeFolders, readSmall, syncPath } from '../../../content/files/system/disk.ts'
+import { followDirectory, writeWhole } from '../../../content/files/write/temporary.ts'
+import { cid, count, list, map, maybe, message, type TypeOf, text } from '../../../core/shapes.ts'
+import { NodeError } from '../../home/errors.ts'
+import { GuestDownload } from '../guest/download.ts'
+import { type GuestStore, openGuestStore, removeGuestStore } from '../guest/guest-store.ts'
+import { type GuestDeps, Visit } from '../guest/visit.ts'
+import { guestLimits } from '../limits.ts'
+import { applyChanges, emptyTrash } from './apply.ts'
+import { Originals } from './originals.ts'
+import { changesBelow } from './plan.ts'
+import { stageChanges } from './stage.ts'
+
+const rowBytesMax = 64 * 1024
+const anyText = text('text', rowBytesMax)
+
+const followRow = map('followed link', {
+  path: anyText,
+  ticket: anyText,
+  password: maybe(anyText),
+  /** The owner and the title of the link. A new ticket with the same source continues where the old one ended. */
+  source: anyText,
+  /** The version in the directory, followed by those of updates that were interrupted since. */
+  bases: list('list of versions', maybe(cid('CID')), guestLimits.basesMax),
+  updatedMs: maybe(count('time')),
+})
+export type FollowRow = TypeOf<typeof followRow>
+
+const rows = message(followRow, {
+  refuse: (what) => new NodeError('HOME_INVALID', `the state of a followed directory has ${what}`),
+})
+
+type UpdateOptions = LongOptions & { repairs?: boolean }
+
+export class Followed {
+  readonly #deps: GuestDeps
+  readonly #directory: string
+
+  constructor(deps: GuestDeps, directory: string) {
+    this.#deps = deps
+    this.#directory = directory
+  }
+
+  /** Undefined if the directory is not followed. */
+  async row(): Promise<FollowRow | undefined> {
+    return (await describe(this.#rowPath)) && rows.decode(await readSmall(this.#rowPath, rowBytesMax))
+  }
+
+  async begin(given: Omit<FollowRow, 'bases' | 'updatedMs'>, options: Abortable): Promise<void> {
+    await using _locked = await openGuestStore(this.#deps, this.#directory, options)
+    const marker = join(given.path, followDirectory)
+    const earlier = await this.row()
+    const continues = earlier?.source === given.source && (await describe(marker)) !== undefined
+
+    await makeFolders(given.path)
+    await this.#save(continues ? { ...earlier, ...given } : { ...given, bases: [undefined], updatedMs: undefined })
+    await makeFolders(marker)
+  }
+
+  /** Brings the directory up to date. It writes nothing, and returns undefined, if there is nothing to do. */
+  async update(options: UpdateOptions): Promise<Got | undefined> {
+    const { path, ticket, password, bases } = await this.#needRow()
+    const marker = join(path, followDirectory)
+    if (!(await describe(marker))?.isDirectory())
+      throw new FilesError('NOT_FOUND_PATH', `'${marker}' is missing: mount its disk, or follow the ticket again`)
+
+    using visit = new Visit(this.#deps, ticket, password)
+    const { dialog, shown } = await visit.look(options)
+    if (!options.repairs && bases.every((base) => shown.root.equals(base))) return undefined
+
+    await using opened = await openGuestStore(this.#deps, this.#directory, options)
+    // Another process may have changed it before the lock was taken.
+    const row = await this.#needRow()
+    if (row.ticket !== ticket) return undefined
+
+    await using download = new GuestDownload(
+      this.#deps,
+      opened.store.readable,
+      { visit, dialog, shown: { ...shown, isFolder: true } },
+      options,
+    )
+    return await this.#write(row, opened, download, options).catch(download.explain)
+  }
+
+  /** Empties the old trash, and frees the nodes of earlier versions. */
+  async tidy(trashedBeforeMs: number, options: Abortable): Promise<void> {
+    const { path } = await this.#needRow()
+    await using opened = await openGuestStore(this.#deps, this.#directory, options)
+
+    await emptyTrash(path, trashedBeforeMs)
+    await opened.pieces.step(options.signal)
+    await opened.store.gc(options)
+  }
+
+  /** The directory and its trash stay. */
+  remove(): Promise<void> {
+    return removeGuestStore(this.#deps, this.#directory)
+  }
+
+  async #write(
+    row: FollowRow,
+    { store, pieces }: GuestStore,
+    download: GuestDownload,
+    { onProgress, repairs = false }: UpdateOptions,
+  ): Promise<Got> {
+    const { clock, random } = this.#deps
+    const {
+      content,
+      shown: { root },
+      signal,
+    } = download
+    const { path } = row
+    const startMs = clock.monotonicMs()
+
+    await download.requireOfferedType()
+
+    const originals = new Originals(store.table('originals'))
+    const versions = { top: path, stored: store.readable, content, originals, repairs, signal }
+    const changes = await Array.fromAsync(changesBelow(versions, [], row.bases, root))
+    const size = await stageChanges({ store, pieces, download, random, onProgress }, versions, changes)
+
+    // From here on the directory may have files of the new version, which a later update must recognize.
+    await content.fetchDag(root, { signal, linksOf: () => [] })
+    await originals.save()
+    await store.pins.keep(`version/${root}`, root)
+    const others = row.bases.filter((base) => !root.equals(base))
+    await this.#save({ ...row, bases: [...others.slice(0, guestLimits.basesMax - 1), root] })
+
+    const setAside = await applyChanges(versions, changes, clock.nowMs())
+    await this.#save({ ...row, bases: [root], updatedMs: Math.floor(clock.nowMs()) })
+
+    await originals.forget(changes.map(({ names }) => join(path, ...names)))
+    const outdated = [...store.pins.names('version/')].filter((name) => name !== `version/${root}`)
+    await store.pins.release(outdated, { kind: 'superseded', by: root })
+
+    const seconds = (clock.monotonicMs() - startMs) / 1000
+    return { cid: root.toString(), path, size, seconds, sources: content.report().sources, setAside }
+  }
+
+  get #rowPath(): string {
+    return join(this.#directory, 'link')
+  }
+
+  async #needRow(): Promise<FollowRow> {
+    const row = await this.row()
+    if (!row) throw new NodeError('REF_NOT_FOUND', 'this directory is no longer followed')
+    return row
+  }
+
+  async #save(row: FollowRow): Promise<void> {
+    await writeWhole(this.#deps, this.#rowPath, [rows.encode(row)], { mode: 0o600 })
+    await syncPath(this.#directory)
+  }
+}

@@ -1,0 +1,170 @@
+// The directories that this machine follows: adding, listing and removing them, and a worker for each.
+
+import { join } from 'node:path'
+import * as commands from '../../../advice/commands.ts'
+import type { Got } from '../../../api/content.ts'
+import type { FollowInfo } from '../../../api/tickets.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import { WorkerLoop } from '../../../base/worker.ts'
+import { describe, futurePath, readFolder } from '../../../content/files/system/disk.ts'
+import { isWithin } from '../../../content/files/write/names.ts'
+import { fetchingAndWriting } from '../../../core/progress.ts'
+import { timeOf } from '../../../core/units.ts'
+import { decodeGuestTicket, encodeGuestTicket } from '../../../network/p2p/door/ticket.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { GuestGetOptions } from '../guest/get.ts'
+import { storeNameOf } from '../guest/guest-store.ts'
+import { localNameOf, requireApartFromHome, takenName } from '../guest/target.ts'
+import { type GuestDeps, Visit } from '../guest/visit.ts'
+import type { Shown } from '../messages.ts'
+import { Followed, type FollowRow } from './followed.ts'
+import { type FollowerDeps, LinkFollower } from './follower.ts'
+
+export class Follows implements AsyncDisposable {
+  readonly #deps: GuestDeps & FollowerDeps
+  /** By path. */
+  readonly #running = new Map<string, { follower: LinkFollower; loop: WorkerLoop }>()
+  #isRunning = false
+
+  constructor(deps: GuestDeps & FollowerDeps) {
+    this.#deps = deps
+  }
+
+  /** From now on, `add` and `resume` start workers. */
+  runInBackground(): void {
+    this.#isRunning = true
+  }
+
+  async resume(): Promise<void> {
+    for (const { path } of await this.#rows()) this.#run(path)
+  }
+
+  /** Resolves after the first update, which also brings back missing files. If that fails, the directory is followed all the same. */
+  async add(ticket: string, options: GuestGetOptions): Promise<Got> {
+    const { password, maxSize } = options
+    if (maxSize !== undefined) throw new NodeError('REQUEST_INVALID', 'a followed directory cannot have a size limit')
+
+    const { path, shown, ...link } = await this.prepare(ticket, options)
+    await options.requirePlace?.(path)
+    await this.#deps.home.make()
+
+    const followed = this.#followedAt(path)
+    await this.#stop(path)
+    let isCurrent = false
+    try {
+      await followed.begin({ ...link, path, password }, options)
+      const got = await followed.update({
+        repairs: true,
+        signal: options.signal,
+        onProgress: fetchingAndWriting(options.onProgress),
+      })
+      isCurrent = true
+      return got ?? { cid: shown.root.toString(), path, size: 0, seconds: 0, sources: {} }
+    } finally {
+      this.#run(path, { isCurrent })
+    }
+  }
+
+  /** Asks the owner what the ticket shows, and chooses the directory. It changes nothing. */
+  async prepare(
+    ticket: string,
+    options: GuestGetOptions,
+  ): Promise<Pick<FollowRow, 'path' | 'ticket' | 'source'> & { shown: Shown }> {
+    const { output, password } = options
+    using visit = new Visit(this.#deps, ticket, password)
+    const { shown } = await visit.look(options)
+    if (!shown.isFolder)
+      throw new NodeError('REQUEST_INVALID', 'only a directory can be followed, and this ticket is for a file')
+
+    const path = output === undefined ? join(await futurePath('.'), localNameOf(shown)) : await futurePath(output)
+    const source = `${visit.ticket.peer} ${shown.name}`
+    await requireApartFromHome(this.#deps.home, path)
+
+    const other = (await this.#rows()).find((row) => isWithin(row.path, path) || isWithin(path, row.path))
+    if (other && (other.path !== path || other.source !== source))
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `'${other.path}' follows a link already; '${commands.followRm(other.path)}' ends that`,
+      )
+
+    // Two links of one owner may have the same title.
+    const isSameLink = other !== undefined && decodeGuestTicket(other.ticket).secret === visit.ticket.secret
+    if (output === undefined && !isSameLink && (await describe(path))) throw takenName(path)
+
+    return { path, ticket: encodeGuestTicket(visit.ticket), source, shown }
+  }
+
+  async *list(): AsyncGenerator<FollowInfo> {
+    for (const { path, bases, updatedMs } of await this.#rows()) {
+      const standing = this.#running.get(path)?.follower.standing ?? { state: 'unchecked' }
+      yield {
+        path,
+        cid: bases[0]?.toString() ?? null,
+        updated: updatedMs === undefined ? null : timeOf(updatedMs),
+        ...standing,
+      }
+    }
+  }
+
+  /** Throws REF_NOT_FOUND. */
+  async remove(given: string): Promise<{ path: string }> {
+    const path = await futurePath(given)
+    if (!(await describe(join(this.directory, storeNameOf(path)))))
+      throw new NodeError('REF_NOT_FOUND', `'${given}' follows no link; '${commands.followLs()}' shows those that do`)
+
+    await this.#stop(path)
+    await this.#followedAt(path).remove()
+    return { path }
+  }
+
+  /** For a caller that runs the steps itself. */
+  followerOf(path: string): LinkFollower {
+    return new LinkFollower(this.#deps, this.#followedAt(path), path)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isRunning = false
+    await Promise.all([...this.#running.keys()].map((path) => this.#stop(path)))
+  }
+
+  get directory(): string {
+    return this.#deps.home.at('follows')
+  }
+
+  #followedAt(path: string): Followed {
+    return new Followed(this.#deps, join(this.directory, storeNameOf(path)))
+  }
+
+  /** A damaged row is reported and skipped, so that it cannot keep the peer from starting. */
+  async #rows(): Promise<FollowRow[]> {
+    if (!(await describe(this.directory))) return []
+
+    const rows: FollowRow[] = []
+    for (const { name } of (await readFolder(this.directory)).entries) {
+      const directory = join(this.directory, name)
+      const row = await new Followed(this.#deps, directory)
+        .row()
+        .catch((error: unknown) => this.#deps.log.warn(`${directory}: ${sentenceOf(error)}`))
+      if (row) rows.push(row)
+    }
+    return rows
+  }
+
+  #run(path: string, { isCurrent = false } = {}): void {
+    if (!this.#isRunning || this.#running.has(path)) return
+
+    const { clock, log } = this.#deps
+    const follower = this.followerOf(path)
+    if (isCurrent) follower.standing = { state: 'current' }
+
+    const loop = new WorkerLoop({ worker: follower, clock, log })
+    this.#running.set(path, { follower, loop })
+    loop.start()
+  }
+
+  async #stop(path: string): Promise<void> {
+    const running = this.#running.get(path)
+    this.#running.delete(path)
+    await running?.loop.stop()
+  }
+}

@@ -1,0 +1,32 @@
+// The files that a follower had before the owner did, as after an upload. They equal the owner's, but are the follower's
+// own, so they never go to the trash.
+import { sha256Text } from '../../../core/block.ts'
+import type { Table } from '../../../core/ports.ts'
+
+const keyOf = (path: string): string => sha256Text(path, 'hex')
+
+export class Originals {
+  readonly #table: Table
+  readonly #unsaved: string[] = []
+
+  constructor(table: Table) {
+    this.#table = table
+  }
+
+  has(path: string): boolean {
+    return this.#table.get(keyOf(path)) !== undefined
+  }
+
+  add(path: string): void {
+    this.#unsaved.push(path)
+  }
+
+  save(): Promise<void> {
+    return this.#table.write(this.#unsaved.splice(0).map((path) => ({ put: keyOf(path), value: Uint8Array.of(1) })))
+  }
+
+  /** Call for the paths that the owner has deleted or replaced. */
+  forget(paths: readonly string[]): Promise<void> {
+    return this.#table.write(paths.filter((path) => this.has(path)).map((path) => ({ delete: keyOf(path) })))
+  }
+}

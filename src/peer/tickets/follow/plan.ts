@@ -1,0 +1,127 @@
+// Finds the paths of a followed directory that a new version changes. It descends only where the versions differ, so it
+// costs what has changed. It writes nothing.
+
+import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import { missingBlock } from '../../../base/failures.ts'
+import { platform } from '../../../base/platform.ts'
+import { linksIn } from '../../../content/files/read/list.ts'
+import { describe, readLink } from '../../../content/files/system/disk.ts'
+import type { Link } from '../../../content/files/unixfs/dag-pb.ts'
+import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
+import { hasContent } from '../../../content/files/write/already-there.ts'
+import { foldedName, requireEntryName } from '../../../content/files/write/names.ts'
+import { followDirectory } from '../../../content/files/write/temporary.ts'
+import { codecs } from '../../../core/block.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+
+export interface Change {
+  names: readonly string[]
+  /** What the owner had at this path in the versions that were written here. */
+  before: readonly CID[]
+  /** Undefined if the owner has deleted it. */
+  after: Link | undefined
+}
+
+export interface Versions {
+  top: string
+  /** Reads the nodes of earlier versions, which the owner no longer serves. */
+  stored: BlockReader
+  /** Reads the new version. */
+  content: BlockReader
+  /** The paths of files that the follower had before the owner. Planning adds those that it finds. */
+  originals: { has(path: string): boolean; add(path: string): void }
+  /** Also looks at unchanged paths, and brings back those that are missing. */
+  repairs: boolean
+  signal: AbortSignal
+}
+
+/**
+ * The changes below a directory that exists on the disk, its children before itself. An entry of `bases` is undefined if
+ * that version had nothing here.
+ */
+export async function* changesBelow(
+  versions: Versions,
+  above: readonly string[],
+  bases: readonly (CID | undefined)[],
+  next: CID | undefined,
+): AsyncGenerator<Change> {
+  const { top, stored, content, signal } = versions
+  const wanted = await entriesOf(content, next, signal)
+  // Without the nodes of an earlier version, its files count as the follower's own, and so are kept.
+  const earlier = await Promise.all(bases.map((base) => entriesOf(stored, base, signal).catch(missingBlock)))
+
+  const deleted = new Set(earlier.flatMap((entries) => [...(entries?.keys() ?? [])])).difference(wanted ?? new Set())
+  const foldedDeleted = new Set([...deleted].map(foldedName))
+
+  for (const name of [...deleted, ...(wanted?.keys() ?? [])]) {
+    signal.throwIfAborted()
+    const after = wanted?.get(name)
+    const had = earlier.map((entries) => entries?.get(name)?.cid)
+    const isUnchanged = had.every((cid) => cid?.equals(after?.cid))
+    if (isUnchanged && !versions.repairs) continue
+
+    requireEntryName(name, platform.name)
+    if (above.length === 0 && (await isReserved(top, name))) continue
+
+    // A disk that ignores case shows the old entry under the new name too, until the deletion has been applied.
+    const names = [...above, name]
+    const isRespelled = after !== undefined && had.includes(undefined) && foldedDeleted.has(foldedName(name))
+    if (isRespelled) yield { names, before: [], after }
+    else yield* changesAt(versions, { names, had, after, isUnchanged })
+  }
+}
+
+async function* changesAt(
+  versions: Versions,
+  { names, had, after, isUnchanged }: Omit<Change, 'before'> & { had: (CID | undefined)[]; isUnchanged: boolean },
+): AsyncGenerator<Change> {
+  const { top, content, originals, signal } = versions
+  const path = join(top, ...names)
+  const stats = await describe(path)
+  const before = originals.has(path) ? [] : had.filter((cid) => cid !== undefined)
+
+  if (stats?.isDirectory()) {
+    yield* changesBelow(versions, names, had, after?.cid)
+    if (after && (await isDirectory(content, after.cid, signal))) return
+  }
+  if (stats && isUnchanged) return
+
+  if (!after || !(await isOnDisk(content, after.cid, path, signal))) yield { names, before, after }
+  else if (!had.some((cid) => cid?.equals(after.cid))) originals.add(path)
+}
+
+/** Some disks have other names for a directory, such as the short names of FAT. */
+async function isReserved(top: string, name: string): Promise<boolean> {
+  if (foldedName(name) === followDirectory) return true
+
+  const stats = await describe(join(top, name))
+  const reserved = stats?.isDirectory() ? await describe(join(top, followDirectory)) : undefined
+  return reserved !== undefined && Boolean(reserved.ino) && reserved.ino === stats?.ino && reserved.dev === stats.dev
+}
+
+/** True if the path is exactly this file or symbolic link. */
+export async function isOnDisk(reader: BlockReader, cid: CID, path: string, signal: AbortSignal): Promise<boolean> {
+  const stats = await describe(path)
+  if (!stats) return false
+  if (cid.code === codecs.raw) return await hasContent(reader, { cid, path, sizeBytes: stats.size }, stats, { signal })
+
+  const node = unixfsOf(await reader.get(cid, { signal }))
+  if (node.type === 'symlink') return stats.isSymbolicLink() && Buffer.compare(await readLink(path), node.target) === 0
+  return node.type === 'file' && (await hasContent(reader, { cid, path, sizeBytes: node.sizeBytes }, stats, { signal }))
+}
+
+async function isDirectory(reader: BlockReader, cid: CID, signal: AbortSignal): Promise<boolean> {
+  return cid.code !== codecs.raw && ['directory', 'shard'].includes(unixfsOf(await reader.get(cid, { signal })).type)
+}
+
+async function entriesOf(
+  reader: BlockReader,
+  cid: CID | undefined,
+  signal: AbortSignal,
+): Promise<Map<string, Link> | undefined> {
+  if (!cid || !(await isDirectory(reader, cid, signal))) return undefined
+
+  const links = await Array.fromAsync(linksIn(reader, await reader.get(cid, { signal }), { signal }))
+  return new Map(links.map((link) => [link.name, link]))
+}

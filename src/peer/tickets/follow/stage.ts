@@ -1,0 +1,105 @@
+// Downloads all that an update adds into one directory, before anything in the followed directory changes. The files that
+// it will replace or delete supply their blocks, so a rename or an append transfers only what is new.
+import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import { missingBlock } from '../../../base/failures.ts'
+import type { Random } from '../../../base/random.ts'
+import { leavesOf } from '../../../content/files/read/read.ts'
+import { type Attributes, describe } from '../../../content/files/system/disk.ts'
+import { putDirectory } from '../../../content/files/unixfs/change-directory.ts'
+import { packed } from '../../../content/files/unixfs/dag-pb.ts'
+import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
+import { linksBesidesPieces } from '../../../content/files/write/leaf-groups.ts'
+import { followDirectory } from '../../../content/files/write/temporary.ts'
+import { type WriteOptions, writeTo } from '../../../content/files/write/write.ts'
+import { codecs, sha256Text } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { ReferencedFile } from '../../../core/ports.ts'
+import type { Reporting } from '../../../core/progress.ts'
+import type { GuestDownload } from '../guest/download.ts'
+import type { GuestStore } from '../guest/guest-store.ts'
+import { harmless } from '../guest/target.ts'
+import type { Change, Versions } from './plan.ts'
+
+interface StageDeps extends Pick<GuestStore, 'store' | 'pieces'>, Reporting {
+  download: GuestDownload
+  random: Random
+}
+
+export const stagingOf = (top: string): string => join(top, followDirectory, 'incoming')
+
+/** The same for the same change, so that an interrupted download resumes. */
+export const stagedNameOf = ({ names, after }: Change): string =>
+  sha256Text(`${after?.cid} ${names.join('/')}`, 'hex').slice(0, 32)
+
+/** Returns the size of what it has staged. */
+export async function stageChanges(deps: StageDeps, versions: Versions, changes: readonly Change[]): Promise<number> {
+  const { store, pieces, download, random, onProgress } = deps
+  const { content, signal } = download
+  const staged = new Map(changes.filter(({ after }) => after).map((change) => [stagedNameOf(change), change]))
+  if (staged.size === 0) return 0
+
+  using lease = store.lease('staging')
+  await using writer = store.writer(lease)
+  const links = Array.from(staged, ([name, { after }]) => packed({ ...after!, name }))
+  const { cid } = await putDirectory({ profile: defaultProfile, writer }, links)
+  await writer.flush({ signal })
+
+  await store.references.add(await Array.fromAsync(earlierFiles(versions, changes)))
+  await content.fetchDag(cid, { signal, linksOf: linksBesidesPieces })
+
+  const attributesAt = download.shown.hasAttributes ? await stagedAttributes(download, staged) : undefined
+  const options = {
+    preserveMode: true,
+    preserveMtime: true,
+    attributesAt,
+    limitAttributes: harmless,
+    overwrite: true,
+    signal,
+    onProgress,
+  }
+  const written = await writeTo({ reader: content, random, pieces }, cid, stagingOf(versions.top), options)
+  return written.sizeBytes
+}
+
+async function stagedAttributes(
+  download: GuestDownload,
+  staged: ReadonlyMap<string, Change>,
+): Promise<WriteOptions['attributesAt']> {
+  const ofChanges = await download.attributesOf(Array.from(staged.values(), ({ names }) => names.join('/')))
+
+  return async ([name = '', ...below]): Promise<Attributes> => {
+    const names = staged.get(name)?.names
+    if (!names) return {}
+
+    return below.length > 0 ? await download.attributesAt([...names, ...below]) : (ofChanges.get(names.join('/')) ?? {})
+  }
+}
+
+/** The store verifies a block when it reads it, so a file that the follower has edited does no harm. */
+async function* earlierFiles(versions: Versions, changes: readonly Change[]): AsyncGenerator<ReferencedFile> {
+  for (const { names, before } of changes) {
+    const path = join(versions.top, ...names)
+    const stats = await describe(path)
+    if (!stats?.isFile()) continue
+
+    for (const cid of before) {
+      const blocks = await blocksOf(versions, cid, stats.size).catch(missingBlock)
+      if (blocks)
+        yield {
+          path,
+          blocks: blocks.filter(({ cid, length }) => cid.code === codecs.raw && length <= limits.blockBytesMax),
+        }
+    }
+  }
+}
+
+async function blocksOf({ stored, signal }: Versions, cid: CID, sizeBytes: number): Promise<ReferencedFile['blocks']> {
+  if (cid.code === codecs.raw) return [{ cid, offset: 0, length: sizeBytes }]
+
+  return await Array.fromAsync(leavesOf(stored, cid, { skipRaw: true, signal }), ({ cid, offset, length }) => ({
+    cid,
+    offset,
+    length,
+  }))
+}

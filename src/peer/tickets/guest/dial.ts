@@ -1,0 +1,55 @@
+// Reaches the door of a ticket's owner, with a new identity each time, by whichever address answers first.
+import { type Abortable, linkedController } from '../../../base/abort.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { sentenceOf } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Channel } from '../../../core/ports.ts'
+import { parseAddress, peerOfAddress } from '../../../network/p2p/addresses.ts'
+import { forwardGuestService } from '../../../network/p2p/door/forward.ts'
+import { knock, knockThrough } from '../../../network/p2p/door/knock.ts'
+import type { GuestTicket } from '../../../network/p2p/door/ticket.ts'
+import { newIdentity } from '../../../network/p2p/identity.ts'
+import { NodeError } from '../../home/errors.ts'
+import { guestTimes } from '../limits.ts'
+import { linkService } from '../messages.ts'
+
+export interface DialDeps {
+  clock: Clock
+  log: Log
+}
+
+/** Throws LINK_UNAVAILABLE. */
+export async function knockAt(
+  deps: DialDeps,
+  { peer, addresses }: Pick<GuestTicket, 'peer' | 'addresses'>,
+  options: Abortable,
+): Promise<{ channel: Channel; address: string }> {
+  const { controller, detach } = linkedController(options.signal)
+  const { signal } = controller
+
+  const attempt = async (address: string, place: number): Promise<{ channel: Channel; address: string }> => {
+    await sleep(deps.clock, place * guestTimes.staggerMs, signal)
+
+    const visit = { identity: newIdentity(), address, service: linkService, signal }
+    const channel = peerOfAddress(parseAddress(address))
+      ? await knockThrough(deps, { ...visit, peer, route: forwardGuestService })
+      : await knock(deps, { ...visit, address: `${address}/p2p/${peer}` })
+
+    if (signal.aborted) channel.abort(signal.reason)
+    signal.throwIfAborted()
+    controller.abort(new Error('another address has answered'))
+    return { channel, address }
+  }
+
+  try {
+    return await Promise.any(addresses.map(attempt))
+  } catch (error) {
+    options.signal?.throwIfAborted()
+
+    const reasons = [...new Set((error as AggregateError).errors.map(sentenceOf))].slice(0, 3).join('; ')
+    const why = `the sender cannot be reached: it has stopped sending, is offline, or is in a network that is closed to you (${reasons})`
+    throw new NodeError('LINK_UNAVAILABLE', why, { retryable: true })
+  } finally {
+    detach()
+  }
+}

@@ -1,0 +1,44 @@
+// Limits what a sender decides on a guest's disk: the default name of the target, and the permissions.
+
+import { platform } from '../../../base/platform.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { type Attributes, futurePath } from '../../../content/files/system/disk.ts'
+import { isWithin, requireEntryName } from '../../../content/files/write/names.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Home } from '../../home/home.ts'
+import type { Shown } from '../messages.ts'
+
+/** One visible entry of the working directory. A name such as `.ssh` would configure the guest's programs. Pure. */
+export function localNameOf({ name, root }: Pick<Shown, 'name' | 'root'>): string {
+  const plain = name.replace(/^[.-]|[/\\\p{Cc}\p{Bidi_Control}]/gu, '_')
+
+  try {
+    requireEntryName(plain, platform.name)
+    return plain
+  } catch {
+    return root.toString()
+  }
+}
+
+/** Nothing becomes writable for all users, and the guest can read its files and change its directories. Pure. */
+export function harmless({ mode, mtimeMs }: Attributes, { isFolder }: { isFolder: boolean }): Attributes {
+  const least = isFolder ? 0o700 : 0o400
+  return { mode: mode === undefined ? undefined : (mode & 0o775) | least, mtimeMs }
+}
+
+/** The sender could otherwise add settings or followed links there. `target` must be a real path. */
+export async function requireApartFromHome(home: Home, target: string): Promise<void> {
+  const own = await futurePath(home.path)
+  if (isWithin(target, own) || isWithin(own, target))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `'${target}' contains potluck's home directory or is inside it; choose another with --output`,
+    )
+}
+
+export function takenName(path: string): FilesError {
+  return new FilesError(
+    'TARGET_EXISTS',
+    `'${path}' exists already, and the sender chose that name; choose this or another path with --output`,
+  )
+}

@@ -1,0 +1,165 @@
+// A guest's side of the first request: presents the ticket, and turns a refusal into an error for people.
+import type { CID } from 'multiformats/cid'
+import * as commands from '../../../advice/commands.ts'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { sleep, systemClock } from '../../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { type CountingLog, countingLog } from '../../../base/failures.ts'
+import { silentLog } from '../../../base/log.ts'
+import { type Random, systemRandom } from '../../../base/random.ts'
+import { newThrottles, type Throttles } from '../../../network/exchange/throttled-network.ts'
+import { decodeGuestTicket, type GuestTicket } from '../../../network/p2p/door/ticket.ts'
+import { readSettings } from '../../home/config.ts'
+import { NodeError, type NodeErrorCode } from '../../home/errors.ts'
+import type { Home } from '../../home/home.ts'
+import { guestLimits, guestTimes } from '../limits.ts'
+import {
+  Dialog,
+  type GuestAnswer,
+  type GuestRefusal,
+  type GuestRequest,
+  guestAnswers,
+  guestRequests,
+  type Shown,
+} from '../messages.ts'
+import { type DialDeps, knockAt } from './dial.ts'
+
+export interface GuestDeps extends DialDeps {
+  home: Home
+  throttles: Throttles
+  random: Random
+  log: CountingLog
+}
+
+/** For a command without a peer. The home directory need not exist. */
+export async function guestDepsOf(home: Home): Promise<GuestDeps> {
+  const settings = await readSettings(home)
+  const throttles = newThrottles(systemClock, {
+    upload: settings['limit.upload'],
+    download: settings['limit.download'],
+  })
+
+  return { home, throttles, clock: systemClock, random: systemRandom, log: countingLog(silentLog, systemClock) }
+}
+
+const refusals: Record<GuestRefusal, [NodeErrorCode, string]> = {
+  unknown: [
+    'LINK_ENDED',
+    'this ticket has ended: the sender has revoked it, has stopped sending, or has changed a file',
+  ],
+  gone: ['LINK_ENDED', 'what this ticket was made for has been deleted or renamed'],
+  'needs password': ['LINK_PASSWORD', 'this ticket needs a password; give it with --password'],
+  'wrong password': ['LINK_PASSWORD', 'the password is wrong'],
+  guesses: ['LINK_UNAVAILABLE', 'too many passwords were tried; wait a few minutes'],
+  busy: ['LINK_UNAVAILABLE', 'the sender has too many guests; try again later'],
+  unavailable: ['LINK_UNAVAILABLE', 'the sender cannot read this content now; try again later'],
+  changed: ['LINK_UNAVAILABLE', 'the content has changed during the download; try again'],
+  'only uploads': ['REQUEST_INVALID', `this ticket only receives files: use '${commands.sendTo('PATH')}'`],
+  'no uploads': ['REQUEST_INVALID', `this ticket receives no files; '${commands.get('TICKET')}' fetches what it shows`],
+}
+
+/** The connections with one ticket. They close when it is disposed of. */
+export class Visit implements Disposable {
+  readonly ticket: GuestTicket
+  readonly #deps: DialDeps
+  readonly #password: string | undefined
+  readonly #over = new AbortController()
+  /** The address that answered last comes first. */
+  #addresses: readonly string[]
+
+  /** Throws TICKET_INVALID. */
+  constructor(deps: DialDeps, pasted: string, password: string | undefined) {
+    this.ticket = decodeGuestTicket(pasted)
+    if ((password?.length ?? 0) > guestLimits.passwordCharactersMax) throw this.errorFor('wrong password')
+
+    this.#deps = deps
+    this.#password = password
+    this.#addresses = this.ticket.addresses
+  }
+
+  /** Opens a connection for blocks. Throws unless the owner shows the content that a fixed ticket names. */
+  async look(options: Abortable): Promise<{ dialog: Dialog; shown: Shown }> {
+    const { dialog, answer } = await this.enter('blocks', undefined, options)
+    if (answer.kind !== 'shown' || this.ticket.root?.equals(answer.root) === false)
+      throw new NodeError('LINK_UNAVAILABLE', 'the sender offers other content than this ticket names')
+
+    return { dialog, shown: answer }
+  }
+
+  /** Throws LINK_ENDED, LINK_PASSWORD, LINK_UNAVAILABLE, and REQUEST_INVALID for the wrong kind of link. */
+  async enter(
+    wants: GuestRequest['wants'],
+    root: CID | undefined,
+    options: Abortable,
+  ): Promise<{ dialog: Dialog; answer: GuestAnswer }> {
+    const signal = AbortSignal.any([this.#over.signal, options.signal ?? this.#over.signal])
+    const request = { wants, root, secret: this.ticket.secret, password: this.#password }
+
+    for (let round = 1; ; round++) {
+      try {
+        return await this.#ask(request, signal)
+      } catch (error) {
+        signal.throwIfAborted()
+        if (codeOf(error) !== 'LINK_UNAVAILABLE') throw error
+        if (round === guestLimits.dialRounds) throw this.#hasExpired ? this.errorFor('unknown') : error
+      }
+
+      await sleep(this.#deps.clock, guestTimes.redialMs, signal)
+    }
+  }
+
+  errorFor(refusal: GuestRefusal): NodeError {
+    if (refusal === 'unknown' && this.#hasExpired) return new NodeError('LINK_ENDED', 'this ticket has expired')
+
+    const [code, sentence] = refusals[refusal]
+    return new NodeError(code, sentence, { retryable: code === 'LINK_UNAVAILABLE' })
+  }
+
+  [Symbol.dispose](): void {
+    this.#over.abort(new Error('the visit is over'))
+  }
+
+  get #hasExpired(): boolean {
+    return this.#deps.clock.nowMs() >= (this.ticket.expiresMs ?? Number.POSITIVE_INFINITY)
+  }
+
+  async #ask(request: GuestRequest, signal: AbortSignal): Promise<{ dialog: Dialog; answer: GuestAnswer }> {
+    const { channel, address } = await knockAt(
+      this.#deps,
+      { peer: this.ticket.peer, addresses: this.#addresses },
+      { signal },
+    )
+    const over = this.#over.signal
+    over.addEventListener('abort', () => channel.abort(over.reason), { signal: channel.gone })
+    this.#addresses = [...new Set([address, ...this.#addresses])]
+
+    const dialog = new Dialog(channel)
+    try {
+      await dialog.say(guestRequests, request)
+      const answer = await withDeadline(
+        this.#deps.clock,
+        guestTimes.answerMs,
+        'the answer',
+        () => dialog.hear(guestAnswers),
+        { signal },
+      )
+      if (answer.kind === 'refused') throw this.errorFor(answer.refusal)
+
+      return { dialog, answer }
+    } catch (error) {
+      channel.abort(error as Error)
+      throw error instanceof NodeError ? error : interrupted(error)
+    }
+  }
+}
+
+export function interrupted(cause: unknown): NodeError {
+  return new NodeError(
+    'LINK_UNAVAILABLE',
+    `the connection to the sender broke: ${sentenceOf(cause)}; repeat the command to resume`,
+    {
+      retryable: true,
+      cause,
+    },
+  )
+}

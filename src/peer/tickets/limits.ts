@@ -1,0 +1,46 @@
+// The limits and times of tickets, on both sides. Those of connections are in src/network/p2p/door.
+const MiB = 1024 * 1024
+const hourMs = 3_600_000
+
+export const guestLimits = {
+  /** The first request of a visit, which anybody can send, and its answer. */
+  requestBytesMax: 8_192,
+  passwordCharactersMax: 1_024,
+  /** Paths in one question about attributes, and the size of that question. */
+  pathsMax: 256,
+  pathsBytesMax: 2 * MiB,
+  /** Unread answers for one guest. Each has this much of its own, so slow guests cannot starve the others. */
+  heldBytesEach: 4 * MiB,
+  /** Directories whose attributes a guest remembers: more than it writes at a time. */
+  directoriesCached: 4_096,
+  /** Rounds of dialing all addresses. A busy door may drop a handshake. */
+  dialRounds: 2,
+  /** Addresses of each hub in a ticket: typically TCP and WebSocket. */
+  addressesPerHub: 2,
+  /** Versions of which interrupted updates may have left files in a followed directory. */
+  basesMax: 8,
+} as const
+
+export const guestTimes = {
+  /** A guest that neither asks nor takes an answer for this long is dropped. A block takes that at 4 kB/s. */
+  idleMs: 300_000,
+  /** How long after its last visit a version can still be fetched, although the link shows a newer one. */
+  resumeMs: 60_000,
+  /** After this time a guest cannot return to such a version, however often it has visited. */
+  outdatedMs: 24 * hourMs,
+  /** The head start of each address over the next. It lets a direct connection win against a hub. */
+  staggerMs: 250,
+  redialMs: 1_000,
+  /** The owner may have to look the link up among its members first. */
+  answerMs: 60_000,
+  /** How long a new ticket waits for a hub or the rendezvous, and how often it checks. */
+  probeMs: 8_000,
+  probePollMs: 100,
+  /** How long a command waits for another that writes to the same target. */
+  lockMs: 10_000,
+  /** A followed link is checked at growing intervals while it does not change. */
+  poll: { firstMs: 2_000, mostMs: 60_000 },
+  /** How long a follower keeps what the owner has deleted or replaced, and a guest the state of a download. */
+  keepMs: 30 * 24 * hourMs,
+  tidyEveryMs: 24 * hourMs,
+} as const

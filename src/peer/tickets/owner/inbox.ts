@@ -1,0 +1,38 @@
+// Passes a guest's files to an upload link. A receipt has only the kind of a failure, whose text may name local paths.
+import { codeOf } from '../../../base/errors.ts'
+import { type Dialog, fileHeaders, guestAnswers, type Receipt, receipts } from '../messages.ts'
+import type { Offer } from './offer.ts'
+
+const pieceBytes = 64 * 1024
+const receiptsByCode: Record<string, Receipt> = { NAME_INVALID: 'name', LINK_FULL: 'full', LINK_ENDED: 'ended' }
+
+export async function receiveFiles(
+  dialog: Dialog,
+  receive: NonNullable<Offer['receive']>,
+  signal: AbortSignal,
+): Promise<void> {
+  await dialog.say(guestAnswers, { kind: 'ready' })
+
+  while (!(await dialog.reader.atEnd())) {
+    const { name, sizeBytes } = await dialog.hear(fileHeaders)
+    let unreadBytes = 0
+
+    // The link asks for the first bytes only once it has accepted the name and the size.
+    const content = async function* (): AsyncGenerator<Uint8Array> {
+      await dialog.say(receipts, 'ok')
+
+      for (unreadBytes = sizeBytes; unreadBytes > 0; ) {
+        const piece = await dialog.reader.exact(Math.min(unreadBytes, pieceBytes))
+        unreadBytes -= piece.byteLength
+        yield piece
+      }
+    }
+
+    const receipt = await receive({ name, sizeBytes, content: content() }, { signal }).then(
+      (): Receipt => 'ok',
+      (error: unknown) => receiptsByCode[codeOf(error) ?? ''] ?? 'unavailable',
+    )
+    await dialog.say(receipts, receipt)
+    if (unreadBytes > 0) return
+  }
+}

@@ -1,0 +1,120 @@
+// Makes a ticket: chooses its addresses, and finds out from where they work. A hub or member counts only if it has just
+// forwarded a test visit.
+import * as commands from '../../../advice/commands.ts'
+import * as ticketAdvice from '../../../advice/tickets.ts'
+import type { LinkInfo } from '../../../api/links.ts'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { isLoopback, withoutPeerId } from '../../../core/address.ts'
+import type { PeerId, PeerInfo } from '../../../core/peer.ts'
+import { isRendezvous } from '../../../core/rendezvous.ts'
+import { dialableAddresses } from '../../../network/p2p/addresses.ts'
+import { encodeGuestTicket, type GuestTicket, ticketAddressesMax } from '../../../network/p2p/door/ticket.ts'
+import type { Host } from '../../../network/p2p/host.ts'
+import { furtherAddresses, worksElsewhere } from '../../../network/p2p/secrets/invite-addresses.ts'
+import { NodeError } from '../../home/errors.ts'
+import { type DialDeps, knockAt } from '../guest/dial.ts'
+import { guestLimits, guestTimes } from '../limits.ts'
+
+export interface Issued extends Pick<LinkInfo, 'opens'> {
+  ticket: string
+  /** Says from where the ticket works. */
+  note: string
+}
+
+export type TicketTerms = Omit<GuestTicket, 'peer' | 'addresses'>
+
+interface IssueDeps extends DialDeps {
+  host: Pick<Host, 'network' | 'status'>
+  hubs: readonly PeerInfo[]
+  members: readonly PeerInfo[]
+}
+
+const isDirect = (address: string): boolean => !address.includes('/p2p-circuit')
+
+/** The host must be serving guests. Throws REQUEST_INVALID if nobody could dial it. */
+export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: Abortable): Promise<Issued> {
+  const { network } = deps.host
+  const ofHubs = deps.hubs.flatMap(({ peer, addresses }) =>
+    widestFirst(dialableAddresses(peer, addresses).map(String).filter(isDirect)).slice(0, guestLimits.addressesPerHub),
+  )
+  const ofMembers = furtherAddresses(network.addresses(), deps.members).filter((one) => !isRendezvous(one))
+  const forwarders = [...new Set([...ofHubs, ...ofMembers])].slice(0, ticketAddressesMax / 2)
+
+  const own = widestFirst(network.addresses().filter(isDirect).map(withoutPeerId)).slice(0, ticketAddressesMax / 2)
+  if (own.length + forwarders.length === 0)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `this machine has no address that a guest could connect to: set one with '${commands.configListen()}'`,
+    )
+
+  const widest = forwarders.some(worksElsewhere) ? forwarders.filter(worksElsewhere) : forwarders
+  const through = await firstToForward(deps, network.self, widest, options)
+  const isBlocked = deps.host.status().rendezvous.state === 'blocked'
+  const { opens, note } = reachOf(isBlocked ? own.filter((one) => !isRendezvous(one)) : own, through)
+
+  const hasSilentHub = ofHubs.length > 0 && through === undefined
+  const warning = hasSilentHub
+    ? '. Its hub did not forward a test: it is offline or outdated, or does not relay for this machine'
+    : ''
+  return {
+    ticket: encodeGuestTicket({ ...terms, peer: network.self, addresses: [...own, ...forwarders] }),
+    opens,
+    note: note + warning,
+  }
+}
+
+/** Loopback addresses are kept only if there are no others. */
+function widestFirst(addresses: readonly string[]): string[] {
+  const outward = addresses.filter((address) => !isLoopback(address))
+  const rank = (address: string): number => {
+    if (worksElsewhere(address)) return 0
+    return address.startsWith('/ip6/') ? 2 : 1
+  }
+
+  return (outward.length > 0 ? outward : addresses).toSorted((a, b) => rank(a) - rank(b))
+}
+
+async function firstToForward(
+  deps: DialDeps,
+  self: PeerId,
+  addresses: readonly string[],
+  options: Abortable,
+): Promise<string | undefined> {
+  const visit = (signal: AbortSignal) => knockAt(deps, { peer: self, addresses }, { signal })
+
+  try {
+    const { channel, address } = await withDeadline(
+      deps.clock,
+      guestTimes.probeMs,
+      'testing the ticket',
+      visit,
+      options,
+    )
+    channel.abort(new Error('the test is over'))
+    return address
+  } catch {
+    options.signal?.throwIfAborted()
+    return undefined
+  }
+}
+
+function reachOf(own: readonly string[], through: string | undefined): Omit<Issued, 'ticket'> {
+  const via =
+    through === undefined ? '' : `, directly or through ${withoutPeerId(through)}, which cannot read the content`
+  if (through !== undefined && worksElsewhere(through))
+    return { opens: 'everybody', note: `the ticket works from anywhere${via}` }
+
+  const open = own.find((address) => worksElsewhere(address) && !isRendezvous(address))
+  if (open) return { opens: 'everybody', note: `the ticket works from anywhere, unless a firewall blocks ${open}` }
+
+  if (own.some(isRendezvous))
+    return {
+      opens: 'everybody',
+      note: 'the ticket works through the rendezvous, except between two symmetric NATs or where UDP is blocked',
+    }
+
+  if (own.every(isLoopback) && (through === undefined || isLoopback(through)))
+    return { opens: 'machine', note: `the ticket works only on this machine${via}` }
+
+  return { opens: 'home', note: `the ticket works only in this local network${via}; ${ticketAdvice.reachFurther}` }
+}

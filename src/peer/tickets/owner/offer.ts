@@ -1,0 +1,95 @@
+// What a ticket opens: a stored link, or the content of a running `send`. The reception treats both alike.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { resolvePath } from '../../../content/files/read/resolve.ts'
+import type { Attributes } from '../../../content/files/system/disk.ts'
+import type { BlockReader, BlockStore } from '../../../core/ports.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import type { ServedStore } from '../../../network/exchange/loans.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Link } from '../../links/link-table.ts'
+import type { Links } from '../../links/links.ts'
+import type { SentFile } from '../../links/receiving.ts'
+import { attributesOfRef } from '../../operations/folders/folders.ts'
+import type { Operations } from '../../operations/in-flight.ts'
+import type { Reading } from '../../operations/reading.ts'
+
+export type AttributesAt = (names: readonly string[]) => Promise<Attributes>
+
+export interface Offer extends Pick<Link, 'secret' | 'password' | 'name' | 'isFolder'> {
+  hasAttributes: boolean
+  /** Runs `work` with a signal that also aborts when the offer ends. */
+  whileOpen(options: Abortable, work: (signal: AbortSignal) => Promise<void>): Promise<void>
+  root(options: Abortable): Promise<CID>
+  /** `reader` fetches what `store` lacks. Both may have other content too. */
+  withBlocks(
+    root: CID,
+    options: Abortable,
+    work: (reader: BlockReader, store: ServedStore) => Promise<void>,
+  ): Promise<void>
+  withAttributes(options: Abortable, work: (attributesAt: AttributesAt) => Promise<void>): Promise<void>
+  /** Set for an upload link, which shows nothing. */
+  receive?: ((file: SentFile, options: Abortable) => Promise<unknown>) | undefined
+}
+
+export interface LinkOfferDeps {
+  links: Pick<Links, 'find' | 'whileOpen' | 'shownBy' | 'restrictionOf' | 'receive'>
+  reading: Pick<Reading, 'run'>
+  readable: BlockStore
+  operations: Operations
+  folders: () => AllFolders | undefined
+}
+
+const noAttributes: AttributesAt = async () => ({})
+
+/** Undefined unless the secret is that of a link that was made with a ticket. */
+export function linkOffer(deps: LinkOfferDeps, secret: string): Offer | undefined {
+  const { links, reading, readable, operations } = deps
+  const link = links.find(secret)
+  if (link?.ticket === undefined) return undefined
+
+  return {
+    secret,
+    password: link.password,
+    name: link.name,
+    isFolder: link.isFolder,
+    hasAttributes: link.source?.folderIds !== undefined,
+    whileOpen: (options, work) => operations.run(options, (signal) => links.whileOpen(link, { signal }, work)),
+    root: (options) => links.shownBy(link, options),
+    withBlocks: (root, options, work) =>
+      reading.run(`/ipfs/${root}`, 'ticket', options, (content, { space }) => {
+        if (space?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
+        return work(content, space?.store.readable ?? readable)
+      }),
+    withAttributes: (options, work) => withFolderAttributes(deps, link, options, work),
+    receive: link.inbox && ((file, options) => links.receive(link, file, options)),
+  }
+}
+
+/** A fixed link must not reveal what its folder has become, so it has attributes only while the two are equal. */
+async function withFolderAttributes(
+  { links, reading, folders }: LinkOfferDeps,
+  link: Link,
+  { signal }: Abortable,
+  work: (attributesAt: AttributesAt) => Promise<void>,
+): Promise<void> {
+  const { ref, follows, shown } = link
+  let hasBegun = false
+
+  try {
+    await reading.run(ref, 'ticket', { signal, restrict: links.restrictionOf(link) }, async (content, resolved) => {
+      const isCurrent = follows || (await resolvePath(content, resolved, { signal })).cid.equals(shown)
+      const attributesAt =
+        isCurrent && (await attributesOfRef(folders(), content, { ref, path: resolved.path, signal }))
+
+      hasBegun = true
+      await work(attributesAt || noAttributes)
+    })
+  } catch (error) {
+    if (hasBegun) throw error
+
+    // A link keeps its content even if its folder cannot be read.
+    await work(noAttributes)
+  }
+}

@@ -1,0 +1,210 @@
+// Serves guests at the door: checks a ticket's secret and password, and then gives only what its offer shows.
+
+import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { missingBlock } from '../../../base/failures.ts'
+import type { PeerId, PeerInfo } from '../../../core/peer.ts'
+import { PeerBudget } from '../../../core/peer-budget.ts'
+import type { BlockReader, Channel } from '../../../core/ports.ts'
+import { serveBlocks } from '../../../network/exchange/blocks-server.ts'
+import type { ServedStore } from '../../../network/exchange/loans.ts'
+import type { MemoryBudgets } from '../../../network/exchange/memory-budgets.ts'
+import { ThrottledChannel, type Throttles } from '../../../network/exchange/throttled-network.ts'
+import type { DoorHandler } from '../../../network/p2p/door/door.ts'
+import { receiveGuests } from '../../../network/p2p/door/forward.ts'
+import { doorLimits } from '../../../network/p2p/door/limits.ts'
+import type { Host } from '../../../network/p2p/host.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { PasswordGate } from '../../links/password-gate.ts'
+import { guestLimits, guestTimes } from '../limits.ts'
+import {
+  attributeLists,
+  Dialog,
+  type GuestRefusal,
+  type GuestRequest,
+  guestAnswers,
+  guestRequests,
+  linkService,
+  pathLists,
+} from '../messages.ts'
+import { receiveFiles } from './inbox.ts'
+import type { AttributesAt, Offer } from './offer.ts'
+import { type ShownBlocks, ShownVersions } from './shown-blocks.ts'
+
+interface ReceptionDeps {
+  find: (secret: string) => Offer | undefined
+  passwords: Pick<PasswordGate, 'enter'>
+  throttles: Throttles
+  clock: Clock
+}
+
+interface Admitted {
+  dialog: Dialog
+  offer: Offer
+  request: GuestRequest
+  signal: AbortSignal
+}
+
+const refusalsByCode: Record<string, GuestRefusal> = {
+  LINK_ENDED: 'unknown',
+  REF_NOT_FOUND: 'gone',
+  PATH_NOT_FOUND: 'gone',
+}
+
+export class Reception {
+  readonly #deps: ReceptionDeps
+  readonly #versions: ShownVersions
+  readonly #held: MemoryBudgets = { inbound: guestBudget(), outbound: guestBudget() }
+
+  constructor(deps: ReceptionDeps) {
+    this.#deps = deps
+    this.#versions = new ShownVersions(deps.clock)
+  }
+
+  /** Serves the guests of a host, direct and forwarded, until that host closes. The result drops them earlier. */
+  async open(host: Pick<Host, 'door' | 'network' | 'secrets'>, hubs: () => readonly PeerInfo[]): Promise<() => void> {
+    // In a private network, every connected peer has a key.
+    const trusts = (peer: PeerId): boolean => host.secrets() !== undefined || hubs().some((hub) => hub.peer === peer)
+    await receiveGuests(host, { clock: this.#deps.clock, trusts })
+    return host.door.handle(linkService, this.#serve, { isForGuests: true })
+  }
+
+  readonly #serve: DoorHandler = async (given, accept, site) => {
+    const { clock, throttles, find } = this.#deps
+    using channel = withIdleLimit(given, clock)
+    const dialog = new Dialog(new ThrottledChannel(channel, throttles))
+    const request = await dialog.hear(guestRequests)
+
+    const refusal = await this.#refusalOf(request, site)
+    if (refusal) return await refuse(dialog, refusal)
+
+    // The link may have ended while its password was checked.
+    const offer = find(request.secret)
+    if (!offer) return await refuse(dialog, 'unknown')
+
+    try {
+      accept()
+    } catch {
+      return await refuse(dialog, 'busy')
+    }
+
+    await offer.whileOpen({ signal: channel.gone }, async (signal) => {
+      signal.addEventListener('abort', () => channel.abort(signal.reason))
+      await (offer.receive
+        ? receiveFiles(dialog, offer.receive, signal)
+        : this.#show({ dialog, offer, request, signal }))
+    })
+  }
+
+  async #refusalOf({ secret, password, wants }: GuestRequest, site: string): Promise<GuestRefusal | undefined> {
+    const offer = this.#deps.find(secret)
+    if (!offer) return 'unknown'
+    if (offer.password && password === undefined) return 'needs password'
+
+    const entered = await this.#deps.passwords.enter(offer, password ?? '', site)
+    if (entered !== 'open') return entered === 'busy' ? 'guesses' : 'wrong password'
+
+    if (offer.receive && wants !== 'upload') return 'only uploads'
+    if (!offer.receive && wants === 'upload') return 'no uploads'
+    return undefined
+  }
+
+  async #show(visit: Admitted): Promise<void> {
+    const { dialog, offer, request, signal } = visit
+    const { secret, name, isFolder, hasAttributes } = offer
+    let hasAnswered = false
+
+    try {
+      const current = await offer.root({ signal })
+      const root = request.root ?? current
+      if (!root.equals(current) && !this.#versions.mayContinue(secret, root)) return await refuse(dialog, 'changed')
+
+      using version = this.#versions.visit(secret, root, { isCurrent: root.equals(current) })
+      await offer.withBlocks(root, { signal }, async (reader, store) => {
+        hasAnswered = true
+        await dialog.say(guestAnswers, { kind: 'shown', root, name, isFolder, hasAttributes })
+
+        if (request.wants === 'blocks') await this.#serveBlocks(visit, version.blocks, { reader, store })
+        else await offer.withAttributes({ signal }, (attributesAt) => serveAttributes(dialog, attributesAt))
+      })
+    } catch (error) {
+      if (hasAnswered) throw error
+      await refuse(dialog, refusalsByCode[codeOf(error) ?? ''] ?? 'unavailable')
+    }
+  }
+
+  #serveBlocks(
+    { dialog, signal }: Admitted,
+    shown: ShownBlocks,
+    { reader, store }: { reader: BlockReader; store: ServedStore },
+  ): Promise<void> {
+    const { clock, throttles } = this.#deps
+
+    const prepare = async (cids: readonly CID[]): Promise<void> => {
+      await shown.decide(reader, cids, { signal })
+
+      // A machine with part of a folder gets the rest from its members.
+      const absent = cids.filter((cid) => shown.has(cid) && !store.has(cid))
+      if (absent.length > 0) await reader.fetchAll?.(absent, { linksOf: () => [], signal }).catch(missingBlock)
+    }
+
+    return serveBlocks(dialog.channel, {
+      store,
+      prepare,
+      mayGet: shown.has,
+      clock,
+      held: this.#held,
+      upload: throttles.upload,
+      onSent: () => {},
+    })
+  }
+}
+
+function guestBudget(): PeerBudget {
+  return new PeerBudget({ each: guestLimits.heldBytesEach, most: doorLimits.guestsMax * guestLimits.heldBytesEach })
+}
+
+function refuse(dialog: Dialog, refusal: GuestRefusal): Promise<void> {
+  return dialog.say(guestAnswers, { kind: 'refused', refusal })
+}
+
+async function serveAttributes(dialog: Dialog, attributesAt: AttributesAt): Promise<void> {
+  while (!(await dialog.reader.atEnd())) {
+    const answers = []
+    for (const path of await dialog.hear(pathLists, { bytesMax: guestLimits.pathsBytesMax })) {
+      const { mode, mtimeMs } = await attributesAt(path === '' ? [] : path.split('/'))
+      answers.push({ mode, mtimeMs: mtimeMs === undefined ? undefined : Math.floor(mtimeMs) })
+    }
+
+    await dialog.say(attributeLists, answers)
+  }
+}
+
+/** Replaces a channel's deadline for slow readers by a much longer one, which also covers a silent guest. */
+function withIdleLimit(channel: Channel, clock: Clock): Channel & Disposable {
+  let activeMs = clock.monotonicMs()
+  const noteActive = (): void => {
+    activeMs = clock.monotonicMs()
+  }
+
+  const check = (): void => {
+    const leftMs = activeMs + guestTimes.idleMs - clock.monotonicMs()
+    if (leftMs > 0) cancel = clock.timer(leftMs, check)
+    else channel.abort(new NodeError('LINK_UNAVAILABLE', 'the guest has been idle for too long'))
+  }
+  let cancel = clock.timer(guestTimes.idleMs, check)
+  channel.followReader?.()
+
+  return {
+    peer: channel.peer,
+    protocol: channel.protocol,
+    copies: channel.copies ?? false,
+    gone: channel.gone,
+    read: (options) => channel.read(options).finally(noteActive),
+    write: (pieces, options) => channel.write(pieces, options).finally(noteActive),
+    close: (options) => channel.close(options),
+    abort: (reason) => channel.abort(reason),
+    [Symbol.dispose]: () => cancel(),
+  }
+}

@@ -1,0 +1,83 @@
+// Decides which blocks a guest may have: those below one root. The DAG is walked only as far as the requests need, so a
+// guest that descends to a few changes costs only those. What else the store has never enters the decision.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { Breaks } from '../../../base/breaks.ts'
+import { textOf } from '../../../base/bytes.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { linksOf } from '../../../content/files/unixfs/links.ts'
+import { codecs } from '../../../core/block.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { guestTimes } from '../limits.ts'
+
+/** It includes the codec, so that a guest cannot have a file's bytes read as a node with links. */
+const keyOf = ({ code, multihash }: CID): string => `${code} ${textOf(multihash.bytes)}`
+
+export class ShownBlocks {
+  readonly #clock: Clock
+  readonly #known = new Set<string>()
+  /** The known nodes whose links have not been read. */
+  readonly #unread = new Map<string, CID>()
+
+  constructor(clock: Clock, root: CID) {
+    this.#clock = clock
+    this.#add(root)
+  }
+
+  /** Conclusive only for CIDs that were passed to `decide`. */
+  readonly has = (cid: CID): boolean => this.#known.has(keyOf(cid))
+
+  async decide(reader: BlockReader, cids: readonly CID[], options: Abortable): Promise<void> {
+    const breaks = new Breaks(this.#clock)
+    const read = async (node: CID): Promise<void> => {
+      await breaks.due(options)
+      for (const link of linksOf(await reader.get(node, options))) this.#add(link)
+      this.#unread.delete(keyOf(node))
+    }
+
+    for (const cid of cids) {
+      for (const node of this.#unread.values()) {
+        if (this.has(cid)) break
+        await read(node)
+      }
+
+      if (this.#unread.has(keyOf(cid))) await read(cid)
+    }
+  }
+
+  #add(cid: CID): void {
+    const key = keyOf(cid)
+    if (this.#known.has(key)) return
+
+    this.#known.add(key)
+    if (cid.code !== codecs.raw) this.#unread.set(key, cid)
+  }
+}
+
+/** The versions that guests are fetching, or were a moment ago. A download continues with its version after a change. */
+export class ShownVersions {
+  readonly #clock: Clock
+  readonly #versions = new Map<string, { blocks: ShownBlocks; visits: number; currentAtMs: number }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  mayContinue(secret: string, root: CID): boolean {
+    const version = this.#versions.get(`${secret} ${root}`)
+    return version !== undefined && this.#clock.monotonicMs() - version.currentAtMs < guestTimes.outdatedMs
+  }
+
+  visit(secret: string, root: CID, { isCurrent }: { isCurrent: boolean }): Disposable & { blocks: ShownBlocks } {
+    const key = `${secret} ${root}`
+    const version = this.#versions.get(key) ?? { blocks: new ShownBlocks(this.#clock, root), visits: 0, currentAtMs: 0 }
+    this.#versions.set(key, version)
+    version.visits++
+    if (isCurrent) version.currentAtMs = this.#clock.monotonicMs()
+
+    const forget = (): void => {
+      if (--version.visits === 0) this.#versions.delete(key)
+    }
+    return { blocks: version.blocks, [Symbol.dispose]: () => void this.#clock.timer(guestTimes.resumeMs, forget) }
+  }
+}

@@ -1,0 +1,114 @@
+// `send` without a running peer. It reads the home directory, if there is one, and releases it at once. Its host has a
+// temporary identity, and at most a hub's key: enough to be reached through the cluster's hubs.
+import type { SendOptions, Sent, Uploaded, UploadOptions } from '../../api/tickets.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { systemClock as clock, sleep } from '../../base/clock.ts'
+import { silentLog as log } from '../../base/log.ts'
+import { systemRandom as random } from '../../base/random.ts'
+import { memoryTable } from '../../content/store/memory.ts'
+import type { PeerInfo } from '../../core/peer.ts'
+import { isRendezvous } from '../../core/rendezvous.ts'
+import { newThrottles } from '../../network/exchange/throttled-network.ts'
+import { type Host, type HostOptions, openHost } from '../../network/p2p/host.ts'
+import { newIdentity } from '../../network/p2p/identity.ts'
+import { newSecret } from '../../network/p2p/secrets/keys.ts'
+import { keysOf, secretsOf } from '../../network/p2p/secrets/secrets.ts'
+import { type Config, mergeConfig, readSettings } from '../home/config.ts'
+import type { Home } from '../home/home.ts'
+import { clusterTables } from '../home/tables.ts'
+import { PasswordGate } from '../links/password-gate.ts'
+import { secretsIn } from '../node/join.ts'
+import { HubList } from '../node/known-hubs.ts'
+import { openPeer } from '../operations/open.ts'
+import { uploadFiles } from './guest/upload.ts'
+import { guestDepsOf } from './guest/visit.ts'
+import { guestTimes } from './limits.ts'
+import { type Outgoing, outgoingAt } from './outgoing.ts'
+import { issueTicket, type TicketTerms } from './owner/issue.ts'
+import { Reception } from './owner/reception.ts'
+import { type SendingOffer, sendOffer } from './owner/sending.ts'
+
+export async function* sendAlone(
+  home: Home,
+  path: string,
+  flags: Partial<Config>,
+  options: SendOptions,
+): AsyncGenerator<Sent> {
+  const config = mergeConfig(flags, await readSettings(home))
+  const { outgoing, hubs } = await readHome(home, path, options)
+
+  const offers = new Map<string, SendingOffer>()
+  const throttles = newThrottles(clock, { upload: config['limit.upload'] })
+  const reception = new Reception({
+    find: (secret) => offers.get(secret),
+    passwords: new PasswordGate({ clock }),
+    throttles,
+    clock,
+  })
+
+  await using host = await openHost(
+    { clock, random, log, datastore: memoryTable() },
+    await hostOptions(home, config, flags),
+  )
+  using _guests = { [Symbol.dispose]: await reception.open(host, () => hubs) }
+  host.stayConnected(hubs)
+
+  const issue = async (terms: TicketTerms, issuing: Abortable) => {
+    await untilReachable(host, { hasHubs: hubs.length > 0, hasRendezvous: config.rendezvous !== 'off' }, issuing)
+    return await issueTicket({ host, hubs, members: [], clock, log }, terms, issuing)
+  }
+  yield* sendOffer({ offers, issue, clock, random }, outgoing, options)
+}
+
+export async function uploadAlone(home: Home, path: string, ticket: string, options: UploadOptions): Promise<Uploaded> {
+  const { outgoing } = await readHome(home, path, options)
+  return await uploadFiles(await guestDepsOf(home), outgoing, ticket, options)
+}
+
+async function readHome(
+  home: Home,
+  path: string,
+  { signal }: Abortable,
+): Promise<{ outgoing: Outgoing; hubs: PeerInfo[] }> {
+  if (await home.isMissing()) return { outgoing: await outgoingAt({ home }, path), hubs: [] }
+
+  await using peer = await openPeer({ home, online: false, doing: 'send', signal })
+  const { store } = peer.rpc.deps
+  const known = new HubList(store.table(clusterTables.members), 'private')
+  const hubs = known.all().filter((hub) => known.isWanted(hub, peer.settings.bootstrap))
+
+  return { outgoing: await outgoingAt({ home, store }, path), hubs }
+}
+
+async function hostOptions(home: Home, config: Config, flags: Partial<Config>): Promise<HostOptions> {
+  const secrets = await secretsIn(home)
+  const networkKey = secrets ? keysOf(secrets.current).networkKey : newSecret(random)
+
+  // The peer's own ports stay free, unless the user has chosen them or forwards one.
+  const keepsPorts = flags.listen !== undefined || config.announce.length > 0
+  const plain = config.listen.filter((address) => !address.includes('/tls'))
+
+  return {
+    identity: newIdentity(),
+    listen: keepsPorts ? plain : plain.map((address) => address.replace(/\/tcp\/\d+/, '/tcp/0')),
+    announce: config.announce,
+    rendezvous: config.rendezvous,
+    bootstrap: [],
+    network: { kind: 'private', secrets: secretsOf({ kind: 'hub', bytes: networkKey }, secrets?.generation) },
+    mdns: false,
+  }
+}
+
+/** Gives a new host some seconds to reach a hub and the rendezvous. */
+async function untilReachable(
+  { network }: Host,
+  { hasHubs, hasRendezvous }: { hasHubs: boolean; hasRendezvous: boolean },
+  { signal }: Abortable,
+): Promise<void> {
+  const untilMs = clock.monotonicMs() + guestTimes.probeMs
+  const lacksHub = (): boolean => hasHubs && !network.connected().some(({ protocols }) => protocols.length > 0)
+  const lacksRendezvous = (): boolean => hasRendezvous && !network.addresses().some(isRendezvous)
+
+  while ((lacksHub() || lacksRendezvous()) && clock.monotonicMs() < untilMs)
+    await sleep(clock, guestTimes.probePollMs, signal)
+}

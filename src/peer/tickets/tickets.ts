@@ -1,0 +1,159 @@
+// A peer's operations with tickets, as an owner and as a guest. It receives guests from its first ticket on, and for good,
+// so that the holder of a revoked ticket is told so.
+
+import type { Got } from '../../api/content.ts'
+import type { Peer } from '../../api/operations.ts'
+import type { FollowInfo } from '../../api/tickets.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { logged } from '../../base/failures.ts'
+import type { Scope } from '../../base/scope.ts'
+import { ThrottleShare } from '../../network/exchange/throttle.ts'
+import { newThrottles } from '../../network/exchange/throttled-network.ts'
+import type { Links } from '../links/links.ts'
+import { requireNoMount } from '../mounts/places.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
+import type { Operations } from '../operations/in-flight.ts'
+import type { Reading } from '../operations/reading.ts'
+import type { FollowerDeps } from './follow/follower.ts'
+import { Follows } from './follow/follows.ts'
+import { type GuestGetOptions, getByTicket } from './guest/get.ts'
+import { uploadFiles } from './guest/upload.ts'
+import type { GuestDeps } from './guest/visit.ts'
+import { type Outgoing, outgoingAt } from './outgoing.ts'
+import { type Issued, issueTicket, type TicketTerms } from './owner/issue.ts'
+import { linkOffer } from './owner/offer.ts'
+import { Reception } from './owner/reception.ts'
+import { type SendingOffer, sendOffer } from './owner/sending.ts'
+
+interface TicketsDeps
+  extends Pick<OnlineDeps, 'home' | 'store' | 'readable' | 'environment' | 'clock' | 'random' | 'log'> {
+  operations: Operations
+  reading: Reading
+  links: () => Links
+  lifecycle: Pick<OnlineLifecycle, 'online' | 'need' | 'follow'>
+}
+
+const table = 'guests'
+const issuedRow = 'issued'
+
+export class Tickets {
+  readonly #deps: TicketsDeps
+  readonly #guest: GuestDeps & FollowerDeps
+  readonly #follows: Follows
+  readonly #sending = new Map<string, SendingOffer>()
+  /** Resolves with the function that drops the guests of the present host. */
+  #reception: Promise<() => void> | undefined
+
+  constructor(deps: TicketsDeps) {
+    const { home, clock, random, log, lifecycle } = deps
+    this.#deps = deps
+    this.#guest = {
+      home,
+      clock,
+      random,
+      log,
+      get throttles() {
+        return lifecycle.online?.components.exchange.throttles ?? newThrottles(clock, {})
+      },
+      expiredBeforeMs: (periodMs) => lifecycle.need().components.pins.passed.expiredBeforeMs(periodMs),
+    }
+    this.#follows = new Follows(this.#guest)
+  }
+
+  async start(scope: Scope): Promise<void> {
+    const { lifecycle, environment } = this.#deps
+    scope.defer(lifecycle.follow((online) => this.#attach(online)))
+
+    const follows = scope.use(this.#follows)
+    follows.runInBackground()
+    if (await environment.hasEntries?.(follows.directory)) await follows.resume()
+  }
+
+  readonly issue = async (terms: TicketTerms, options: Abortable): Promise<Issued> => {
+    const { lifecycle, store, clock, log } = this.#deps
+    const online = lifecycle.need()
+    const { host, knownHubs, components } = online
+
+    if (!this.#hasIssued) await store.table(table).write([{ put: issuedRow, value: Uint8Array.of(1) }])
+    await this.#receive(online)
+
+    const members = components.members
+      .members()
+      .filter(({ peer, state, liveness }) => peer !== host.network.self && state === 'joined' && liveness !== 'dead')
+    return await issueTicket({ host, hubs: knownHubs.wanted(), members, clock, log }, terms, options)
+  }
+
+  /** Ends a running `send`. False if none has this secret. */
+  revoke(secret: string): boolean {
+    const offer = this.#sending.get(secret)
+    offer?.revoke()
+    return offer !== undefined
+  }
+
+  readonly send: Peer['send'] = (path, options = {}) => {
+    const { operations, clock, random } = this.#deps
+    const sending = { offers: this.#sending, issue: this.issue, clock, random }
+    const outgoing = (): Promise<Outgoing> => this.#outgoingAt(path)
+
+    return operations.stream(options, async function* (signal) {
+      yield* sendOffer(sending, await outgoing(), { ...options, signal })
+    })
+  }
+
+  readonly sendTo: Peer['sendTo'] = (path, ticket, options = {}) =>
+    this.#deps.operations.run(options, async (signal) =>
+      uploadFiles(this.#guest, await this.#outgoingAt(path), ticket, { ...options, signal }),
+    )
+
+  get(ticket: string, given: GuestGetOptions): Promise<Got> {
+    return this.#deps.operations.run(given, (signal) => {
+      const options = { ...given, signal }
+      return options.follow ? this.#follows.add(ticket, options) : getByTicket(this.#guest, ticket, options)
+    })
+  }
+
+  readonly follows: Peer['follows'] = {
+    list: (options = {}) => this.#deps.operations.stream(options, () => this.#followed()),
+    remove: (path, options = {}) => this.#deps.operations.run(options, () => this.#follows.remove(path)),
+  }
+
+  async *#followed(): AsyncGenerator<FollowInfo> {
+    if (await this.#deps.environment.hasEntries?.(this.#follows.directory)) yield* this.#follows.list()
+  }
+
+  get #hasIssued(): boolean {
+    return this.#deps.store.table(table).get(issuedRow) !== undefined
+  }
+
+  async #outgoingAt(path: string): Promise<Outgoing> {
+    await requireNoMount(this.#deps, path, 'make a link with a ticket for it instead')
+    return await outgoingAt(this.#deps, path)
+  }
+
+  #attach(online: Online): () => void {
+    const onFailure = logged(this.#deps.log, 'receive guests')
+    if (this.#hasIssued) this.#receive(online).catch(onFailure)
+
+    return () => {
+      this.#reception?.then((close) => close(), onFailure)
+      this.#reception = undefined
+    }
+  }
+
+  #receive({ host, components, folders, knownHubs }: Online): Promise<unknown> {
+    const { reading, readable, operations, clock } = this.#deps
+    const { throttles } = components.exchange
+    const links = this.#deps.links()
+    const find = (secret: string) =>
+      this.#sending.get(secret) ?? linkOffer({ links, reading, readable, operations, folders: () => folders }, secret)
+
+    this.#reception ??= new Reception({
+      find,
+      passwords: links.passwords,
+      throttles: { ...throttles, upload: new ThrottleShare({ clock }, throttles.upload) },
+      clock,
+    }).open(host, () => knownHubs.wanted())
+    return this.#reception
+  }
+}

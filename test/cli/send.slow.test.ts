@@ -1,0 +1,86 @@
+// `send` and `get TICKET` as processes, with and without a home directory or a running peer.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
+import { after, test } from 'node:test'
+import { isRendezvous } from '../../src/core/rendezvous.ts'
+import { decodeGuestTicket } from '../../src/network/p2p/door/ticket.ts'
+import { ok } from '../compat/peers.ts'
+import { altered, throughHub } from '../peer/tickets/guest.ts'
+import { Program } from '../twins/program.ts'
+import { startNodes } from '../twins/rendezvous-nodes.ts'
+import { until } from '../twins/until.ts'
+
+const program = await Program.open()
+after(() => program[Symbol.asyncDispose]())
+const noHome = program.path('no-home')
+const loopback = ['--listen', '/ip4/127.0.0.1/tcp/0']
+const source = program.path('source')
+mkdirSync(source)
+writeFileSync(`${source}/.note`, 'hello')
+
+/** Runs a command until its first result, and interrupts it when that is disposed of. */
+async function begin(home, ...args) {
+  const child = program.spawn(['--home', home, '--json', ...args])
+  const exit = once(child, 'exit')
+  const [line] = await once(createInterface({ input: child.stdout }), 'line')
+  return { ...JSON.parse(line), exit, [Symbol.asyncDispose]: () => child.kill('SIGINT') && exit }
+}
+
+async function assertFetched(name, ...words) {
+  const { code, stderr } = await program.run(noHome, ['get', ...words, '-o', program.path(name)])
+  assert.equal(code, 0, stderr)
+  assert.equal(readFileSync(program.path(`${name}/.note`), 'utf8'), 'hello')
+}
+
+test('neither side needs a home directory, and the rendezvous stays off', async () => {
+  await using sent = await begin(noHome, 'send', source, ...loopback)
+  await assertFetched('direct', `Here it is: ${sent.ticket}. Bye`)
+
+  assert.equal(existsSync(noHome), false)
+  assert.deepEqual([sent.opens, decodeGuestTicket(sent.ticket).addresses.some(isRendezvous)], ['machine', false])
+})
+
+test('a ticket works through the rendezvous when that is asked for', async () => {
+  await using nodes = await startNodes()
+  await using sent = await begin(noHome, 'send', source, ...loopback, '--rendezvous', nodes.setting)
+
+  const addresses = decodeGuestTicket(sent.ticket).addresses.filter(isRendezvous)
+  await assertFetched('punched', altered(sent.ticket, { addresses }))
+})
+
+test('a peer sends through its hub until the command ends, and also while it is stopped', async () => {
+  const owner = await program.start('owner')
+  await program.run(program.path('hub'), ['join', (await ok(owner, 'invite', '--hub')).line])
+  const hub = await program.start('hub', '--hub', '--routing', '127.0.0.1:0')
+  await ok(owner, 'connect', hub.addresses[0])
+
+  const first = await begin(owner.home, 'send', source)
+  await assertFetched('running', throughHub(first.ticket))
+  await first[Symbol.asyncDispose]()
+  assert.equal((await program.run(noHome, ['get', first.ticket, '-o', program.path('late')])).code, 3)
+
+  await owner.end('SIGTERM')
+  await using second = await begin(owner.home, 'send', source)
+  await assertFetched('stopped', throughHub(second.ticket))
+})
+
+test('a command follows without a peer, until `follow rm`', async () => {
+  const owner = await program.start('sharer')
+  await ok(owner, 'folder', 'share', source)
+  await ok(owner, 'wait')
+  const { ticket } = await ok(owner, 'link', 'source', '--ticket')
+
+  const [home, path] = [program.path('relative'), program.path('followed')]
+  await using following = await begin(home, 'get', ticket, '--follow', '-o', path)
+  writeFileSync(`${source}/new`, 'new')
+  await until('the change arrives', () => existsSync(`${path}/new`))
+
+  assert.deepEqual(
+    (await program.run(home, ['follow', 'ls'])).lines.map((one) => one.path),
+    [path],
+  )
+  await program.run(home, ['follow', 'rm', path])
+  assert.deepEqual(await following.exit, [0, null])
+})

@@ -1,0 +1,83 @@
+// Publishing with real processes: Kubo as the reader, and the last release as a member.
+import assert from 'node:assert/strict'
+import { readFile, writeFile } from 'node:fs/promises'
+import { test } from 'node:test'
+import { publicationPrefix } from '../../../src/content/pins/pin.ts'
+import { startKubo, withoutKubo } from '../../network/open/kubo.ts'
+import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
+import { installRelease, lacksRelease } from '../../twins/last-release.ts'
+import { Program } from '../../twins/program.ts'
+
+const withoutPublishing = '52f74ba6'
+const film = bytesOf(3 * MiB, 1)
+
+async function run(peer, ...args) {
+  const { code, lines, stderr } = await peer.run(...args)
+  assert.equal(code, 0, stderr)
+  return { ...lines.at(-1), stderr }
+}
+
+async function publishFilm(program, peer) {
+  await writeFile(program.path('film'), film)
+  await run(peer, 'add', program.path('film'), '--wait', '2')
+  return await run(peer, 'publish', 'film')
+}
+
+test('Kubo finds and fetches published content after the publisher is lost', { skip: withoutKubo }, async () => {
+  await using dht = await startKubo()
+  await using program = await Program.open()
+  const [laptop, server] = await program.cluster(['laptop', 'server'])
+  await run(server, 'wait')
+  const { cid, stderr } = await publishFilm(program, laptop)
+  assert.match(stderr, /cannot be taken back.*no member serves it/s)
+
+  await laptop.end('SIGKILL')
+  await run(server, 'forget', laptop.peerId)
+  await run(server, 'config', 'public.bootstrap', dht.address)
+  await run(server, 'config', 'public.listen', '/ip4/127.0.0.1/tcp/0')
+  await eventually('it is announced', () => dht.run('routing', 'findprovs', '-n', '1', cid))
+  const { addresses, servers, note } = await run(server, 'publish', '--list')
+  assert.deepEqual([servers, note], [[server.peerId], undefined])
+
+  await using reader = await startKubo()
+  await reader.run('swarm', 'connect', dht.address)
+  const provider = addresses[0].split('/').at(-1)
+  await eventually('the reader finds it', async () => (await reader.run('routing', 'findprovs', cid)) === provider)
+  await reader.run('get', cid, '-o', program.path('fetched'))
+  assert.ok(film.equals(await readFile(program.path('fetched'))))
+
+  assert.match((await run(server, 'unpublish', cid)).stderr, /stays pinned/)
+  assert.deepEqual((await server.run('publish', '--list')).lines, [])
+  assert.equal(await server.end('SIGTERM'), 0)
+})
+
+test('a member of 0.5.0 passes a publication on', { skip: await lacksRelease(withoutPublishing) }, async () => {
+  await using release = await installRelease(withoutPublishing)
+  await using earlier = await Program.open(release.launch)
+  await using program = await Program.open()
+  const old = await earlier.start('old')
+  const { line } = await run(old, 'invite')
+
+  const laptop = await program.start('laptop')
+  await run(laptop, 'join', line)
+  const { cid, note } = await publishFilm(program, laptop)
+  assert.match(note, /^no member serves it/)
+  await run(old, 'wait')
+  await laptop.end('SIGKILL')
+  await run(old, 'forget', laptop.peerId)
+
+  const server = await program.start('server')
+  await run(server, 'join', (await run(old, 'invite', '--role', 'member')).line)
+  await run(server, 'config', 'public.listen', '/ip4/127.0.0.1/tcp/0')
+  await eventually('it is served', async () => (await server.run('publish', '--list')).lines[0]?.servers?.length === 1)
+  assert.equal((await server.run('unpublish', cid)).code, 7)
+})
+
+test('0.5.0 accepts a publication only from an admin', { skip: await lacksRelease(withoutPublishing) }, async () => {
+  await using release = await installRelease(withoutPublishing)
+  const { permitsReadable } = await import(`${release.source}/src/network/rights/permits.ts`)
+  const roles = { hasRoles: true, wasAdmin: (peer) => peer === 'admin', wasStorage: () => false }
+
+  const accepts = (author) => permitsReadable(roles, { key: `${publicationPrefix}cid`, value: film, author, atMs: 0 })
+  assert.deepEqual(['admin', 'member'].filter(accepts), ['admin'])
+})
