@@ -1,5 +1,6 @@
 # A potluck network to look at: a hub, five peers in three zones, two of which sit behind the routers of their homes, a
-# client, and a traveler whose hotel allows only HTTPS. From this folder:
+# client, a traveler whose hotel allows only HTTPS, and a guest who is not a member, in a cafe with the same rule.
+# From this folder:
 #
 #   docker compose up                               the whole network; Ctrl-C stops it, `up` again goes on where it was
 #   docker compose exec client potluck members      any command, on any peer
@@ -86,8 +87,12 @@ services:
     <<: *peer
     hostname: anna
     command: [--zone, anna, --capacity, 20GB, --no-mdns, --no-upnp, --repair-grace, 10s]
+    # `link --web` tests its URL, so Anna must trust the proxy's certificate.
+    environment: &trusts-proxy
+      NODE_EXTRA_CA_CERTS: /proxy/caddy/pki/authorities/local/root.crt
+    depends_on: [proxy]
     networks: [home-of-anna]
-    volumes: ['anna:/data', 'cluster:/cluster:ro']
+    volumes: ['anna:/data', 'cluster:/cluster:ro', 'proxy:/proxy:ro']
   router-of-anna:
     <<: *router
     networks:
@@ -114,8 +119,7 @@ services:
     <<: *peer
     hostname: traveler
     command: [--zone, hotel, --capacity, '0', --no-mdns, --no-upnp, --repair-grace, 10s]
-    environment:
-      NODE_EXTRA_CA_CERTS: /proxy/caddy/pki/authorities/local/root.crt
+    environment: *trusts-proxy
     depends_on: [proxy]
     networks: [hotel]
     volumes: ['traveler:/data', 'cluster:/cluster:ro', 'proxy:/proxy:ro']
@@ -126,6 +130,29 @@ services:
     networks:
       internet:
       hotel:
+        aliases: [router]
+
+  # It has the program, but no home directory, invite or running peer.
+  guest:
+    <<: *peer
+    hostname: guest
+    entrypoint: [sh, -c, 'trap "exit 0" TERM INT; sleep infinity & wait']
+    working_dir: /tmp
+    healthcheck:
+      disable: true
+    environment:
+      <<: *trusts-proxy
+      POTLUCK_HOME: /tmp/home
+    depends_on: [proxy]
+    networks: [cafe]
+    volumes: ['proxy:/proxy:ro']
+  router-of-cafe:
+    <<: *router
+    environment:
+      ONLY_PORT: 443
+    networks:
+      internet:
+      cafe:
         aliases: [router]
 
   client:
@@ -145,6 +172,7 @@ networks:
   home-of-anna: *home
   home-of-ben: *home
   hotel: *home
+  cafe: *home
 
 volumes:
   cluster:

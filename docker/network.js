@@ -16,7 +16,7 @@ const settings = { POTLUCK_IMAGE: image, POTLUCK_INTERNET: '198.51.100', POTLUCK
 export const peers = ['hub', 'office-1', 'office-2', 'office-3', 'anna', 'ben', 'client', 'traveler']
 /** By their addresses in the network `internet`. */
 export const routers = { 'router-of-anna': '198.51.100.11', 'router-of-ben': '198.51.100.12' }
-export const services = [...peers, ...Object.keys(routers), 'router-of-hotel', 'proxy']
+export const services = [...peers, ...Object.keys(routers), 'router-of-hotel', 'proxy', 'guest', 'router-of-cafe']
 
 const startedMs = Date.now()
 export const seconds = () => ((Date.now() - startedMs) / 1000).toFixed(1).padStart(6)
