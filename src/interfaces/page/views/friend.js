@@ -1,4 +1,4 @@
-// Inviting a friend's machine: which folders become private, whether the rendezvous is used, and then the ticket. No
+// Inviting a friend's machine: which folders become private, whether the rendezvous is used, and then the invite. No
 // option is preselected. The dialog does what `potluck invite --friend` does.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
@@ -13,7 +13,7 @@ import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { sentence } from '../words.js'
 import { Consequences, useNames } from './folder-private.js'
-import { useNewMembers } from './invite.js'
+import { ShareInstead, useNewMembers } from './invite.js'
 
 /** @typedef {import('../../../api/cluster.ts').Invited} Invited */
 
@@ -22,7 +22,7 @@ export function FriendDialog({ onClose }) {
   const [invited, setInvited] = useState(/** @type {Invited | undefined} */ (undefined))
   return html`
     <${Dialog} title="Invite a friend" onClose=${onClose}>
-      ${invited ? html`<${Ticket} ...${invited} />` : html`<${Questions} onInvited=${setInvited} />`}
+      ${invited ? html`<${Invite} ...${invited} />` : html`<${Questions} onInvited=${setInvited} />`}
     <//>`
 }
 
@@ -42,6 +42,7 @@ function Questions({ onInvited }) {
     onInvited(await ask('invite', { friend, convert, rendezvous: isPublic ? 'public' : undefined }))
   return html`
     <p>Your friend's machine keeps encrypted copies of your private folders, and cannot read them.</p>
+    <${ShareInstead} />
     <${Field} label="Name of the friend or the house" value=${friend} onChange=${setFriend} />
     ${preview.folders.length > 0 && html`<p class="quiet">These folders get no copy there unless you make them private. That cannot be undone, and machines that join later read them only if you grant it.</p>`}
     ${preview.folders.map(
@@ -56,7 +57,7 @@ function Questions({ onInvited }) {
 }
 
 /** @param {Invited} props */
-function Ticket({ line, note, warning, folders = [], withoutRendezvous = [] }) {
+function Invite({ line, note, warning, folders = [], withoutRendezvous = [] }) {
   const [joined, names] = [useNewMembers(), useNames()]
   if (joined.length > 0)
     return html`

@@ -77,6 +77,7 @@ export function InviteDialog({ onClose }) {
         </p>`
       }
       <${Invite} ...${made} terms=${terms} isChanged=${isChanged} />
+      <${ShareInstead} />
       ${role !== 'storage' && html`<${FolderGrants} chosen=${folders} onChange=${(/** @type {string[]} */ folders) => change({ folders })} />`}
       <div>
         <details class="extras">
@@ -94,6 +95,10 @@ export function InviteDialog({ onClose }) {
     <//>
   `
 }
+
+export const ShareInstead = () => html`
+  <p class="quiet">To share files with another person, do not send an invite: open them in <a href=${to('folders')}>your folders</a> and choose “Link”.</p>
+`
 
 /** @param {{ line: string }} props */
 function InviteCode({ line }) {

@@ -11,8 +11,8 @@ import { ask } from '../peer.js'
 import { counted } from '../words.js'
 
 /**
- * The invite is sent for a preview only if it has more characters than this. Every ticket does, and so does every
- * invite with a rendezvous.
+ * The invite is sent for a preview only if it has more characters than this. Every invite with a role does, and so
+ * does every invite with a rendezvous.
  */
 const lineLeast = 100
 

@@ -1,5 +1,5 @@
-// Links give people without potluck access to files and directories. This lists, creates and revokes this machine's
-// links.
+// Links give other people access to files and directories, in a browser or with a ticket. This lists, creates and
+// revokes this machine's links.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
@@ -7,7 +7,7 @@ import { useDevice } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
-import { Field } from '../parts/fields.js'
+import { Choice, Field } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
 import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
@@ -15,6 +15,8 @@ import { QrCode } from '../parts/qr.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { counted, dateText, sentence, sizeText } from '../words.js'
+import { PublishedList } from './published.js'
+import { Ticket } from './ticket.js'
 
 export function Links() {
   const [links, receiver] = useNewest()
@@ -45,21 +47,32 @@ export function Links() {
               <button class="row" onClick=${() => show(link)}>
                 <${Icon} name=${link.type === 'file' ? 'file' : 'folder'} size=${22} />
                 <span class="name">${link.name || link.ref}<small>${endText(link)}</small></span>
-                <span class=${`state ${link.opens === 'everybody' ? 'well' : 'care'}`}>${whoText[link.opens]}</span>
+                <${Badge} link=${link} />
               </button>
             </li>`,
         )}
       </ul>`
     }
+    <${PublishedList} />
     ${shown && html`<${LinkDialog} link=${shown} onChange=${changed} onClose=${() => show(undefined)} onEnd=${() => end(shown)} />`}
   `
 }
 
 const whoText = { everybody: 'Everybody', home: 'Local network', machine: 'This machine' }
 
-const endText = ({ expires, password, upload, gone }) =>
+/** Such a link has a URL too if a gateway runs, and `opens` then describes that URL. */
+const isMainlyTicket = ({ ticket, web }) => ticket !== undefined && !web
+
+function Badge({ link }) {
+  if (isMainlyTicket(link)) return html`<span class="state calm">Ticket</span>`
+  return html`<span class=${`state ${link.opens === 'everybody' ? 'well' : 'care'}`}>${whoText[link.opens]}</span>`
+}
+
+const endText = ({ expires, password, upload, gone, web, ticket }) =>
   [
     expires ? `Until ${dateText(expires)}` : 'Until you revoke it',
+    ...(web ? ['web link through your hub'] : []),
+    ...(web && ticket ? ['with a ticket'] : []),
     ...(password ? ['with a password'] : []),
     ...(gone ? ['shows nothing: its content was removed'] : []),
     ...(upload?.closed ? ['takes no more files: its folder was removed or made private'] : []),
@@ -72,31 +85,47 @@ const Nothing = () => html`
   <div class="empty">
     <${Icon} name="link" size=${36} />
     <h2>No links yet</h2>
-    <p>A link shows a file or a folder to somebody without potluck. Open a file in <a href=${to('folders')}>your folders</a> to make one.</p>
+    <p>A link shows a file or a folder to another person, in a browser or with a ticket. Open a file in <a href=${to('folders')}>your folders</a> to make one.</p>
   </div>
 `
 
-/**
- * Shows a link and who can open it, with a QR code unless the link opens only on this machine. `onChange` gets the
- * updated link if its URL changes.
- */
+/** Shows a link's URL, its ticket or both. `onChange` gets the updated link if its URL changes. */
 function LinkDialog({ link, onChange, onClose, onEnd }) {
-  const isLocal = link.opens === 'machine'
-  const view = viewAddressOf(link)
+  const showsUrl = !isMainlyTicket(link)
+  const view = showsUrl && viewAddressOf(link)
+  const address = html`<${Address} link=${link} onChange=${onChange} />`
   return html`
     <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
-      <p role="status"><strong>${reachText[link.opens]}</strong>${link.upload && ' It receives files, and shows nothing.'}</p>
-      ${isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
-      <${Copy} text=${link.url} what="Link" />
-      ${!isLocal && html`<${QrCode} text=${link.url} label="QR code of the link" />`}
-      ${link.opens === 'home' && html`<p class="quiet">To share it over the internet, put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`}
+      ${showsUrl && address}
+      ${link.ticket && html`<${Ticket} link=${link} />`}
+      ${
+        !showsUrl &&
+        link.url !== link.ticket &&
+        html`<details class="extras"><summary>It also opens in a browser</summary><div class="form">${address}</div></details>`
+      }
       <div class="buttons">
         ${view && html`<a class="button" href=${view} target="_blank" rel="noreferrer">View</a>`}
-        <${Act} class="danger" run=${onEnd}>Revoke this link<//>
+        <${Act} class="danger" run=${onEnd}>Revoke this ${showsUrl ? 'link' : 'ticket'}<//>
       </div>
     <//>
   `
 }
+
+/** A link's URL and who can open it, with a QR code unless it opens only on this machine. */
+function Address({ link, onChange }) {
+  const { url, opens, web, upload } = link
+  const isLocal = opens === 'machine'
+  return html`
+    <p role="status"><strong>${reachText[opens]}</strong>${upload && ' It receives files, and shows nothing.'}</p>
+    ${web && html`<p class="banner care">${hubNotice}${url.startsWith('http:') && ' Without HTTPS, so does every network on the way to a visitor.'}</p>`}
+    ${!web && isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
+    <${Copy} text=${url} what="Link" />
+    ${!isLocal && html`<${QrCode} text=${url} label="QR code of the link" />`}
+    ${!web && opens === 'home' && html`<p class="quiet">To share it over the internet, create a web link, or put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`}
+  `
+}
+
+const hubNotice = 'The hub sees the content and any password.'
 
 const reachText = {
   everybody: 'Anyone who has this link can open it.',
@@ -108,10 +137,10 @@ const reachText = {
  * The URL at which this browser can open the link, if any. A page on loopback may be behind a tunnel that forwards only
  * its port, so links are also served there as `links.localhost`; see src/interfaces/http/hosts.ts.
  */
-function viewAddressOf({ url, opens }) {
+function viewAddressOf({ url, opens, web }) {
   const isLoopback = ({ hostname, protocol }) =>
     protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
-  if (opens !== 'everybody' && isLoopback(location))
+  if (!web && opens !== 'everybody' && isLoopback(location))
     return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
   return isLoopback(new URL(url)) ? undefined : url
 }
@@ -161,6 +190,12 @@ function CloseToHome({ links, onChange }) {
   return html`<p class="banner"><span>Links are open to your local network.</span><${Act} run=${close}>Turn off<//></p>`
 }
 
+const kinds = [
+  { value: 'direct', label: 'Direct link', hint: 'For a browser that can reach this machine.' },
+  { value: 'web', label: 'Web link', hint: `For any browser, through your hub. ${hubNotice}` },
+  { value: 'ticket', label: 'Ticket', hint: 'For a person who has potluck. A hub on the way cannot read the content.' },
+]
+
 const spans = [
   ['A day', 1],
   ['A week', 7],
@@ -171,6 +206,7 @@ const spans = [
 /** The dialog that creates a link to `linkTo` and then shows it. `name` is the title that visitors see. */
 function MakeLink({ linkTo, name, upload, onClose }) {
   const [maxSize, limit] = useState('1 GB')
+  const [kind, setKind] = useState('direct')
   const [link, set] = useState()
   const [days, choose] = useState(7)
   const [password, type] = useState('')
@@ -181,6 +217,8 @@ function MakeLink({ linkTo, name, upload, onClose }) {
         ref: linkTo,
         name,
         ...expires,
+        ...(kind === 'web' && { web: true }),
+        ...(kind === 'ticket' && { ticket: true }),
         ...(password && { password }),
         ...(upload && { upload, maxSize }),
       }),
@@ -195,10 +233,11 @@ function MakeLink({ linkTo, name, upload, onClose }) {
     <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}>
       ${
         upload
-          ? html`<p>Whoever has the link can send files into this directory. They do not need potluck, and cannot see or replace what is there.</p>
+          ? html`<p>Whoever has the link can send files into this directory. They cannot see or replace what is there.</p>
               <${Field} label="Total size limit" value=${maxSize} onChange=${limit} />`
-          : html`<p>Whoever has the link can look at it and download it. They do not need potluck, and can change nothing.</p>`
+          : html`<p>Whoever has the link can look at it and download it. They can change nothing.</p>`
       }
+      <${Choice} legend="Kind of link" options=${kinds} value=${kind} onChange=${setKind} />
       <label>
         Valid for
         <select value=${days} onChange=${(event) => choose(Number(event.target.value))}>
@@ -209,7 +248,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
         Password (optional)
         <input type="text" autocomplete="off" value=${password} onInput=${(event) => type(event.target.value)} />
       </label>
-      <div class="buttons"><${Act} class="main" run=${make}>Create the link<//></div>
+      <div class="buttons"><${Act} key=${kind} class="main" run=${make}>Create the ${kind === 'ticket' ? 'ticket' : 'link'}<//></div>
     <//>
   `
 }
