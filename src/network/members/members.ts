@@ -154,6 +154,11 @@ export class Members implements Membership, AsyncDisposable {
     return [...this.#listing().values()]
   }
 
+  /** Waits for the write of what was just learned. Call it before reading the stored list. */
+  saved(): Promise<void> {
+    return this.#memberList.save()
+  }
+
   member(peer: PeerId): Member | undefined {
     const entry = this.#memberList.entries.get(peer)
     return entry?.kind === 'claim' && this.#memberList.isAdmitted(peer) ? this.#memberOf(entry) : undefined

@@ -97,6 +97,7 @@ export async function planJoin(
     network: 'private',
     bootstrap,
   })
+  await online?.components.members.saved()
   return { ...joined, change: withFormerMembers(deps.store, change), rendezvous }
 }
 

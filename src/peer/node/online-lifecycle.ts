@@ -278,6 +278,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     }
     return await this.#inTurn({}, async () => {
       session.throwIfAborted()
+      await components.members.saved()
       const planned = withFormerMembers(this.#deps.store, await planLeave(this.#deps.home))
       const change = await withFormerRights(this.#deps, planned)
       await this.#close()
@@ -309,7 +310,10 @@ export class OnlineLifecycle implements AsyncDisposable {
         for (const text of set[key] as string[])
           if (!key.endsWith('bootstrap') || text !== publicBootstrap) parseAddress(text)
       if (key === 'zone' && !this.#online) await this.#warnOfStoredZones(set[key] as string)
-      if (set.network === 'open') await requireMayBeOpen(this.#deps)
+      if (set.network === 'open') {
+        await this.#online?.components.members.saved()
+        await requireMayBeOpen(this.#deps)
+      }
       if (key === 'bootstrap')
         return await this.#setBootstrap(set[key] as string[], this.#deps.fromEnvironment?.bootstrap)
       if (configKeys[key as ConfigKey].atOnce && !this.#isFromEnvironment(key as ConfigKey)) {
