@@ -1,4 +1,5 @@
 // Every message and record in every role, sent past the sender's own checks to a real peer. A new protocol needs a row here.
+
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
@@ -24,6 +25,7 @@ import { mergeConfig, readSettings } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { realEnvironment } from '../../../src/peer/node/environment.ts'
 import { isExposedAt } from '../../../src/peer/node/zone-risk.ts'
+import { publishingProtocol } from '../../../src/peer/publishing/reports.ts'
 import { bytesOf, Cluster, eventually, MiB, proven } from '../../twins/cluster.ts'
 
 const scope = new Scope()
@@ -107,6 +109,12 @@ const protocols = {
   'bucket-writes/1': 'below',
   'upload-lists/1': 'below',
   'upload-relay/1': 'below',
+  'publishing/1.0.0': 'below',
+  'link/1': 'test/peer/tickets: needs a ticket and no role',
+  'forward-guest/1': 'test/peer/tickets: needs no role, and leads only to the door of an owner',
+  'forwarded-guest/1': 'open to every role: a guest at the door, which asks for a ticket',
+  'web-offer/1.0.0': "open to every role: carries a hub's URL alone",
+  'web-visit/1.0.0': 'test/interfaces/gateway/web-links.slow.test.ts: only from hubs',
   'key-handover/1': 'test/peer/routine/leave-keys.slow.test.ts: only between admins',
   'kit/1': 'test/folders/private/kits.slow.test.ts: needs the key of a kit and no role',
   'forward/1': 'test/peer/node/access/rendezvous.slow.test.ts: needs no role, and leads only to the door of an issuer',
@@ -130,6 +138,14 @@ test('every protocol has a row', () => {
 
 test('problems, which name folders, are exchanged with no storage machine', async () => {
   assert.deepEqual(await allowed((role) => call(role, '/potluck/problems/1.0.0', new Uint8Array(1))), members)
+})
+
+test('no storage machine learns what is published', async () => {
+  await using _standIn = await online.target.components.openCalls({
+    protocol: publishingProtocol,
+    answer: async (bytes) => bytes,
+  })
+  assert.deepEqual(await allowed((role) => call(role, publishingProtocol, new Uint8Array(1))), members)
 })
 
 test('only an admin learns what links show, and no storage machine makes a member check its disks', async () => {
