@@ -180,8 +180,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     { ...(options.relay ?? { alwaysRelay: false, relayRate: 0 }), private: keyring !== undefined },
     scope,
   )
-  const relayRate = reachable.rateLimit.forGuests
-  scope.defer(forwardGuests({ ...created, network, clock }, { relaysFor: reachable.relaysFor, rateLimit: relayRate }))
+  scope.defer(forwardGuests({ ...created, network, clock }, reachable))
   startAutoDialer({ ...deps, autoDialer, node, network, ownCopy, keyring, listening }, options, scope)
   const protectedPeers = () =>
     new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
@@ -198,7 +197,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     signer,
     envelopes: envelopesOf(options.identity, deps.random),
     door: created.door,
-    relayRate,
+    relayRate: reachable.rateLimit.forGuests,
     neighborhood: keyring ? undefined : created.neighborhood,
     admission: keyring ?? noAdmission,
     hubTokens: () => keyring?.hubTokens(),

@@ -33,7 +33,7 @@ interface ForwardDeps {
 }
 
 interface GuestTerms {
-  rateLimit: Pick<RelayRateLimit, 'take'>
+  rateLimit: Pick<RelayRateLimit, 'forGuests'>
   relaysFor: (peer: PeerId) => boolean
 }
 
@@ -153,7 +153,7 @@ async function join(
   const copy = async (from: Channel, to: Channel): Promise<void> => {
     for (let pieces = await from.read({ signal }); pieces; pieces = await from.read({ signal }))
       for (const part of inParts(pieces, () => doorLimits.forwardedBytesMax)) {
-        await rateLimit?.take(
+        await rateLimit?.forGuests.take(
           part.reduce((sum, { byteLength }) => sum + byteLength, 0),
           { signal },
         )
