@@ -37,6 +37,8 @@ async function assertFetched(name, ...words) {
 test('neither side needs a home directory, and the rendezvous stays off', async () => {
   await using sent = await begin(noHome, 'send', source, ...loopback)
   await assertFetched('direct', `Here it is: ${sent.ticket}. Bye`)
+  await assertFetched('unquoted', 'Here:', sent.ticket.slice(0, 60), sent.ticket.slice(60), 'Bye')
+  for (const first of ['one', sent.ticket]) assert.equal((await program.run(noHome, ['get', first, 'two'])).code, 2)
 
   assert.equal(existsSync(noHome), false)
   assert.deepEqual([sent.opens, decodeGuestTicket(sent.ticket).addresses.some(isRendezvous)], ['machine', false])

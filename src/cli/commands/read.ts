@@ -2,7 +2,7 @@
 // providers.
 
 import { resolve } from 'node:path'
-import { isForGuest } from '../../core/input/pasted-message.ts'
+import { hasTicket, isForGuest } from '../../core/input/pasted-message.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -23,7 +23,7 @@ export const registerRead: Register = (parent) => {
 const registerGet: Register = (parent) =>
   define(parent, {
     name: 'get',
-    args: '<ref>',
+    args: '<ref...>',
     summary: 'fetch and verify a file or directory, by REF or ticket, and write it to disk; run it again to resume',
     flags: [
       ['-o, --output <path>', "output path; '-' is stdout (default: the last segment of REF)"],
@@ -45,7 +45,8 @@ const registerGet: Register = (parent) =>
       'potluck get /ipns/k51…/2024',
       'potluck get potluckticket1-…                                 what another person has sent',
     ],
-    async action(context, [ref = ''], flags) {
+    async action(context, words, flags) {
+      const ref = refIn(words)
       if (isForGuest(ref, flags)) return await (await import('./get-ticket.ts')).getTicket(context, ref, flags)
 
       const { output, signal } = context
@@ -154,3 +155,12 @@ const registerFind: Register = (parent) =>
       if (count === 0) throw new NodeError('NOT_PROVIDED', `no reachable peer provides ${ref}`, { retryable: true })
     }),
   })
+
+/** A message with a ticket may be pasted without quotes. One word after a ticket is probably meant as the output. */
+function refIn(words: readonly string[]): string {
+  const text = words.join(' ')
+  const namesOutput = words.length === 2 && hasTicket(words[0]!)
+  if (words.length === 1 || (hasTicket(text) && !namesOutput)) return text
+
+  throw new NodeError('REQUEST_INVALID', "too many arguments: 'get' takes one REF or ticket, and the output follows -o")
+}
