@@ -341,8 +341,14 @@ export const folderOperations = {
       ...conversionOptions,
     },
     result: object({
-      ...{ name: text(), ...retention, ...scheduleOptions, lean, reads, directory: optional(relocated) },
-      ...{ private: isPrivate, conversion: optional(converted) },
+      name: text(),
+      ...retention,
+      ...scheduleOptions,
+      lean,
+      reads,
+      directory: optional(relocated),
+      private: isPrivate,
+      conversion: optional(converted),
     }),
   }),
   list: operation({

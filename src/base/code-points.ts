@@ -6,7 +6,8 @@ import { bisect } from './bisect.ts'
 export function compareByCodePoint(a: string, b: string): number {
   const length = Math.min(a.length, b.length)
   for (let at = 0; at < length; at++) {
-    const [unitOfA, unitOfB] = [a.charCodeAt(at), b.charCodeAt(at)]
+    const unitOfA = a.charCodeAt(at)
+    const unitOfB = b.charCodeAt(at)
     if (unitOfA !== unitOfB) return rankOf(unitOfA) - rankOf(unitOfB)
   }
   return a.length - b.length

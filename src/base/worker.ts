@@ -166,7 +166,8 @@ export class WorkerLoop {
   }
 
   async #wait({ delayMs, idleMs }: Later): Promise<void> {
-    const [clock, activity] = [this.#clock, this.#activity]
+    const clock = this.#clock
+    const activity = this.#activity
     if (idleMs === undefined || !activity) return await this.#pause(delayMs)
     const dueMs = clock.monotonicMs() + delayMs
     const idleDueMs = Number.isFinite(idleMs) ? Math.ceil(dueMs / idleMs) * idleMs : idleMs

@@ -117,7 +117,8 @@ function origin({ cid, alsoAs, label, size, since, by }: PinInfo, nowMs: number)
 
 /** `today` or `3 May`, followed by the year unless it is the current one. */
 function dayOf(iso: string, nowMs: number): string {
-  const [day, now] = [new Date(iso), new Date(nowMs)]
+  const day = new Date(iso)
+  const now = new Date(nowMs)
   if (day.toDateString() === now.toDateString()) return 'today'
   const year = day.getFullYear() === now.getFullYear() ? '' : ` ${day.getFullYear()}`
   return `${day.getDate()} ${months[day.getMonth()]}${year}`

@@ -5,7 +5,8 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 
 /** `root` is the directory of the checkout. */
 export function stateOfSources(root) {
-  const [lines, folders] = [[], ['src']]
+  const lines = []
+  const folders = ['src']
   const add = (path) => {
     const { size, mtimeMs } = statSync(`${root}/${path}`)
     lines.push(`${path} ${size} ${mtimeMs}`)

@@ -28,7 +28,8 @@ export async function uploadFile(
   const { addStream, discardingWriter } = await import('../content/files/add/add.ts')
   const { defaultProfile: profile } = await import('../content/files/unixfs/profiles.ts')
   const hashed = await addStream({ writer: discardingWriter }, await sourceAt(source), { profile, signal, onProgress })
-  const [cid, size] = [hashed.cid.toString(), hashed.sizeBytes]
+  const cid = hashed.cid.toString()
+  const size = hashed.sizeBytes
   const { offset: start } = await folders.uploadCheck(name, file, cid, size, { signal })
   if (start < size) {
     const content = createReadStream(source, { start, end: size - 1, highWaterMark: 1 << 20 })

@@ -10,7 +10,9 @@ import { cidFrom } from './cid.ts'
 
 /** The upper three bits of the byte with which an item begins. */
 const major = { count: 0, bytes: 0x40, text: 0x60, list: 0x80, map: 0xa0, tag: 0xc0 } as const
-const [falseByte, trueByte, nullByte] = [0xf4, 0xf5, 0xf6]
+const falseByte = 0xf4
+const trueByte = 0xf5
+const nullByte = 0xf6
 const cidTag = 42
 const headBytesMax = 9
 

@@ -127,7 +127,8 @@ export class CopyLog {
   #rowOf(event: CopyEvent): { put: string; value: Uint8Array } {
     const ring = ringOf(event)
     const last = this.#lastSequence.get(ring) ?? Math.max(-1, ...this.#read(ring).map(({ sequence }) => sequence))
-    const [sequence, atMs] = [last + 1, Math.max(0, Math.round(this.#clock.nowMs()))]
+    const sequence = last + 1
+    const atMs = Math.max(0, Math.round(this.#clock.nowMs()))
     this.#lastSequence.set(ring, sequence)
     return {
       put: `${ring}/${String(sequence % entriesPerRing).padStart(4, '0')}`,

@@ -36,7 +36,8 @@ export interface Reporting {
 export function fetchingAndWriting(report: Reporting['onProgress']): Reporting['onProgress'] {
   if (!report) return undefined
   let fetching: Progress | undefined
-  let [done, total] = [0, 0]
+  let done = 0
+  let total = 0
   return (progress) => {
     if (progress.phase === 'fetching') fetching = progress
     else if (progress.phase !== 'writing') return report(progress)

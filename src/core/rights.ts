@@ -89,7 +89,8 @@ export function may(rights: Pick<Rights, 'roleOf'>, peer: PeerId, action: Action
 /** Throws ROLE_REFUSED. */
 export function requireRight(rights: Pick<Rights, 'roleOf'>, peer: PeerId, action: Action): void {
   if (may(rights, peer, action)) return
-  const [role, { least, text }] = [rights.roleOf(peer), permissions[action]]
+  const role = rights.roleOf(peer)
+  const { least, text } = permissions[action]
   const who = least === 'admin' ? 'an admin' : 'an admin or a member'
   const has = role ? `has the role ${role}` : 'is not admitted to the cluster'
   throw new CoreError('ROLE_REFUSED', `only ${who} can ${text}, and this machine ${has}; ${memberAdvice.findAdmins}`)

@@ -16,7 +16,10 @@ import { free, sameBytes } from '../base/bytes.ts'
 import { codecs, hiddenCode, impliedBytes, sealedCode, sha256, sha256Code } from './block.ts'
 
 const version = 1
-const [idBytes, digestBytes, wrappedBytes, tagBytes] = [12, 32, 40, 16]
+const idBytes = 12
+const digestBytes = 32
+const wrappedBytes = 40
+const tagBytes = 16
 export const folderKeyBytes = 32
 /** A sealed block begins with its label: the version, the ID of the key, and the encrypted hash of the plaintext. */
 export const labelBytes = 1 + idBytes + wrappedBytes

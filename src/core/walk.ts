@@ -119,7 +119,8 @@ async function markShared(
     }
     return nodes
   }
-  let [before, now] = [[base], [root]]
+  let before = [base]
+  let now = [root]
   while (before.length > 0 && now.length > 0) {
     const kept = new BlockIndex(deps.random)
     for (const cid of now) kept.set(cid)

@@ -125,7 +125,8 @@ const registerRestore: Register = (kit) =>
     examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
     action: onPeer(async ({ peer, output, signal }, words, { from, at, trash }) => {
       // A key that is pasted without quotes arrives as several arguments, so join all but the last.
-      const [key, directory] = [words.slice(0, -1).join(' '), words.at(-1)!]
+      const key = words.slice(0, -1).join(' ')
+      const directory = words.at(-1)!
       // An empty argument, such as an unset shell variable, would resolve to the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
       const atMs = at === undefined ? undefined : pastFlag(output, '--at', String(at))

@@ -20,7 +20,9 @@ const groupsMost = 500_000
 export async function simGroups(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { simulateGroups } = await import('../../lab/sim/scale/groups.ts')
   const number = (flag: string, fallback: string) => wholeNumber(flag)((flags[flag] as string | undefined) ?? fallback)
-  const [groups, members, seed] = [number('groups', '100000'), number('members', '50'), number('seed', '1')]
+  const groups = number('groups', '100000')
+  const members = number('members', '50')
+  const seed = number('seed', '1')
   if (members < membersLeast || members > limits.membersMax)
     throw new NodeError('REQUEST_INVALID', `--members must be ${membersLeast} to ${limits.membersMax}, not ${members}`)
   if (groups < members || groups > groupsMost)

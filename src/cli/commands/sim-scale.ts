@@ -31,7 +31,8 @@ export async function simScale(output: Output, signal: AbortSignal, flags: Recor
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const sizes = text('members', '10,100,1000').split(',').map(wholeNumber('members'))
   checkSizes(sizes)
-  const [names, seed] = [wholeNumber('names')(text('names', '1000000')), wholeNumber('seed')(text('seed', '1'))]
+  const names = wholeNumber('names')(text('names', '1000000'))
+  const seed = wholeNumber('seed')(text('seed', '1'))
   if (names === 0) throw new NodeError('REQUEST_INVALID', '--names must be at least 1')
   const perPartition = spreadNames(names)
   const balances = sizes.map((members) => balanceOf(members, { perPartition, seed }))

@@ -147,11 +147,15 @@ async function runSeeded<Bug extends string, Result extends SeedOutcome>(
   const { runSeeds } = await import('../../lab/sim/seeds.ts')
   const bug = bugs.length > 0 ? bugOf(flags, bugs) : undefined
   const counted = (flag: string, fallback: number): number => count(flag, `${flags[flag] ?? fallback}`)
-  const [peers, steps] = [counted('peers', size.peers), counted('steps', size.steps)]
+  const peers = counted('peers', size.peers)
+  const steps = counted('steps', size.steps)
   if (peers < size.peersMin)
     throw new NodeError('REQUEST_INVALID', `the simulation '${name}' needs at least ${size.peersMin} peers`)
   return await runSeeds({
-    ...{ ...simulation, signal, seed: counted('seed', 1), seeds: counted('seeds', flags.seed === undefined ? 100 : 1) },
+    ...simulation,
+    signal,
+    seed: counted('seed', 1),
+    seeds: counted('seeds', flags.seed === undefined ? 100 : 1),
     run: (seed, { isVerbose }) => run({ seed, peers, steps, bug, isVerbose }),
     replayOf: (seed) =>
       `potluck sim ${name} --seed ${seed} --peers ${peers} --steps ${steps}${bug ? ` --bug ${bug}` : ''}`,

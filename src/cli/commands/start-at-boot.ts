@@ -43,7 +43,8 @@ const serviceCommands: CommandDoc[] = [
     flags: [['--no-stop', 'leave a running peer running, as the web page does']],
     examples: ['potluck service remove'],
     async action(context, _args, { stop }) {
-      const [{ autostart }, stops] = [context, stop !== false]
+      const { autostart } = context
+      const stops = stop !== false
       const { launch } = await autostart.need()
       const { name, file } = await autostart.remove({ stops })
       if (stops && launch && (await isTaken(context.home))) await stopPeer(context)

@@ -73,7 +73,9 @@ export const registerStart: Register = (parent) =>
       'potluck start --hub           help other peers find and reach each other',
     ],
     async action(context, _args, flags) {
-      const [settings, form, opens] = [flagsToConfig(flags, context.output), logForm(flags.log), flags.open === true]
+      const settings = flagsToConfig(flags, context.output)
+      const form = logForm(flags.log)
+      const opens = flags.open === true
       if (flags.create === false && (await context.home.isMissing()))
         throw new NodeError(
           'HOME_INVALID',
@@ -155,7 +157,8 @@ async function start(
   const signal = AbortSignal.any([context.signal, stop.signal])
   const { openPeer } = await import('../../peer/operations/open.ts')
   const log = logTo(output, form)
-  const [isNew, wasStarted] = [await home.isMissing(), hasKeys(home)]
+  const isNew = await home.isMissing()
+  const wasStarted = hasKeys(home)
   await using peer = await openPeer({
     home,
     online: true,

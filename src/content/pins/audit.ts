@@ -146,7 +146,8 @@ export class AuditWorker implements Worker {
       !pin.group || clock.monotonicMs() - auditedAtMs >= groupTimes.auditMs
     const held = coordinated.filter((one) => isDue(one) && this.#claimants(one).length > 0)
     const isHere = ({ key }: TrackedPin) => holdings.get(key)?.isHeld || holdings.ownPin(key) !== undefined
-    const [here, elsewhere] = [held.filter(isHere), held.filter((one) => !isHere(one))]
+    const here = held.filter(isHere)
+    const elsewhere = held.filter((one) => !isHere(one))
     const share = ({ length }: readonly TrackedPin[]) =>
       Math.ceil((length * pinTimes.auditEveryMs) / pinTimes.proofEveryMs)
     return [

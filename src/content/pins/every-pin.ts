@@ -44,7 +44,9 @@ function newest(pins: Pin[]): Pin[] {
 export async function previewAll(deps: Parts, change: Change, options: Abortable): Promise<Preview> {
   const view = viewOf(changedMembers(deps.membership.view().members, change))
   const preview = { bytes: 0, byPeer: {} as Record<PeerId, number> }
-  const [moved, short, unreached] = [new Set<string>(), new Set<string>(), new Set<PeerId>()]
+  const moved = new Set<string>()
+  const short = new Set<string>()
+  const unreached = new Set<PeerId>()
   for (const prefix of [pinPrefix, groupPrefix])
     for await (const read of pagesBelow(deps.records, prefix, options)) {
       const page = acceptPartial(read)
@@ -71,7 +73,8 @@ function changedMembers(members: readonly RingMember[], change: Change): RingMem
 }
 
 function targetIn(view: View, key: string, pin: Pin): PeerId[] {
-  const [except, copies] = [offloadersOf(pin), copiesOf(pin)]
+  const except = offloadersOf(pin)
+  const copies = copiesOf(pin)
   const ofGroup = pin.group && walkOfGroup(view, { key, group: pin.group, copies, except })
   if (ofGroup) return chooseHolders(ofGroup.walk, ofGroup.copies)
   const mayHold = ({ peer, capacity }: RingMember): boolean => !except.has(peer) && capacity >= pin.sizeBytes

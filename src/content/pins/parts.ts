@@ -63,7 +63,8 @@ export async function openParts(
   const { membership, store, readable = store, clock, table, roots, diskFreeBytes, rights = equalRights } = deps
   const { trashMs = 0, rowsInMemory } = options
   const { log, random, records } = deps
-  const [{ self }, named] = [membership, store.pins]
+  const { self } = membership
+  const named = store.pins
   const onReleased = (): void => deps.onReleased()
   const time = new ClusterTime(clock)
   const presence = new Presence(deps, options)

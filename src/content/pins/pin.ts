@@ -286,7 +286,8 @@ function mergeCids(a: Pin, b: Pin): string {
 function mergeLabels(a: Label | undefined, b: Label | undefined): Label | undefined {
   if (!a || !b) return a ?? b
   const rank = ({ name, by, atMs }: Label) => [name === undefined ? 0 : 1, atMs, name ?? '', by] as const
-  const [ours, theirs] = [rank(a), rank(b)]
+  const ours = rank(a)
+  const theirs = rank(b)
   const at = ours.findIndex((value, index) => value !== theirs[index])
   return at === -1 || ours[at]! > theirs[at]! ? a : b
 }

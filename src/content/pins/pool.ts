@@ -182,7 +182,8 @@ export class Pool {
     hasGaps: boolean
   }> {
     const { groups, readable } = this.#deps
-    const [found, keyIds] = [[] as { manifest: string; isHeld: boolean }[], new Set<string>()]
+    const found = [] as { manifest: string; isHeld: boolean }[]
+    const keyIds = new Set<string>()
     const all = [...acceptPartial(await groups.list(id, options)).values()]
     let hasGaps = false
     for (const pin of all.filter(isWanted)) {

@@ -217,7 +217,8 @@ export class Presence {
 
   #count(joined: Member[]): Count {
     const among = (some: Member[]) => ({ joined: some.length, seen: some.filter((one) => this.#isSeen(one)).length })
-    const [all, standby] = [among(joined), among(joined.filter(({ peer }) => this.#standby(peer)))]
+    const all = among(joined)
+    const standby = among(joined.filter(({ peer }) => this.#standby(peer)))
     return 2 * all.seen <= all.joined && 2 * standby.seen > standby.joined ? standby : all
   }
 

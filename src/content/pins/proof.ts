@@ -55,7 +55,8 @@ export async function holdersProve(
   holders: readonly PeerId[],
   { signal }: Abortable,
 ): Promise<boolean> {
-  const [root, others] = [CID.parse(pin.cid), holders.filter((peer) => peer !== deps.self)]
+  const root = CID.parse(pin.cid)
+  const others = holders.filter((peer) => peer !== deps.self)
   if (!(await allProve(deps, root, others, { pick: pickOf(pin, deps.random), signal }))) return false
   if (holders.length > 1) return true
   return await deps.fullAudits.run(async () => {

@@ -102,7 +102,8 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
     }
     case 'waiting': {
       deps.pinSets.retrySoon()
-      const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]
+      const doubt = doubtOf(deps, request.away)
+      const onOneSite = request.hasSites ? onOneSiteHere(deps) : undefined
       const backlog = backlogHere(deps)
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite, backlog }
     }

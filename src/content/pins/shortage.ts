@@ -194,7 +194,8 @@ async function withCauses(
 
 async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | undefined): Promise<Shortage['down']> {
   if (keys.length === 0) return undefined
-  const [pins, folders] = [new Set<string>(), new Set<string>()]
+  const pins = new Set<string>()
+  const folders = new Set<string>()
   for (const [key, report] of await askCoordinators(deps, keys, { signal })) {
     const { cid, group, series, label } = decodePinOf(key, report.pin)
     if (isFolderState({ series }) || (group && !isOfPin(key))) folders.add(label?.name ?? cid)

@@ -15,7 +15,8 @@ export function infoOf(
   pin: Pin,
   report: CoordinatorReport | undefined,
 ): PinInfo {
-  const [copies, zoneOf] = [copiesOf(pin), zonesIn(membership)]
+  const copies = copiesOf(pin)
+  const zoneOf = zonesIn(membership)
   const asked = (peer: PeerId): ReportedHolder => ({ peer, state: 'asked', doneBytes: 0, why: undefined })
   const members = report?.holders ?? pin.holders.map(asked)
   const places = members.map(({ peer, state, doneBytes: bytes, why }) => {

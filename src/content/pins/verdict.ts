@@ -35,7 +35,8 @@ export function toleratedBy(
   zoneOf: ZoneOf,
 ): Pick<Replication, 'tolerates'> {
   const all = states.map((state) => [...holdersOf(state), ...(state.report?.absent ?? [])])
-  const [now, withAway] = [toleranceOf(states.map(holdersOf), zoneOf), toleranceOf(all, zoneOf)]
+  const now = toleranceOf(states.map(holdersOf), zoneOf)
+  const withAway = toleranceOf(all, zoneOf)
   return now && withAway ? { tolerates: { now, withAway } } : {}
 }
 

@@ -117,9 +117,11 @@ export class Ring {
 export function movesBetween(from: View, to: View, n: number): Move[] {
   const moves: Move[] = []
   if (from.epoch === to.epoch) return moves
-  const [before, after] = [ringOf(from), ringOf(to)]
+  const before = ringOf(from)
+  const after = ringOf(to)
   for (let partition = 0; partition < partitionCount; partition++) {
-    const [old, now] = [before.owners(partition, n), after.owners(partition, n)]
+    const old = before.owners(partition, n)
+    const now = after.owners(partition, n)
     const gained = now.filter((peer) => !old.includes(peer))
     const lost = old.filter((peer) => !now.includes(peer))
     if (gained.length > 0 || lost.length > 0) moves.push({ partition, gained, lost })

@@ -28,7 +28,8 @@ const pauseFactors: Record<Gap, number> = { likely: 2, possible: 100 }
 /** True if the version `next` has a write that a reader of `known` has not seen. Pure. */
 export function isNewer(next: string, known: string | undefined): boolean {
   if (known === undefined || next === known) return next !== known
-  const [a, b] = [parseVersion(next), parseVersion(known)]
+  const a = parseVersion(next)
+  const b = parseVersion(known)
   return !sameVersion(a, b) && [...a.seen].some(([store, count]) => !covers(b.seen, { store, count }))
 }
 
@@ -143,7 +144,8 @@ export class Changes extends WakeableWorker {
 
   async #compare(signal: AbortSignal): Promise<void> {
     const unlisted = new Map(this.#seen)
-    let [hasAll, hasFailed] = [false, false]
+    let hasAll = false
+    let hasFailed = false
     for await (const { entries, isComplete, isWorthRepeating, next } of this.#pages(signal)) {
       if (!isComplete) unlisted.clear()
       hasFailed ||= isWorthRepeating

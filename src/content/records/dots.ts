@@ -173,7 +173,8 @@ export class Dots {
   }
 
   async #reserveBlock(): Promise<void> {
-    const [reserved, losses] = [Math.max(this.#reserved, this.#last) + recordLimits.dotsReserved, this.#losses]
+    const reserved = Math.max(this.#reserved, this.#last) + recordLimits.dotsReserved
+    const losses = this.#losses
     await this.#keep({ reserved, losses, isClean: false })
     this.#reserved = reserved
     this.#lossesKept = losses

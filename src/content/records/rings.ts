@@ -186,9 +186,11 @@ export class Rings {
   #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
     const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
     if (known.isSubsetOf(done)) return true
-    const [ownersThen, ownersNow] = [recordOwnersIn(view, this.#copies), recordOwnersIn(this.#present, this.#copies)]
+    const ownersThen = recordOwnersIn(view, this.#copies)
+    const ownersNow = recordOwnersIn(this.#present, this.#copies)
     for (let partition = 0; partition < partitionCount; partition++) {
-      let [owners, settled] = [0, 0]
+      let owners = 0
+      let settled = 0
       const all = ownersThen(partition)
       for (const owner of all) {
         if (!known.has(owner)) continue

@@ -34,7 +34,8 @@ export function signTogether(signer: Signer, messages: readonly Uint8Array[]): S
   while (nodes.length > 1) {
     const above: typeof nodes = []
     for (let index = 0; index < nodes.length; index += 2) {
-      const [left, right] = [nodes[index]!, nodes[index + 1]]
+      const left = nodes[index]!
+      const right = nodes[index + 1]
       for (const leaf of right ? left.leaves : []) paths[leaf] += right!.hash
       for (const leaf of right?.leaves ?? []) paths[leaf] += left.hash
       // An unpaired node moves up a level unchanged.

@@ -70,7 +70,8 @@ const formatVersion = 3
 const versionWithDisks = 4
 /** The format version once a table has a stored summary, which an older potluck would leave stale. */
 const versionWithSummaries = 6
-const [registryRow, diskPrefix] = ['disks/registry', 'disk:']
+const registryRow = 'disks/registry'
+const diskPrefix = 'disk:'
 
 // With `eventTurnBatching` or `overlappingSync`, a failed commit rejects promises that cannot be caught and leaves
 // others pending forever. With both off, a single promise reports whether a change is durable.
@@ -255,7 +256,8 @@ export class Catalog implements AsyncDisposable {
     const gained = countsOf(() => 0)
     const gainedOn = new Map<string, number>()
     const transaction = () => {
-      const [before, beforeOn] = [{ ...this.counts }, new Map(this.#diskBytes)]
+      const before = { ...this.counts }
+      const beforeOn = new Map(this.#diskBytes)
       // Raise the version first, because LMDB keeps the changes of work that throws.
       if (!this.#isCurrent) this.#raiseVersion(formatVersion)
       const done = work()

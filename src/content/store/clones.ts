@@ -64,7 +64,8 @@ export class Clones {
 const idLength = 12
 const none = new Uint8Array(1)
 /** The flag bits in the value of a note. */
-const [unneeded, lost] = [1, 2]
+const unneeded = 1
+const lost = 2
 /** Keys of notes begin with a zero byte, so they sort before keys of blocks, which begin with a textual file ID. */
 const firstBlock = Uint8Array.of(1)
 
@@ -77,7 +78,8 @@ function blockKey(fileId: string, key: Uint8Array): Uint8Array {
 }
 
 function boundsOf(fileId: string): { start: Uint8Array; end: Uint8Array } {
-  const [start, end] = [Buffer.from(fileId), Buffer.from(fileId)]
+  const start = Buffer.from(fileId)
+  const end = Buffer.from(fileId)
   end[idLength - 1]!++
   return { start, end }
 }

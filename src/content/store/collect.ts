@@ -153,7 +153,8 @@ async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking):
   for (const root of pins.all()) await mark(root, count?.isHeld(root.cid) ?? false)
 
   for (;;) {
-    const [late, relied] = [pins.takeLate(), whole.takeRelied()]
+    const late = pins.takeLate()
+    const relied = whole.takeRelied()
     if (late.length + relied.length === 0) break
 
     for (const root of late) await mark(root, count?.isHeld(root.cid) ?? false)

@@ -120,7 +120,8 @@ export class Collecting extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const space = await this.#deps.space()
     signal.throwIfAborted()
-    const [ownBytes, garbage] = [this.#ownBytes(), this.#deps.store.garbage()]
+    const ownBytes = this.#ownBytes()
+    const garbage = this.#deps.store.garbage()
     const { cache } = this.#deps.store
     cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
     cache.recent.adapt(space)

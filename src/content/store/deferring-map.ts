@@ -77,7 +77,8 @@ export class DeferringMap<Key> implements OrderedMap<Uint8Array, Key> {
   }
 
   #defer(key: Key, value: Uint8Array | undefined): void {
-    const [text, row] = [this.#keys.textOf(key), { key, value }]
+    const text = this.#keys.textOf(key)
+    const row = { key, value }
     this.#deferred.set(text, row)
     this.#queue.defer(
       () => (value ? this.#stored.put(key, value) : this.#stored.remove(key)),

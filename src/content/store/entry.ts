@@ -99,7 +99,8 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   const state = number()
   const entry = { ...life, ...heldOf(Math.floor(state / 2)), kind: 'reference', broken: state % 2 === 1 } as const
   if (at === bytes.byteLength) return entry
-  const [offset, length] = [number(), number()]
+  const offset = number()
+  const length = number()
   const mtimeMs = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).readDoubleLE(at)
   const path = text.decode(bytes.subarray(at + 8))
   return { ...entry, legacy: { path, offset, length, mtimeMs } }

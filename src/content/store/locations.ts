@@ -36,7 +36,9 @@ export interface FileRow {
   missingSinceMs: number
 }
 
-const [byBlock, byFile, files] = [0, 1, 2]
+const byBlock = 0
+const byFile = 1
+const files = 2
 const idBytes = 8
 
 export function fileIdOf(path: string): Uint8Array {
@@ -64,7 +66,8 @@ export class FileLocations {
     const start = after ? blockKey({ key, ...after }) : prefix
     for (const row of this.#map.getRange({ start, exclusiveStart: true, end: endOf(prefix), limit: 1 })) {
       const rest = Buffer.from(row.key.subarray(prefix.length))
-      const [offset, length] = [rest.readUIntBE(idBytes, 6), Buffer.from(row.value).readUInt32BE()]
+      const offset = rest.readUIntBE(idBytes, 6)
+      const length = Buffer.from(row.value).readUInt32BE()
       return { key, fileId: rest.subarray(0, idBytes), offset, length }
     }
     return undefined

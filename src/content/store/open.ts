@@ -282,7 +282,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#alone(async () => {
       if (this.disks.areUsed) await this.disks.check()
       await adoptOrphans(deps, options)
-      const [count, { recent }] = [jointCount(this.#counters), this.cache]
+      const count = jointCount(this.#counters)
+      const { recent } = this.cache
       if (options.isOrdered) recent.shrinkTo(0)
       const { blocks, bytes, kept, incomplete } = await this.loose.during(options.isOrdered === true, () =>
         this.#garbage.collect(() => recent.during(() => collect({ ...deps, count, recent }, options))),

@@ -112,7 +112,8 @@ export class RecentBlocks {
 
   /** Runs a collection, and then removes the evicted blocks from the index. Until then they count towards the size. */
   async during<T>(collect: () => Promise<T>): Promise<T> {
-    const [evictedOrder, { catalog }] = [this.#evictedOrder, this.#deps]
+    const evictedOrder = this.#evictedOrder
+    const { catalog } = this.#deps
     const collected = await collect()
     const stuck: [string, Use][] = []
     for (const [row, use] of this.#uses) {

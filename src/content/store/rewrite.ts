@@ -33,12 +33,15 @@ type Copy = Listed & { bytes: Uint8Array; isNode?: boolean }
  * changed or removed meanwhile.
  */
 export async function rewrite({ catalog, files }: RewriteDeps, copies: readonly Copy[]): Promise<Listed[]> {
-  const [own, packed] = [new Map<Copy, FileName>(), new Map<Copy, Packed>()]
+  const own = new Map<Copy, FileName>()
+  const packed = new Map<Copy, Packed>()
   const content = copies.filter(({ isNode }) => !isNode)
   const isSmall = ({ bytes }: Copy): boolean => bytes.byteLength <= limits.inlineBytesMax
   const replace = (copy: Copy): boolean => {
     const { key, entry, bytes } = copy
-    const [old, place, file] = [catalog.entry(key), packed.get(copy), own.get(copy)]
+    const old = catalog.entry(key)
+    const place = packed.get(copy)
+    const file = own.get(copy)
     if (!old || !isSameCopy(old, entry)) {
       if (place) catalog.clones.note({ fileId: place.fileId, isUnneeded: true, isLost: false })
       return false
@@ -87,7 +90,8 @@ export async function move(deps: MoveDeps, some: readonly Listed[]): Promise<Lis
 
 /** Splits blocks into batches for one transaction each, limited in size and in number of blocks. */
 export function* inBatches(all: readonly Listed[]): Generator<Listed[]> {
-  let [from, sizeBytes] = [0, 0]
+  let from = 0
+  let sizeBytes = 0
   for (const [at, { entry }] of all.entries()) {
     sizeBytes += entry.sizeBytes
     if (sizeBytes < storeLimits.writeBytesMax && at + 1 - from < storeLimits.collectBatchBlocks && at < all.length - 1)

@@ -59,7 +59,8 @@ async function replaceWithCopy(
   deps: ShrinkDeps,
   { directory, draft, old }: { directory: string; draft: string; old: BigIntStats },
 ): Promise<boolean> {
-  const [path, copy] = [join(directory, 'data.mdb'), join(draft, 'data.mdb')]
+  const path = join(directory, 'data.mdb')
+  const copy = join(draft, 'data.mdb')
   // Opening the store reports the damage.
   if (await headProblem(path)) return false
 

@@ -88,7 +88,9 @@ export class KeyVersions {
   }
 
   async #readVersions(state: State): Promise<void> {
-    const [file, { row }, { bucket, top, forgottenMs }] = [this.latest, this.place, state]
+    const file = this.latest
+    const { row } = this.place
+    const { bucket, top, forgottenMs } = state
     this.#directory = (await this.#nodes.row(bucket?.names, nameOfKey(this.key)))?.below
     const newest = await firstOf(this.#stored())
     const last = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
@@ -204,8 +206,18 @@ export class KeyVersions {
 
   #version(id: string, file: FileItem | undefined, writtenMs: number): KeyVersion {
     return {
-      ...{ id, key: this.key, content: file ?? noContent, extension: file?.extension, isMarker: !file, isNull: false },
-      ...{ writtenMs, replacedMs: undefined, noncurrentMs: undefined, tags: [], retention: undefined, hold: undefined },
+      id,
+      key: this.key,
+      content: file ?? noContent,
+      extension: file?.extension,
+      isMarker: !file,
+      isNull: false,
+      writtenMs,
+      replacedMs: undefined,
+      noncurrentMs: undefined,
+      tags: [],
+      retention: undefined,
+      hold: undefined,
     }
   }
 

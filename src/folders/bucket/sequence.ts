@@ -5,7 +5,9 @@ import { compareTexts } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, NamedRow } from '../map/types.ts'
 
-const [numberDigits, idDigits, radix] = [10, 32, 32]
+const numberDigits = 10
+const idDigits = 32
+const radix = 32
 
 export const isId = (text: string): boolean => /^[0-9a-f]{32}$/.test(text)
 export const nameOfKey = (key: string): string => sha256Text(key, 'hex').slice(0, idDigits)

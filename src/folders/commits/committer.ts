@@ -180,7 +180,8 @@ export class Committer {
   /** The register as the last commit left it, unless there is reason to think that it has changed or cannot be written. */
   #known(): Read | undefined {
     const { clock, records } = this.#deps
-    const [written, key] = [this.#written, registerPrefix + this.view.id]
+    const written = this.#written
+    const key = registerPrefix + this.view.id
     if (!written || clock.monotonicMs() - written.atMs > commitTimes.knownMs) return undefined
     // Any other version in the local replica suggests a later write. `written.before` is accepted because the replica
     // may be one commit behind.
@@ -251,7 +252,8 @@ export class Committer {
     signal: AbortSignal,
   ): Promise<Drafted> {
     const { state, replication } = this.#folder
-    const [made, released] = [Promise.withResolvers<Draft>(), Promise.withResolvers<void>()]
+    const made = Promise.withResolvers<Draft>()
+    const released = Promise.withResolvers<void>()
     const decide = async (base: State): Promise<DraftPut[]> => {
       const puts = await decideAll(batch, base, era)
       for (const { change, refusal } of batch)
@@ -334,8 +336,12 @@ export class Committer {
     ])
     const staged = [...changes.flatMap((one) => one.staged ?? []), own]
     const commit: Commit = {
-      ...{ writer: draft.writer, count: draft.state.vector.get(draft.writer)!, state: own.last },
-      ...{ base: draft.base.vector, era: read.register.era, keys: changes.map(({ change }) => change.key) },
+      writer: draft.writer,
+      count: draft.state.vector.get(draft.writer)!,
+      state: own.last,
+      base: draft.base.vector,
+      era: read.register.era,
+      keys: changes.map(({ change }) => change.key),
       manifests: staged.flatMap(({ manifests }) => manifests),
       tickets: changes.flatMap(({ change, isIdle }) => (change.forwarded && !isIdle ? [change.forwarded.ticket] : [])),
     }

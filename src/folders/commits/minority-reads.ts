@@ -59,7 +59,9 @@ export class MinorityReads {
 
   #merge(found: Parameters<typeof registerIn>[1]): Promise<boolean> {
     const { clock, log, stopped } = this.#deps
-    const [version, nowMs, register] = [found.context, clock.monotonicMs(), registerIn(this.#deps, found)]
+    const version = found.context
+    const nowMs = clock.monotonicMs()
+    const register = registerIn(this.#deps, found)
     if (this.#view.includes(register)) return Promise.resolve(true)
     if (this.#attempt?.version === version && nowMs < this.#attempt.untilMs) return this.#attempt.isMerged
     const merge = (signal: AbortSignal): Promise<void> => this.#view.catchUp(register, signal)

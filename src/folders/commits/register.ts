@@ -94,7 +94,9 @@ export function withCommit(before: Register, commit: Commit): Register {
   const { writer, count, state, base } = commit
   const last = before.writers.find((one) => one.writer === writer)
   const own: Position = {
-    ...{ writer, count, state },
+    writer,
+    count,
+    state,
     recent: [...(last?.recent ?? []), { from: base.get(writer) ?? 0, keys: hashesOf(commit.keys) }].slice(-recentMax),
     staged: [...(last?.staged ?? []), ...commit.manifests.map((manifest) => ({ count, manifest }))],
   }

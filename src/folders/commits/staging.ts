@@ -181,7 +181,8 @@ export class Staging extends WakeableWorker implements Disposable {
 
   /** The free space for a folder. It is cached briefly, because querying the disk would delay every commit. */
   async #roomFor({ id, contentBytes }: StageRequest): Promise<number> {
-    const [last, nowMs] = [this.#room, this.#deps.clock.monotonicMs()]
+    const last = this.#room
+    const nowMs = this.#deps.clock.monotonicMs()
     const isRecent = last?.id === id && nowMs < last.untilMs
     if (isRecent && last.bytes - this.#takenBytes() - contentBytes >= commitLimits.plentyBytes) return last.bytes
     const bytes = await this.#deps.freeBytes(id)
@@ -204,7 +205,8 @@ export class Staging extends WakeableWorker implements Disposable {
   /** Protects manifests whose blocks are already stored from garbage collection, without checking for room. */
   async keep({ id, manifests, contentBytes }: StageRequest, writer?: RootsChange['writer']): Promise<void> {
     const { store, clock } = this.#deps
-    const [atMs, sinceMs] = [Math.max(0, Math.round(clock.nowMs())), clock.monotonicMs()]
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    const sinceMs = clock.monotonicMs()
     const keepOne = async (root: CID, at: number): Promise<void> => {
       const staged = { id, manifest: root, atMs, sinceMs, contentBytes: at === 0 ? contentBytes : 0 }
       await store.pins.keep(nameOf(staged), root, { writer })

@@ -281,7 +281,9 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   }
 
   async #prepare(running: Running, successor: Successor, signal: AbortSignal): Promise<'moving' | Obstacle> {
-    const [{ job }, { target }, { records, plain, table }] = [running, successor, this.#deps]
+    const { job } = running
+    const { target } = successor
+    const { records, plain, table } = this.#deps
     const known = await records.find(job.name, { signal })
     if (known === 'unreached') return { waitingFor: 'move' }
     if (known?.converted.some(({ to }) => to === job.to)) return 'moving'

@@ -93,7 +93,9 @@ class Copier {
   }
 
   async walk(root: CID, take: (nodes: CID[], leaves: CID[]) => Promise<void>): Promise<void> {
-    const [hidden, plain, { signal }] = [this.#target.store, this.#deps.store.readable, this.#parts]
+    const hidden = this.#target.store
+    const plain = this.#deps.store.readable
+    const { signal } = this.#parts
     const fetch = (nodes: CID[]): Promise<void> => this.copy(nodes)
     const get = async (cid: CID): Promise<Block> => {
       const here = await (hidden.has(cid) ? hidden : plain).get(cid, { signal }).catch(missingBlock)

@@ -63,7 +63,9 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
 }
 
 async function attachDirectory(deps: ConversionDeps, successor: Successor, options: OpenFolderOptions): Promise<void> {
-  const [{ table, store }, { target }, { writer }] = [deps, successor, options]
+  const { table, store } = deps
+  const { target } = successor
+  const { writer } = options
   const open = await successor.open()
   const others = [deps.plain, ...deps.private.all().map(({ folders }) => folders)].flatMap((one) => one.all())
   for (const other of others) if (other !== open) requireApart(options, other.options)

@@ -136,7 +136,9 @@ export class PlainCopies {
     const others = heads
       .filter(({ peer }) => peer !== membership.self)
       .map(({ peer, keeps }) => ({
-        ...{ peer, keeps, isAway: pins.pool.groups.isAway(peer) },
+        peer,
+        keeps,
+        isAway: pins.pool.groups.isAway(peer),
         isExcluded: !members.includes(peer) || (readers?.get(peer)?.level ?? 'write') !== 'write',
       }))
     const silent = members.filter(

@@ -69,7 +69,8 @@ export async function announce(
   successor: Successor,
   { job, known, signal }: { job: Job; known: Definition; signal: AbortSignal },
 ): Promise<Obstacle | undefined> {
-  const [{ name }, { target }] = [job, successor]
+  const { name } = job
+  const { target } = successor
   const plain = await deps.plain.attach(name, signal)
   if (!(await target.records.get(name, { signal })))
     await target.folders.share({ name, id: target.id, path: undefined, mode: 'both', keepMs: known.keepMs, signal })

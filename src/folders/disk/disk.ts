@@ -124,12 +124,10 @@ export class Disk implements FolderDisk {
     this.#watchQueue = new WatchQueue(deps, root.path, () => this.#scheduleCheck())
     this.#scheduler = new ScanScheduler({
       ...common,
-      ...{
-        scanner: this.#scanner,
-        watchQueue: this.#watchQueue,
-        scansAlways: options.scansAlways,
-        activity: options.activity,
-      },
+      scanner: this.#scanner,
+      watchQueue: this.#watchQueue,
+      scansAlways: options.scansAlways,
+      activity: options.activity,
       onChecked: (paths) => {
         // After a check of single paths, wake the puller only if one of them has a postponed write to retry. Most
         // events come from the puller's own writes, and each wake-up makes it go through its whole queue.
@@ -216,7 +214,8 @@ export class Disk implements FolderDisk {
 
   status(): DiskStatus {
     const { reports, localChanges, volumes } = this.#deps
-    const [missing, altered] = [this.#puller.missing, localChanges.missing]
+    const missing = this.#puller.missing
+    const altered = localChanges.missing
     const why = this.#root.silence ?? this.#paused
     const state = this.#scheduler.isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
     return {
@@ -273,7 +272,8 @@ export class Disk implements FolderDisk {
 
   async shareDeletions(options: Abortable = {}): Promise<void> {
     const { deletions, clock } = this.#deps
-    const [signal, { runs }] = [this.#untilClosed(options), deletions]
+    const signal = this.#untilClosed(options)
+    const { runs } = deletions
     while (deletions.isSettling && deletions.runs === runs) {
       await sleep(clock, Math.max(1, Math.ceil(deletions.settlesAtMs - clock.monotonicMs())), signal)
       await this.#runPass(signal)

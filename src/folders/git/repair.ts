@@ -76,7 +76,8 @@ class Plan implements Repair {
     const repository = this.#repository
     const winner = await repository.file('packed-refs')
     if (Math.max(copy.item.sizeBytes, winner?.item.sizeBytes ?? 0) > folderLimits.gitFileBytesMax) return false
-    const [packed, lost] = [await repository.packedRefs(winner), await repository.packedRefs(copy)]
+    const packed = await repository.packedRefs(winner)
+    const lost = await repository.packedRefs(copy)
     const differing = [...lost].filter(([ref, id]) => packed.get(ref) !== id)
     if (!differing.every(([ref, id]) => isPath(ref) && isPath(conflictRefName(ref, copy.machine, id)))) return false
     for (const [ref, id] of differing) {

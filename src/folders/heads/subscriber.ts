@@ -221,7 +221,8 @@ export class HeadSubscriber extends WakeableWorker {
     let hasFailed = false
     for (const head of heads) {
       const { peer, root } = head
-      const [text, isAway] = [root.toString(), this.#isAway(peer)]
+      const text = root.toString()
+      const isAway = this.#isAway(peer)
       if (this.#joined.get(peer) === text || (isAway && state.cid && this.#unavailable.get(peer) === text)) continue
       const isJoined = await attempt(root, isAway)
       if (isJoined) this.#noteJoined(head)

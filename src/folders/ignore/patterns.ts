@@ -54,7 +54,8 @@ const pathsCached = 10_000
 /** Matches what any of the parsed files ignores: a negation applies only within its file. Directory paths end in a slash. */
 export function matcherOf(files: readonly string[]): (path: string) => boolean {
   const create = () => files.map((rules) => ignore({ ignoreCase: false, allowRelativePaths: true }).add(rules))
-  let [matchers, asked] = [create(), 0]
+  let matchers = create()
+  let asked = 0
   return (path) => {
     if (++asked % pathsCached === 0) matchers = create()
     return matchers.some((matcher) => matcher.ignores(path.normalize('NFC')))

@@ -69,7 +69,8 @@ function ruleOf(line: string, syntax: Syntax): SyncthingRule {
   const glob = syntax.escape === '\\' ? written : written.replaceAll('\\', '/')
   if (glob === '') throw new SyntaxError('the pattern is missing')
   if (glob.includes('\ufffd')) throw new SyntaxError('a character was lost in a conversion; type it again')
-  const [isAnchored, isNegated] = [glob.startsWith('/'), prefixes.includes('!')]
+  const isAnchored = glob.startsWith('/')
+  const isNegated = prefixes.includes('!')
   const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), {
     ...syntax,
     isGuessed: syntax.isGuessed === true && !isNegated,
@@ -109,7 +110,8 @@ export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string
     for (const { pattern, keepsBelow } of compiled) {
       if (pattern.test(path)) return keepsBelow === undefined
       if (!isFolder || keepsBelow === undefined) continue
-      const [directory, start] = [`${path}/`.toLowerCase(), keepsBelow.toLowerCase()]
+      const directory = `${path}/`.toLowerCase()
+      const start = keepsBelow.toLowerCase()
       if (directory.startsWith(start) || start.startsWith(directory)) return false
     }
     return false

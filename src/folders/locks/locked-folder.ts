@@ -152,7 +152,8 @@ export class LockedFolder implements BlockReader {
   }
 
   async #fetch(name: CID): Promise<Block | undefined> {
-    const [{ pool, fetcher }, options] = [this.#deps, this.#options]
+    const { pool, fetcher } = this.#deps
+    const options = this.#options
     options.signal?.throwIfAborted()
     if ((await pool.groups.probe([name], options)).absent.length > 0) return undefined
     await using session = fetcher.session(name, undefined, { ...options, hints: pool.groups.reachable() })

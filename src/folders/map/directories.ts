@@ -79,7 +79,9 @@ export class DirectoryUpdate {
   async finish(): Promise<Directory | undefined> {
     if (!this.#isChanged) return this.#original
     await this.#write()
-    const [{ nodes }, original, names] = [this.#deps, this.#original, this.#names]
+    const { nodes } = this.#deps
+    const original = this.#original
+    const names = this.#names
     if (!names) return undefined
     const unixfs = await this.#patch(names)
     const { cid, tsize, totals } = unixfs ? { ...unixfs, totals: this.#totals } : await rebuild(this.#deps, names)

@@ -261,7 +261,8 @@ function isTakenByOtherRow(rows: Rows, name: string): (other: string) => boolean
  */
 function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer, disk }: Author): Set<string> {
   const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
-  const [live, past] = [rows.flatMap((row) => row.live), rows.flatMap((row) => row.past)]
+  const live = rows.flatMap((row) => row.live)
+  const past = rows.flatMap((row) => row.past)
   const standing = new Set<string>()
   const waiting = [...dots]
   const seen = new Set(waiting)

@@ -21,7 +21,8 @@ export async function withExtensions(
     sources.flatMap((source) => source?.path ?? []),
   )
   return edits.map((edit, at) => {
-    const [source, { now }] = [sources[at], edit]
+    const source = sources[at]
+    const { now } = edit
     const row = source && rows.get(source.path)
     if (!row || !now) return edit
     const extension = [...row.live, ...row.past].find(

@@ -78,7 +78,8 @@ export async function* changedSince(
         .map(({ item }) => contentKey(item))
         .sort()
         .join()
-    const [then, now] = [contents(entriesAt(row, sinceMs)), contents(row.live)]
+    const then = contents(entriesAt(row, sinceMs))
+    const now = contents(row.live)
     const last = newestFirst(changesOf(path, row)).find(({ suspect }) => !suspect)
     if (then !== now && last) yield { ...last, what: then === '' ? 'added' : now === '' ? 'deleted' : 'changed' }
     yield* changedSince(nodes, row.below, sinceMs, `${path}/`)

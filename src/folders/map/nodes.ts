@@ -216,7 +216,8 @@ export class Nodes {
     for (let next = waiting.pop(); next; next = waiting.pop()) {
       const { one, other, at } = next
       if (one && other ? one.equals(other) : one === other) continue
-      const [left, right] = [one && (await this.node(one, at)), other && (await this.node(other, at))]
+      const left = one && (await this.node(one, at))
+      const right = other && (await this.node(other, at))
       if (left?.rows) yield* this.#differencesFrom(left.rows, other, at)
       else if (right?.rows)
         for await (const some of this.#differencesFrom(right.rows, one, at))
@@ -234,7 +235,8 @@ export class Nodes {
   /** Like `differences`, but only for names that `other` has. Reads of `one` are limited to those names. */
   async *differencesIn(one: CID | undefined, other: CID | undefined, at = ''): AsyncGenerator<readonly Difference[]> {
     if (!other || one?.equals(other)) return
-    const [left, right] = [one && (await this.node(one, at)), await this.node(other, at)]
+    const left = one && (await this.node(one, at))
+    const right = await this.node(other, at)
     if (left?.parts && right.parts) {
       for (const [digit, part] of right.parts.entries())
         yield* this.differencesIn(left.parts[digit]?.cid, part?.cid, below(at, digit))
@@ -352,7 +354,8 @@ function fitsOneNode(rows: readonly Weight[]): boolean {
 }
 
 function sumOf(rows: readonly Weight[]): Weight {
-  let [weight, count] = [0, 0]
+  let weight = 0
+  let count = 0
   for (const row of rows) {
     weight += row.weight
     count += row.count

@@ -62,7 +62,8 @@ export function pastAt(row: Row, atMs: number, asking: PastQuery): Past {
  */
 export function beforeLastChange({ live, past }: Row): Version[] {
   const dotsOf = (entries: readonly Entry[]): Set<string> => new Set(entries.map(({ dot }) => keyOfDot(dot)))
-  const [current, earlier] = [dotsOf(live), dotsOf(past)]
+  const current = dotsOf(live)
+  const earlier = dotsOf(past)
   if (live.length > 0) return past.filter(({ by }) => by && current.has(keyOfDot(by)))
   const deletion = past.find(({ by }) => by && !earlier.has(keyOfDot(by)))?.by
   return deletion ? past.filter(({ by }) => by && keyOfDot(by) === keyOfDot(deletion)) : []

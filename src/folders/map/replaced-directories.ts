@@ -209,7 +209,8 @@ async function movesOfChanged(
   )
   const rows = await rowsAt(nodes, after.top, new Set(renames.map(({ to }) => to)))
   return renames.map(({ path, tag, to }) => {
-    const [{ live, past }, { dots }] = [changed.get(path)!, parseTag(tag)]
+    const { live, past } = changed.get(path)!
+    const { dots } = parseTag(tag)
     const base = past.find(({ dot }) => dots.has(keyOfDot(dot)))
     const outdated = (rows.get(to)?.live ?? []).filter(
       ({ dot, item }) => base && !hasSeen(before.vector, dot) && isSameContent(item, base.item),

@@ -245,7 +245,8 @@ async function changeRenamed(
   change: (row: Row, path: string, seen: Row, history?: Row) => Row,
 ): Promise<Directory | undefined> {
   const { nodes } = deps
-  const [earlier, present] = [await rowsWithin(nodes, top, from), await rowsWithin(nodes, top, to)]
+  const earlier = await rowsWithin(nodes, top, from)
+  const present = await rowsWithin(nodes, top, to)
   const ends = new Set([...earlier.keys(), ...present.keys()])
   const seen = await rowsAt(
     nodes,

@@ -70,7 +70,8 @@ export async function editAndFollow(
   const edited = await editState(deps, state, edits, author)
   if (!mover) return edited
   const states = { before: state, after: edited.state }
-  const [{ nodes }, { top }] = [deps, edited.state]
+  const { nodes } = deps
+  const { top } = edited.state
   const moves = [
     ...(await movesOfEdits(nodes, top, await editedBefore(nodes, states, edits))),
     ...(await movesOfAdded(nodes, top, await replacedBefore(nodes, states, edits))),
@@ -104,13 +105,16 @@ async function strandedBetween(
     for await (const some of nodes.differencesIn(a.names, b.names))
       for (const [name, left, right] of some) {
         if (!left || !right) continue
-        const [path, own, its] = [above + name, { row: left, vector: one.vector }, { row: right, vector: other.vector }]
+        const path = above + name
+        const own = { row: left, vector: one.vector }
+        const its = { row: right, vector: other.vector }
         const found = strandedIn(path, own, its) ?? strandedIn(path, its, own)
         if (found) stranded.push(found)
         for (const entry of [...outdatedIn(own, its), ...outdatedIn(its, own)])
           outdated.push({ path, before: tagAt(path, entry), now: undefined })
         edited.push(...editedIn(path, own, its, parent.byOne), ...editedIn(path, its, own, parent.byOther))
-        const [byOne, byOther] = [unseenMove(path, own, its), unseenMove(path, its, own)]
+        const byOne = unseenMove(path, own, its)
+        const byOther = unseenMove(path, its, own)
         if (byOne) replaced.push(...(await replacedIn(nodes, byOne, own, its)))
         if (byOther) replaced.push(...(await replacedIn(nodes, byOther, its, own)))
         if (left.below && right.below)
@@ -206,12 +210,14 @@ async function moveAll(
   const sources = new Set(left.map(({ path }) => path))
   const edits: Edit[] = []
   const unignored = unignoredIn(deps, state)
-  const [handled, filled] = [new Set<string>(), new Set<string>()]
+  const handled = new Set<string>()
+  const filled = new Set<string>()
   const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
     if (handled.has(path) || to.split('/').length > folderLimits.levelsMax) return
     handled.add(path)
     for (const entry of entries) {
-      const [tag, before] = [tagAt(path, entry), replaced && !filled.has(to) ? tagAt(to, replaced) : undefined]
+      const tag = tagAt(path, entry)
+      const before = replaced && !filled.has(to) ? tagAt(to, replaced) : undefined
       filled.add(to)
       const copyOfMs = entry.isCopy ? entry.atMs : undefined
       edits.push({ path, before: tag, now: undefined })
@@ -266,13 +272,15 @@ async function moveAtOnce(
 ): Promise<State> {
   const [removals, additions]: [Edit[], Edit[]] = [[], []]
   const unignored = unignoredIn(deps, state)
-  const [moved, filled] = [new Set<string>(), new Set<string>()]
+  const moved = new Set<string>()
+  const filled = new Set<string>()
   for (const { path, to, entries, outdated = [] } of moves) {
     if (to.split('/').length > folderLimits.levelsMax) continue
     for (const entry of await unignored(to, entries)) {
       if (moved.has(keyOfDot(entry.dot))) continue
       moved.add(keyOfDot(entry.dot))
-      const [tag, copyOfMs] = [tagAt(path, entry), entry.isCopy ? entry.atMs : undefined]
+      const tag = tagAt(path, entry)
+      const copyOfMs = entry.isCopy ? entry.atMs : undefined
       // A second edit of the outdated entries would replace the first, instead of conflicting with it.
       const before = outdated.length > 0 && !filled.has(to) ? tagAt(to, ...outdated) : undefined
       if (before) filled.add(to)

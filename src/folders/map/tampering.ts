@@ -20,7 +20,8 @@ export interface Witness {
 
 /** The entries that were live at a time according to `row`, or according to the holder's row if the two contradict. */
 export function verifiedEntriesAt(row: Row, atMs: number, { row: seen, vector, completeMs }: Witness): Entry[] {
-  const [claimed, proven] = [entriesAt(row, atMs), entriesAt(seen, atMs)]
+  const claimed = entriesAt(row, atMs)
+  const proven = entriesAt(seen, atMs)
   const added = claimed.filter((entry) => !proven.some((other) => isSameEntry(entry, other)))
   // A new conflict copy does not count as backdated: when it gets a row of its own, it keeps its original write's time.
   const isBackdated = (entry: Entry): boolean => entry.atMs < completeMs && !(entry.isCopy && proven.length === 0)

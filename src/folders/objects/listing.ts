@@ -25,7 +25,8 @@ export function* walkKeys<T extends Keyed>(
   { prefix, delimiter, after }: Omit<ListQuery, 'limit'>,
   { isInclusive = false } = {},
 ): Generator<T | string> {
-  const [least, marker] = [Buffer.from(prefix), Buffer.from(after)]
+  const least = Buffer.from(prefix)
+  const marker = Buffer.from(after)
   let first: Buffer | undefined = least.compare(marker) > 0 ? least : marker
   while (first) {
     const keys = seek(first)

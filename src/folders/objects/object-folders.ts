@@ -31,7 +31,8 @@ export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'sto
  * `indexMs`: the delay before indexes are updated after a change. It is short, so that a listing has little to catch up
  * on. `idleMs`: how often idle workers run, and so how often the indexes of closed folders are removed.
  */
-const [indexMs, idleMs] = [2_000, 600_000]
+const indexMs = 2_000
+const idleMs = 600_000
 
 export class ObjectFolders implements AsyncDisposable {
   readonly workers: readonly Worker[]
@@ -45,7 +46,9 @@ export class ObjectFolders implements AsyncDisposable {
   constructor(deps: ObjectFoldersDeps) {
     this.#deps = deps
     const workerOf = (name: 'settling' | 'indexing', status: () => string, step: Worker['step']): Worker => ({
-      ...{ name: `${name} of buckets`, status, step },
+      name: `${name} of buckets`,
+      status,
+      step,
       onWork: (wake) => {
         this.#wake[name] = wake
       },

@@ -111,7 +111,8 @@ export class ObjectIndex {
     // Finish an interrupted pass first. It has written some rows of its target state, which no other diff would
     // correct.
     for (const target of [() => this.#root('next'), () => state.cid]) {
-      const [done, next] = [this.#root('done'), target()]
+      const done = this.#root('done')
+      const next = target()
       if (!next || done?.equals(next)) continue
       await keep('next', next)
       const [before, now] = await Promise.all([done, next].map((root) => root && readState(store, root, options)))
@@ -159,7 +160,8 @@ export class ObjectIndex {
         if (key === undefined || key.length > keyBytesMax) continue
         // A key with a long segment can correspond to several paths, so look up the row that the key resolves to.
         const current = longNamesIn(key).length > 0 ? (await placeOfKey(this.#folder.state.nodes, top, key)).row : other
-        const [row, object] = [rowOf(key), objectIn(key, current)]
+        const row = rowOf(key)
+        const object = objectIn(key, current)
         if (object) yield putOf(object)
         else if (one?.live.length) yield { delete: `live/${row}` }
         if (current?.past.length) yield { put: `past/${row}`, value: entries.encode({ key, object: undefined }) }
@@ -203,10 +205,8 @@ export async function clearIndex(table: Table, roots: NamedRoots, id: string): P
 
 /** A table key has room for this many bytes of an object key. Longer keys with the same start are sorted in memory. */
 const stemBytes = 630
-const [base64, ordered] = [
-  'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_',
-  '-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz',
-]
+const base64 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
+const ordered = '-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz'
 const digits = Buffer.alloc(128)
 for (const [at, digit] of [...base64].entries()) digits[digit.charCodeAt(0)] = ordered.charCodeAt(at)
 

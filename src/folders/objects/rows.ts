@@ -68,8 +68,10 @@ export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | Del
   const past = ended.map((version) => infoOf(key, version)!)
   const [last] = ended
   const marker: DeleteMarker | undefined = last && {
-    ...{ key, versionId: idOf(`after ${keyOfDot(last.dot)}`) },
-    ...{ writtenMs: last.untilMs, isDeleteMarker: true },
+    key,
+    versionId: idOf(`after ${keyOfDot(last.dot)}`),
+    writtenMs: last.untilMs,
+    isDeleteMarker: true,
   }
   const latest = objectIn(key, row) ?? marker
   return latest ? [latest, ...past] : []

@@ -151,7 +151,8 @@ export class OfflineFiles implements FolderDisk {
   }
 
   async #followRenames(): Promise<void> {
-    const [{ keeper, store }, only] = [this.#deps, this.#only ?? []]
+    const { keeper, store } = this.#deps
+    const only = this.#only ?? []
     const renamed = await keeper.renamed(only, offlineState(store.pins, this.#id))
     const added = [...new Set(renamed).difference(new Set(only))].slice(0, folderLimits.subpathsMax - only.length)
     if (added.length === 0) return
@@ -198,7 +199,8 @@ export class OfflineFiles implements FolderDisk {
     if (lacking[0])
       try {
         using _claim = await room?.claim(lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
-        const [cids, { patienceMs }] = [lacking.map(({ cid }) => cid), offlineLimits]
+        const cids = lacking.map(({ cid }) => cid)
+        const { patienceMs } = offlineLimits
         await using session = fetcher.session(lacking[0].cid, lease, { hints: sources(), patienceMs, signal })
         await session.fetchAll(cids, { signal, copiesReferences: true })
       } catch (error) {

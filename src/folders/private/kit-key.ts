@@ -66,7 +66,8 @@ export function parseKitKey(typed: string): KitKey {
   // The first part has a fixed length, so the dot may be left out.
   const [own, others] =
     second === '' ? [first.slice(0, firstCharacters), first.slice(firstCharacters)] : [first, second]
-  const [body, rest] = [bodyOf(own), others === '' ? new Uint8Array(0) : bodyOf(others)]
+  const body = bodyOf(own)
+  const rest = others === '' ? new Uint8Array(0) : bodyOf(others)
   if (body?.byteLength !== secretBytes + kitIdBytes)
     throw invalid(
       'this key is mistyped or incomplete before its dot; that part has seven groups of eight characters after its prefix',

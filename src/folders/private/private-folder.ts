@@ -141,7 +141,11 @@ export class PrivateFolder implements Space, AsyncDisposable {
     const table = this.#table
     const folders = await Folders.open({
       ...this.#deps,
-      ...{ access, store, fetcher, records, table },
+      access,
+      store,
+      fetcher,
+      records,
+      table,
       pins: sealedPins(pins, this.sealing),
       // A stub: the size of a whole state is needed only for members without groups, which never hold private folders.
       measure: async () => 0,

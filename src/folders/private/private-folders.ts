@@ -78,7 +78,8 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     if (ledger.state.folders.size === 0) return this.all()
     await this.#turns.run(async () => {
       for (const id of this.#isClosed ? [] : ledger.state.folders.keys()) {
-        const [known, name] = [this.#open.get(id), keys.nameOf(id)]
+        const known = this.#open.get(id)
+        const name = keys.nameOf(id)
         if (known) await known.follow()
         else if (name)
           this.#open.set(id, await PrivateFolder.open({ ...this.deps, ...(await openVault()) }, { id, name }))

@@ -167,7 +167,8 @@ const sequenceOf = (head: Head | undefined): number => head?.sequence ?? 0
 /** A view of the vault's records that shows only this folder, and encrypts and decrypts values transparently. */
 function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; name: string }): RecordAccess {
   const { records, keys, ledger } = deps
-  const [shown, stored] = [`folder/${name}`, `folder/${id}`]
+  const shown = `folder/${name}`
+  const stored = `folder/${id}`
   const keyOf = (key: string): string => (key.startsWith('folder/') ? stored : key)
   const prefixOf = (prefix: string): string => (/^folder(-ended)?\/$/.test(prefix) ? prefix + id : prefix)
   const opened = <T extends Found>(found: T): T => {

@@ -15,7 +15,8 @@ export interface RecoveryKey {
 
 const prefix = 'potluckkey1-'
 export const secretBytes = 20
-const [folderBytes, checksumBytes] = [16, 4]
+const folderBytes = 16
+const checksumBytes = 4
 const charactersMax = 1_000
 
 export const hashOf = (purpose: string, bytes: Uint8Array): Uint8Array =>

@@ -140,7 +140,9 @@ async function begin(
   root: CID | undefined,
   request: Parameters<AllFolders['join']>[0],
 ): Promise<OpenFolder> {
-  const [{ id, name }, { table, clock }, options] = [target, folders.private.deps, { signal: request.signal }]
+  const { id, name } = target
+  const { table, clock } = folders.private.deps
+  const options = { signal: request.signal }
   const { keepMs, historyMaxBytes, readsAvailable } = records.settings
   const kept = { next: undefined, written: undefined, isOwn: false }
   if (root) await new StateRoots(target.store.pins, { id, writer: '' }).keepState(root, kept)
@@ -296,7 +298,8 @@ class Download {
   }
 
   async #complete(roots: Iterable<CID>): Promise<Found[]> {
-    const [{ signal }, { linksOf, ...deps }] = [this.#source, this.#deps]
+    const { signal } = this.#source
+    const { linksOf, ...deps } = this.#deps
     const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
     const found: Found[] = []
     for (const root of roots) {

@@ -310,7 +310,8 @@ export class AllFolders implements AsyncDisposable {
     for (const one of named)
       if (one.access !== 'none' && requireConclusive(await isDefined(one, options))) defined.push(one)
     const plainIds = requireConclusive(await this.#plainDefinition(name, options))?.ids.slice(0, 1) ?? []
-    const [hasPlain, namesakes] = [plainIds.length > 0, [...defined, ...plainIds.map((id) => ({ id }))]]
+    const hasPlain = plainIds.length > 0
+    const namesakes = [...defined, ...plainIds.map((id) => ({ id }))]
     if (namesakes.length > 1) throw ambiguousName(name, namesakes)
     if (defined[0]) return { folders: defined[0].folders, name: defined[0].name, private: defined[0] }
     if (!hasPlain && named.some(({ access }) => access === 'none')) throw noAccess(name)

@@ -88,7 +88,8 @@ export function definitionOf(
   if (siblings.length === 0) return undefined
   const all = siblings.flatMap(({ value, author, atMs = 0 }) =>
     (value ? decoded(definitions, value) : []).map((one) => ({
-      ...{ ...one, author },
+      ...one,
+      author,
       converted: one.converted && mayConvert(author, atMs, one.converted.to) ? one.converted : undefined,
     })),
   )

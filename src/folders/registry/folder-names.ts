@@ -266,7 +266,8 @@ export class FolderNames implements Worker {
   merge(name: string, into: string, options: Abortable): Promise<void> {
     const { records } = this.#deps
     return this.#turns.run(async () => {
-      const [source, target] = [await records.get(name, options), await records.get(into, options)]
+      const source = await records.get(name, options)
+      const target = await records.get(into, options)
       if (!source?.ids[0] || !target?.ids[0]) throw unknownFolder(source?.ids[0] ? into : name)
       if (source.rivals[0] || target.rivals[0])
         throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {

@@ -235,7 +235,8 @@ export class Folders implements AsyncDisposable {
 
   /** Throws FOLDER_EXISTS, and what writing a record throws. */
   share({ keepMs, id: given, hasEntries = false, signal, ...request }: ShareOptions): Promise<OpenFolder> {
-    const [{ name }, { records, random }] = [request, this.#deps]
+    const { name } = request
+    const { records, random } = this.#deps
     return this.#turns.run(async () => {
       await requireUpgraded(this.#deps.pins, request, { signal })
       // Sharing works offline. If the name turns out to be taken, one of the two folders is renamed.
@@ -283,7 +284,8 @@ export class Folders implements AsyncDisposable {
 
   /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
   async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
-    const [known, open] = [await this.#definition(name, options), this.get(name)]
+    const known = await this.#definition(name, options)
+    const open = this.get(name)
     const setting = await this.guard.changeRetention(known, change, { ...options, open })
     await open?.retention.refresh(known.ids, options)
     return setting

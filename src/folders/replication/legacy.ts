@@ -57,7 +57,8 @@ export async function completeState(
   const { cid, roots, state: present } = state
   if (!cid || roots.isWhole) return
   const before = roots.whole && (await readState(store, roots.whole))
-  const [seen, breaks] = [new Seen(), new Breaks(clock)]
+  const seen = new Seen()
+  const breaks = new Breaks(clock)
   let missing: CID[] = []
   let failure: unknown
   const fetchAll = async (): Promise<void> => {

@@ -208,7 +208,10 @@ export class Pushes implements AsyncDisposable {
       throw new Error('the edit and its changes to the file list are too large to send directly')
     series.sentBytes += sizeBytes
     const request = stageRequests.encode({
-      ...{ id: options.id, manifests: [], contentBytes, mayUseReserve: false },
+      id: options.id,
+      manifests: [],
+      contentBytes,
+      mayUseReserve: false,
       blocks: await Promise.all(cids.map(async (cid) => ({ cid, bytes: await store.unverified(cid) }))),
       edit: { base: before.cid, state: after.cid },
     })

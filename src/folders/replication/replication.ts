@@ -132,7 +132,8 @@ export class FolderReplication implements AsyncDisposable {
     const { covered } = this.set
     const checked = covered && (await readState(store, covered).catch(missingBlock))
     if (!checked || !includes(checked, state)) return false
-    const [key, atMs] = [covered.toString(), clock.monotonicMs()]
+    const key = covered.toString()
+    const atMs = clock.monotonicMs()
     if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= folderLimits.echoMs)
       this.#lastProof = {
         key,

@@ -72,7 +72,8 @@ export async function changedSinceSnapshot(
 /** True if `before` has content at or below a path that `now` does not have there. */
 export async function hasOtherContent(nodes: Nodes, { before, now }: Pair, names: readonly string[]): Promise<boolean> {
   for (const [level, name] of names.entries()) {
-    const [was, is] = [await nodes.row(before?.names, name), await nodes.row(now?.names, name)]
+    const was = await nodes.row(before?.names, name)
+    const is = await nodes.row(now?.names, name)
     if (level === names.length - 1 && onlyIn(was, is).length > 0) return true
     ;[before, now] = [was?.below, is?.below]
   }

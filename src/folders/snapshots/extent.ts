@@ -54,7 +54,9 @@ export function belongsTo(extent: Extent, version: Version | undefined): boolean
 
 /** The current extent of a mass change. It comes from the history, so restoring some files does not change it. */
 export async function extentOf(nodes: Nodes, snapshot: MassSnapshot, top: Directory | undefined): Promise<Extent> {
-  const [first, losses, undos] = [firstExtent(snapshot), [] as Version[], new Set<string>()]
+  const first = firstExtent(snapshot)
+  const losses = [] as Version[]
+  const undos = new Set<string>()
   const isLater = ({ latestMs }: Summary): boolean => latestMs > first.endMs
   const visit = async (directory: Directory | undefined): Promise<void> => {
     if (!directory || directory.oldestMs === undefined || !isLater(directory)) return

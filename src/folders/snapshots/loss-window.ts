@@ -97,7 +97,8 @@ export class LossWindow {
   #thin(): void {
     const all = this.checkpoints
     const weightOf = (at: number): number => {
-      const [before, one] = [all[at - 1]!, all[at]!]
+      const before = all[at - 1]!
+      const one = all[at]!
       if (one.lastMs - before.firstMs > massLimits.windowMs / 4) return Number.POSITIVE_INFINITY
       return this.#pauseBefore(at) + massLimits.checkpointMs * Math.max(0, filesIn(one) - filesIn(before))
     }

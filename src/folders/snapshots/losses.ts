@@ -127,7 +127,8 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
     await breaks.due(how)
     for (const file of some)
       for (const entry of file.gone) {
-        const [version, isDeleted] = [versionOf(entry, file.now), filesOf(file.now).length === 0]
+        const version = versionOf(entry, file.now)
+        const isDeleted = filesOf(file.now).length === 0
         if (isDeleted) deleted.set(entry.item.cid, (deleted.get(entry.item.cid) ?? 0) + 1)
         if (take(gained, entry) || (isDeleted && (await isCopied(entry)))) found.moved++
         else if (how.counts?.(version, file) !== false) {
@@ -154,7 +155,8 @@ async function countWritten(
   top: Directory | undefined,
   { copiedSinceMs: sinceMs = Number.POSITIVE_INFINITY, signal }: Measuring,
 ): Promise<BlockIndex> {
-  const [counts, breaks] = [new BlockIndex(random), new Breaks(clock)]
+  const counts = new BlockIndex(random)
+  const breaks = new Breaks(clock)
   const isRecent = ({ latestMs }: Summary): boolean => latestMs >= sinceMs
   const visit = async (directory: Directory | undefined): Promise<void> => {
     if (!directory?.files || !isRecent(directory)) return

@@ -123,7 +123,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   /** Queues the new state. Of the queued states, only the latest and those that end a run of additions are kept. */
   #noteChange(): void {
     const { cid, state } = this.#folder.state
-    const [now, states] = [{ cid: cid!, state }, this.#states]
+    const now = { cid: cid!, state }
+    const states = this.#states
     const [before, last] = states.slice(-2)
     const isPeak = last && filesIn(last) > filesIn(before!) && filesIn(now) <= filesIn(last)
     if (last && (!isPeak || states.length > massLimits.checkpointsMax)) states.pop()
@@ -227,7 +228,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<{ loss: Measured; purged: Put[]; lost: Set<string> }> {
     const { nodes, state } = this.#folder.state
-    const [purged, lost] = [[] as Put[], new Set<string>()]
+    const purged = [] as Put[]
+    const lost = new Set<string>()
     const counts = (version: Version | undefined, { path, now }: Differing): boolean => {
       if (!version && now?.purged.length) purged.push({ names: path.split('/'), item: filesOf(now)[0]?.item })
       const isCounted = version !== undefined && this.#counts(version)
@@ -247,7 +249,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const { by, untilMs } = version
     if (!by || this.#isReported(version)) return false
     if (isOwnWriter(this.#folder.options, by.writer)) return true
-    const [nowMs, { dismissedMs }] = [this.#deps.clock.nowMs(), this.#snapshots.removals]
+    const nowMs = this.#deps.clock.nowMs()
+    const { dismissedMs } = this.#snapshots.removals
     const isNear = (atMs: number): boolean => Math.abs(nowMs - atMs) < massLimits.windowMs
     return isNear(untilMs) && !(isNear(dismissedMs) && untilMs <= dismissedMs)
   }

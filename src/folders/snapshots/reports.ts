@@ -141,7 +141,8 @@ export class MassReports {
   ): Promise<Measured> {
     const { clock } = this.#deps
     const { nodes, state } = this.#folder.state
-    const [last, unixfsRoot] = [this.#measured.get(ids[0]!), `${state.top?.unixfsRoot}`]
+    const last = this.#measured.get(ids[0]!)
+    const unixfsRoot = `${state.top?.unixfsRoot}`
     const isRestored = snapshot.top.unixfsRoot.equals(state.top?.unixfsRoot)
     if (last && (last.unixfsRoot === unixfsRoot || (!isFresh && !isRestored && clock.monotonicMs() < last.nextMs)))
       return last.loss

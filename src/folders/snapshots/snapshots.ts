@@ -141,7 +141,8 @@ export class FolderSnapshots {
     await this.#folder.state.update(async ({ nodes }, state, author) => {
       const due = duePeriods(listed(snapshotsOf(state)), scheduleOf(state), author.nowMs)
       if (due.length === 0 || !state.top?.files) return state
-      const [atMs, top] = [author.nowMs, (await withoutVersions({ nodes, form: state.form }, state.top))!]
+      const atMs = author.nowMs
+      const top = (await withoutVersions({ nodes, form: state.form }, state.top))!
       return due.reduce(
         (state, kind) =>
           addSnapshotEntry(state, author, (dot) => ({ kind, dot, label: automaticLabel(kind, atMs), atMs, top })),
@@ -208,7 +209,8 @@ export class FolderSnapshots {
     { publish, ...options }: Abortable & { publish: () => Promise<void> },
   ): Promise<void> {
     await this.refresh(options)
-    const [present, replaced] = [this.schedule ?? { monthly: 0, yearly: 0 }, schedulesOf(this.#current)]
+    const present = this.schedule ?? { monthly: 0, yearly: 0 }
+    const replaced = schedulesOf(this.#current)
     const next = { monthly: wanted.monthly ?? present.monthly, yearly: wanted.yearly ?? present.yearly }
     const isLower = periods.some((period) => next[period] < present[period])
     if (isLower) this.#requireRight('lowerSchedule')
@@ -279,7 +281,8 @@ export class FolderSnapshots {
   }
 
   #requireLockable(untilMs: number): void {
-    const [forMs, { maxMs }] = [untilMs - this.#deps.clock.nowMs(), this.#deps.pins.pool.locks]
+    const forMs = untilMs - this.#deps.clock.nowMs()
+    const { maxMs } = this.#deps.pins.pool.locks
     if (!Number.isSafeInteger(untilMs) || forMs <= 0)
       throw new FoldersError('LOCK_INVALID', 'a lock must end at a time in the future')
     if (forMs > maxMs)

@@ -57,9 +57,12 @@ export async function planUndo(
     const row = rows.get(moves.get(path)!) ?? emptyRow
     return { ...row, past: [...row.past, ...rows.get(path)!.past] }
   }
-  const [damaged, kept, redirects] = [new Set<string>(), [] as string[], new Map<string, readonly Entry[]>()]
+  const damaged = new Set<string>()
+  const kept = [] as string[]
+  const redirects = new Map<string, readonly Entry[]>()
   for (const { path, gone, before, now: own } of lost) {
-    const [to, now] = [moves.get(path), moves.has(path) ? movedRow(path) : own]
+    const to = moves.get(path)
+    const now = moves.has(path) ? movedRow(path) : own
     if (gone.every((entry) => hasContent(now?.live ?? [], entry))) continue
     const versions = gone.map((entry) => versionOf(entry, now)).filter((version) => belongsTo(extent, version))
     // If the version has expired or was purged, the time of the loss is unknown, so treat the file as damaged.
@@ -71,7 +74,9 @@ export async function planUndo(
   const saved = await rowsAt(nodes, snapshot.top, moves.keys())
   const hadFile = new Set(moves.entries().flatMap(([from, to]) => (filesOf(saved.get(from)).length > 0 ? [to] : [])))
   for (const [from, to] of moves.entries().filter(([, to]) => !hadFile.has(to))) {
-    const [{ live }, { past }, entries] = [movedRow(from), rows.get(from)!, saved.get(from)?.live ?? []]
+    const { live } = movedRow(from)
+    const { past } = rows.get(from)!
+    const entries = saved.get(from)?.live ?? []
     const added = past.filter((one) => one.untilMs >= snapshot.atMs && isAddedByIt(one))
     // Restore a directory that the mass change deleted, or remove something that it added.
     if (

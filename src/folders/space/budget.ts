@@ -41,7 +41,8 @@ export class HistoryBudget implements Worker {
     const budgetBytes = retention.historyMaxBytes
     if (budgetBytes === undefined || !may(rights, membership.self, 'purgeVersions')) return idle
     if (this.#checked?.state === state.state && this.#checked.budgetBytes === budgetBytes) return idle
-    const [startMs, measured] = [clock.monotonicMs(), state.state]
+    const startMs = clock.monotonicMs()
+    const measured = state.state
     if (startMs < this.#dueMs) return { next: 'later', delayMs: this.#dueMs - startMs }
     const going = overBudget(await historyOfFolder(this.#folder, { signal }), budgetBytes)
     const endMs = clock.monotonicMs()

@@ -21,7 +21,8 @@ export async function planMove(
   top: Directory | undefined,
   { from, to }: { from: Names; to: Names },
 ): Promise<{ puts: Put[]; files: number }> {
-  const [source, target] = [from.join('/'), to.join('/')]
+  const source = from.join('/')
+  const target = to.join('/')
   const moved = await nodes.shownAt(top, from)
   if (!moved) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there is no '${source}' in the folder now`)
   if (`${target}/`.startsWith(`${source}/`))
@@ -40,7 +41,8 @@ export async function planMove(
     if (to.length > from.length) requireDepth(to.length + below.length)
     // A conflict copy that is given another name is an ordinary file.
     const copyOfMs = shown.isCopy && shown.name === (below.at(-1) ?? to.at(-1)) ? shown.entries[0]?.atMs : undefined
-    const [names, tag] = [[...from, ...below], tagOf(shown)]
+    const names = [...from, ...below]
+    const tag = tagOf(shown)
     puts.push({ names, item: undefined, before: tag })
     puts.push({
       names: [...to, ...below],

@@ -91,7 +91,8 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
   async #expireMisdated(signal: AbortSignal): Promise<void> {
     const { table, clock, pins } = this.#deps
     const { state, options, retention } = this.#folder
-    const [key, nowMs] = [misdatedKey(options.id), clock.nowMs()]
+    const key = misdatedKey(options.id)
+    const nowMs = clock.nowMs()
     const futureMs = nowMs + times.folderForgetEveryMs
     const stored = table.get(key)
     if (trees.every((tree) => (state.state[tree]?.latestMs ?? 0) <= futureMs))

@@ -62,7 +62,8 @@ export class FolderHistory {
     const announced = await Promise.all(ids.map((id) => pins.pool.hasNotices(id, { signal })))
     if (!announced.includes(true) && !(open && mayHaveLocks(open.state.state))) return
     using handle = await this.#folders.read(name, signal, { isKnown: async ({ options }) => options.isPaused === true })
-    const [{ nodes, state }, { now }] = [handle.folder.state, pins.pool.locks]
+    const { nodes, state } = handle.folder.state
+    const { now } = pins.pool.locks
     let mayRelease = true
     for await (const lock of stateLocksSince(nodes, undefined, state)) {
       mayRelease &&= !isReleasableMode(lock)

@@ -96,7 +96,8 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
 }
 
 async function thumbnailAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
-  const [version, size] = [query.get('cid') || undefined, thumbnailSizeOf(query.get('size'))]
+  const version = query.get('cid') || undefined
+  const size = thumbnailSizeOf(query.get('size'))
   const { type, cid, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
   const headers = {

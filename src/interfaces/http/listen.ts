@@ -43,6 +43,7 @@ export function hasToken({ headers }: Pick<IncomingMessage, 'headers'>, token: s
 
 /** Compares secrets in a time that depends only on their lengths. */
 export function sameText(one: string, other: string): boolean {
-  const [a, b] = [Buffer.from(one), Buffer.from(other)]
+  const a = Buffer.from(one)
+  const b = Buffer.from(other)
   return a.byteLength === b.byteLength && timingSafeEqual(a, b)
 }

@@ -12,7 +12,8 @@ export function rangeOf(header: string | undefined, sizeBytes: number): Bytes | 
   const [, from = '', to = ''] = /^bytes=\s*(\d{0,30})-(\d{0,30})\s*(,[\d\s,-]*)?$/.exec(header ?? '') ?? []
   if (from === '' && to === '') return undefined
   if (from === '') return suffix(Number(to), sizeBytes)
-  const [first, last] = [Number(from), to === '' ? sizeBytes - 1 : Math.min(Number(to), sizeBytes - 1)]
+  const first = Number(from)
+  const last = to === '' ? sizeBytes - 1 : Math.min(Number(to), sizeBytes - 1)
   if (to !== '' && Number(to) < first) return undefined
   return first < sizeBytes ? { offset: first, length: last - first + 1 } : 'none'
 }

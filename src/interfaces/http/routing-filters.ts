@@ -20,7 +20,8 @@ const protocolCharactersMax = 63
 
 /** Undefined if the query has too many filters, or a filter name is too long. */
 export function filtersOf(query: Record<string, unknown>): Filters | undefined {
-  const [addresses, protocols] = [listOf(query['filter-addrs']), listOf(query['filter-protocols'])]
+  const addresses = listOf(query['filter-addrs'])
+  const protocols = listOf(query['filter-protocols'])
   return addresses && protocols && { addresses, protocols }
 }
 

@@ -170,7 +170,8 @@ export function refuse(reply: FastifyReply, status: number, message: string): Fa
 }
 
 function setCacheHeaders(reply: FastifyReply, clock: Clock, freshMs: number, staleMs: number): void {
-  const [fresh, stale] = [Math.floor(freshMs / 1000), Math.floor(staleMs / 1000)]
+  const fresh = Math.floor(freshMs / 1000)
+  const stale = Math.floor(staleMs / 1000)
   // Shared caches must not store responses to authenticated requests.
   const visibility = reply.request.headers.authorization === undefined ? 'public' : 'private'
   reply.headers({

@@ -15,7 +15,8 @@ export function readQuantities(
 ): unknown {
   let read = args as Record<string, unknown>
   for (const [name, field] of Object.entries(schema.properties as Record<string, Schema>)) {
-    const [kind, text] = [field['x-text'], read[name]]
+    const kind = field['x-text']
+    const text = read[name]
     if (kind === undefined || typeof text !== 'string') continue
     try {
       read = {

@@ -37,7 +37,8 @@ const opened = new WeakMap<Peer['identity'], Opened>()
 export async function open(options: Options): Promise<Peer> {
   const log = logFrom(options.log)
   const given = settingsFrom(options, log)
-  const [callers, controller] = [signalFrom(options.signal), new AbortController()]
+  const callers = signalFrom(options.signal)
+  const controller = new AbortController()
   const { signal } = controller
   await using opening = new Scope()
   opening.defer(stayAwake())

@@ -59,7 +59,8 @@ function exposeAll(local: LocalPeer, calls: Calls, own: Group): Peer {
   const peer: Group = {}
   for (const { name, operation } of listOperations(libraryOperations)) {
     const isOwn = Object.hasOwn(own, name[0]!)
-    let [group, owner] = [peer, isOwn ? own : (local as unknown as Group)]
+    let group = peer
+    let owner = isOwn ? own : (local as unknown as Group)
     for (const key of name.slice(0, -1)) {
       group[key] ??= {}
       group = group[key] as Group

@@ -57,7 +57,8 @@ export class Topics {
     if (!this.#subscribers.has(topic) && this.#subscribers.size >= topicsMax)
       throw new NodeError('REQUESTS_FULL', `a peer can subscribe to at most ${topicsMax} topics`)
     const unread = new Lru<number, TopicMessage>(unreadBytesMax, ({ data }) => data.byteLength + overheadBytes)
-    let [count, arrived] = [0, Promise.withResolvers<void>()]
+    let count = 0
+    let arrived = Promise.withResolvers<void>()
     const unsubscribe = this.#deps.follow((online) =>
       gossipOf(online).subscribe(wireName(online, topic), ({ from, bytes }) => {
         if (bytes.byteLength > messageBytesMax || !mayTalkTo(online, from)) return

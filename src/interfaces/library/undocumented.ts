@@ -7,7 +7,10 @@ import type { Calls } from './calls.ts'
 import type { Undocumented } from './types.ts'
 
 const providers = operation({
-  ...{ path: '', summary: '', allows: 'read', gives: 'many' },
+  path: '',
+  summary: '',
+  allows: 'read',
+  gives: 'many',
   positional: positional({ cid: { 'x-kind': 'cid' } }),
   options: { hubs: optional(flag()) },
 })

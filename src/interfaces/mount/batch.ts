@@ -49,7 +49,8 @@ export function changesOf(batch: readonly BatchEntry[]): Change[] {
   for (const { path, now, origin } of renamed) if (now?.type === 'folder') targets.set(origin!.path, path)
   /** True if the path's former entry has left with its directory, and another directory has replaced that one. */
   const isVacated = ({ path, origin }: BatchEntry): boolean => {
-    const [parent, to] = [parentOf(path), targets.get(parentOf(path))]
+    const parent = parentOf(path)
+    const to = targets.get(parentOf(path))
     if (to === undefined || isDiscarded(parent, to) || origin?.path === path) return false
     return byPath.get(parent)?.now?.type === 'folder'
   }

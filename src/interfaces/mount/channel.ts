@@ -43,7 +43,8 @@ export class Channel<Theirs extends object> {
 
   async #call(call: string, value: unknown): Promise<unknown> {
     if (this.#socket.destroyed) throw disconnected()
-    const [id, answer] = [++this.#lastId, Promise.withResolvers<unknown>()]
+    const id = ++this.#lastId
+    const answer = Promise.withResolvers<unknown>()
     this.#send({ id, call, value })
     this.#waiting.set(id, answer)
     return await answer.promise

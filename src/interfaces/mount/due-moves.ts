@@ -77,7 +77,8 @@ export class DueMoves {
       this.targets.set(path, childOf(moves.get(parentOf(target)) ?? parentOf(target), nameOf(target)))
     for (const [directory, to] of moves)
       for (const name of local.namesIn(directory)) {
-        const [path, target] = [childOf(directory, name), childOf(to, name)]
+        const path = childOf(directory, name)
+        const target = childOf(to, name)
         const isFolder = local.entryAt(path)?.type === 'folder'
         const isIgnored = rules.ignores(path, isFolder) || rules.matches(target, isFolder)
         if (isIgnored && withAncestors([path]).isDisjointFrom(this.targets)) this.targets.set(path, target)

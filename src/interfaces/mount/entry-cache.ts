@@ -37,7 +37,8 @@ export class EntryCache {
   }
 
   async lookup(path: string): Promise<Entry | undefined> {
-    const [{ listings, entries }, name] = [this.#cache, nameOf(path)]
+    const { listings, entries } = this.#cache
+    const name = nameOf(path)
     const listing = listings.get(parentOf(path))
     const known = listing?.get(name) ?? entries.get(path)
     if (known !== undefined || (listing && !mayBeUnlisted(path))) return known ?? undefined

@@ -41,7 +41,8 @@ export interface FileSystem extends OpenFilesDeps {
 }
 
 export async function openFileSystem(deps: FileSystemDeps, directory: string): Promise<FileSystem> {
-  const [entries, staging] = [new EntryCache(deps), new StagedFiles(directory)]
+  const entries = new EntryCache(deps)
+  const staging = new StagedFiles(directory)
   const reader = new RemoteReader(deps)
   const contents = new ContentReader({ staging, reader })
   const local = new LocalFiles({ staging, contents })

@@ -20,8 +20,10 @@ type Operations = Fuse.CommonOperations
 export type TimeMarks = Pick<typeof Fuse, 'UTIME_NOW' | 'UTIME_OMIT'>
 
 const typeBits = { file: constants.S_IFREG, folder: constants.S_IFDIR, link: constants.S_IFLNK }
-const [uid, gid] = [process.getuid?.() ?? 0, process.getgid?.() ?? 0]
-const [renameNoReplace, blockBytes] = [1, 4096]
+const uid = process.getuid?.() ?? 0
+const gid = process.getgid?.() ?? 0
+const renameNoReplace = 1
+const blockBytes = 4096
 const numbers: Record<string, number | undefined> = system.errno
 
 const numberOf = (error: unknown): number => -(numbers[codeOf(error) ?? ''] ?? system.errno.EIO)
@@ -78,10 +80,12 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
       done(0, lastDirectory)
     },
     readdirPaged: async (_, handle, offset, done) => {
-      const [open, from] = [directories.get(Number(handle))!, Number(offset)]
+      const open = directories.get(Number(handle))!
+      const from = Number(offset)
       if (from === 0) open.entries = [...dots, ...(await shortNames.list(await inner(open.path)))]
       const page = open.entries.slice(from, from + mountLimits.namesPerRequest)
-      const [listed, types] = [page.map(([name]) => name), page.map(([, { type }]) => ({ mode: typeBits[type] }))]
+      const listed = page.map(([name]) => name)
+      const types = page.map(([, { type }]) => ({ mode: typeBits[type] }))
       const offsets = page.map((_, at) => from + at + 1)
       done(0, listed, types, offsets)
     },
@@ -116,7 +120,8 @@ function pathOperations({ names, files, room }: FileSystem, { inner }: ShortName
     statfs: (_, done) =>
       answer(done, async () => {
         const { totalBytes, freeBytes } = await room.space()
-        const [blocks, bfree] = [Math.floor(totalBytes / blockBytes), Math.floor(freeBytes / blockBytes)]
+        const blocks = Math.floor(totalBytes / blockBytes)
+        const bfree = Math.floor(freeBytes / blockBytes)
         return { bsize: blockBytes, frsize: blockBytes, blocks, bfree, bavail: bfree, namemax: limits.nameBytesMax }
       }),
   }
@@ -139,7 +144,9 @@ function handleOperations({ names, files }: FileSystem): Operations {
 }
 
 function statOf({ type, mode, atimeMs, mtimeMs, ctimeMs, content }: Inode, hasName: boolean): Fuse.Stats {
-  const [size, blocks, nlink] = [content.sizeBytes, Math.ceil(content.sizeBytes / 512), Number(hasName)]
+  const size = content.sizeBytes
+  const blocks = Math.ceil(content.sizeBytes / 512)
+  const nlink = Number(hasName)
   return { mode: typeBits[type] | mode, uid, gid, size, blocks, nlink, atime: atimeMs, mtime: mtimeMs, ctime: ctimeMs }
 }
 

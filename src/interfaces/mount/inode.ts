@@ -66,8 +66,11 @@ export function contentOf(stored: Stored | undefined): Content {
 }
 
 export function newInode({ type, mode, mtimeMs }: Attributes, content: Content): Inode {
-  const [atimeMs, ctimeMs, changedMs] = [mtimeMs, mtimeMs, mtimeMs]
-  const [saved, closed] = [content, content]
+  const atimeMs = mtimeMs
+  const ctimeMs = mtimeMs
+  const changedMs = mtimeMs
+  const saved = content
+  const closed = content
   return { type, mode, mtimeMs, atimeMs, ctimeMs, changedMs, content, saved, closed, handles: 0, writers: 0 }
 }
 

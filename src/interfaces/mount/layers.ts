@@ -35,7 +35,8 @@ export class Layers {
 
   async lookup(path: string): Promise<Entry | undefined> {
     const { entries, local, removed } = this.#deps
-    const [shared, database] = [await entries.lookup(path), databaseOf(path)]
+    const shared = await entries.lookup(path)
+    const database = databaseOf(path)
     const isHidden = shared && database !== undefined && isForeignJournal(shared, await entries.lookup(database))
     return upperOf(local.entryAt(path), isHidden || removed.has(path) ? undefined : shared)
   }

@@ -126,7 +126,8 @@ export class LocalFiles {
   }
 
   async #makeDirectory(path: string): Promise<void> {
-    const [place, type] = [this.diskPathOf(path), this.entryAt(path)?.type]
+    const place = this.diskPathOf(path)
+    const type = this.entryAt(path)?.type
     if (type === 'folder') return
     if (path !== '') await this.#makeDirectory(parentOf(path))
     // The mount shows a directory here, so a local file at this path is obsolete.

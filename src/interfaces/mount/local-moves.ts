@@ -114,7 +114,8 @@ export class LocalMoves {
   /** Renames one entry of each cycle to a conflict copy of its target, which the target's rule excludes too. */
   async #breakCycles(moves: Map<string, string>): Promise<void> {
     const { clock, due, local, rules } = this.#deps
-    const [unseen, asides] = [new Map(moves), new Map<string, string>()]
+    const unseen = new Map(moves)
+    const asides = new Map<string, string>()
     for (const [path, target] of unseen) {
       for (let at = path; unseen.has(at); at = moves.get(at)!) unseen.delete(at)
       moves.delete(path)

@@ -78,7 +78,8 @@ export class OpenFiles {
   }
 
   async write(handle: number, bytes: Uint8Array, offset: number): Promise<number> {
-    const [inode, { staging, room }] = [this.inodeOf(handle), this.#deps]
+    const inode = this.inodeOf(handle)
+    const { staging, room } = this.#deps
     try {
       if (offset + bytes.byteLength > mountLimits.fileBytesMax) throw errno('EFBIG')
       if (!staging.take(bytes.byteLength)) await room.wait(bytes.byteLength)

@@ -97,7 +97,8 @@ export class Overlay {
     if (this.#moving) await this.#moving
     if (commits !== this.#commits) return await this.list(path)
     for (const child of this.#below.get(path) ?? []) {
-      const [place, name] = [this.#places.get(child), nameOf(child)]
+      const place = this.#places.get(child)
+      const name = nameOf(child)
       // A path that is in use but unchanged is listed with the folder's entry.
       const shown = place && this.changed.has(place) ? place.inode : (listing.get(name) ?? this.#inodeOf(child))
       if (shown) listing.set(name, shown)
@@ -164,7 +165,8 @@ export class Overlay {
   #inodeOf(path: string, entry?: Entry): Inode | undefined {
     // Keep showing a directory that another machine has deleted while it contains files that are changed here.
     if (!entry) return this.#hasChangesBelow(path) ? newInode(plainDirectory, contentOf(undefined)) : undefined
-    const [inode, local] = [inodeOf(path, entry), this.#local.get(path)]
+    const inode = inodeOf(path, entry)
+    const local = this.#local.get(path)
     if (local && (local.tag ?? '') === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs))
       return Object.assign(inode, local.attributes)
     if (local) this.#local.delete(path)

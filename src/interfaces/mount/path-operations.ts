@@ -122,7 +122,8 @@ export class PathOperations {
 
   async rename(from: string, to: string, { replaces = true } = {}): Promise<void> {
     using holds = new DisposableStack()
-    const [source, target] = [await this.#hold(from, holds), await this.#holdNew(to, holds)]
+    const source = await this.#hold(from, holds)
+    const target = await this.#holdNew(to, holds)
     const inode = existing(source.place.inode)
     this.#files.requireWritable(inode)
     if (from === to) return
@@ -203,7 +204,8 @@ export class PathOperations {
   async #hold(path: string, holds: DisposableStack): Promise<Held> {
     const { overlay, committer } = this.#deps
     await committer.admit()
-    const [parent, place] = [await overlay.hold(parentOf(path), holds), await overlay.hold(path, holds)]
+    const parent = await overlay.hold(parentOf(path), holds)
+    const place = await overlay.hold(path, holds)
     if (existing(parent.inode).type !== 'folder') throw errno('ENOTDIR')
     this.#files.requireWritable(parent.inode!)
     return { place, parent }

@@ -51,7 +51,8 @@ export class RemoteReader {
 
   /** Fills `into` from `cid` at `offset`. Read-ahead is tracked per open file (`handle`), and stops at `end`. */
   async read(handle: number, range: ReadRange, into: Uint8Array): Promise<void> {
-    const [{ offset }, coming] = [range, [] as Promise<void>[]]
+    const { offset } = range
+    const coming = [] as Promise<void>[]
     let isOver = false
     for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
       const start = index * chunkBytes - offset
@@ -88,7 +89,8 @@ export class RemoteReader {
   }
 
   #readAhead(handle: number, range: ReadRange, length: number): void {
-    const [{ cid, offset, end }, nowMs] = [range, this.#clock.monotonicMs()]
+    const { cid, offset, end } = range
+    const nowMs = this.#clock.monotonicMs()
     let run = this.#runs.get(handle)
     // A read within one chunk of the expected offset still counts as sequential, because the kernel's own read-ahead
     // arrives slightly out of order.
@@ -113,7 +115,8 @@ export class RemoteReader {
   }
 
   #chunk(range: ReadRange, index: number): Uint8Array | Promise<Uint8Array> {
-    const [{ cid, end }, offset] = [range, index * chunkBytes]
+    const { cid, end } = range
+    const offset = index * chunkBytes
     const length = Math.min(chunkBytes, end - offset)
     return this.#cached(keyOf(range, index), () => this.#peer.read({ cid, offset, length }))
   }

@@ -60,7 +60,8 @@ export class StagedFiles {
 
   create(): StagedFile {
     const name = stagedPrefix + ++this.#lastNumber
-    const [place, spill] = [join(this.directory, name), this.#spill]
+    const place = join(this.directory, name)
+    const spill = this.#spill
     const target = spill && join(spill, `${basename(this.directory)}-${name}`)
     const fd = openSync(target ?? place, target ? 'w+' : 'wx+', 0o600)
     if (target) symlinkSync(target, place)

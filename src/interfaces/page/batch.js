@@ -9,7 +9,8 @@ import { splitByWeight } from './split.js'
  * `requestBytes` keeps a request below the API's limit of 1 MiB, counting three bytes per character. Each path counts
  * as at least `pathBytesMin`, which also keeps a request below the limit of 5,000 paths.
  */
-const [requestBytes, pathBytesMin] = [900_000, 200]
+const requestBytes = 900_000
+const pathBytesMin = 200
 
 /**
  * If a request fails as a whole, its paths and all later ones are reported with that error.

@@ -83,7 +83,8 @@ export async function load(address, { most, signal }) {
 /** Like `ask`, for long operations: streams to `onProgress` and `onResult`, and returns the last result. */
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
   const response = await send(`/api/v1/${operation}`, { headers: json, body: JSON.stringify(args), signal })
-  let [text, last] = ['', undefined]
+  let text = ''
+  let last = undefined
   const take = (line) => {
     if (line === '') return
     const { progress, result, error } = JSON.parse(line)

@@ -7,7 +7,8 @@
  * @param {{ names: string[], name: string, anchor?: string | undefined }} click
  */
 export function toggled(selected, { names, name, anchor = name }) {
-  const [from, to] = [names.indexOf(anchor), names.indexOf(name)]
+  const from = names.indexOf(anchor)
+  const to = names.indexOf(name)
   const range = from < 0 || to < 0 ? [name] : names.slice(Math.min(from, to), Math.max(from, to) + 1)
   const next = new Set(selected)
   for (const one of range) {

@@ -4,7 +4,8 @@ const units = ['bytes', 'KB', 'MB', 'GB', 'TB', 'PB']
 
 /** `1.5 GB`, in decimal units, as disk vendors and file managers use. */
 export function sizeText(bytes) {
-  let [value, unit] = [Math.max(0, bytes), 0]
+  let value = Math.max(0, bytes)
+  let unit = 0
   // Switch to the next unit at 999.5, or rounding would give `1000 MB` instead of `1 GB`.
   while (value >= 999.5 && unit < units.length - 1) {
     value /= 1000
@@ -70,7 +71,9 @@ export const timeText = (at) => clockTimes.format(new Date(at))
 
 /** `Today`, `Yesterday`, `Monday, 3 May`, and for another year the whole date. */
 export function dayText(at, nowMs) {
-  const [day, today, yesterday] = [new Date(at), new Date(nowMs), new Date(nowMs - 86_400_000)]
+  const day = new Date(at)
+  const today = new Date(nowMs)
+  const yesterday = new Date(nowMs - 86_400_000)
   if (day.toDateString() === today.toDateString()) return 'Today'
   if (day.toDateString() === yesterday.toDateString()) return 'Yesterday'
   return day.getFullYear() === today.getFullYear() ? days.format(day) : dateText(at)

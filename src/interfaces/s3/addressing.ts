@@ -20,7 +20,8 @@ export class Addressing {
 
   /** The bucket that a Host header names; undefined for a path-style request. */
   bucketOf(header: string): string | undefined {
-    const [host, domain] = [hostOf(header), this.#settings()['s3.domain']]
+    const host = hostOf(header)
+    const domain = this.#settings()['s3.domain']
     const local = [...this.#ownLabels(), 's3', 'potluck'].map((label) => `${label}.localhost`)
     // Use the longest matching domain, so that `photos.s3.localhost` names the bucket `photos`, not `photos.s3`.
     const domains = [domain, ...local, 'localhost'].filter(Boolean).sort((a, b) => b.length - a.length)

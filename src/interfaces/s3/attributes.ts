@@ -150,7 +150,8 @@ const isStoredHeader = (name: string): boolean =>
 /** Selects the request headers that are stored with the object. Throws MetadataTooLarge. */
 export function headersToStore(headers: ReadonlyMap<string, string>): StoredHeaders {
   const kept: { name: string; value: string }[] = []
-  let [userBytes, encodedBytes] = [0, 0]
+  let userBytes = 0
+  let encodedBytes = 0
   for (const [name, sent] of headers) {
     if (!isStoredHeader(name)) continue
     const value = name === 'content-encoding' ? withoutChunking(sent) : sent

@@ -18,7 +18,8 @@ export interface Caller {
 
 export function claimOf(request: S3Request): Claim {
   const authorization = request.sentHeaders.get('authorization')
-  const [isV4, isV2] = [request.query.has('X-Amz-Algorithm'), request.query.has('AWSAccessKeyId')]
+  const isV4 = request.query.has('X-Amz-Algorithm')
+  const isV2 = request.query.has('AWSAccessKeyId')
   if ([authorization !== undefined, isV4, isV2].filter(Boolean).length > 1)
     throw new S3Error('InvalidArgument', 'a request can be signed in only one way')
   if (isV4) return queryClaim(request)

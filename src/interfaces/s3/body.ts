@@ -34,7 +34,8 @@ export class DigestedContent implements AsyncIterable<Uint8Array> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    const [algorithm, md5] = [this.#algorithm, createHash('md5')]
+    const algorithm = this.#algorithm
+    const md5 = createHash('md5')
     const hasher = algorithm && (await hasherOf(algorithm))
     for await (const piece of this.#pieces) {
       md5.update(piece)

@@ -23,7 +23,8 @@ export const wholeSeconds = (atMs: number): number => Math.floor(atMs / 1000) * 
  * invalid dates as the RFC requires.
  */
 export function isModified(headers: Headers, prefix: string, etag: string, writtenMs: number): boolean {
-  const [match, noneMatch] = [headers.get(`${prefix}if-match`), headers.get(`${prefix}if-none-match`)]
+  const match = headers.get(`${prefix}if-match`)
+  const noneMatch = headers.get(`${prefix}if-none-match`)
   const ageMs = (name: string): number => Date.parse(headers.get(prefix + name) ?? '') - wholeSeconds(writtenMs)
   if (match === undefined ? ageMs('if-unmodified-since') < 0 : !matchesEtag(match, etag)) throw preconditionFailed()
   if (noneMatch !== undefined) return !matchesEtag(noneMatch.replaceAll('W/', ''), etag)
@@ -34,7 +35,8 @@ export type WriteCheck = (current: ObjectInfo | undefined) => void
 
 /** Returns a check that throws unless If-Match and If-None-Match hold. Undefined if the request has neither. */
 export function writeCheck(headers: Headers): WriteCheck | undefined {
-  const [match, noneMatch] = [headers.get('if-match'), headers.get('if-none-match')]
+  const match = headers.get('if-match')
+  const noneMatch = headers.get('if-none-match')
   if (match === undefined && noneMatch === undefined) return undefined
   return (current) => {
     if (!current && match !== undefined) throw noSuchKey()

@@ -34,7 +34,9 @@ export function corsRulesIn(document: XmlElement): readonly CorsRule[] {
 
 function ruleOf(given: Children): CorsRule {
   const all = (name: string): string[] => given.texts(name).map((value) => value.trim())
-  const [origins, headers, exposed] = [all('AllowedOrigin'), all('AllowedHeader'), all('ExposeHeader')]
+  const origins = all('AllowedOrigin')
+  const headers = all('AllowedHeader')
+  const exposed = all('ExposeHeader')
   if (origins.length === 0 || !given.has('AllowedMethod'))
     throw malformedXml('every CORSRule needs an AllowedOrigin and an AllowedMethod')
   if ([...origins, ...headers].some((pattern) => pattern === '' || pattern.split('*').length > 2))

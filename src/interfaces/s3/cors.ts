@@ -40,7 +40,8 @@ export class Cors {
   }
 
   async preflight(incoming: IncomingMessage, request: S3Request, signal: AbortSignal): Promise<Reply> {
-    const [origin, method] = [request.headers.get('origin'), request.headers.get('access-control-request-method')]
+    const origin = request.headers.get('origin')
+    const method = request.headers.get('access-control-request-method')
     const headers =
       request.headers
         .get('access-control-request-headers')
@@ -66,7 +67,9 @@ export class Cors {
     grant: Grant | undefined,
     signal: AbortSignal,
   ): Promise<void> {
-    const [{ served }, { bucket, method }, origin] = [this.#peer, request, request.headers.get('origin')]
+    const { served } = this.#peer
+    const { bucket, method } = request
+    const origin = request.headers.get('origin')
     if (!origin || bucket === '' || response.hasHeader('access-control-allow-origin')) return
     const rules = await rulesOf(async () =>
       grant ? await served.open(grant, bucket, 'read', { signal }) : served.ifOpen(undefined, bucket),

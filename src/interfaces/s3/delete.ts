@@ -66,7 +66,8 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
 
 function deletionOf(object: XmlElement): Deletion {
   const texts = textsOf(object)
-  const [key, etag] = [texts.get('Key'), texts.get('ETag')]
+  const key = texts.get('Key')
+  const etag = texts.get('ETag')
   if (!key) throw malformedXml('every Object needs a Key')
   return {
     key,
@@ -83,7 +84,8 @@ async function remove(
   bypasses: boolean,
   { key, version, checkEtag, size, modified }: Deletion,
 ): Promise<ObjectInfo | DeleteMarker | undefined> {
-  const [versionId, sizeBytes] = [versionIdOf(version), wholeNumber(size, 'the size')]
+  const versionId = versionIdOf(version)
+  const sizeBytes = wholeNumber(size, 'the size')
   const check: WriteCheck = (current) => {
     checkEtag?.(current)
     if (!current) return

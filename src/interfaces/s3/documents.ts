@@ -44,7 +44,8 @@ export class Children {
 
   /** `names` lists the allowed child elements, separated by spaces. */
   constructor(parent: XmlElement, names: string) {
-    const [children, allowed] = [childrenOf(parent), names.split(' ')]
+    const children = childrenOf(parent)
+    const allowed = names.split(' ')
     const hasText = parent.children.some((child) => typeof child === 'string' && child.trim() !== '')
     if (hasText || children.some(({ name }) => !allowed.includes(name)))
       throw malformedXml(`${parent.name} can contain only ${allowed.join(', ')}`)

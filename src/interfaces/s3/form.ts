@@ -33,7 +33,9 @@ export class Form {
 
   /** Reads the fields before the file, and returns the equivalent PUT. The caller must verify the signature `claim`. */
   async read(): Promise<{ claim: Claim; request: S3Request; content: AsyncIterable<Buffer> }> {
-    const [file, fields, { bucket }] = [await this.#readFields(), this.#fields, this.#request]
+    const file = await this.#readFields()
+    const fields = this.#fields
+    const { bucket } = this.#request
     if (!fields.has('policy')) throw new S3Error('AccessDenied', 'a form must have a signed policy')
     const filename = Buffer.from(file.filename, 'latin1').toString().split(/[/\\]/).at(-1)!
     fields.set(
@@ -61,7 +63,8 @@ export class Form {
   /** Runs the PUT that `read` returned, given as `call`. `origin` is the scheme and host of this server. */
   async store(call: S3Call, origin: string): Promise<Reply> {
     const { headers = {} } = await operationOf(call.request)(call)
-    const [{ bucket, key, rawPath }, { etag = '' }] = [call.request, headers]
+    const { bucket, key, rawPath } = call.request
+    const { etag = '' } = headers
     const redirect = URL.parse(this.#fields.get('success_action_redirect') ?? this.#fields.get('redirect') ?? '')
     if (redirect && /^https?:$/.test(redirect.protocol)) {
       for (const [name, value] of Object.entries({ bucket, key, etag })) redirect.searchParams.append(name, value)

@@ -35,7 +35,8 @@ export async function putLifecycle(call: S3Call): Promise<Reply> {
 export async function expiryHeader(bucket: Bucket, object: ObjectInfo): Promise<Reply['headers']> {
   const expiry = await bucket.expiryOf(object)
   if (!expiry) return undefined
-  const [date, id] = [dateOf(expiry.atMs).toUTCString(), encodeComponent(expiry.ruleId)]
+  const date = dateOf(expiry.atMs).toUTCString()
+  const id = encodeComponent(expiry.ruleId)
   return { 'x-amz-expiration': `expiry-date="${date}", rule-id="${id}"` }
 }
 
@@ -79,7 +80,8 @@ function filterOf(rule: Children): Pick<LifecycleRule, 'isUnfiltered' | 'prefix'
   if (filter?.has('And') && filter.size > 1)
     throw malformedXml('a Filter with And must have all its conditions inside the And')
   const conditions = filter?.group('And', conditionNames) ?? filter ?? rule
-  const [sizeAbove, sizeBelow] = [conditions.integer('ObjectSizeGreaterThan'), conditions.integer('ObjectSizeLessThan')]
+  const sizeAbove = conditions.integer('ObjectSizeGreaterThan')
+  const sizeBelow = conditions.integer('ObjectSizeLessThan')
   if ((sizeAbove ?? 0) < 0 || (sizeBelow ?? Infinity) <= (sizeAbove ?? 0))
     throw invalid('ObjectSizeGreaterThan must be at least 0, and below ObjectSizeLessThan')
   const prefix = conditions.text('Prefix')

@@ -72,7 +72,8 @@ export async function listObjects(call: S3Call): Promise<Reply> {
 export async function listVersions(call: S3Call): Promise<Reply> {
   const { query, bucket: name } = call.request
   const listing = new Listing(call.request, 'max-keys')
-  const [after, afterVersion] = [query.get('key-marker') ?? '', query.get('version-id-marker') || undefined]
+  const after = query.get('key-marker') ?? ''
+  const afterVersion = query.get('version-id-marker') || undefined
   if (afterVersion && !after) throw new S3Error('InvalidArgument', 'version-id-marker needs a key-marker')
   const bucket = await call.bucket('read')
   const page = listing.limit === 0 ? emptyPage : await bucket.versions({ ...listing, after, afterVersion })

@@ -37,7 +37,8 @@ export function defaultRetentionIn(document: XmlElement): BucketSettings['defaul
   if (!period || period.has('Days') === period.has('Years'))
     throw malformedXml('DefaultRetention needs either Days or Years')
   const unit = period.has('Days') ? 'Days' : 'Years'
-  const [mode, count] = [period.word('Mode', lockModes), period.integer(unit)!]
+  const mode = period.word('Mode', lockModes)
+  const count = period.integer(unit)!
   if (count < 1 || count > s3Limits.retentionMax[unit])
     throw new S3Error('InvalidRetentionPeriod', `${unit} must be between 1 and ${s3Limits.retentionMax[unit]}`)
   return { mode, unit, count }

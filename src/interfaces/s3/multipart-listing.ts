@@ -17,7 +17,8 @@ const constant = fields({ Initiator: owner, Owner: owner, StorageClass: 'STANDAR
 export async function listUploads(call: S3Call): Promise<Reply> {
   const { query, bucket } = call.request
   const listing = new Listing(call.request, 'max-uploads')
-  const [after, afterId] = [query.get('key-marker') ?? '', query.get('upload-id-marker') ?? '']
+  const after = query.get('key-marker') ?? ''
+  const afterId = query.get('upload-id-marker') ?? ''
   const { folder } = await call.bucket('read')
   const all = await call.served.uploadHosts.list(folder, { signal: call.signal })
   const page = listing.limit === 0 ? emptyPage : pageOf(all, listing, after, afterId)

@@ -30,7 +30,8 @@ export function parseRequest(
   if (!rawPath.startsWith('/') || /[^\x21-\x7e]/.test(url)) throw invalidUri()
   const sentHeaders = new Map<string, string>()
   for (let at = 0; at < rawHeaders.length; at += 2) {
-    const [name, value] = [rawHeaders[at]!.toLowerCase(), rawHeaders[at + 1]!]
+    const name = rawHeaders[at]!.toLowerCase()
+    const value = rawHeaders[at + 1]!
     sentHeaders.set(name, sentHeaders.has(name) ? `${sentHeaders.get(name)},${value}` : value)
   }
   const query = parseQuery(rawQuery)

@@ -15,7 +15,8 @@ const subresources = new Set(
 export function headerClaimV2(request: S3Request, authorization: string): Claim {
   const [keyId, signature] = splitOnce(authorization.slice('AWS '.length), ':')
   if (!keyId || !signature) throw new S3Error('InvalidArgument', 'the Authorization header must be AWS KEY:SIGNATURE')
-  const [amzDate, date] = [request.headers.get('x-amz-date'), request.headers.get('date')]
+  const amzDate = request.headers.get('x-amz-date')
+  const date = request.headers.get('date')
   const signedMs = Date.parse(amzDate ?? date ?? '')
   if (Number.isNaN(signedMs)) throw new S3Error('AccessDenied', 'a valid Date or x-amz-date is required')
   return {

@@ -56,7 +56,8 @@ export function tagSetIn(document: XmlElement, countMax?: number): Tags {
 
 export function tagsIn(parent: Children, countMax?: number): Tags {
   const tags = parent.groups('Tag', 'Key Value').map((tag) => {
-    const [name, value] = [tag.text('Key'), tag.text('Value')]
+    const name = tag.text('Key')
+    const value = tag.text('Value')
     if (name === undefined || value === undefined) throw malformedXml('every Tag needs a Key and a Value')
     return { name, value }
   })

@@ -29,7 +29,8 @@ export async function putObject(call: S3Call): Promise<Reply> {
   const { request } = call
   if (request.headers.has('x-amz-copy-source')) return await copyObject(call)
   requireLength(request)
-  const [headers, body] = [headersToStore(request.headers), call.body()]
+  const headers = headersToStore(request.headers)
+  const body = call.body()
   const annotations = { tags: requestedTags(request.headers), ...requestedLock(request.headers) }
   const bucket = await call.bucket('write')
   const [object, attributes] = await storeObject(call, bucket, body, { headers, annotations })
@@ -60,7 +61,8 @@ export function requireLength({ headers }: S3Request): void {
 
 async function copyObject(call: S3Call): Promise<Reply> {
   const { request, served, signal } = call
-  const [copiesMetadata, copiesTags] = [copies(request, 'metadata'), copies(request, 'tagging')]
+  const copiesMetadata = copies(request, 'metadata')
+  const copiesTags = copies(request, 'tagging')
   if (request.headers.has('x-amz-copy-source-range'))
     throw new S3Error('InvalidArgument', 'only the copy of a part can have a range')
   const algorithm = algorithmNamed(request.headers.get('x-amz-checksum-algorithm'))

@@ -57,7 +57,8 @@ export class DeadProperties {
    * before anything is written if the change would exceed a limit.
    */
   prepareTransfer(from: Path, to: Path, how: { isDeep: boolean; removesSource: boolean }): () => Promise<void> {
-    const [source, target] = [keyOf(from), keyOf(to)]
+    const source = keyOf(from)
+    const target = keyOf(to)
     const rows: Rows = new Map([...this.#deleting(to), ...(how.removesSource ? this.#deleting(from) : [])])
     for (const [key, value] of this.#range(source))
       if (how.isDeep || key === source) rows.set(target + key.slice(source.length), value)

@@ -114,7 +114,8 @@ async function authenticate(peer: LocalPeer, logins: FailedLogins, request: Inco
   const credentials = Buffer.from(encoded, 'base64').toString()
   // Split at the last colon, because a key's name may contain one and its secret cannot.
   const colon = credentials.lastIndexOf(':')
-  const [user, secret] = [credentials.slice(0, Math.max(0, colon)), credentials.slice(colon + 1)]
+  const user = credentials.slice(0, Math.max(0, colon))
+  const secret = credentials.slice(colon + 1)
   const id = idOf(secret)
   const waitMs = logins.waitMs(request, id)
   if (waitMs > 0)

@@ -24,7 +24,9 @@ interface Write {
  * necessary to be later than the Last-Modified of all earlier, different content. Pure.
  */
 export function lastModifiedAfter(writes: readonly Write[]): Date {
-  let [dateMs, latestMs, takenMs] = [0, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY]
+  let dateMs = 0
+  let latestMs = Number.NEGATIVE_INFINITY
+  let takenMs = Number.NEGATIVE_INFINITY
   for (const [at, { content, mtimeMs, atMs }] of writes.entries()) {
     if (content !== writes[at - 1]?.content) takenMs = latestMs
     dateMs = Number(httpDate(mtimeMs))
@@ -37,7 +39,8 @@ export function lastModifiedAfter(writes: readonly Write[]): Date {
 /** Throws 404. */
 export async function validatorsOf(resource: Resource): Promise<Validators> {
   const entry = requireEntry(resource)
-  const [etag, fileTime] = [etagOf(entry), modifiedOf(entry)]
+  const etag = etagOf(entry)
+  const fileTime = modifiedOf(entry)
   if (entry.item.type !== 'file') return { etag, fileTime, modified: fileTime, written: fileTime }
   const row = await resource.folder.state.nodes.row(resource.parent?.below?.names, entry.row)
   const current = { item: entry.item, atMs: Math.max(...entry.entries.map(({ atMs }) => atMs)) }

@@ -29,7 +29,8 @@ type Start = (command: string, directory: string, source: string) => Promise<Oth
 
 export async function benchCompare(options: BenchOptions): Promise<BenchResult> {
   const { directory, sizeBytes, files } = options
-  const [largeAt, smallAt] = [join(directory, 'of-large'), join(directory, 'of-small')]
+  const largeAt = join(directory, 'of-large')
+  const smallAt = join(directory, 'of-small')
   for (const path of [largeAt, smallAt]) await mkdir(path)
   await largeFile(largeAt, sizeBytes)
   await smallFiles(smallAt, files)
@@ -63,7 +64,8 @@ async function compareFetch(
   const own: Figure = { what, unit, values: [], others: [] }
   const cpu: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
   const peak = (who: string): Figure => ({ what: `${what}: peak memory of who ${who}`, unit: 'MB', values: [] })
-  const [memory, served] = [peak('fetches'), peak('serves')]
+  const memory = peak('fetches')
+  const served = peak('serves')
   const contenders: ({ fetch: OtherFetcher['fetch']; values: number[] } | undefined)[] = []
   const server = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
   const fetcher = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))

@@ -83,7 +83,8 @@ async function measure(
     ['large', ['file'], sizeBytes],
     ['lean', ['file'], sizeBytes],
   ] as const) {
-    const [here, there] = [join(directory, name, '0'), join(directory, name, '1')]
+    const here = join(directory, name, '0')
+    const there = join(directory, name, '1')
     for (const folder of new Set(paths.map((path) => join(here, path, '..')))) await mkdir(folder, { recursive: true })
     await mkdir(there, { recursive: true })
     for (const path of paths) await writeFile(join(here, path), randomBytes(bytes))
@@ -95,7 +96,8 @@ async function measure(
     await until(async () => (await countOf(there)) >= paths.length, signal, name === 'many' ? 250 : 25)
     report(name, (systemClock.monotonicMs() - startedMs) / 1_000)
   }
-  const [here, there] = [join(directory, 'many', '0'), join(directory, 'many', '1')]
+  const here = join(directory, 'many', '0')
+  const there = join(directory, 'many', '1')
   await until(() => pair.isReady(1, 'many'), signal, 200)
   const delays: number[] = []
   for (let change = 0; change < (isSlow ? 2 : changes); change++) {

@@ -125,7 +125,8 @@ async function status(): Promise<GrowthAnswer> {
   for await (const { cid, state, why, files, conflicts, replication, lastScan = null } of peer.folders.status(name)) {
     const safeCopies = replication?.state === 'safe' ? replication.copies : 0
     const reasons = [state, why, replication?.state, replication?.why].filter(Boolean).join(', ')
-    const [isSyncing, isCopying] = [state === 'syncing', replication?.state === 'copying']
+    const isSyncing = state === 'syncing'
+    const isCopying = replication?.state === 'copying'
     return {
       folder: { cid, isSyncing, isCopying, files, conflicts: conflicts.length, safeCopies, lastScan, why: reasons },
     }

@@ -26,7 +26,8 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   const sizeBytes = Math.min(options.sizeBytes, sizeMost)
   const files = Math.min(options.files, filesInDeep)
   const large = await largeFile(directory, sizeBytes)
-  const [flat, deep] = [await folder(directory, 'flat', files, 1), await folder(directory, 'deep', files, levels)]
+  const flat = await folder(directory, 'flat', files, 1)
+  const deep = await folder(directory, 'deep', files, levels)
   const delayed = figureBeside(
     `get one file over a line of 100 Mbit/s, ${delayMs} ms there and back`,
     'MB/s',
@@ -79,7 +80,8 @@ class SlowLinkPeers implements Disposable {
 
   /** Starts another provider for the path at this index of the list given to `serve`. */
   async hold(index: number): Promise<void> {
-    const [line, cids] = [this.#line, [this.#cids[index]!]]
+    const line = this.#line
+    const cids = [this.#cids[index]!]
     await this.#start((given) => ({ role: 'hold', line, cids, ...given }))
   }
 

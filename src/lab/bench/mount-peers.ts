@@ -38,7 +38,8 @@ export async function call<T>(home: string, route: string, given: object | Buffe
 
 /** Starts both peers in one cluster. `server` is a home directory that already has the folder. */
 export async function startPair(scope: AsyncDisposableStack, directory: string, server: string): Promise<Pair> {
-  const [laptop, webdav] = [join(directory, 'laptop'), `127.0.0.1:${await freePort()}`]
+  const laptop = join(directory, 'laptop')
+  const webdav = `127.0.0.1:${await freePort()}`
   await startPeer(scope, server)
   const program = await startPeer(scope, laptop, '--capacity', '0', '--webdav', webdav)
   await potluck(laptop, 'join', JSON.parse(await potluck(server, 'invite')).line)

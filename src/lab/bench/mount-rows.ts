@@ -78,7 +78,8 @@ async function read({ large, sizeBytes, signal }: Trial, mount: string): Promise
 
 /** The baseline for `read`. It uses the API, so that the CLI's startup time is not counted. */
 export async function get({ pair, large, sizeBytes, signal }: Trial): Promise<Measured[]> {
-  const [ref, path] = [(await entryOf(pair.laptop, 'large'))!.cid, join(pair.directory, 'fetched')]
+  const ref = (await entryOf(pair.laptop, 'large'))!.cid
+  const path = join(pair.directory, 'fetched')
   const seconds = await secondsOf(() => call(pair.laptop, 'get', { ref, output: path }))
   await requireSame(large, path, signal)
   return readRate(sizeBytes, seconds)
@@ -92,7 +93,8 @@ function readRate(sizeBytes: number, seconds: number): Measured[] {
 async function requireSame(original: string, copy: string, signal: AbortSignal): Promise<void> {
   await using expected = await open(original)
   await using actual = await open(copy)
-  const [left, right] = [Buffer.alloc(seekBytes), Buffer.alloc(seekBytes)]
+  const left = Buffer.alloc(seekBytes)
+  const right = Buffer.alloc(seekBytes)
   for (;;) {
     signal.throwIfAborted()
     const [one, other] = await Promise.all([expected.read(left), actual.read(right)])
@@ -156,7 +158,8 @@ async function walk({ pair, signal }: Trial, mount: string, count: number): Prom
 
 /** Times how soon a remote change appears, in the worst case: the kernel has just cached the file's attributes. */
 async function change({ pair, signal }: Trial, mount: string): Promise<Measured[]> {
-  const [file, times] = ['files/file-0', [] as number[]]
+  const file = 'files/file-0'
+  const times = [] as number[]
   const path = join(mount, file)
   await stat(path)
   for (let index = 0; index < changesTimed; index++) {

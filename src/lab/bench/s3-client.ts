@@ -54,7 +54,8 @@ export class BenchClient implements Disposable {
     const options = { method, agent: this.#agent, headers: signedHeaders(this.#endpoint, method, target) }
     return new Promise((resolve, reject) => {
       const sending = request(this.#endpoint.address + target, options, (reply) => {
-        let [sizeBytes, problem] = [0, '']
+        let sizeBytes = 0
+        let problem = ''
         reply.on('error', reject).on('data', (piece: Buffer) => {
           sizeBytes += piece.byteLength
           if (reply.statusCode !== 200) problem += piece

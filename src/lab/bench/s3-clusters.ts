@@ -66,7 +66,8 @@ export async function startGarage(scope: AsyncDisposableStack, directory: string
     await garage(first, 'layout', 'assign', '--zone', `zone${index}`, '--capacity', '100G', node.split('@')[0]!)
   }
   await garage(first, 'layout', 'apply', '--version', '1')
-  const [id, secret] = [`GK${randomBytes(12).toString('hex')}`, randomBytes(32).toString('hex')]
+  const id = `GK${randomBytes(12).toString('hex')}`
+  const secret = randomBytes(32).toString('hex')
   await until('Garage has a layout', () => garage(first, 'bucket', 'create', benchBucket).then(() => true))
   await garage(first, 'key', 'import', '--yes', id, secret)
   await garage(first, 'bucket', 'allow', '--read', '--write', benchBucket, '--key', id)
@@ -75,7 +76,8 @@ export async function startGarage(scope: AsyncDisposableStack, directory: string
 
 /** Writes one Garage node's configuration. Compression is off, since it would only waste time on random data. */
 async function configureGarage(directory: string, rpcSecret: string): Promise<{ config: string; address: string }> {
-  const [rpc, api] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
+  const rpc = `127.0.0.1:${await freePort()}`
+  const api = `127.0.0.1:${await freePort()}`
   const settings = {
     metadata_dir: join(directory, 'meta'),
     data_dir: join(directory, 'data'),

@@ -11,7 +11,8 @@ import { benchBucket } from './s3-clusters.ts'
 
 export type Measured = Pick<Figure, 'what' | 'unit'> & { value: number }
 
-const [smallFiles, smallBytes] = [300, 4_096]
+const smallFiles = 300
+const smallBytes = 4_096
 
 export async function measureRclone(
   { address, id, secret }: S3Endpoint,
@@ -39,7 +40,8 @@ export async function measureRclone(
   }
   const smallRate = async (transfers: number): Promise<number> =>
     smallFiles / (await upload(`small-${transfers}`, smallFiles, smallBytes, transfers))
-  const [size, megabytes] = [formatSize(sizeBytes), sizeBytes / 1e6]
+  const size = formatSize(sizeBytes)
+  const megabytes = sizeBytes / 1e6
   return [
     { what: 'rclone: PUT of 4 KiB, one at a time', unit: 'writes/s', value: await smallRate(1) },
     { what: 'rclone: PUT of 4 KiB, 16 in flight', unit: 'writes/s', value: await smallRate(16) },

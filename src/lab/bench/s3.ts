@@ -67,7 +67,9 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
   }
   const column = ({ what, runs }: Contender, at: number) => ({ what, values: runs.map((run) => run[at]!.value) })
   const figures = own.runs[0]!.map(({ what, unit }, at) => ({
-    ...{ what, unit, values: column(own, at).values },
+    what,
+    unit,
+    values: column(own, at).values,
     others: [...others].map((other) => column(other, at)),
   }))
   // Drop the memory figure where it is 0: it is measured only on Linux.
@@ -77,7 +79,8 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
 async function installedOthers({ signal, say }: S3Options): Promise<Contender[]> {
   const found: Contender[] = []
   for (const [what, start] of Object.entries({ Garage: startGarage, MinIO: startMinio })) {
-    const [name, variable] = [what.toLowerCase(), what.toUpperCase()]
+    const name = what.toLowerCase()
+    const variable = what.toUpperCase()
     const command = await findProgram(process.env[variable], name)
     if (command) found.push({ what, start: (scope, directory) => start(scope, directory, command, signal), runs: [] })
     else say(`${what} is not installed; to compare with it, put ${name} on the PATH, or set ${variable}`)
@@ -101,7 +104,8 @@ async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Optio
     await closedLoop(systemClock, { inFlight, durationMs: durationMs / 2 }, work)
     return await closedLoop(systemClock, { inFlight, durationMs }, work)
   }
-  let [written, read] = [0, 0]
+  let written = 0
+  let read = 0
   const putNext = () => client.send('PUT', `/${benchBucket}/small/${written++}`, randomBytes(smallBytes))
   const getNext = () => get(client, `small/${read++ % written}`, smallBytes)
   return [
@@ -113,7 +117,8 @@ async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Optio
 }
 
 async function measureLarge(client: BenchClient, { sizeBytes }: S3Options): Promise<Measured[]> {
-  let [putSeconds, getSeconds] = [0, 0]
+  let putSeconds = 0
+  let getSeconds = 0
   for (let index = 0; index < largeObjects; index++) {
     const body = randomBytes(sizeBytes)
     putSeconds += await secondsOf(() => client.send('PUT', `/${benchBucket}/large/${index}`, body))

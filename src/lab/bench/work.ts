@@ -11,7 +11,8 @@ import { Machine, type Usage, usageDuring } from './growth/machine.ts'
 import { writeTree } from './growth/rows.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure } from './report.ts'
 
-const [saves, saveBytes] = [20, 20_000]
+const saves = 20
+const saveBytes = 20_000
 /**
  * The setups to measure. In `lean` the writing machine's folder is lean. In `holder` the third machine does not open
  * the folder.
@@ -48,7 +49,8 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
   using stack = new DisposableStack()
   const machines = [0, 1, 2].map(() => stack.use(new Machine(signal)))
   const homes = machines.map((_, at) => join(directory, `home-${at}`))
-  const [author, path] = [machines[0]!, join(directory, 'files-0')]
+  const author = machines[0]!
+  const path = join(directory, 'files-0')
   const waitForAll = async (): Promise<void> => {
     for (const machine of machines) await machine.ask({ do: 'wait' })
   }

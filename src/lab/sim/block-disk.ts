@@ -57,7 +57,8 @@ export class BlockDisk {
    */
   snapshot(): () => void {
     const { memory } = this
-    const [maps, files] = [copyOf(memory.maps), new Map(memory.files)]
+    const maps = copyOf(memory.maps)
+    const files = new Map(memory.files)
     return () => {
       memory.maps.clear()
       memory.files.clear()

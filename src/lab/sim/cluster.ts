@@ -172,7 +172,8 @@ export class Cluster<P extends AsyncDisposable> {
     clock.eventMs = peer.eventMs
     const { machine, book } = peer
     const disk = peer.disk.mount(clock)
-    const [self, invited] = [peer.peer, this.#invited]
+    const self = peer.peer
+    const invited = this.#invited
     const secrets = invited && new StoredSecrets({ clock, table: disk.table('home') }, { self, invited })
     const network = new SimulatedNetwork(
       { fabric: this.fabric, machine, clock, book },

@@ -66,7 +66,9 @@ export class SimulatedDisk {
    * that function.
    */
   snapshot(): () => void {
-    const [tables, blocks, restoreBlocks] = [copyOf(this.#durable), this.#blocks, this.#blocks.snapshot()]
+    const tables = copyOf(this.#durable)
+    const blocks = this.#blocks
+    const restoreBlocks = this.#blocks.snapshot()
     return () => {
       this.#durable = copyOf(tables)
       this.#blocks = blocks

@@ -203,7 +203,8 @@ export class Session implements FetchSession {
 
   /** Reads a block that another fetch has just stored, or requests it if that fails. */
   async #takeOver(cid: CID, { keeper, from }: Kept, how: { urgent?: boolean }): Promise<void> {
-    const [{ store }, { signal }] = [this.#deps, this.#stop]
+    const { store } = this.#deps
+    const { signal } = this.#stop
     const read = async (): Promise<Block> => {
       if (!signal.aborted && !store.has(cid)) await keeper.flush()
       return await store.get(cid, { signal })

@@ -75,7 +75,8 @@ export class IdleSuppliers implements Disposable {
   }
 
   #extendSeries(peer: PeerId): number {
-    const [last, atMs] = [this.#series.get(peer), this.#clock.monotonicMs()]
+    const last = this.#series.get(peer)
+    const atMs = this.#clock.monotonicMs()
     const length = last && atMs - last.atMs < exchangeLimits.idleStreamMs ? last.length + 1 : 1
     this.#series.set(peer, { length, atMs })
     return length

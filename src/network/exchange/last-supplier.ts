@@ -43,7 +43,8 @@ export class LastSupplier implements AsyncDisposable {
   searched({ blocks, bytes, sources }: FetchReport): void {
     const [peer] = Object.keys(sources) as PeerId[]
     if (!peer || blocks !== 1 || bytes > exchangeLimits.smallReadBytesMax) return
-    const [last, atMs] = [this.#series, this.#deps.clock.monotonicMs()]
+    const last = this.#series
+    const atMs = this.#deps.clock.monotonicMs()
     const continues = last?.peer === peer && atMs - last.atMs < exchangeLimits.idleStreamMs
     this.#series = { peer, length: continues ? last.length + 1 : 1, atMs }
     if (this.#stream || this.#isClosed || this.#series.length < exchangeLimits.guessAfterReads) return
@@ -56,7 +57,8 @@ export class LastSupplier implements AsyncDisposable {
 
   /** Gets a block from the last supplier. Returns undefined if the caller has to search. */
   async get(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
-    const [key, stream] = [keyOfBlock(cid), this.#stream]
+    const key = keyOfBlock(cid)
+    const stream = this.#stream
     const known = this.#uncached.get(key)
     if (known) return Block.known(cid, known.bytes)
     if (!stream || !this.#deps.mayAsk(stream.peer, cid)) return undefined

@@ -26,8 +26,10 @@ export function neighboursAmong(self: PeerId, others: readonly PeerId[]): Set<Pe
   const chosen = new Set<PeerId>()
   for (let circle = 0; circle < memberLimits.meshCircles; circle++) {
     const start = placeOf(seed, circle)
-    let [next, last] = [0, 0]
-    let [nextSteps, lastSteps] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
+    let next = 0
+    let last = 0
+    let nextSteps = Number.POSITIVE_INFINITY
+    let lastSteps = Number.NEGATIVE_INFINITY
     for (let at = 0; at < others.length; at++) {
       const peer = others[at]!
       let steps = (placeOf(seeds[at]!, circle) - start) >>> 0

@@ -18,7 +18,8 @@ export class Ed25519Signer implements Signer {
   /** Takes an identity as `newIdentity` made it. Throws IDENTITY_INVALID. */
   constructor(identity: Uint8Array) {
     const { raw } = privateKeyOf(identity)
-    const [d, x] = [base64(raw.subarray(0, 32)), base64(raw.subarray(32, 64))]
+    const d = base64(raw.subarray(0, 32))
+    const x = base64(raw.subarray(32, 64))
     this.self = peerIdOf(identity)
     this.#key = createPrivateKey({ key: { kty: 'OKP', crv: 'Ed25519', d, x }, format: 'jwk' })
   }

@@ -150,7 +150,8 @@ function admittedSince(statements: readonly Statement[], folder: string, keyId: 
   const earlier = new Set(made?.parents)
   for (const { id, parents } of statements.toReversed())
     if (earlier.has(id)) for (const parent of parents) earlier.add(parent)
-  const [granted, since] = [new Set<PeerId>(), new Set<PeerId>()]
+  const granted = new Set<PeerId>()
+  const since = new Set<PeerId>()
   for (const { id, content } of statements) {
     const isGrant = content.kind === 'access' && content.folder === folder && ['write', 'read'].includes(content.level)
     const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)

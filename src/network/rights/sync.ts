@@ -109,7 +109,8 @@ export class LedgerSync extends WakeableWorker {
       const heads = ledger.heads()
       const { ids: theirs } = await ask({ kind: 'compare', heads })
       if (!theirs) return void this.#synced.set(peer, heads.join())
-      const [known, all] = [new Set(theirs), ledger.all()]
+      const known = new Set(theirs)
+      const all = ledger.all()
       if (before === `${known.size} ${all.length}`) break
       before = `${known.size} ${all.length}`
       const missing = this.#mayRead(peer) ? all.filter(({ id }) => !known.has(id)) : []

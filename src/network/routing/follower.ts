@@ -114,7 +114,8 @@ export class Follower extends WakeableWorker {
       const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
       pass.region = await explore(this.#deps, first.key, isAlone, { signal })
       for (const peer of pass.region.servers.keys()) pass.servers.add(peer)
-      const [{ prefix }, names] = [pass.region, [roots.updates, ...[...pass.region.servers.keys()].sort()].join()]
+      const { prefix } = pass.region
+      const names = [roots.updates, ...[...pass.region.servers.keys()].sort()].join()
       pass.isLost = await this.#isLost(first, pass.region, signal)
       if (!pass.isLost && this.#checked.get(prefix) === names) {
         pass.after = lastPositionIn(prefix)

@@ -90,7 +90,8 @@ export class Roots {
 
   /** Up to `limit` roots of a subtree that follow `position`, each with the DHT servers that have it (`holders`). */
   after(position: Uint8Array | undefined, prefix: Prefix, limit: number): Root[] {
-    const [{ from, to }, next] = [hexRange(prefix), position ? `${hexOf(position)}0` : '']
+    const { from, to } = hexRange(prefix)
+    const next = position ? `${hexOf(position)}0` : ''
     const rows = [...this.#table.range({ from: `root/${[next, from].sort()[1]}`, to: `root/${to}`, limit })]
     const roots = rows.flatMap(([row]) => this.find(Buffer.from(row.slice('root/'.length), 'hex')) ?? [])
     return roots.map((root) => {

@@ -260,7 +260,8 @@ export class AccessKeys implements PeerKeys {
         .some((one) => one.memberUntilMs > 0 && !['admin', 'member'].includes(one.standing)) ||
       ledger.state.folders.values().some(({ readers }) => readers.values().some(({ level }) => level === 'none'))
     return (hasLostRights ? acceptPartial(await this.#all(options)) : []).flatMap((known) => {
-      const [{ id, key }, why] = [known, this.#endingOf(known)]
+      const { id, key } = known
+      const why = this.#endingOf(known)
       return why ? { id, name: key.name, why, mayBeKept: !key.isAdmin && !key.isDevice } : []
     })
   }
@@ -355,7 +356,8 @@ export class AccessKeys implements PeerKeys {
   }
 
   #known(id: string): Promise<Known | undefined> {
-    const [cache, nowMs] = [this.#cache(), this.#deps.clock.monotonicMs()]
+    const cache = this.#cache()
+    const nowMs = this.#deps.clock.monotonicMs()
     const cached = cache.get(id)
     if (cached && nowMs < cached.untilMs) return cached.known
     // If the record cannot be read, keep using the cached key, just as an offline owner of the record uses its copy.

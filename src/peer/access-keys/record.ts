@@ -173,7 +173,8 @@ function withPapers(state: State, folder: string, trusted: readonly PeerId[]): P
 
 /** The grant, or why the key does not work on this machine. */
 export function grantOf(rights: Rights, known: Known): Grant | Refusal {
-  const [{ state, self }, { id, key, maker }] = [rights, known]
+  const { state, self } = rights
+  const { id, key, maker } = known
   if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'makerDemoted'
   if (key.isAdmin && maker !== self) return 'adminElsewhere'
   if (key.folders?.some((folder) => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'))

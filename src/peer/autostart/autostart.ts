@@ -106,7 +106,8 @@ export class Autostart {
    */
   async otherOwner(): Promise<Owner | undefined> {
     if ((await this.#system.machine({ assumesSystemd: true })).uid !== 0) return undefined
-    const [service, { path }] = [await this.installed(), this.#home]
+    const service = await this.installed()
+    const { path } = this.#home
     const wasRoot = service?.runsAsRoot?.(await readFile(service.file, 'utf8'))
     const isRunByRoot = (await runningPeerProcess(this.#home))?.pid === process.pid
     return wasRoot || isRunByRoot ? undefined : ownerOf(path)
@@ -172,7 +173,8 @@ export class Autostart {
         `the service would run as ${owner.name}, but potluck's home directory has files owned by root; ${advice}`,
       )
     }
-    const [isRunning, { command }] = [await isTaken(home), this.#system.command()]
+    const isRunning = await isTaken(home)
+    const { command } = this.#system.command()
     return await asOwner(owner, async () => {
       for (const path of owner ? command.filter(isAbsolute) : [])
         await stat(path).catch(() => {
@@ -218,7 +220,8 @@ export class Autostart {
   }
 
   async #needOwn(): Promise<Placed> {
-    const [service, machine] = [await this.need(), await this.#system.machine({ assumesSystemd: true })]
+    const service = await this.need()
+    const machine = await this.#system.machine({ assumesSystemd: true })
     if (service.runsAsRoot && machine.uid !== 0)
       throw new NodeError(
         'SERVICE_FAILED',

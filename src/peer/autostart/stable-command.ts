@@ -27,7 +27,8 @@ export function serviceCommand(invocation: Invocation): ServiceCommand {
   const { execPath, script, isSingleExecutable } = invocation
   // The single executable already contains the script and its flags.
   if (isSingleExecutable) return { command: [execPath], versionedPath: undefined }
-  const [node, program] = [stablePath(execPath, invocation), stablePath(script, invocation)]
+  const node = stablePath(execPath, invocation)
+  const program = stablePath(script, invocation)
   return { command: [node, ...heapFlags, program], versionedPath: [node, program].find((path) => versioned.test(path)) }
 }
 

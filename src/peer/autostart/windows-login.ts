@@ -37,7 +37,8 @@ export function windowsLoginItem({ name, userHome, home, command, installId }: L
   const log = win32.join(home, 'service.log')
   // Set the size of the thread pool here, because on Windows the launcher cannot replace its own process to do so.
   const start = `set UV_THREADPOOL_SIZE=16&& ${[...command, '--home', home].map(quoted).join(' ')} start --no-create --log text >>${quoted(log)} 2>&1`
-  const [host, flags] = [windowsProgram('wscript'), ['//B', '//E:JScript']]
+  const host = windowsProgram('wscript')
+  const flags = ['//B', '//E:JScript']
   const atLogin = [quoted(host), ...flags, quoted(file)].join(' ')
   const register = [windowsProgram('reg'), 'add', runKey, '/v', name, '/t', 'REG_SZ', '/d', atLogin, '/f']
   const approval = (verb: string): string[] => [windowsProgram('reg'), verb, approvedKey, '/v', name]

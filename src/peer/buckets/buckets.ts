@@ -84,8 +84,12 @@ export class FolderBucket extends BucketReads implements Bucket {
   async writeHere({ key, object, check }: ObjectWrite, forwarded?: Change['forwarded']): ReturnType<Bucket['write']> {
     const { annotations = {} } = object ?? {}
     const item = object && {
-      ...{ type: 'file' as const, cid: object.content.cid, sizeBytes: object.content.sizeBytes },
-      ...{ dagBytes: object.content.dagBytes, mode: 0o644, extension: object.extension },
+      type: 'file' as const,
+      cid: object.content.cid,
+      sizeBytes: object.content.sizeBytes,
+      dagBytes: object.content.dagBytes,
+      mode: 0o644,
+      extension: object.extension,
       mtimeMs: fileTimeOf(object.mtimeMs),
     }
     if (annotations.tags?.length) await this.#upgrade('tagging objects')

@@ -241,7 +241,8 @@ export class ServedFolders {
     while (start.byteLength <= limits.inlineBytesMax) {
       const { done, value } = await pieces.next()
       if (done) {
-        const [block, sizeBytes] = [Block.of(codecs.raw, start), start.byteLength]
+        const block = Block.of(codecs.raw, start)
+        const sizeBytes = start.byteLength
         return { block, cid: block.cid, sizeBytes, dagBytes: sizeBytes, [Symbol.asyncDispose]: async () => {} }
       }
       start = Buffer.concat([start, value])

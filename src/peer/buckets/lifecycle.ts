@@ -64,7 +64,9 @@ export class Lifecycle implements Worker {
   async #check(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal): Promise<void> {
     const { uploads } = this.#deps
     const { nodes, state } = folder.state
-    const [rules, last, asker] = [await rulesOf(nodes, state), this.#passes.get(folder), objects.lockContext()]
+    const rules = await rulesOf(nodes, state)
+    const last = this.#passes.get(folder)
+    const asker = objects.lockContext()
     if (!rules.some(({ isEnabled }) => isEnabled)) return
     for (const upload of uploads.list(folder)) {
       const expiry = uploadExpiryOf(rules, upload)
@@ -78,10 +80,13 @@ export class Lifecycle implements Worker {
 
   /** Deletes all expired versions in the bucket, and returns when the next one expires. */
   async #expireAll(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal): Promise<number> {
-    const [index, breaks, { nodes }] = [objects.indexOf(folder), new Breaks(this.#deps.clock), folder.state]
+    const index = objects.indexOf(folder)
+    const breaks = new Breaks(this.#deps.clock)
+    const { nodes } = folder.state
     let nextMs = Number.POSITIVE_INFINITY
     const plan = async (state: State, key: string): ReturnType<Change['decide']> => {
-      const [versions, asker] = [await KeyVersions.of(nodes, state, key), objects.lockContext()]
+      const versions = await KeyVersions.of(nodes, state, key)
+      const asker = objects.lockContext()
       const { due, laterMs } = await dueIn(versions, await rulesOf(nodes, state), asker)
       nextMs = Math.min(nextMs, laterMs)
       if (due[0] && due[0].id === versions.current?.id) return await versions.add(undefined, unannotated, asker.nowMs)

@@ -46,7 +46,8 @@ const partShape = row('part', {
   writtenMs: count('time'),
   note,
 })
-const [uploadRows, partRows] = [message(uploadShape, { refuse }), message(partShape, { refuse })]
+const uploadRows = message(uploadShape, { refuse })
+const partRows = message(partShape, { refuse })
 
 export type Upload = TypeOf<typeof uploadShape>
 export type UploadPart = TypeOf<typeof partShape>

@@ -84,7 +84,8 @@ async function* perform(outer: Access, { name, operation }: (typeof table)[numbe
   const args = { ...options, ...Object.fromEntries(fields.map((field, index) => [field, given[index]])) }
   try {
     if (!isForDevices(operation)) throw notForDevices(`'${operation.path}'`)
-    const [special, rule] = [filtered[operation.path], folderRules[operation.path] as Rule]
+    const special = filtered[operation.path]
+    const rule = folderRules[operation.path] as Rule
     requireArguments(args, special?.args ?? ['name', ...rule.args])
     if (special) return yield* special.run(access, args)
     requireRelative(args)

@@ -117,7 +117,9 @@ const explanations = (
 
 function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
   const warning = (kind: ZoneWarning['kind'], some: SiteFacts['members'], message: string, mend: string) => ({
-    ...{ kind, message, mend },
+    kind,
+    message,
+    mend,
     peers: some.map(({ peer }) => peer),
   })
   return [

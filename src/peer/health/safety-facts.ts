@@ -72,7 +72,8 @@ export async function safetyFacts(
   // Look for lost files only in plain content: the groups of private folders do not say which folder they belong to.
   const down = isStorage ? undefined : shortages[0]?.down
   const lost = down ? await lostContent({ components, folders }, down, options) : []
-  const [replicas, sealed] = [pins.summary(), vault?.summary()]
+  const replicas = pins.summary()
+  const sealed = vault?.summary()
   replicas.pins += sealed?.pins ?? 0
   replicas.reservedBytes += sealed?.reservedBytes ?? 0
   // Refresh the cached software versions of the members, which the list of problems relies on.

@@ -44,7 +44,8 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
     )
     await renewStore(store.table('records'))
     await disownGroups(store.table(clusterTables.pins))
-    const [members, folders] = [store.table(clusterTables.members), store.table('folders')]
+    const members = store.table(clusterTables.members)
+    const folders = store.table('folders')
     await renewStore(prefixed(members, `${vaultPrefix}records/`))
     await disownGroups(prefixed(members, `${vaultPrefix}pins/`))
     for (const table of [folders, ...privateTables(folders)]) await renewAuthors(table, random)
@@ -73,7 +74,8 @@ async function placeOf(home: Home, catalog: BigIntStats): Promise<Buffer> {
   // Compare the inode if the file system keeps inodes stable. Also compare it if timestamps are coarse, as on FAT, even
   // though unstable inodes then cause false alarms: there a duplicate can have the same change time.
   const needsInode = (await fileSystemAt(home.path)).stableInodes || catalog.ctimeNs % 1_000_000n === 0n
-  const [ino, birthtimeNs] = [needsInode ? catalog.ino : 0, hasBirthTime(catalog) ? catalog.birthtimeNs : 0]
+  const ino = needsInode ? catalog.ino : 0
+  const birthtimeNs = hasBirthTime(catalog) ? catalog.birthtimeNs : 0
   const { ctimeNs } = await stat(home.at('identity.key'), { bigint: true })
 
   return Buffer.from(`${ino} ${birthtimeNs} ${ctimeNs}`)

@@ -106,7 +106,9 @@ export async function startOf(pid: number): Promise<string | undefined> {
   // Split only after the command name, which may contain spaces and parentheses. The start time is in ticks since boot,
   // so the boot ID is appended to it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const [state, threads, started] = [fields[0], Number(fields[17]), fields[19]]
+  const state = fields[0]
+  const threads = Number(fields[17])
+  const started = fields[19]
   // A zombie counts as ended only once its other threads are gone, since they may still be writing.
   return state === 'Z' && threads <= 1 ? '' : `${started}@${boot}`
 }

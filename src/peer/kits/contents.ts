@@ -134,7 +134,10 @@ function folderOf({ ring, answers, state }: Survey, id: string, name: string): U
     ],
   ]
   return {
-    ...{ id, name, records, rejected },
+    id,
+    name,
+    records,
+    rejected,
     answers: ranked.map(({ answer }) => answer),
     holders: isPartial ? [] : ranked.flatMap(({ answer, held }) => (wanted.isSubsetOf(held) ? [answer.peer] : [])),
     problem: problems.find(([holds]) => holds)?.[1],
@@ -155,7 +158,8 @@ export function directoriesOf(names: readonly string[]): string[] {
     return characters.join('')
   })
   const keyOf = (directory: string): string => directory.normalize('NFC').toLowerCase()
-  const [reserved, taken] = [new Set(safe.map(keyOf)), new Set<string>()]
+  const reserved = new Set(safe.map(keyOf))
+  const taken = new Set<string>()
   return safe.map((first) => {
     let directory = first
     for (let number = 2; taken.has(keyOf(directory)) || (directory !== first && reserved.has(keyOf(directory))); )

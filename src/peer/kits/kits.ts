@@ -169,7 +169,10 @@ async function infoOf(online: Online, statement: string, signal: AbortSignal): P
   return {
     id: kitIdOf(statement),
     state: kit.isRevoked ? 'revoked' : isUnconfirmed(components, kit) ? 'unconfirmed' : 'active',
-    ...{ maker, ...(machine !== undefined && { machine }), created: timeOf(kit.atMs), confirmedBy },
+    maker,
+    ...(machine !== undefined && { machine }),
+    created: timeOf(kit.atMs),
+    confirmedBy,
     folders: names.sort(),
     ...(unstored && { unstored }),
   }

@@ -89,7 +89,8 @@ export async function checkKit(
   const omitted = await publishPending(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
   const published = publishedHere(deps.needOnline())
   const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
-  const [{ id }, { folders, others }] = [key, contents]
+  const { id } = key
+  const { folders, others } = contents
   const without = lostInDrill(deps.needOnline(), survey.answers)
   const answers = survey.answers.filter(({ peer }) => !without.includes(peer))
   const left = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
@@ -160,7 +161,8 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
   const { key, visiting, survey, contents } = await visit(deps, typed, options)
   const restored: KitRestored['folders'] = []
   const problems = [...contents.problems]
-  let [earlierBytes, doneBytes] = [0, 0]
+  let earlierBytes = 0
+  let doneBytes = 0
   const onProgress: LongOptions['onProgress'] = (progress) => {
     doneBytes = earlierBytes + progress.done
     options.onProgress?.({ ...progress, done: doneBytes })
@@ -202,7 +204,8 @@ async function placeFor(
   parent: string,
   options: Options,
 ): Promise<{ name: string; path: string }> {
-  const [folders, path] = [needFolders(), await placeOf(join(parent, folder.directory))]
+  const folders = needFolders()
+  const path = await placeOf(join(parent, folder.directory))
   // Create the directory first, so that a failure wastes no download and leaves no folder that occupies the name.
   await environment.makeDirectory(path)
   const earlier = recoveredAt(folders, folder.id, path)

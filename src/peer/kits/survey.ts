@@ -122,7 +122,8 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
 export function surveyOf(visiting: Visiting, key: KitKey, answers: Answer[]): Omit<Survey, 'holders'> {
   const graph = new Graph()
   for (const { statements } of answers) for (const statement of statements) graph.add(statement)
-  const [kit, statements] = [kitIn(graph.state, key), graph.statements()]
+  const kit = kitIn(graph.state, key)
+  const statements = graph.statements()
   if (!kit || (kit.isRevoked && !visiting.isLockedOnly)) throw new RevokedError()
   const ring = new KeyRing(visiting.visitor.identity, visiting.visitor.envelopes)
   ring.read(statements)
@@ -150,7 +151,8 @@ async function readAnswer(
   { signer }: Visiting,
   key: KitKey,
 ): Promise<Answer> {
-  const [graph, folders] = [new Graph(), new Map<string, Holding>()]
+  const graph = new Graph()
+  const folders = new Map<string, Holding>()
   let frames: RecoveryFrame[] = []
   // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders. So if
   // the stream fails after the ledger has shown this kit, report that likely cause, unless it was a timeout.

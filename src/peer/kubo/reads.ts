@@ -102,7 +102,8 @@ export async function* linksAt(
     if (depth > limits.dagDepthMax || visited.size > limits.walkNodesMax)
       throw new FilesError('DAG_TOO_LARGE', 'the DAG is too large or too deep to list')
     for (const link of namedLinks(await reader.get(from, options))) {
-      const [left, before] = [depthMax - depth, visited.get(link.cid.toString())]
+      const left = depthMax - depth
+      const before = visited.get(link.cid.toString())
       if (before === undefined) yield { from, link }
       else if (before >= left) continue
       if (isUnique) visited.set(link.cid.toString(), left)
@@ -123,7 +124,8 @@ export async function measureAll(
   context: RpcContext,
   paths: readonly string[],
 ): Promise<{ each: (Size & { cid: CID })[]; distinct: Size }> {
-  const [seen, distinct] = [new Seen(), { blocks: 0, bytes: 0 }]
+  const seen = new Seen()
+  const distinct = { blocks: 0, bytes: 0 }
   const each: (Size & { cid: CID })[] = []
   for (const path of paths) {
     let own: (Size & { cid: CID }) | undefined

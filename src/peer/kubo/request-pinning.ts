@@ -37,7 +37,9 @@ async function fetchRequested(
   lease: Lease,
   signal: AbortSignal,
 ): Promise<void> {
-  const [root, origins, { settings }] = [CID.parse(pin.cid), peersAt(pin.origins ?? []), deps.peer]
+  const root = CID.parse(pin.cid)
+  const origins = peersAt(pin.origins ?? [])
+  const { settings } = deps.peer
   const isOpen = settings.network === 'open'
   const fetchInside = async (): Promise<void> => {
     const { exchange } = deps.needOnline().components
@@ -59,7 +61,8 @@ async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promis
 
 /** Ends the cluster pin request, or releases the named root, that was made for this API request. */
 export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<void> {
-  const [root, { pins: roots }] = [CID.parse(pin.cid), deps.store]
+  const root = CID.parse(pin.cid)
+  const { pins: roots } = deps.store
   await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
   if (!roots.kept(rootPrefix + id)) return
   await roots.release([rootPrefix + id], { kind: 'withdrawn' })
@@ -70,7 +73,8 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
 
 /** The status of a request in the stage `kept`: pinned while all the copies that the cluster can make are proven. */
 export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<Verdict> {
-  const [root, pinning] = [CID.parse(pin.cid), deps.pinning()]
+  const root = CID.parse(pin.cid)
+  const pinning = deps.pinning()
   if (deps.store.pins.kept(rootPrefix + id))
     return deps.store.has(root)
       ? { status: 'pinned', details: 'one copy, on this machine' }

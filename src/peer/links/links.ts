@@ -380,7 +380,8 @@ export class Links extends WakeableWorker implements PeerLinks {
     options: LongOptions,
     linkFor: (found: { shown: CID; isFolder: boolean; isPinned: boolean; isPrivate: boolean }) => Promise<Link>,
   ): Promise<Link> {
-    const [{ reading, store }, { secret, ref, shown }] = [this.#deps, before]
+    const { reading, store } = this.#deps
+    const { secret, ref, shown } = before
     const lookup = this.#lookupFor(shown && this.#kept.get(secret))
     return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
       // Silent members may have what a link without a source was made for.
@@ -396,7 +397,8 @@ export class Links extends WakeableWorker implements PeerLinks {
       const { pins } = resolved.space?.store ?? store
       const isKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
       if (!isKept) await content.fetchDag(cid, { signal })
-      const [isPinned, isPrivate] = [resolved.isPinned === true, resolved.space !== undefined]
+      const isPinned = resolved.isPinned === true
+      const isPrivate = resolved.space !== undefined
       const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
       // A link that was removed meanwhile must not come back.
       if (!isKept && (!shown || this.find(secret)))

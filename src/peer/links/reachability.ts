@@ -88,7 +88,8 @@ export class LinkReachability {
         `no gateway runs on this machine, so nobody could open a link; run '${commands.configGateway('HOST:PORT')}' and restart the peer`,
       )
     const nowMs = clock.monotonicMs()
-    const [last, home] = [this.#last, this.home.address]
+    const last = this.#last
+    const home = this.home.address
     if (last?.publicUrl === publicUrl && last.home === home && last.untilMs > nowMs) return await last.base
     // The probe ignores the signal: it takes only seconds, and other callers may share its result.
     const base = this.#try({ gateway, publicUrl, home })

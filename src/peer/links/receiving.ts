@@ -83,7 +83,8 @@ export class Receiving {
     const parts = pathOf(ref)
     // Folder names may contain slashes, so the longest prefix that names a folder wins.
     for (let length = parts.length; length > 0; length--) {
-      const [name, path] = [parts.slice(0, length).join('/'), parts.slice(length)]
+      const name = parts.slice(0, length).join('/')
+      const path = parts.slice(length)
       const folder = isName(name) ? await this.#folderNamed(name, signal) : undefined
       if (!folder) continue
       requireOutsideRules(path)
@@ -155,7 +156,8 @@ export class Receiving {
   }
 
   async *#counted(secret: string, content: SentFile['content'], own: { bytes: number }): AsyncGenerator<Uint8Array> {
-    let [bytes, checkedBytes] = [0, 0]
+    let bytes = 0
+    let checkedBytes = 0
     for await (const piece of content) {
       bytes += piece.byteLength
       if (bytes > own.bytes) {

@@ -21,7 +21,9 @@ export async function commitChanges(
   const unseen = changes.flatMap(({ path, isBeside: isUnseen }) => (isUnseen ? path : []))
   const taken = await state.nodes.shownAtAll(state.state.top, unseen)
   const puts = changes.map(({ path, before, now, from, isDistinct, isBeside: isUnseen }): Put => {
-    const [names, item, other] = [path.split('/'), now && itemOf(now), taken.get(path)?.item]
+    const names = path.split('/')
+    const item = now && itemOf(now)
+    const other = taken.get(path)?.item
     if (!item || !other || isSameContent(other, item))
       return { names, item, copyOfMs: now?.copyOfMs, before: isUnseen ? null : before, from, isDistinct }
     const copyOfMs = Math.round(nowMs)

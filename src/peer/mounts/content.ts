@@ -52,7 +52,8 @@ export class MountContent implements AsyncDisposable {
 
   /** Throws one of the `interim` codes while the read is in progress. The caller then repeats the call. */
   read(folder: OpenFolder, range: Parameters<PeerCalls['read']>[0], signal: AbortSignal): Promise<Uint8Array> {
-    const [{ cid, offset, length }, { source, ranges }] = [range, this.#open(folder)]
+    const { cid, offset, length } = range
+    const { source, ranges } = this.#open(folder)
     return this.#answer(source, `${cid}/${offset}/${length}`, signal, (request) =>
       ranges.read(CID.parse(cid), offset, offset + length, request),
     )
@@ -90,7 +91,8 @@ export class MountContent implements AsyncDisposable {
 
   async #collect(signal: AbortSignal): Promise<void> {
     const { store } = this.#deps
-    const [{ recent }, { rootsReplaced, pinsRemoved, bytes }] = [store.cache, store.garbage()]
+    const { recent } = store.cache
+    const { rootsReplaced, pinsRemoved, bytes } = store.garbage()
     const mayHaveGarbage = bytes > 0 || this.#collectedAt !== rootsReplaced + pinsRemoved
     const freedBytes = mayHaveGarbage ? (await store.gc({ signal })).bytes : 0
     this.#collectedAt = rootsReplaced + pinsRemoved
@@ -120,7 +122,8 @@ export class MountContent implements AsyncDisposable {
     work: (request: Request) => Promise<Uint8Array>,
   ): Promise<Uint8Array> {
     signal.throwIfAborted()
-    const [{ clock }, known] = [this.#deps, this.#reads.get(key)]
+    const { clock } = this.#deps
+    const known = this.#reads.get(key)
     const read = known ?? begin(work)
     this.#reads.set(key, read)
     read.cancelExpiry?.()

@@ -70,7 +70,8 @@ interface Arrival {
 
 /** Moves all entries of `from` into `to`. Throws MOUNT_REFUSED while a program is writing there, and any I/O error. */
 export async function takeIn(from: string, to: string, copy: Arrival): Promise<void> {
-  const [device, paths] = [(await fs.lstat(from)).dev, await Array.fromAsync(filesBelow(from))]
+  const device = (await fs.lstat(from)).dev
+  const paths = await Array.fromAsync(filesBelow(from))
   const [open] = await filesInUse(paths.map((path) => join(from, path)))
   if (open) throw refused(`a program is writing '${open}', which was saved while the folder was not mounted`)
   const move = async (source: string, target: string): Promise<void> => {
@@ -78,7 +79,8 @@ export async function takeIn(from: string, to: string, copy: Arrival): Promise<v
     await syncPath(dirname(target))
     for (const bytes of await fs.readdir(source, 'buffer')) {
       const name = bytes.equals(Buffer.from(`${bytes}`)) ? `${bytes}` : await renameToUtf8(source, bytes)
-      const [one, stats] = [join(source, name), await fs.lstat(join(source, name))]
+      const one = join(source, name)
+      const stats = await fs.lstat(join(source, name))
       if (stats.isDirectory() && stats.dev !== device) throw refused(`another disk is mounted at '${one}'`)
       let place = join(target, name)
       const fits = async (): Promise<boolean> =>

@@ -63,13 +63,18 @@ export class Mount {
 
   get info(): MountInfo {
     const { name, path, isReadOnly, isWanted } = this.row
-    const [staged, why] = [this.#staged, this.#failure?.message]
+    const staged = this.#staged
+    const why = this.#failure?.message
     const { local } = this.#pending ?? this.row
     const stagedWhy = staged !== 0 && (this.#pending ? this.#pending.why : why)
     return {
-      ...{ name: this.folder?.options.name ?? name, path, readOnly: isReadOnly },
+      name: this.folder?.options.name ?? name,
+      path,
+      readOnly: isReadOnly,
       ...(isWanted ? { state: this.#state, ...(why && { why }) } : { state: 'unmounted' }),
-      ...{ staged, open: this.#pending?.open ?? 0, ...(stagedWhy && { stagedWhy }) },
+      staged,
+      open: this.#pending?.open ?? 0,
+      ...(stagedWhy && { stagedWhy }),
       ...(local && { localIn: this.#local, ...(local.stranded.length > 0 && { stranded: local.stranded }) }),
       ...(local?.heldBack && { heldBack: local.heldBack }),
     }
@@ -297,7 +302,8 @@ export class Mount {
   }
 
   #spawn(): MountChild {
-    const [deps, { row }] = [this.#deps, this]
+    const deps = this.#deps
+    const { row } = this
     const run: MountDeps['operations']['run'] = (options, work) =>
       deps.operations.run(options, async (signal) => {
         await this.#follow(await awaitFolder(deps, row, signal))
@@ -309,7 +315,9 @@ export class Mount {
         get name() {
           return routeOf(deps, row)
         },
-        ...{ path: row.path, isReadOnly: row.isReadOnly, stagingDirectory: this.#directory },
+        path: row.path,
+        isReadOnly: row.isReadOnly,
+        stagingDirectory: this.#directory,
         onChange: () => void child.changed(),
         onPending: (pending) => void (child === this.#child && this.#hear(pending)),
       },

@@ -172,7 +172,8 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   }
 
   async #folder(signal: AbortSignal): Promise<OpenFolder> {
-    const [{ needFolders, clock }, { name, onChange }] = [this.#deps, this.#options]
+    const { needFolders, clock } = this.#deps
+    const { name, onChange } = this.#options
     const isOpen = (): boolean => needFolders().get(name)?.isClosed === false
     for (let ms = 0; !isOpen() && ms < mountLimits.delayMaxMs; ms += reopenPollMs)
       await sleep(clock, reopenPollMs, signal)

@@ -17,9 +17,11 @@ const hasStaged = ({ staged }: MountInfo): boolean => staged !== 0
 
 export function folderWithMounts(folder: FolderInfo, mounts: MountInfo[]): FolderInfo {
   if (!mounts.some(hasStaged)) return mounts.length > 0 ? { ...folder, mounts } : folder
-  const [{ state, replication }, why] = [folder, 'changes in a mount are not shared yet']
+  const { state, replication } = folder
+  const why = 'changes in a mount are not shared yet'
   return {
-    ...{ ...folder, mounts },
+    ...folder,
+    mounts,
     ...(state !== 'paused' && { state: 'syncing', why: folder.why ?? why }),
     ...(replication?.state === 'safe' && { replication: { ...replication, state: 'copying', why } }),
   }

@@ -30,7 +30,8 @@ export async function storeStaged(deps: StoreStagedDeps, content: Unstored): Pro
     await writer.put(block, { signal })
     return { cid: `${block.cid}`, sizeBytes: target.byteLength, dagBytes: block.bytes.byteLength }
   }
-  const [{ extents, sizeBytes }, layout] = [content, new FileLayout(defaultProfile)]
+  const { extents, sizeBytes } = content
+  const layout = new FileLayout(defaultProfile)
   const unchanged = await unchangedLeaves(deps, extents)
   let zeros: Part | undefined
   for (let start = 0; start === 0 || start < sizeBytes; start += chunkBytes) {
@@ -52,7 +53,8 @@ async function unchangedLeaves(deps: StoreStagedDeps, extents: readonly Extent[]
   const found = new Map<number, Part>()
   for (const [start, end, source] of extents) {
     if (isStaged(source) || end - start < chunkBytes) continue
-    const [root, range] = [CID.parse(source), { offset: start, length: end - start, signal: deps.signal }]
+    const root = CID.parse(source)
+    const range = { offset: start, length: end - start, signal: deps.signal }
     // Reuse only raw leaves that were not read. If `bytes` is set, it may be only part of the block.
     for await (const { cid, offset, length, bytes } of leavesOf(deps.reader, root, { ...range, skipRaw: true }))
       if (!bytes && cid.code === codecs.raw && offset >= start && offset + length <= end)
@@ -68,7 +70,8 @@ async function storeChunk(
 ): Promise<Part> {
   const chunk = Buffer.alloc(length)
   for (const [source, some] of Map.groupBy(parts, ([, , source]) => source)) {
-    const [from, to] = [some[0]![0], some.at(-1)![1]]
+    const from = some[0]![0]
+    const to = some.at(-1)![1]
     const bytes = some.length === 1 ? chunk.subarray(from - start, to - start) : Buffer.alloc(to - from)
     if ((await readSource(deps, source, bytes, from)) < bytes.length)
       throw new Error(`${source} is shorter than recorded`)

@@ -163,7 +163,11 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     publicPins: ports.publicPins,
     findProviders,
     findHere,
-    ...{ members, ledger, formerLedgers, circles, keys },
+    members,
+    ledger,
+    formerLedgers,
+    circles,
+    keys,
     envelopes: ports.envelopes,
     sealed,
     changePins(changed) {

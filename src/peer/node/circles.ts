@@ -121,7 +121,8 @@ export class Circle {
   /** Returns the same object for as long as the view is unchanged. */
   #currentView(): View {
     const { members, ledger } = this.#deps
-    const [all, { state }] = [members.view(), ledger]
+    const all = members.view()
+    const { state } = ledger
     if (!ledger.hasRoles) return all
     if (this.#view?.of !== all || this.#view.state !== state) {
       const listed = all.members.filter(({ peer }) => peer === members.self || this.includes(peer))

@@ -38,7 +38,8 @@ function lockedIn(roots: Pick<NamedRoots, 'names'>): Set<string> {
 
 /** Returns the stored ledgers, the newest first, and gives `ring` the keys of the folders that are still locked. */
 export function openFormerRights(deps: LedgerDeps, roots: Pick<NamedRoots, 'names'>, ring: KeyRing): Ledger[] {
-  const [locked, ledgers] = [lockedIn(roots), [] as Ledger[]]
+  const locked = lockedIn(roots)
+  const ledgers = [] as Ledger[]
   while (locked.size > 0) {
     const ledger = new Ledger({ ...deps, table: prefixed(deps.table, `${ledgers.length}/`) })
     if (ledger.isEmpty) break
@@ -60,7 +61,8 @@ export async function withFormerRights(deps: KeepingDeps, change: Change, succes
   const locked = lockedIn(store.pins)
   const identity = locked.size > 0 && (await home.readSecret('identity.key'))
   if (!identity) return locked.size > 0 ? change : { ...change, tables: { ...change.tables, [formerRightsTable]: [] } }
-  const [signer, envelopes] = [new Ed25519Signer(identity), envelopesOf(identity, random)]
+  const signer = new Ed25519Signer(identity)
+  const envelopes = envelopesOf(identity, random)
   const ring = new KeyRing(signer.self, envelopes)
   const present = new Ledger({ ...deps, signer, table: store.table(clusterTables.members) })
   ring.read(present.all())

@@ -158,7 +158,8 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
 
 async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
   const { home, store } = deps
-  const [issuer, { addresses }] = [issuerOf(ticket), ticket]
+  const issuer = issuerOf(ticket)
+  const { addresses } = ticket
   const present = await identityOf(home)
   const self = peerIdOf(present)
   if (issuer === self)
@@ -167,7 +168,8 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
       `this machine issued the invite; run '${commands.join()}' on the other machine`,
     )
   const own = await ownLedger(deps, online)
-  const [ledger, components] = [own?.ledger, online?.components]
+  const ledger = own?.ledger
+  const components = online?.components
   const isStorage = (await secretsIn(home))?.current.kind === 'storage'
   const check = async (isSame: boolean, becomesStorage: boolean): Promise<void> => {
     if (!isSame) await requireNoPrivateFolders(own, options)

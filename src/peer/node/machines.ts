@@ -157,7 +157,8 @@ export class MachineNameSync extends WakeableWorker {
 
   async #tell(records: MachinesDeps['records'], signal: AbortSignal): Promise<void> {
     const { members } = this.#deps
-    const [full, basic] = [this.#own, basicMachineName(this.#own)]
+    const full = this.#own
+    const basic = basicMachineName(this.#own)
     for (const [suffix, name] of [
       [fullSuffix, full],
       ['', basic],

@@ -63,7 +63,11 @@ export async function openObjects(
   const calls = scope.use(await components.openCalls({ protocol: stagingProtocol, answer }))
   const objects: ObjectFolders = scope.use(
     new ObjectFolders({
-      ...{ ...common, staging, calls, table: store.table('objects'), roots: store.pins },
+      ...common,
+      staging,
+      calls,
+      table: store.table('objects'),
+      roots: store.pins,
       copies: () => settings().copies,
       lockMaxMs: () => settings()['lock.max'],
       unlimited: new Set(),

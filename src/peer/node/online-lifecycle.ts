@@ -156,10 +156,12 @@ export class OnlineLifecycle implements AsyncDisposable {
    */
   async finishJoin(attempt = 1): Promise<void> {
     const { store, clock, log } = this.#deps
-    const [table, { signal }] = [store.table(rejoinTable), this.#stop]
+    const table = store.table(rejoinTable)
+    const { signal } = this.#stop
     if (!table.get(rejoinRow)) return
     try {
-      const [online, { bootstrap }] = [this.need(), this.#config]
+      const online = this.need()
+      const { bootstrap } = this.#config
       const { members } = online.components
       const others = members.members().flatMap(({ peer }) => (peer === members.self ? [] : `/p2p/${peer}`))
       const isWelcome = await this.#isWelcome([...bootstrap, ...others], { signal })
@@ -383,7 +385,8 @@ export class OnlineLifecycle implements AsyncDisposable {
   /** Recomputes `capacity` from the store's disks, unless the user has set it. */
   followDisks(): Promise<void> {
     return this.#inTurn({}, async () => {
-      const [before, capacity] = [this.#defaultCapacity, this.#capacityOfDisks()]
+      const before = this.#defaultCapacity
+      const capacity = this.#capacityOfDisks()
       const follows = capacity !== before && this.#config.capacity === before && !this.#isFromEnvironment('capacity')
       if (follows && (await readSettings(this.#deps.home)).capacity === undefined) {
         const config = mergeConfig({ capacity }, this.#config)

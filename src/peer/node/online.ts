@@ -230,7 +230,16 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...ofStore, ...housekeeping]
   const closing = scope.move()
   return {
-    ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, knownHubs, loops },
+    host,
+    components,
+    folders,
+    objects,
+    machines,
+    ...questions,
+    problemCalls,
+    hubs,
+    knownHubs,
+    loops,
     ...secrets,
     log,
     async change(config) {

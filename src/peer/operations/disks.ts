@@ -87,8 +87,16 @@ function absolute(path: unknown): string {
 function diskInfo(status: DiskStatus): DiskInfo {
   const { path, state, why, sharesWith } = status
   return {
-    ...{ path, state, ...(why !== undefined && { why }) },
-    ...{ home: status.isHome, inUse: status.isInUse, removing: status.isRemoving, size: status.sizeBytes ?? null },
-    ...{ used: status.usedBytes, free: status.freeBytes, total: status.totalBytes, sharesWith },
+    path,
+    state,
+    ...(why !== undefined && { why }),
+    home: status.isHome,
+    inUse: status.isInUse,
+    removing: status.isRemoving,
+    size: status.sizeBytes ?? null,
+    used: status.usedBytes,
+    free: status.freeBytes,
+    total: status.totalBytes,
+    sharesWith,
   }
 }

@@ -387,7 +387,9 @@ export class LocalPeer implements Peer {
   }
 
   async *members(options: Abortable = {}): AsyncGenerator<MemberInfo> {
-    const [components, names, { clock, monitor }] = [this.#needMember(), this.machineNames, this.#own]
+    const components = this.#needMember()
+    const names = this.machineNames
+    const { clock, monitor } = this.#own
     yield* this.#operations.stream(options, async function* (signal) {
       yield* await memberInfos(components, names, { clock, signal, lastSeen: monitor.lastSeen() })
     })

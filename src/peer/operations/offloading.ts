@@ -93,7 +93,8 @@ export class OffloadingWriter implements BlockWriter {
     await builder.seal(kind)
     if (kind === 'index') this.#nodes = []
     if (kind === 'index' || this.#isStalled) return
-    const [lease, writer] = [this.#lease, this.#writer]
+    const lease = this.#lease
+    const writer = this.#writer
     this.#lease = store.lease('offload')
     this.#writer = store.writer(this.#lease)
     for (const cid of this.#nodes) this.#writer.touch(cid)

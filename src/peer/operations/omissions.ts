@@ -9,7 +9,8 @@ import { namesText } from './folders/recovered-text.ts'
 
 export function omissionsOf(findings: readonly Finding[]): FindingInfo[] {
   return findings.flatMap((finding): FindingInfo[] => {
-    const [{ cause, folder }, text] = [finding, textOf(finding)]
+    const { cause, folder } = finding
+    const text = textOf(finding)
     if (text === undefined || folder === undefined) return []
     return [
       { cause, level: levelOf(finding), subject: 'changes', loss: 'machine', folder, message: `${folder}: ${text}` },

@@ -131,7 +131,8 @@ export class Reading {
 
   /** The links of a block to be pinned. Throws if one is in a private folder, as fetching it would reveal its CID. */
   readonly plainLinks = (block: Block): CID[] => {
-    const [links, folders] = [linksOf(block), this.#online()?.folders]
+    const links = linksOf(block)
+    const folders = this.#online()?.folders
     const hidden = links.find((cid) => isPrivateBlock(cid) || (!this.#store.has(cid) && folders?.privateWith(cid)))
     if (!hidden) return links
     const why = `${hidden} is in a private folder, so a pin cannot link to it; adding the file publishes it unencrypted`

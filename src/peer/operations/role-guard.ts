@@ -40,7 +40,8 @@ export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): vo
 }
 
 function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
-  const [name, key] = [path.join('.'), path.at(-1)!]
+  const name = path.join('.')
+  const key = path.at(-1)!
   const restricted = actions.filter(
     (action) => permissions[action].operation === (name === 'friendPreview' ? 'invite' : name),
   )

@@ -39,7 +39,8 @@ export class DiskCache {
   /** Caches a thumbnail, unless the disk is nearly full. Never rejects. */
   put(cid: CID, size: ThumbnailSize, bytes: Uint8Array): Promise<void> {
     return this.#writes.run(async () => {
-      const [name, temporary] = [nameOf(cid, size), join(this.#directory, 'new')]
+      const name = nameOf(cid, size)
+      const temporary = join(this.#directory, 'new')
       try {
         // Do not create parent directories, or a home directory that was removed would be created again.
         // It usually exists. After any other error, the next step fails too.

@@ -15,7 +15,8 @@ export async function* chunksOfStream(run: AddRun, pieces: AsyncIterable<Uint8Ar
   const source = new Source(pieces)
   let memory: LentMemory | undefined
   let chunk: Uint8Array | undefined
-  let [used, isEmpty] = [0, true]
+  let used = 0
+  let isEmpty = true
   try {
     for (let piece = await source.next(run); piece; piece = await source.next(run))
       for (let at = 0; at < piece.byteLength; isEmpty = false) {

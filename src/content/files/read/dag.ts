@@ -97,7 +97,8 @@ export async function measureLaterDag(
   options: Abortable = {},
 ): Promise<number> {
   const rules: WalkRules<CID, Block> = { cidOf: (cid) => cid, expand: (_cid, block) => ({ gives: [block!] }) }
-  const [had, counted] = [new Seen(), new Seen()]
+  const had = new Seen()
+  const counted = new Seen()
   let { dagBytes } = earlier
   let before = [earlier.root]
   let now = [root]

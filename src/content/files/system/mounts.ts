@@ -31,7 +31,8 @@ export function parseMounts(mountinfo: string): Map<string, string> {
  * system's directory in sysfs, which Linux recreates on each mount. Undefined except for ext4, XFS and F2FS.
  */
 export async function mountInstanceOf(device: number): Promise<string | undefined> {
-  const [major, minor] = [(device >>> 8) & 0xfff, (device & 0xff) | ((device >>> 12) & 0xfff00)]
+  const major = (device >>> 8) & 0xfff
+  const minor = (device & 0xff) | ((device >>> 12) & 0xfff00)
   try {
     const name = basename(await readlink(`/sys/dev/block/${major}:${minor}`))
     const { ino } = await Promise.any(['ext4', 'xfs', 'f2fs'].map((type) => stat(`/sys/fs/${type}/${name}`)))

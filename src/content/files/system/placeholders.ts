@@ -26,7 +26,9 @@ export function evictedSize(stub: Uint8Array): number | undefined {
     bytes.subarray(at, at + length).reduce((sum, byte) => sum * 256 + byte, 0)
   // The trailer locates a table with the offset of each object.
   const trailer = bytes.length - 32
-  const [width, count, table] = [integerAt(trailer + 6, 1), integerAt(trailer + 8, 8), integerAt(trailer + 24, 8)]
+  const width = integerAt(trailer + 6, 1)
+  const count = integerAt(trailer + 8, 8)
+  const table = integerAt(trailer + 24, 8)
   if (width === 0 || table + count * width !== trailer) return undefined
   const offsets = Array.from({ length: count }, (_, at) => integerAt(table + at * width, width))
   const found = offsets.find((offset) => integerAt(offset, 1) >> 4 === 1)

@@ -51,7 +51,8 @@ export function attributesIn(data: Uint8Array): Attributes {
 
 function timeIn(bytes: Uint8Array): number | undefined {
   if (bytes[0] !== secondsTag) return undefined
-  let [seconds, at] = [0n, 1]
+  let seconds = 0n
+  let at = 1
   for (let shift = 0n; at < bytes.byteLength; shift += 7n) {
     const byte = bytes[at++]!
     seconds |= BigInt(byte & 0x7f) << shift

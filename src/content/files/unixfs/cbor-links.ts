@@ -6,7 +6,8 @@ import { cidFrom } from '../../../core/cid.ts'
 import { isUsualRawCid } from './raw-cid.ts'
 
 const major = { count: 0, bytes: 2, text: 3, list: 4, map: 5, tag: 6 } as const
-const [falseByte, nullByte] = [0xf4, 0xf6]
+const falseByte = 0xf4
+const nullByte = 0xf6
 const cidTag = 42
 const depthMax = 32
 /** The smallest numbers whose canonical encoding has 1, 2, 4 and 8 bytes after an item's initial byte. */

@@ -55,7 +55,8 @@ export function jsonTextOf(block: Block): string {
 
 /** The nesting depth of a JSON text. */
 function levelsIn(json: string): number {
-  let [level, deepest] = [0, 0]
+  let level = 0
+  let deepest = 0
   const withoutStrings = json.replace(/\\./g, '').replace(/"[^"]*"/g, '')
   for (const [bracket] of withoutStrings.matchAll(/[[{\]}]/g)) {
     level += bracket === '[' || bracket === '{' ? 1 : -1

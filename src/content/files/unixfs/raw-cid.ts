@@ -1,7 +1,8 @@
 // Recognizes the CID of a raw block in its encoded form, so that walks over metadata need not construct it. Pure.
 import { codecs } from '../../../core/block.ts'
 
-const [sha256Code, digestBytes] = [0x12, 32]
+const sha256Code = 0x12
+const digestBytes = 32
 
 /** True if the range holds exactly a CIDv1 with the raw codec and a SHA-256 hash. */
 export function isUsualRawCid(bytes: Uint8Array, from: number, to: number): boolean {

@@ -48,8 +48,10 @@ export interface HalfWritten {
  * for complete files too. They also wrote a `piece/MULTIHASH` row with the location of each written block: a file ID,
  * an offset, a length and a path suffix.
  */
-const [files, afterFiles] = ['file/', 'file0']
-const [pieces, afterPieces] = ['piece/', 'piece0']
+const files = 'file/'
+const afterFiles = 'file0'
+const pieces = 'piece/'
+const afterPieces = 'piece0'
 const idCharacters = 12
 
 export interface WrittenPiecesDeps {

@@ -233,10 +233,8 @@ export class Coordinator extends WakeableWorker {
     const { membership, presence } = this.#deps
     const view = membership.view()
     // Like `coordinates`, but with the ring and the online members looked up once, since there may be very many pins.
-    const [ring, seen] = [
-      ringOf(view),
-      new Set(view.members.flatMap(({ peer }) => (presence.seesPeer(peer) ? peer : []))),
-    ]
+    const ring = ringOf(view)
+    const seen = new Set(view.members.flatMap(({ peer }) => (presence.seesPeer(peer) ? peer : [])))
     const isFirst = (partition: number): boolean =>
       ring.owners(partition, this.copies).find((peer) => seen.has(peer)) === membership.self
     return [...this.#pins.values()].filter((one) => (one.pin.group ? this.coordinates(one) : isFirst(one.partition)))
@@ -376,7 +374,8 @@ export class Coordinator extends WakeableWorker {
   }
 
   #takeDue(): Set<string> {
-    const [due, nowMs] = [this.#due, this.#deps.clock.monotonicMs()]
+    const due = this.#due
+    const nowMs = this.#deps.clock.monotonicMs()
     if (this.#gathered.length > 0 && nowMs >= this.#gatherUntilMs) {
       const isFlood = this.#gathered.length >= smallPins.floodPins
       this.#gatheredAtMs = nowMs
@@ -428,7 +427,8 @@ export class Coordinator extends WakeableWorker {
   }
 
   #decisionInput(mayExpire: boolean): DecisionInput {
-    const [{ membership, presence, upgrades, clock, time, passed }, trashMs] = [this.#deps, this.#trashMs]
+    const { membership, presence, upgrades, clock, time, passed } = this.#deps
+    const trashMs = this.#trashMs
     const deadline = { nowMs: time.nowMs(), provenMs: passed.expiredBeforeMs(trashMs) + trashMs }
     return {
       membership,

@@ -56,7 +56,8 @@ export interface Decision {
 }
 
 export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
-  const [{ pin, answers, released }, { deadline, presence }] = [tracked, input]
+  const { pin, answers, released } = tracked
+  const { deadline, presence } = input
   if (hasExpiredRequest(input, pin, deadline))
     return input.mayExpire
       ? { write: afterExpiry(pin, deadline.nowMs, input.trashMs, deadline.provenMs) }
@@ -87,7 +88,8 @@ function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input
 }
 
 function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
-  const [{ pin, answers, released }, { presence, nowMs }] = [tracked, input]
+  const { pin, answers, released } = tracked
+  const { presence, nowMs } = input
   const plan = planFor(input, tracked, { nowMs })
   // When it is time to retry a member that had no space, a second, optimistic plan decides whether to ask it. The main
   // plan leaves that member out, because otherwise each retry would show a missing copy.
@@ -124,7 +126,8 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
 }
 
 function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues }: DecisionInput): boolean {
-  const [answer, queue] = [answers.get(peer), queues?.get(peer)]
+  const answer = answers.get(peer)
+  const queue = queues?.get(peer)
   if (!answer?.isQueued) return false
   const { atMs, advancedAtMs } = answer
   // The member has reported on pins that it accepted later, so the report on this pin may have been lost. Wait for it
@@ -175,7 +178,8 @@ function nextRecord(
   plan: Plan,
   input: DecisionInput,
 ): { write: Pin | undefined; unrecordedAtMs: number | undefined } {
-  const [{ pin, answers, released, isSplit }, { nowMs }] = [tracked, input]
+  const { pin, answers, released, isSplit } = tracked
+  const { nowMs } = input
   // A target becomes a holder once it has accepted. An answer from before its release does not count.
   const accepted = plan.toAdd.filter((peer) => {
     const state = answers.get(peer)?.state

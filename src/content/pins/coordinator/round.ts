@@ -37,7 +37,8 @@ export async function execute(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const outcome: Outcome = { asked: [], changed: new Set(), refused: new Set(), failed: new Set(), isMoving: false }
-  const [round, all] = [{ ...deps, outcome, signal }, [...decisions]]
+  const round = { ...deps, outcome, signal }
+  const all = [...decisions]
   const asks = all.flatMap(([tracked, { ask = [] }]) =>
     Array.from(ask, ([peer, request]) => ({ peer, tracked, request })),
   )
@@ -63,7 +64,8 @@ async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, 
       const { progress } = await peers.ask(peer, question, 'progress', { signal })
       outcome.asked.push({ peer, answered: true })
       for (const [index, { tracked, request }] of part.entries()) {
-        const [given, before] = [progress[index], tracked.answers.get(peer)]
+        const given = progress[index]
+        const before = tracked.answers.get(peer)
         if (!given) continue
         const answer = unlessOvertaken(given, before === known[index] ? undefined : before)
         noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)

@@ -72,7 +72,8 @@ export function track(key: string, record: TrackedRecord): TrackedPin {
  * members are asked again.
  */
 export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: number): void {
-  const [before, { cid, group, pinRequests }] = [tracked.pin, record.pin]
+  const before = tracked.pin
+  const { cid, group, pinRequests } = record.pin
   // Forget the released members, unless the pin had ended already. They may be needed again, and must be told again
   // when the pin ends.
   const released = before.pinRequests.length + pinRequests.length > 0 ? nobody : tracked.released

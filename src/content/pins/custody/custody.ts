@@ -108,7 +108,8 @@ export class Custody {
   async observe(key: string, pin: Pin, { isComplete = false } = {}): Promise<void> {
     if (!this.tracks(key)) return
     await this.#turns.run(key, async () => {
-      const [before, nowMs] = [this.observed(key), this.#nowMs()]
+      const before = this.observed(key)
+      const nowMs = this.#nowMs()
       let after = observe(before, key, pin, nowMs)
       if (isComplete && compareRanks(rankOf(pin), after.rank) > 0) after = { ...after, rank: rankOf(pin) }
       const subject = parseCid(pin.group?.subject)?.toString()
@@ -162,7 +163,8 @@ export class Custody {
   /** Ends the custody of those entries of a record for which `isOver` is true. Returns true if there were any. */
   end(key: string, reason: Reason, isOver: (entry: CustodyEntry, observed: Observed) => boolean): Promise<boolean> {
     return this.#turns.run(key, async () => {
-      const [{ table, named }, observed] = [this.#deps, this.observed(key)]
+      const { table, named } = this.#deps
+      const observed = this.observed(key)
       const over = this.entries({ key }).flatMap((entry) => (observed && isOver(entry, observed) ? nameOf(entry) : []))
       if (over.length === 0) return false
       this.#recent.delete(key)

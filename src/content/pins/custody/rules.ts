@@ -66,7 +66,8 @@ export function isReleased(
   nowMs: number,
 ): boolean {
   if (nowMs < release.notBeforeMs || release.pin !== observed.pin) return false
-  const [earliestMs, latestMs] = [release.atMs - custodyTimes.skewMs, release.atMs + custodyTimes.skewMs]
+  const earliestMs = release.atMs - custodyTimes.skewMs
+  const latestMs = release.atMs + custodyTimes.skewMs
   const { pinRequests } = release
   // A request that was replaced is no longer in the record, so a release also covers unlisted requests that predate it.
   if (pinRequests)

@@ -63,7 +63,9 @@ class Coverage {
   }
 
   async run(): Promise<boolean> {
-    const [set, root, { signal }] = [this.#set, this.#root, this.#how]
+    const set = this.#set
+    const root = this.#root
+    const { signal } = this.#how
     const options = { base: set.covered, fetch: async (nodes: CID[]) => void (await this.#obtain(nodes)), signal }
     await walkBlocks(set.deps, root, (cid, kind) => this.#visit(cid, kind), options)
     await this.#adoptAbsent()

@@ -94,7 +94,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
 
   async status(options: Abortable): Promise<Replication> {
     const { state, options: opened } = this.#folder
-    const [{ cid }, { top }] = [state, state.state]
+    const { cid } = state
+    const { top } = state.state
     const wasCovered = this.covered?.equals(cid) === true
     const knowsAll = await this.knowsAllGroups(options)
     const states = await this.states(options)
@@ -122,7 +123,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
   }
 
   noteStaged({ top: next }: OpaqueState, stagers: Parts): void {
-    const [{ cid }, { top }] = [this.#folder.state, this.#folder.state.state]
+    const { cid } = this.#folder.state
+    const { top } = this.#folder.state.state
     const isCovered = this.covered?.equals(cid) && this.isCurrent && !this.mayHaveShrunk
     const recorded = isCovered ? this.#listing().map(([, { proven = [] }]) => proven) : []
     const recent = this.#recent.of(top?.names) ?? []
@@ -172,7 +174,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
 
   async levels(all: readonly (GroupState & { level: number })[], { signal }: Abortable): Promise<BlockLevels> {
     const { groups, sealing, readable, random } = this.deps
-    const [listed, heldSealed] = [new BlockIndex(random), new BlockIndex(random)]
+    const listed = new BlockIndex(random)
+    const heldSealed = new BlockIndex(random)
     let isComplete = true
     for (const { pin, level } of all.toSorted((a, b) => b.level - a.level)) {
       const contents = pin && (await groups.contents(pin, { signal }))

@@ -273,7 +273,8 @@ export class Grouping extends WakeableWorker {
     const machines = [{ peer: membership.self, keeps: state.roots.keeps }, ...others]
     const withRole = (role: Role): PeerId[] =>
       sortedPeers(machines.flatMap(({ peer, keeps = 'all' }) => (roles[keeps] === role ? [peer] : [])))
-    const [preferred, excluded] = [withRole('preferred'), withRole('excluded')]
+    const preferred = withRole('preferred')
+    const excluded = withRole('excluded')
     const setBytes = sizeOf(state.state)
     const having = new Set(holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal))
     const content = { setBytes, copies: Math.max(0, hooks.copies() - preferred.length), holding: having }

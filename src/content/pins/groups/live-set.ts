@@ -255,7 +255,8 @@ export class LiveSet implements StoredSet {
     const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
     const before = tail ? this.records.get(tail)! : await newGroup(this.records, this.deps, how)
     const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
-    let [count, sizeBytes] = [0, before.sizeBytes]
+    let count = 0
+    let sizeBytes = before.sizeBytes
     while (count < Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)) {
       if (count > 0 && sizeBytes + sizeOf(entries[count]!) > groups.bytesMax) break
       sizeBytes += sizeOf(entries[count++]!)
@@ -295,7 +296,8 @@ export class LiveSet implements StoredSet {
   async #repeatAppend(entries: readonly Entry[], { kind, basis, signal }: Append): Promise<Appended | undefined> {
     const { local, store } = this.deps
     for (const key of [...this.#stale]) {
-      const [pin, known] = [this.records.get(key), local.get(key)?.pin]
+      const pin = this.records.get(key)
+      const known = local.get(key)?.pin
       const count = pin?.group.kind === kind ? pin.group.blocks - (known?.group.blocks ?? 0) : 0
       if (!pin || count <= 0 || count > entries.length) continue
       const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }

@@ -214,7 +214,9 @@ export class LocalGroups extends WakeableWorker {
   }
 
   async #write(key: string, group: LocalGroup, reason = superseded, writer?: BlockWriter): Promise<void> {
-    const [{ table, named }, { pin, isMine, isPending }, name] = [this.#deps, group, prefix + key]
+    const { table, named } = this.#deps
+    const { pin, isMine, isPending } = group
+    const name = prefix + key
     const rows = table.prepare([{ put: name, value: localRows.encode({ pin: encodePin(pin), isMine, isPending }) }])
     await named.change({
       edits: [{ name, root: CID.parse(pin.cid), metadataOnly: !isPending }],

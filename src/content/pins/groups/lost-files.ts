@@ -46,7 +46,8 @@ export class LostFileFinder {
     const here = groups.here()
     const { cid: root } = this.#folder.state
     const signature = [root, ...here, ...damaged.map((state) => `${state.pin?.cid} ${isDown(state)}`)].join()
-    const [last, atMs] = [this.#last, clock.monotonicMs()]
+    const last = this.#last
+    const atMs = clock.monotonicMs()
     const isSame = last?.signature === signature
     if (
       last &&

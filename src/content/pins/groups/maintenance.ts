@@ -112,7 +112,8 @@ export async function retireUnused(
   for (const [key, pin] of [...set.records]) {
     const contents = await currentContents(set, key, { signal })
     if (!contents || !includes(openBasis(set.deps, contents.basis), pin)) continue
-    const [listed, lacked] = [plainEntries(set.deps, contents.live), plainEntries(set.deps, contents.missing)]
+    const listed = plainEntries(set.deps, contents.live)
+    const lacked = plainEntries(set.deps, contents.missing)
     if (!listed || !lacked) continue
     const isUsed = listed.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
     const isMissed = lacked.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))

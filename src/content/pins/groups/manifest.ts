@@ -175,7 +175,8 @@ export async function compareManifests(
   after: CID,
   options: Abortable = {},
 ): Promise<Difference> {
-  const [old, now] = [await readRoot(reader, before, options), await readRoot(reader, after, options)]
+  const old = await readRoot(reader, before, options)
+  const now = await readRoot(reader, after, options)
   const difference = { added: { ...noContents }, removed: { ...noContents }, basis: now.basis }
   const expand = async <T>(links: readonly CID[], decode: (node: Block) => readonly T[]): Promise<T[]> => {
     const items: T[] = []

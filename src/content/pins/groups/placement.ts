@@ -85,7 +85,8 @@ export function spreadOrder(members: readonly RingMember[], key: string, copies:
     capacity: inside.reduce((sum, { capacity }) => sum + capacity, 0),
   }))
   // Every zone gets the same number of copies, and the remainder goes to those that are drawn first.
-  const [each, rest] = [Math.floor(copies / zones.length), copies % zones.length]
+  const each = Math.floor(copies / zones.length)
+  const rest = copies % zones.length
   const turns = draw(zones, rest, ({ name }) => `${key} zone ${name}`).map(({ inside }, at) =>
     draw(inside, each + Number(at < rest), ({ peer }) => `${key} ${peer}`),
   )

@@ -97,7 +97,8 @@ export function compareRevisions(a: Revised, b: Revised): number {
 
 export function mergeGroups(a: Revised, b: Revised): Group {
   const order = compareRevisions(a, b) || compare(a.group.subject ?? '', b.group.subject ?? '')
-  const [ours, theirs] = [a.group.placement, b.group.placement]
+  const ours = a.group.placement
+  const theirs = b.group.placement
   const isOursLater = (ours.stamp - theirs.stamp || compare(placementText(ours), placementText(theirs))) >= 0
   return {
     ...(order >= 0 ? a : b).group,

@@ -175,7 +175,8 @@ export class SealedIndex implements Disposable {
         const block = plainOf(entry)
         isComplete &&= block !== undefined
         if (!block) continue
-        const [row, { digest }] = [rowOf(block), entry.cid.multihash]
+        const row = rowOf(block)
+        const { digest } = entry.cid.multihash
         const known = rows.get(row) ?? table.get(row) ?? new Uint8Array(0)
         if (isNewName(known, digest)) rows.set(row, Buffer.concat([known, digest]))
       }

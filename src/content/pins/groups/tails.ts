@@ -69,7 +69,8 @@ export class Tails {
 
   #hasRoom(key: string, kind: Kind, sizeBytes: number, part: number): boolean {
     const { local, groups, self } = this.#deps
-    const [pin, known] = [this.#set.records.get(key), local.get(key)]
+    const pin = this.#set.records.get(key)
+    const known = local.get(key)
     if (!pin || !known?.isMine || known.pin.cid !== pin.cid || pin.group.kind !== kind || !isWanted(pin)) return false
     // A machine whose folder has become lean still holds the groups that no other member can take. Do not enlarge them.
     if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false

@@ -294,7 +294,9 @@ export abstract class CopyIndex {
   }
 
   protected replicaOf(key: string, pin: Pin): Replica {
-    const [cid, { sizeBytes }, isPreferred] = [CID.parse(pin.cid), pin, this.isPreferred(pin)]
+    const cid = CID.parse(pin.cid)
+    const { sizeBytes } = pin
+    const isPreferred = this.isPreferred(pin)
     return { key, pin, cid, sizeBytes, isPreferred, isHeld: false, wasHeld: false, verified: undefined }
   }
 

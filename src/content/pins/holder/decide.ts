@@ -138,7 +138,8 @@ export function afterFailure(
 }
 
 export function progressOf({ isHeld, sizeBytes, pin, cid }: Replica, state: FetchState): HolderProgress {
-  const [{ doneBytes, why, isFull }, root] = [state, pin.group && cid.toString()]
+  const { doneBytes, why, isFull } = state
+  const root = pin.group && cid.toString()
   if (isHeld) return { state: 'held', doneBytes: sizeBytes, why: undefined, root }
   if (isFull && state.isUndecided) return { state: 'full', doneBytes, why: undefined, root }
   return { state: why === undefined ? 'fetching' : isFull ? 'full' : 'failing', doneBytes, why, root }

@@ -42,7 +42,8 @@ export interface Attempt {
 }
 
 export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
-  const [{ store, fetcher, holdings, room }, { replica, signal }] = [deps, attempt]
+  const { store, fetcher, holdings, room } = deps
+  const { replica, signal } = attempt
   const { cid } = replica
   using lease = store.lease(`hold ${cid}`, { isHeld: true })
   // A damaged replica is repaired however full this machine is, since the other copies may be damaged too.
@@ -136,7 +137,8 @@ async function extensionBytesOf(deps: Context, { replica, signal }: Attempt, ses
 }
 
 export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void> {
-  const [{ store, fetcher, holdings, room }, { replica, signal }] = [deps, attempt]
+  const { store, fetcher, holdings, room } = deps
+  const { replica, signal } = attempt
   const { cid: root, sizeBytes, pin } = replica
   // For a folder, blocks that are only in the user's files are copied into the store, because the replica must survive
   // an edit of those files. A pin that was added by reference keeps relying on its file.
@@ -161,7 +163,8 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   using _space = await claimDisk(deps, attempt, () => bytesOf(absent.filter(({ cid }) => !isHere(cid))))
   using reservation = await reserveForGroup(deps, attempt, { added, lease })
   if (!reservation) return
-  const [manifestBytes, presentBytes] = [session.report().bytes, sizeBytes - bytesOf(absent) - bytesOf(lost)]
+  const manifestBytes = session.report().bytes
+  const presentBytes = sizeBytes - bytesOf(absent) - bytesOf(lost)
   onBytes = (bytes) => {
     const came = bytes - manifestBytes
     attempt.onProgress(Math.min(sizeBytes, presentBytes + came))

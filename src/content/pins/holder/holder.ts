@@ -233,7 +233,9 @@ export class Holder extends WakeableWorker {
 
   async #accept({ key, pin: bytes, others, from, again }: HoldRequest): Promise<HolderProgress> {
     const { holdings, membership, clock, log, room } = this.#deps
-    const [pin, known, refused] = [decodePinOf(key, bytes), holdings.get(key), this.#refused.get(key)]
+    const pin = decodePinOf(key, bytes)
+    const known = holdings.get(key)
+    const refused = this.#refused.get(key)
     const refusal = refused?.changes === room.changes ? refused.why : undefined
     const admission = admit({ pin, others }, known, { self: membership.self, space: room, refusal })
     if (admission.action === 'refuse') {
@@ -398,7 +400,8 @@ export class Holder extends WakeableWorker {
   /** Fetches small replicas together. The batch is aborted only when all of them have been cancelled. */
   #startBatch(replicas: readonly Replica[]): void {
     const { log, clock } = this.#deps
-    const [stop, aborted] = [new AbortController(), new Set<Replica>()]
+    const stop = new AbortController()
+    const aborted = new Set<Replica>()
     for (const replica of replicas)
       this.#fetching.set(replica, { abort: (why) => aborted.add(replica).size === replicas.length && stop.abort(why) })
     const sources = new Map(replicas.flatMap((one) => this.#sourcesOf(one)).map((source) => [source.peer, source]))
@@ -473,7 +476,9 @@ export class Holder extends WakeableWorker {
    * have the block for another pin.
    */
   #sourcesOf(replica: Replica): PeerInfo[] {
-    const [{ membership }, { pin }, { auditor, from, failures }] = [this.#deps, replica, this.stateOf(replica)]
+    const { membership } = this.#deps
+    const { pin } = replica
+    const { auditor, from, failures } = this.stateOf(replica)
     const peers = new Set([
       ...(auditor ? [auditor] : []),
       ...from,
@@ -533,7 +538,8 @@ export class Holder extends WakeableWorker {
 
   async #onFailure(replica: Replica, error: unknown): Promise<void> {
     const { clock, log, holdings, room } = this.#deps
-    const [code, why] = [codeOf(error), sentenceOf(error)]
+    const code = codeOf(error)
+    const why = sentenceOf(error)
     const failure = { code, why, hasPartial: holdings.hasPartial(replica) }
     const { action, state } = afterFailure(replica, this.stateOf(replica), failure, clock.monotonicMs())
     this.#update(replica, { ...state, isUndecided: false })

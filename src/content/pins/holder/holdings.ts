@@ -218,10 +218,12 @@ export class Holdings extends CopyIndex {
    * kept or the replica has been released.
    */
   keepPartial(replica: Replica, root: CID, { alone = false } = {}): Promise<boolean> {
-    const [{ named }, { key }] = [this.#deps, replica]
+    const { named } = this.#deps
+    const { key } = replica
     return this.#turns.run(key, async () => {
       if (!this.has(replica)) return false
-      const [isNew, complete] = [!named.kept(key + partialSuffix)?.equals(root), alone && named.kept(key)]
+      const isNew = !named.kept(key + partialSuffix)?.equals(root)
+      const complete = alone && named.kept(key)
       const edits: RootEdit[] = isNew ? [{ name: key + partialSuffix, root }] : []
       if (complete) edits.push({ name: key, root: complete, metadataOnly: true })
       // A root without a row would be released at the next start.
@@ -237,7 +239,8 @@ export class Holdings extends CopyIndex {
    * group has a newer manifest by now, the older one is kept as verified and the replica stays incomplete.
    */
   complete(replica: Replica, pin = replica.pin): Promise<void> {
-    const [{ named, custody }, { key }] = [this.#deps, replica]
+    const { named, custody } = this.#deps
+    const { key } = replica
     const root = pin.group ? CID.parse(pin.cid) : replica.cid
     return this.#turns.run(key, async () => {
       if (!this.has(replica)) return
@@ -285,7 +288,8 @@ export class Holdings extends CopyIndex {
    * withdrawn.
    */
   async addOwn(cid: CID, pin: Pin, pending: PendingRequest, writer?: RootsChange['writer']): Promise<void> {
-    const [{ table, custody }, { key, id, before, hadRoot }] = [this.#deps, pending]
+    const { table, custody } = this.#deps
+    const { key, id, before, hadRoot } = pending
     const value = encode([key, before ? encodePin(before) : null, hadRoot])
     const operations = [ownRowOf(key, pin), { put: pendingPrefix + id, value }]
     const keep = (rows: PreparedRows) => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer })
@@ -306,7 +310,8 @@ export class Holdings extends CopyIndex {
 
   /** Copies the placement fields of a pin's record to its own copy. */
   async notePlacement(key: string, { set, isBalanced }: Pin): Promise<void> {
-    const [own, { custody }] = [this.ownPin(key), this.#deps]
+    const own = this.ownPin(key)
+    const { custody } = this.#deps
     if (!own || (own.set?.id === set?.id && own.isBalanced === isBalanced)) return
     const pin = { ...own, set, isBalanced }
     this.own.set(key, pin)
@@ -368,7 +373,8 @@ export class Holdings extends CopyIndex {
    * memory, because a root without a copy would be taken for an import.
    */
   #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
-    const [{ roots, named }, { key }] = [this.#deps, copy]
+    const { roots, named } = this.#deps
+    const { key } = copy
     const [prefix, copies] = copy.kind === 'own' ? [ownPrefix, this.own] : [replicaPrefix, this.replicas]
     this.#leaving.add(copy)
     return this.#turns.run(key, async () => {

@@ -59,7 +59,8 @@ export class LockExpiry implements Disposable {
 
   #swept(key: string, group: LockedGroup, releases: readonly LockRelease[]): LockedGroup | undefined {
     const { locks, holdings, passed } = this.#deps
-    const [{ now }, isHolder] = [locks, holdings.get(key) !== undefined]
+    const { now } = locks
+    const isHolder = holdings.get(key) !== undefined
     const kept = group.kept.filter(
       (one) => remainingMs(one, now) > 0 && !releases.some((release) => isReleased(release, one, group, isHolder)),
     )
@@ -76,7 +77,8 @@ export class LockExpiry implements Disposable {
   /** Marks notices that have run their full period here as over, so that later holders do not enforce them again. */
   async #markOver(key: string, signal: AbortSignal): Promise<void> {
     const { locks, holdings, groups } = this.#deps
-    const [held, now] = [holdings.get(key), { ...locks.now, maxMs: Number.POSITIVE_INFINITY }]
+    const held = holdings.get(key)
+    const now = { ...locks.now, maxMs: Number.POSITIVE_INFINITY }
     const open = new Set(inForce(held?.pin.group?.locks).map(idOfNotice))
     const over = (locks.groups.get(key)?.seen ?? []).flatMap((one) =>
       open.has(idOfNotice(one.notice)) && remainingMs(one, now) <= 0 ? { ...one.notice, isOver: true } : [],

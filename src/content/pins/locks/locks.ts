@@ -107,7 +107,8 @@ export class Locks {
     return Array.from(
       Map.groupBy(having, ([key]) => setOfKey(key)),
       ([set, rows]) => {
-        const [{ now }, groups] = [this, rows.map(([, group]) => group)]
+        const { now } = this
+        const groups = rows.map(([, group]) => group)
         const all = groups.flatMap(({ kept }) => kept)
         const dated = all.filter(({ notice }) => notice.mode !== 'hold').map((one) => remainingMs(one, now))
         return {
@@ -145,7 +146,8 @@ export class Locks {
     return this.#turns.run(key, async () => {
       const before = this.#groups.get(key) ?? { name: pin.label?.name, seen: [], kept: [] }
       const known = new Map(before.seen.map((one) => [idOfNotice(one.notice), one]))
-      const [all, isCurrent] = [inForce(pin.group?.locks), pin.cid === root.toString()]
+      const all = inForce(pin.group?.locks)
+      const isCurrent = pin.cid === root.toString()
       const fresh = all.filter((one) => !known.has(idOfNotice(one)))
       if (fresh.length === 0 || this.#maxMs === 0) return
       const sinceMs = wholeMs(this.#deps.passed().elapsedAtMostMs)
@@ -270,7 +272,8 @@ export class Locks {
 
   async #store(key: string, group: LockedGroup | undefined, reason: Reason, more: TableOperation[]): Promise<void> {
     const { table, named } = this.#deps
-    const [before, after] = [rootsOf(this.#groups.get(key)), rootsOf(group)]
+    const before = rootsOf(this.#groups.get(key))
+    const after = rootsOf(group)
     const added = Array.from(after.difference(before), (root) => ({ name: nameOf(key, root), root: CID.parse(root) }))
     const released = releasesOf(Array.from(before.difference(after), (root) => nameOf(key, root)))
     const rows = table.prepare([group ? { put: key, value: lockedGroups.encode(group) } : { delete: key }, ...more])

@@ -27,7 +27,8 @@ export function isReleased(release: LockRelease, { notice }: Kept, { seen }: Loc
 
 /** The entry that replaces two entries when their manifests are merged. */
 export function joinKept(a: Kept, b: Kept): Kept {
-  const [notice, sinceMs] = [joinNotices(a.notice, b.notice), Math.max(a.sinceMs, b.sinceMs)]
+  const notice = joinNotices(a.notice, b.notice)
+  const sinceMs = Math.max(a.sinceMs, b.sinceMs)
   const extraOf = (one: Kept): number =>
     one.extraMs + Math.max(sinceMs + notice.forMs - one.sinceMs - one.notice.forMs, notice.untilMs - one.notice.untilMs)
   return { ...b, notice, sinceMs, isHeld: a.isHeld || b.isHeld, extraMs: wholeMs(Math.max(extraOf(a), extraOf(b))) }

@@ -124,7 +124,8 @@ export class Handover {
     const { holdings, log } = this.#deps
     const reports = await askCoordinators(this.#deps, keys, { signal })
     const proveOne = async (key: string): Promise<void> => {
-      const [report, own] = [reports.get(key), holdings.ownPin(key)]
+      const report = reports.get(key)
+      const own = holdings.ownPin(key)
       try {
         const isProven =
           report?.enough || reportsTrash(key, report)

@@ -31,7 +31,8 @@ export async function reasonToRelease(
     return provers && { kind: 'grouped', provers }
   }
   if (!report?.enough || (pin.group && decodePin(report.pin).cid !== pin.cid)) return undefined
-  const [root, provers] = [CID.parse(pin.cid), pin.holders.filter((peer) => peer !== deps.membership.self)]
+  const root = CID.parse(pin.cid)
+  const provers = pin.holders.filter((peer) => peer !== deps.membership.self)
   const isProven = await holdersProve(deps, pin, provers, { signal })
   return isProven ? { kind: 'proven', root, provers, isExcluded: offloadersOf(pin).has(deps.self) } : undefined
 }

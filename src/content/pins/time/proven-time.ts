@@ -72,7 +72,9 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     const isAlone = membership.members().every(({ peer, state }) => peer === membership.self || state === 'left')
     if (this.#isComparisonDue(witnesses)) {
       const offsets = (await abortable(Promise.all(witnesses.map((peer) => this.#read(peer, signal))), signal)).flat()
-      const [before, wallMs, nowMs] = [this.#advance(), clock.nowMs(), clock.monotonicMs()]
+      const before = this.#advance()
+      const wallMs = clock.nowMs()
+      const nowMs = clock.monotonicMs()
       if (offsets.length > 0 || isAlone) {
         const readings = offsets.map(([peer, offsetMs]) => [peer, nowMs + offsetMs] as const)
         this.#reckoning = compared(before, wallMs, readings)

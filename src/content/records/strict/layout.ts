@@ -153,8 +153,10 @@ export function movesOf(before: Voters, after: Voters): readonly Move[] {
   const unchanged = new Set(after.filter(({ peer, id }) => isVoter(before, peer, id)).map(({ peer }) => peer))
   const letters = new Map([...before, ...after].map(({ peer }, index) => [peer, String.fromCharCode(index + 1)]))
   const spell = (peers: readonly PeerId[]): string => peers.reduce((word, peer) => word + letters.get(peer), '')
-  const [oldRing, newRing] = [ringOf(viewOfVoters(before)), ringOf(viewOfVoters(after))]
-  const [oldCopies, newCopies] = [copiesOf(before), copiesOf(after)]
+  const oldRing = ringOf(viewOfVoters(before))
+  const newRing = ringOf(viewOfVoters(after))
+  const oldCopies = copiesOf(before)
+  const newCopies = copiesOf(after)
   const distinct = new Map<string, Move>()
   for (let partition = 0; partition < partitionCount; partition++) {
     const from = oldRing.owners(partition, oldCopies)
@@ -170,7 +172,8 @@ export function movesOf(before: Voters, after: Voters): readonly Move[] {
 /** True if the available voters suffice to move every register and to choose the layout that ends the transition. */
 export function canMove(before: Voters, after: Voters, isAvailable: (voter: Voter) => boolean): boolean {
   if (before.every(isAvailable) && after.every(isAvailable)) return true
-  const [isSource, isTarget] = [among(before, isAvailable), among(after, isAvailable)]
+  const isSource = among(before, isAvailable)
+  const isTarget = among(after, isAvailable)
   if (!isMet(deciders(after), isTarget)) return false
   return movesOf(before, after).every(
     ({ from, to }) => isMet(blocking(from), isSource) && isMet(majority(to), isTarget),

@@ -143,7 +143,8 @@ export class Proposer {
     const { registers, clock } = this.#deps
     // Retry a unanimous ballot after the transition. Until then, the previous owners keep votes that it cannot replace.
     if (isUnanimous && layout.previous) return undefined
-    const [stamp, quorum] = [stampOf(layout), this.#owners(layout, key)]
+    const stamp = stampOf(layout)
+    const quorum = this.#owners(layout, key)
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
     // A prepared ballot normally expires. With `isFinal` (a write to a bucket) it may be of any age, because the caller
     // has just reached a majority.

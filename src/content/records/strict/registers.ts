@@ -88,7 +88,8 @@ export class Registers {
     if (!this.#votes(layout.voters, partitionOf(key))) return false
     const { accepted } = this.#load(layout, key)
     if (!accepted) return true
-    const [proposed, stored] = [verifiedSet(verifier, key, accepted[1]), replica.read(key)?.set ?? emptySet]
+    const proposed = verifiedSet(verifier, key, accepted[1])
+    const stored = replica.read(key)?.set ?? emptySet
     if (includes(stored, proposed)) return true
     // The register may be one write ahead of the replica if that write was interrupted when the other voter went
     // offline. That is harmless: the replica lacks the write, so it was never acknowledged.
@@ -164,7 +165,8 @@ export class Registers {
     const from = after === '' ? `${kinds.register}/` : `${rowOfKey(after)}\0`
     for (const [row, bytes] of table.range({ from, to: `${kinds.register}0` })) {
       const { partition, key } = partsOfRow(row)
-      const [before, now] = [ownersOf(previous, partition), ownersOf(voters, partition)]
+      const before = ownersOf(previous, partition)
+      const now = ownersOf(voters, partition)
       const stays = before.length === now.length && before.every((owner) => unchanged.has(owner) && now.includes(owner))
       const accepted = now.includes(peer) && !stays ? this.#load(layout, key).accepted : null
       if (!accepted) continue

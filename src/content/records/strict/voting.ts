@@ -34,7 +34,8 @@ export function recordOwners(view: View, partition: number, copies: number): rea
 
 /** Like `recordOwners`, for loops over all partitions, where looking up the rings each time would dominate the cost. */
 export function recordOwnersIn(view: View, copies: number): (partition: number) => readonly PeerId[] {
-  const [ring, voters] = [ringOf(view), hasNonVoters(view) && ringOf(electorateOf(view))]
+  const ring = ringOf(view)
+  const voters = hasNonVoters(view) && ringOf(electorateOf(view))
   return (partition) => {
     const owners = ring.owners(partition, copies)
     return voters ? owners.concat(voters.owners(partition, copies).filter((peer) => !owners.includes(peer))) : owners

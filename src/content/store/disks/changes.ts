@@ -213,7 +213,8 @@ export class DiskChanges {
             removed.movedBytes += bytesOf(moved)
             removed.lostBytes += bytesOf(listed.filter(({ key }) => !catalog.listed(key)))
           })
-          const [done, total] = [removed.movedBytes, removed.movedBytes + disks.usedBytes(disk)]
+          const done = removed.movedBytes
+          const total = removed.movedBytes + disks.usedBytes(disk)
           for (const { onProgress } of listeners) onProgress?.({ phase: 'copying', done, total, unit: 'bytes' })
         }
       // Wait for writers that chose this disk before the removal began.

@@ -175,11 +175,16 @@ export class Disks {
         other !== disk && isReadable && other.isReadable && other.volume.device === volume.device
       const isHome = disk === this.home
       return {
-        ...{ path: place.path, state: isHome ? 'ok' : state, why, isHome, isInUse: assigned.includes(disk) },
+        path: place.path,
+        state: isHome ? 'ok' : state,
+        why,
+        isHome,
+        isInUse: assigned.includes(disk),
         isRemoving: this.#registry.removing === place.tag,
         sizeBytes: this.recordOf(disk)?.sizeBytes,
         usedBytes: this.usedBytes(disk) + (isHome ? this.#deps.catalog.counts.inlineBytes : 0),
-        ...{ freeBytes, totalBytes },
+        freeBytes,
+        totalBytes,
         sharesWith: assigned.filter(isOnSameVolume).map((other) => other.place.path),
       }
     })

@@ -87,9 +87,15 @@ export class MemoryDiskHost implements DiskHost {
     const reads = { writes: false }
     const list = guarded(async (): Promise<FileName[][]> => await Array.fromAsync(files.list()), reads)
     return {
-      ...{ memory: files.memory, settle: files.settle.bind(files), isUnderway: files.isUnderway.bind(files) },
-      ...{ write: guarded(files.write), syncShards: guarded(files.syncShards), remove: guarded(files.remove) },
-      ...{ read: guarded(files.read, reads), sizeOf: guarded(files.sizeOf, reads), readInto: files.readInto },
+      memory: files.memory,
+      settle: files.settle.bind(files),
+      isUnderway: files.isUnderway.bind(files),
+      write: guarded(files.write),
+      syncShards: guarded(files.syncShards),
+      remove: guarded(files.remove),
+      read: guarded(files.read, reads),
+      sizeOf: guarded(files.sizeOf, reads),
+      readInto: files.readInto,
       quarantine: guarded(files.quarantine),
       clone: (from) => guarded(files.clone)(from).catch(useFallback),
       async *list() {

@@ -72,7 +72,8 @@ export function decodePack(pack: Uint8Array): (Packable & Place)[] {
   }
   try {
     while (at < pack.byteLength) {
-      const [key, bytes] = [field(), field()]
+      const key = field()
+      const bytes = field()
       blocks.push({ key, bytes, offset: at - bytes.byteLength, sizeBytes: bytes.byteLength })
     }
   } catch {

@@ -90,7 +90,8 @@ export class DirectoryMoves {
         samples.set(key, [...(samples.get(key) ?? []), { from, end: path.slice(from.length) }])
       }
     }
-    const [found, merged] = [new Map<string, string>(), new Map<string, string>()]
+    const found = new Map<string, string>()
+    const merged = new Map<string, string>()
     const targets = new Set<string>()
     const sources = new Set(samples.values().flatMap((some) => some.map(({ from }) => from)))
     for (const { path, item } of samples.size > 0 ? index.queuedWrites() : []) {
@@ -178,7 +179,8 @@ export class DirectoryMoves {
     const { from, to } = index.moving ?? {}
     if (from === undefined || to === undefined) return
     // If the target cannot be examined, a later scan finds the move as it would find the user's own.
-    const [top, now] = [index.get(from), await files.stat(root.at(to)).catch(() => undefined)]
+    const top = index.get(from)
+    const now = await files.stat(root.at(to)).catch(() => undefined)
     if (!top || now?.kind !== 'folder' || now.fingerprint !== top.stat.fingerprint)
       return await index.write([{ moving: undefined }])
     for (const parent of new Set([from, to].map(parentOf))) await files.sync(root.at(parent))
@@ -203,7 +205,8 @@ export class DirectoryMoves {
     const { index } = this.#deps
     const entryOf = (entry: IndexEntry): MovedEntry => {
       const newPath = to + entry.path.slice(from.length)
-      const [atSource, atTarget] = [index.wanted(entry.path), index.wanted(newPath)]
+      const atSource = index.wanted(entry.path)
+      const atTarget = index.wanted(newPath)
       // Equal items share one object, since their CIDs take most of the memory of a large move.
       const item = atTarget?.item && isSameItem(entry.item, atTarget.item) ? atTarget.item : entry.item
       return { entry: { ...entry, item }, newPath, atSource, atTarget }

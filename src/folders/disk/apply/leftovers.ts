@@ -120,7 +120,8 @@ export class Leftovers {
     const empty: string[] = []
     for (const each of await inspector.at(due.filter((path) => places.get(path) !== path))) {
       if (isInaccessible(each) || !each.now || !isUnversioned(each.entry, each.now)) continue
-      const [{ path }, to] = [each, places.get(each.path)]
+      const { path } = each
+      const to = places.get(each.path)
       const left = to === undefined ? [] : await this.#follow(path, to, makeDirectory)
       // Record the files that stay behind, so that they remain ignored. `screen` keeps them from being shared only
       // until another directory takes the leftover's path.
@@ -153,7 +154,8 @@ export class Leftovers {
     for (const each of await inspector.at(names.map((name) => pathIn(from, name)))) {
       if (isInaccessible(each) || !each.now || isTemporary(each.path) || isAsidePath(each.path)) continue
       const { path, entry, now, isMount } = each
-      const [target, isFolder] = [to + path.slice(from.length), now.kind === 'folder']
+      const target = to + path.slice(from.length)
+      const isFolder = now.kind === 'folder'
       if (entry) {
         if (isUnversioned(entry) && !this.#examined.get(path)?.length) this.#due.add(path)
       } else if (exclusions.ignores(target, isFolder)) {
@@ -178,7 +180,8 @@ export class Leftovers {
   /** Moves an ignored entry. False if `mayMove` refuses or the target exists. */
   async move(path: string, target: string, now: FileStat, makeDirectory: MakeDirectory): Promise<boolean> {
     const { files, root } = this.#deps
-    const [from, to] = [root.at(path), root.at(target)]
+    const from = root.at(path)
+    const to = root.at(target)
     if (!(await this.mayMove(path, target, now))) return false
     await makeDirectory(parentOf(target))
     return now.kind === 'folder'
@@ -188,7 +191,8 @@ export class Leftovers {
 
   async mayMove(path: string, target: string, { kind }: FileStat): Promise<boolean> {
     const { files, root, home, exclusions } = this.#deps
-    const [from, database] = [root.at(path), databaseOf(path)]
+    const from = root.at(path)
+    const database = databaseOf(path)
     if (!exclusions.selected.has(parentOf(target)) || `${home}${sep}`.startsWith(`${from}${sep}`)) return false
     if (kind === 'file') {
       // Do not move a journal, a database that has one, or a file in use. A database must stay with its journal, and
@@ -202,7 +206,8 @@ export class Leftovers {
   /** True if a file below a directory is in use or has a journal. */
   async #hasFileInUse(top: string): Promise<boolean> {
     const { files, root } = this.#deps
-    const [directories, found] = [[top], new Set<string>()]
+    const directories = [top]
+    const found = new Set<string>()
     for (const directory of directories) {
       const paths = (await files.list(root.at(directory))).names.map((name) => pathIn(directory, name))
       for (const [at, now] of (await files.statAll(paths.map((path) => root.at(path)))).entries()) {

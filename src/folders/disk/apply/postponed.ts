@@ -52,7 +52,8 @@ export class Postponed extends Map<string, Failure> {
   fail(path: string, error: unknown): void {
     // Ignore a path that left the queue during its write. It is never retried, so its failure would never be cleared.
     if (!this.#isWanted(path)) return
-    const [code, failures] = [codeOf(error), (this.get(path)?.failures ?? 0) + 1]
+    const code = codeOf(error)
+    const failures = (this.get(path)?.failures ?? 0) + 1
     // Retry a file in use more often, because no event reports that it has been closed.
     const mostMs = code === 'FILE_IN_USE' ? diskLimits.inUseMs : folderLimits.retryMostMs
     const untilMs = this.#clock.monotonicMs() + backOffMs(failures, { firstMs: diskLimits.retryFirstMs, mostMs })

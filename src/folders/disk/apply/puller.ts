@@ -156,7 +156,8 @@ export class Puller implements AsyncDisposable {
    */
   #replaces(change: IndexChange): boolean {
     if (!('wanted' in change)) return false
-    const [{ item }, old] = [change.wanted, this.#deps.index.get(change.wanted.path)?.item]
+    const { item } = change.wanted
+    const old = this.#deps.index.get(change.wanted.path)?.item
     return this.#deps.mode === 'both' && item?.type === 'file' && old?.type === 'file' && !old.cid.equals(item.cid)
   }
 
@@ -417,7 +418,8 @@ async function* withRemovals(
   all: AsyncIterable<Wanted>,
   options: Abortable,
 ): AsyncGenerator<Wanted> {
-  const [listed, breaks] = [new PathSet(), new Breaks(clock)]
+  const listed = new PathSet()
+  const breaks = new Breaks(clock)
   for await (const wanted of all) {
     yield wanted
     listed.add(wanted.path)

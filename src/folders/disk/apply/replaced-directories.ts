@@ -143,7 +143,8 @@ export class ReplacedDirectories {
     const { files, root, exclusions, leftovers, parents } = this.#deps
     const move = moves.get(path)
     if (!move || !exclusions.ignores(move.target, move.now.kind === 'folder')) return []
-    const [{ target, now }, back] = [move, moves.get(move.target)]
+    const { target, now } = move
+    const back = moves.get(move.target)
     if (back?.target !== path)
       return (await leftovers.move(path, target, now, (one) => parents.need(one))) ? [path] : []
     const mayExchange =

@@ -104,7 +104,8 @@ export class Steps {
   /** The index changes for an item that has just been placed. */
   placed({ wanted, temporary, volume }: Placement, now: FileStat, lost: readonly Loss[] = []): IndexChange[] {
     const { path, tag } = wanted
-    const [item, atMs] = [wanted.item!, this.#deps.clock.nowMs()]
+    const item = wanted.item!
+    const atMs = this.#deps.clock.nowMs()
     const losses = [...unappliedOf(item, now, volume), ...lost]
     // A program may already have changed the file. If its stat is not as written, the next scan reads it.
     const isSame =

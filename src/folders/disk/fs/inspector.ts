@@ -156,7 +156,8 @@ export class Inspector {
       const some = vacant.splice(-statsAtOnce)
       const stubs = await files.statAll(some.map((at) => root.at(stubOf(found[at]!.path))))
       for (const [position, at] of some.entries()) {
-        const [stub, { path }] = [stubs[position], found[at]!]
+        const stub = stubs[position]
+        const { path } = found[at]!
         if (stub instanceof Error || stub?.kind !== 'file') continue
         // Except on a Mac, ignore a stub that was received from another machine: potluck 0.4 shared stubs as ordinary
         // files. On a Mac, such a stub could also be iCloud's own.
@@ -308,7 +309,8 @@ export class Inspector {
   async #hasExactName(path: string, { foldsCase, unicode }: Capabilities, { names }: Call): Promise<boolean> {
     if (!foldsCase && unicode === 'distinct') return true
     const { files, root, spellings } = this.#deps
-    const [folder, name] = [parentOf(path), nameOf(path)]
+    const folder = parentOf(path)
+    const name = nameOf(path)
     // If the directory cannot be listed, trust `stat`.
     const listed =
       names.get(folder) ??

@@ -111,7 +111,8 @@ export class Root {
    */
   async #hasIndexed(top: string, { byName, looksSame }: { byName: boolean; looksSame: boolean }): Promise<boolean> {
     const folders = [top]
-    let [examined, missing] = [0, 0]
+    let examined = 0
+    let missing = 0
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop())
       for (const { path, stat, isMount } of this.#index.in(folder)) {
         if (++examined > examinedMax) return false

@@ -73,7 +73,8 @@ export class TreeCopy {
     const written: string[] = []
     for (const name of names) {
       signal?.throwIfAborted()
-      const [source, target] = [join(from, name), join(to, name)]
+      const source = join(from, name)
+      const target = join(to, name)
       const stats = await describe(source)
       if (!stats || !(stats.isFile() || stats.isDirectory() || stats.isSymbolicLink())) continue
       if (await this.#copy(source, target, stats)) {

@@ -211,7 +211,8 @@ function unsentOf({ mode, nlink }: Described): Loss[] {
 }
 
 function directoryFingerprint(stats: Described): string {
-  const [{ birthtimeMs, dev }, ino] = [stats, Number(stats.ino)]
+  const { birthtimeMs, dev } = stats
+  const ino = Number(stats.ino)
   if (hasBirthTime(stats)) return `${ino} ${birthtimeMs}`
   // The root of every memory card has inode 1, so that inode identifies nothing and gives an empty fingerprint.
   return ino === 1 ? '' : `${ino} on ${dev}`
@@ -251,7 +252,8 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     open: openFile,
     hasExtendedAttributes: (path) => onDisk(path, () => hasExtendedAttributes(path)),
     inherit: (from, to) => onDisk(from, () => inheritAttributes(from, to)),
-    ...{ note: readNote, setNote: writeNote },
+    note: readNote,
+    setNote: writeNote,
     async stat(path) {
       const stats = await describe(path)
       return stats && (lacksBlocks(stats) ? await withPlaceholder(path, stats, stat(stats)) : stat(stats))

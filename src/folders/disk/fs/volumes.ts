@@ -31,7 +31,8 @@ export class Volumes {
   /** The capabilities at the root or a mount point. A disk that was full or read-only is probed again periodically. */
   async at(path: string, { device }: FileStat): Promise<Capabilities> {
     const { files, root, mode, clock } = this.#deps
-    const [cached, atMs] = [this.#mounted.get(path), clock.monotonicMs()]
+    const cached = this.#mounted.get(path)
+    const atMs = clock.monotonicMs()
     if (cached?.device === device && (cached.capabilities.probed || atMs - cached.atMs < diskLimits.watchAgainMs))
       return cached.capabilities
     const capabilities = await files.capabilities(root.at(path), { mayWrite: mode !== 'send' })

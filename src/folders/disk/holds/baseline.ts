@@ -78,7 +78,8 @@ export class Baseline {
     await turns.run(async () => {
       if (!this.#pending) return
       await this.#deps.root.require()
-      const [closed, relocation] = [closedIndex(table, shared.folderId), relocationOf(table, id)]
+      const closed = closedIndex(table, shared.folderId)
+      const relocation = relocationOf(table, id)
       const hasSameFingerprint =
         Boolean(closed.opening?.fingerprint) && closed.opening?.fingerprint === index.opening?.fingerprint
       const isSameRoot = hasSameFingerprint || relocation?.way === 'copy' || relocation?.way === 'rename'

@@ -79,7 +79,9 @@ export class HeldFiles {
 
   #accepted(path: string): IndexChange[] {
     const { index } = this.#deps
-    const [hold, entry, wanted] = [this.get(path), index.get(path), index.wanted(path)]
+    const hold = this.get(path)
+    const entry = index.get(path)
+    const wanted = index.wanted(path)
     if (!hold) return []
     const ended: IndexChange[] = [{ released: path }, { done: path }]
     const { item, tag } = wanted ?? entry ?? {}

@@ -292,7 +292,8 @@ export class FileIndex {
   #operations(change: IndexChange): TableOperation[] {
     if ('entry' in change) {
       const { entry } = change
-      const [value, key] = [entryRows.encode(entry), unstoredKey(entry)]
+      const value = entryRows.encode(entry)
+      const key = unstoredKey(entry)
       return [{ put: this.#entryKey(entry.path), value }, ...(key ? this.#set(key, value) : [])]
     }
     if ('forget' in change) return [{ delete: this.#entryKey(change.forget) }]

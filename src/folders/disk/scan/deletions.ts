@@ -112,7 +112,8 @@ export class Deletions {
       if (this.#early.length < diskLimits.originsKept) this.#early.push(...deleted)
       return edited
     }
-    const [waiting, paths] = [new Set(deleted.map(pathOf)), new Set(edited.map(({ inspected }) => inspected.path))]
+    const waiting = new Set(deleted.map(pathOf))
+    const paths = new Set(edited.map(({ inspected }) => inspected.path))
     const needed = isReplaced ? [...this.#delayed].filter((path) => !paths.has(path) && isReplaced(path)) : []
     for (const path of waiting) this.#delayed.add(path)
     const earlier = (await this.#deps.inspector.at(needed)).flatMap((inspected) =>
@@ -146,7 +147,9 @@ export class Deletions {
    */
   async takeBack(): Promise<void> {
     const { index, root, state, clock } = this.#deps
-    const [early, pace, nowMs] = [this.#early, this.#pace, clock.monotonicMs()]
+    const early = this.#early
+    const pace = this.#pace
+    const nowMs = clock.monotonicMs()
     this.#reset()
     const entries = [...new Map(early.map((entry) => [entry.path, entry])).values()].filter(
       ({ path, tag }) => tag !== undefined && !index.get(path) && !index.wanted(path),

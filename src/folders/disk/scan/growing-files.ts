@@ -24,7 +24,8 @@ export class GrowingFiles {
       return this.#largeWaits(path, now.changedMs, nowMs)
     const wasGrowing = this.#paths.delete(path)
     if (entry?.stat.kind !== 'file' || now?.kind !== 'file' || now.sizeBytes <= entry.stat.sizeBytes) return false
-    const [restedMs, grewForMs] = [nowMs - now.changedMs, now.changedMs - (entry.stat.changedMs || entry.stat.mtimeMs)]
+    const restedMs = nowMs - now.changedMs
+    const grewForMs = now.changedMs - (entry.stat.changedMs || entry.stat.mtimeMs)
     const mostMs = wasGrowing ? diskLimits.growingMs : diskLimits.restMs
     // Use the absolute difference, since the disk's clock may be ahead of this machine's.
     const waits = Math.abs(restedMs) < diskLimits.restMs && grewForMs >= 0 && grewForMs < mostMs

@@ -50,7 +50,8 @@ export class LateMoves {
   link(edited: readonly Read[], edits: readonly Edit[]): LateMove[] {
     const atMs = this.#deps.clock.monotonicMs()
     const linked = new Map(edits.flatMap(({ path, from }) => (from ? [[from.path, path]] : [])))
-    const [fresh, gone] = [new Map<string, Edit>(), [] as Inspected[]]
+    const fresh = new Map<string, Edit>()
+    const gone = [] as Inspected[]
     for (const [at, { inspected, item }] of edited.entries()) {
       const { path, entry, now } = inspected
       if (!item && entry?.tag !== undefined) gone.push(inspected)
@@ -64,7 +65,8 @@ export class LateMoves {
     }
     if (fresh.size + gone.length > 0) this.#changedMs = atMs
     if (this.#added.size === 0 || gone.length === 0) return []
-    const [moves, taken] = [[] as LateMove[], new Set(edits.map(({ path }) => path))]
+    const moves = [] as LateMove[]
+    const taken = new Set(edits.map(({ path }) => path))
     const copied = this.#inCopiedDirectories(gone, linked)
     for (const inspected of gone.sort((a, b) => b.path.length - a.path.length)) {
       const old = inspected.entry!
@@ -155,7 +157,8 @@ const namesakesMax = 32
 
 /** The number of names that two paths have in common at their ends. */
 function commonEnd(a: string, b: string): number {
-  const [left, right] = [a.split('/'), b.split('/')]
+  const left = a.split('/')
+  const right = b.split('/')
   let count = 0
   while (left.length > 0 && left.pop() === right.pop()) count++
   return count

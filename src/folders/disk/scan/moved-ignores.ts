@@ -119,7 +119,8 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
   const { moved } = keeper
   if (!moved.mayApply || renamed.size === 0) return false
   const directories = await directoriesOf(deps, renamed)
-  const [found, vacated] = [[] as MovedPath[], new Set<string>()]
+  const found = [] as MovedPath[]
+  const vacated = new Set<string>()
   for (const [to, from] of directories) {
     const names = await namesIn(deps, to)
     if (!names) {
@@ -134,7 +135,8 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
       (name) => !renamed.has(pathIn(to, name)) && index.get(pathIn(from, name))?.item.type !== 'file',
     )
     for (const [at, now] of (await files.statAll(others.map((name) => root.at(pathIn(to, name))))).entries()) {
-      const [old, path] = [pathIn(from, others[at]!), pathIn(to, others[at]!)]
+      const old = pathIn(from, others[at]!)
+      const path = pathIn(to, others[at]!)
       const isFolder = mayBeDirectory(now)
       if (moved.has(old) && !(await root.has(old))) vacated.add(old)
       const kept = moved.after(old, path, isFolder)
@@ -158,7 +160,8 @@ async function namesIn({ files, root, spellings }: TreeDeps, directory: string):
 
 /** Maps renamed directories' new paths to their old ones. Without stable inodes, only their files reveal the move. */
 async function directoriesOf({ files, index, root }: Deps, renamed: Renamed): Promise<Map<string, string>> {
-  const [directories, parents] = [new Map<string, string>(), new Map<string, string>()]
+  const directories = new Map<string, string>()
+  const parents = new Map<string, string>()
   for (const [path, { entry }] of renamed) {
     if (entry.item.type === 'folder') directories.set(path, entry.path)
     if (nameOf(path) === nameOf(entry.path)) parents.set(parentOf(path), parentOf(entry.path))

@@ -57,7 +57,8 @@ export async function readChanged(
   const { changed, busy } = await withoutTransactions(deps, all)
   await using lanes = new Lanes(limits.filesInFlightMax, { signal })
   const options = { profile: defaultProfile, signal: lanes.signal }
-  const [locating, copying] = [new AddRun(deps.storage.writerFor(writer), options), new AddRun(writer, options)]
+  const locating = new AddRun(deps.storage.writerFor(writer), options)
+  const copying = new AddRun(writer, options)
   const small = await addSmall(deps, locating, changed)
   const readOne = async (inspected: Inspected, now: FileStat): Promise<void> => {
     const { path } = inspected

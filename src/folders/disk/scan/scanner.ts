@@ -425,7 +425,8 @@ export class Scanner {
       const before = item?.type !== 'folder' && this.#isSharedParent(inspected) ? undefined : inspected.entry?.tag
       const isCopy = !old && isOwnConflictCopy(inspected, this.#deps.writer)
       const copyOfMs = isCopy ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
-      const [{ path, entry }, from] = [inspected, old && { path: old.path, tag: old.tag! }]
+      const { path, entry } = inspected
+      const from = old && { path: old.path, tag: old.tag! }
       const within = entry ? undefined : enclosing(path)
       return { path, before, now: item, copyOfMs, from, within, isDistinct: replaced.has(path) }
     })

@@ -162,8 +162,11 @@ export class ScanScheduler {
   /** Returns the function that a pass calls between its steps to handle watched changes. */
   #wayMaker(signal: AbortSignal): () => Promise<void> {
     const { clock, scanner, damage, onChecked } = this.#deps
-    const [beganMs, restarts, reported] = [clock.monotonicMs(), this.#restarts, scanner.reported]
-    let [checkedAtMs, busyCheckedAtMs] = [beganMs, beganMs]
+    const beganMs = clock.monotonicMs()
+    const restarts = this.#restarts
+    const reported = scanner.reported
+    let checkedAtMs = beganMs
+    let busyCheckedAtMs = beganMs
     return async () => {
       signal.throwIfAborted()
       const nowMs = clock.monotonicMs()

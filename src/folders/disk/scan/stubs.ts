@@ -166,7 +166,9 @@ export class Stubs {
   /** The new entry of a path that is queued for removal, if the same item is queued where its stub is. */
   #movedEntry(from: string, places: ReadonlyMap<Stub['inode'], string>): IndexEntry | undefined {
     const { index } = this.#deps
-    const [entry, removal, inode] = [index.get(from), index.wanted(from), this.#indexed.get(from)]
+    const entry = index.get(from)
+    const removal = index.wanted(from)
+    const inode = this.#indexed.get(from)
     if (!entry || !removal || removal.item || !places.has(inode)) return undefined
     // The contents of a package share its stub.
     let evicted = from

@@ -182,7 +182,8 @@ export class Walk {
     await this.#options.makeWay?.()
     const stats = await files.statAll(some.map(({ path }) => root.at(path)))
     for (const [at, each] of some.entries()) {
-      const [{ path }, now] = [each, stats[at]]
+      const { path } = each
+      const now = stats[at]
       const entry = each.item && each
       if (databaseOf(path) !== undefined) yield* this.#databaseOf(path)
       if (evictedBy(path)) await this.#deps.stubs.note(path, now)

@@ -18,7 +18,8 @@ import { Selection, type Subpaths } from './selection.ts'
 /** Records the selection that a disk is opened with, before anything else uses its index. */
 export async function recordSelection(index: FileIndex, only: Subpaths): Promise<void> {
   const stored = index.selection
-  const [selected, tracked] = [new Selection(only), new Selection(index.opening ? stored.tracked : only)]
+  const selected = new Selection(only)
+  const tracked = new Selection(index.opening ? stored.tracked : only)
   if (stored.hasUntrackedRows) await forgetUntracked(index, tracked)
   const isChanged = JSON.stringify(stored.only) !== JSON.stringify(only)
   const selection = { only, tracked: tracked.union(selected).subpaths, hasUntrackedRows: false }
@@ -100,7 +101,8 @@ export class Deselection {
     const { clock } = this.#deps
     const beganMs = clock.monotonicMs()
     if (beganMs - this.#countedAtMs < 100 * this.#countMs) return
-    const [sum, breaks] = [{ files: 0, bytes: 0 }, new Breaks(clock)]
+    const sum = { files: 0, bytes: 0 }
+    const breaks = new Breaks(clock)
     for (const { stat } of this.#files()) {
       await breaks.due({ signal })
       sum.files++

@@ -71,7 +71,8 @@ export class StoredJournals {
     }
     const arriving = new Set(edited.flatMap(({ inspected, item }) => (item ? [inspected.path] : [])))
     for (const identity of identities) {
-      const [from, to] = [this.#departed.get(identity), this.#arrived.get(identity)]
+      const from = this.#departed.get(identity)
+      const to = this.#arrived.get(identity)
       if (!from || to === undefined || to === from.path || !(arriving.has(to) || this.#deps.index.get(to))) continue
       edits.push(...(await this.#renamed(from, to)))
       this.#departed.delete(identity)

@@ -26,11 +26,13 @@ export function isWalHeader(header: Uint8Array): boolean {
 export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array): Promise<WalIndex | undefined> {
   if (header.byteLength < walHeaderBytes || !isWalHeader(header)) return undefined
   const head = viewOf(header)
-  const [isLittle, pageBytes] = [head.getUint32(0) % 2 === 0, head.getUint32(8)]
+  const isLittle = head.getUint32(0) % 2 === 0
+  const pageBytes = head.getUint32(8)
   let sum = checksum([0, 0], header.subarray(0, 24), isLittle)
   const isPageSize = pageBytes >= 512 && pageBytes <= 65_536 && Number.isInteger(Math.log2(pageBytes))
   if (!isPageSize || !isAt(head, 24, sum)) return undefined
-  const [offsets, uncommitted] = [new Map<number, number>(), new Map<number, number>()]
+  const offsets = new Map<number, number>()
+  const uncommitted = new Map<number, number>()
   let pages = 0
   for await (const { frame, offset } of framesOf(wal, frameHeaderBytes + pageBytes)) {
     const view = viewOf(frame)

@@ -176,7 +176,8 @@ export class Twins {
   /** Looks up paths and their parents, one level at a time. ASCII paths have no twins, and are not looked up. */
   async #groupsOf(paths: readonly string[]): Promise<TwinSets> {
     const { state, spellings } = this.#deps
-    const [needed, found] = [new Set<string>(), new Map<string, TwinSet>()]
+    const needed = new Set<string>()
+    const found = new Map<string, TwinSet>()
     const twinSets: TwinSets = (path) => found.get(path) ?? { local: path, twins: [], stored: [path] }
     const candidatesOf = (path: string): string[] => {
       const { local, stored } = twinSets(parentOf(path))

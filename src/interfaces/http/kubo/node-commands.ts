@@ -147,7 +147,8 @@ function ownName({ deps, options }: Call): string {
 async function publish(call: Call): Promise<object> {
   const { deps, options, args, signal } = call
   const { self } = deps.needOnline().host.network
-  const [name, path] = [ownName(call), args[0]!]
+  const name = ownName(call)
+  const path = args[0]!
   options.only('key', 'self', self, formatIpnsName(self))
   options.onlyFlag('v1compat', true)
   if ((options.durationMs('ttl') ?? times.ipnsTtlMs) !== times.ipnsTtlMs) throw invalid('option "ttl" supports only 5m')

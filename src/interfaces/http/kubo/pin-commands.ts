@@ -48,7 +48,8 @@ export const pinCommands: Record<string, Command> = {
     options: 'type|t stream|s names name|n quiet|q paths',
     async *many(call) {
       const { options } = call
-      const [part, isStream] = [options.text('name') ?? '', options.flag('stream')]
+      const part = options.text('name') ?? ''
+      const isStream = options.flag('stream')
       const showsNames = options.flag('names') || part !== ''
       const keys: Record<string, object> = {}
       for await (const { cid, label = '' } of listed(call)) {

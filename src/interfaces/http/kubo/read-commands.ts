@@ -28,7 +28,8 @@ export const readCommands: Record<string, Command> = {
     options: 'archive|a compress|C compression-level|l output|o progress|p',
     bytes(call) {
       const { options, args } = call
-      const [isArchive, level] = [options.flag('archive'), options.integer('compression-level', -1, 9) ?? -1]
+      const isArchive = options.flag('archive')
+      const level = options.integer('compression-level', -1, 9) ?? -1
       if (!options.flag('compress')) return { bytes: tarAt(call, args[0]!), type: 'application/x-tar' }
       const source = Readable.from((isArchive ? tarAt : fileAt)(call, args[0]!), { objectMode: false })
       return { bytes: pipeline(source, createGzip({ level }), () => {}), type: 'application/gzip' }

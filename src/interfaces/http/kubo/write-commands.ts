@@ -62,7 +62,8 @@ export const writeCommands: Record<string, Command> = {
     options: 'cid-codec format|f mhtype mhlen pin allow-big-block version',
     async *many(call) {
       const { options } = call
-      const [hashCode, format] = [hashOf(options, 'mhtype'), options.text('format')]
+      const hashCode = hashOf(options, 'mhtype')
+      const format = options.text('format')
       options.only('mhlen', '-1')
       if (format !== undefined) options.only('cid-codec', 'raw')
       const table = format === undefined ? codecsByName : { ...codecsByName, ...formats }
@@ -89,7 +90,8 @@ export const writeCommands: Record<string, Command> = {
     async *many(call) {
       const { options } = call
       options.onlyFlag('fast-provide-wait', false)
-      const [pins, showsStats] = [options.flag('pin-roots') ?? true, options.flag('stats')]
+      const pins = options.flag('pin-roots') ?? true
+      const showsStats = options.flag('stats')
       const { roots, blocks, sizeBytes } = await importCars(
         call,
         mapParts(call, async ({ content }) => content),
@@ -114,10 +116,12 @@ async function* add(call: Call): AsyncGenerator<object> {
   const { options } = call
   for (const name of ['nocopy', 'fscache', 'fast-provide-wait']) options.onlyFlag(name, false)
   const rules = attributeRulesOf(options)
-  const [onlyHash, pin] = [options.flag('only-hash') ?? false, options.flag('pin') ?? true]
+  const onlyHash = options.flag('only-hash') ?? false
+  const pin = options.flag('pin') ?? true
   const label = options.text('pin-name')
   if (label !== undefined && (onlyHash || !pin)) throw invalid('pin-name option requires pin to be set')
-  const [isSilent, showsProgress] = [options.flag('silent'), options.flag('progress')]
+  const isSilent = options.flag('silent')
+  const showsProgress = options.flag('progress')
   const results: { Name: string; Hash: string; Size: string }[] = []
   const onAdded = ({ path, cid, tsize }: Added): void => {
     if (!isSilent) results.push({ Name: path, Hash: cid.toString(), Size: `${tsize}` })
@@ -140,7 +144,8 @@ async function* add(call: Call): AsyncGenerator<object> {
 }
 
 async function* withProgress(call: Call, { path, content }: Uploaded & { type: 'file' }): AsyncGenerator<Uint8Array> {
-  let [doneBytes, shownBytes] = [0, 0]
+  let doneBytes = 0
+  let shownBytes = 0
   for await (const piece of content) {
     yield piece
     doneBytes += piece.byteLength

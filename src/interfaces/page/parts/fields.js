@@ -11,7 +11,12 @@ import { useId } from 'preact/hooks'
 export function Field({ label, hint, value, onChange, isLong, ...rest }) {
   const id = useId()
   const input = {
-    ...{ id, value, spellcheck: false, autocapitalize: 'off', autocomplete: 'off', ...rest },
+    id,
+    value,
+    spellcheck: false,
+    autocapitalize: 'off',
+    autocomplete: 'off',
+    ...rest,
     'aria-describedby': hint && `${id}-hint`,
     onInput: (/** @type {InputChange} */ { target }) => onChange(target.value),
   }

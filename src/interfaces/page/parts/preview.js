@@ -35,7 +35,9 @@ function useFailure() {
 
 function Media({ file }) {
   const [isBroken, setBroken] = useFailure()
-  const [kind, src, fail] = [kindOf(file.name), addressOf(file), () => setBroken(true)]
+  const kind = kindOf(file.name)
+  const src = addressOf(file)
+  const fail = () => setBroken(true)
   if (isBroken) return html`<${Nothing} icon=${kind} text="The browser cannot show this file." />`
   if (kind === 'file') return html`<${Nothing} icon=${kind} text="There is no preview for this kind of file." />`
   if (kind === 'image') return html`<img class="preview" src=${src} alt=${file.name} onError=${fail} />`

@@ -14,7 +14,8 @@ export function useSwipe(onSwipe) {
   /** @param {TouchEvent} event */
   const distanceOf = ({ changedTouches: [touch] }) => {
     if (!start.current || !touch) return 0
-    const [x, y] = [touch.clientX - start.current.x, touch.clientY - start.current.y]
+    const x = touch.clientX - start.current.x
+    const y = touch.clientY - start.current.y
     return Math.abs(x) > 2 * Math.abs(y) ? x : 0
   }
   /** @type {(event: TouchEvent, distance: number) => void} */

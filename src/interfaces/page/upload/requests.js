@@ -42,7 +42,8 @@ export async function transfer(upload, context) {
   const cid = upload.cid ?? (await fileCid(file, { signal }).catch(throwUnreadable))
   upload.cid = cid
   const claim = { name, file: path, cid, size: file.size }
-  let [furthest, vainWrites] = [0, 0]
+  let furthest = 0
+  let vainWrites = 0
   await withRetries(context, async (attempts) => {
     const { offset: start } = await post('check', JSON.stringify(claim), { signal, attempts })
     onConnection(true)

@@ -196,7 +196,8 @@ const Missing = ({ name }) => html`
  * and `capture`: with those, phones convert more photos and offer only pickers that remove the location.
  */
 function AddFiles({ add }) {
-  const [files, folder] = [useRef(), useRef()]
+  const files = useRef()
+  const folder = useRef()
   const chosen = ({ target }) => {
     add(chosenFiles(target.files))
     target.value = ''

@@ -58,7 +58,8 @@ function Questions({ onInvited }) {
 
 /** @param {Invited} props */
 function Invite({ line, note, warning, folders = [], withoutRendezvous = [] }) {
-  const [joined, names] = [useNewMembers(), useNames()]
+  const joined = useNewMembers()
+  const names = useNames()
   if (joined.length > 0)
     return html`
       <p role="status"><strong>${joined.join(', ')} has joined.</strong> After a fire, only a recovery kit opens the copies there.</p>

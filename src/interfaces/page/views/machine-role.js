@@ -11,7 +11,8 @@ import { ask } from '../peer.js'
 
 /** @param {{ member: import('../../../api/cluster.ts').MemberInfo, onClose: () => void }} props */
 export function RoleDialog({ member, onClose }) {
-  const [before, name] = [member.role ?? 'admin', nameOf(member)]
+  const before = member.role ?? 'admin'
+  const name = nameOf(member)
   const [role, setRole] = useState(before)
   const { hasRoles } = useRole()
   const save = async () => {

@@ -11,7 +11,8 @@ import { Machine, usageDuring, waitFor } from './machine.ts'
 import { type Measurement, type RowOptions, setUpMs, writeTree } from './rows.ts'
 
 /** The file size and the path depth at scale 100. */
-const [largeBytes, levelsMax] = [40 * 1024 * 1024, 400]
+const largeBytes = 40 * 1024 * 1024
+const levelsMax = 400
 /** Measuring continues for this long, to include follow-up work such as scans and replication. */
 const afterMs = 3_000
 

@@ -12,7 +12,9 @@ import type { Bucket } from '../../../peer/buckets/objects.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { setUpMs } from './rows.ts'
 
-const [name, sizeBytes, batchSize] = ['locked', 4_096, 10_000]
+const name = 'locked'
+const sizeBytes = 4_096
+const batchSize = 10_000
 const grant = { id: '', name, secret: '', isReadOnly: false, folders: undefined }
 const defaultRetention = { mode: 'COMPLIANCE', unit: 'Days', count: 30 } as const
 

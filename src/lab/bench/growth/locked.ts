@@ -7,7 +7,8 @@ import { untilIdle } from './edit.ts'
 import { Machine, type Usage, usageDuring } from './machine.ts'
 import type { Measurement, RowOptions } from './rows.ts'
 
-const [seriesLength, afterMs] = [100, 3_000]
+const seriesLength = 100
+const afterMs = 3_000
 const costs = [
   ['sent', 'kB', ({ sentBytes }: Usage): number => sentBytes / 1e3],
   ['written to files', 'kB', ({ writtenBytes }: Usage): number => writtenBytes / 1e3],

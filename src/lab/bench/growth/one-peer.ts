@@ -24,7 +24,8 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
   say('restarting')
   const file = pathOf(files - 1)
   const path = join(directory, 'folder', file)
-  const [startedMs, startedAtMs] = [systemClock.monotonicMs(), systemClock.nowMs()]
+  const startedMs = systemClock.monotonicMs()
+  const startedAtMs = systemClock.nowMs()
   const seconds = () => (systemClock.monotonicMs() - startedMs) / 1_000
   using machine = new Machine(signal)
   await machine.ask({ do: 'start', home: join(directory, 'home') })

@@ -19,7 +19,8 @@ export async function startKubo(command: string, directory: string, source: stri
     await until('Kubo is running', async () => (await readFile(join(env.IPFS_PATH, 'api'))).length > 0)
     return ipfs
   }
-  const [server, fetcher] = [await start('server'), await start('fetcher')]
+  const server = await start('server')
+  const fetcher = await start('fetcher')
   const cid = await server('add', '-r', '-Q', '--cid-version=1', source)
   const [address = ''] = (await server('id', '-f', '<addrs>')).split('\n')
   await fetcher('swarm', 'connect', address)

@@ -34,10 +34,8 @@ export async function startPair(
   directory: string,
   scope: AsyncDisposableStack,
 ): Promise<readonly [server: Node, fetcher: Node]> {
-  const [server, fetcher] = [
-    await startNode(command, join(directory, 'server'), scope),
-    await startNode(command, join(directory, 'fetcher'), scope),
-  ]
+  const server = await startNode(command, join(directory, 'server'), scope)
+  const fetcher = await startNode(command, join(directory, 'fetcher'), scope)
   for (const [node, other] of [
     [server, fetcher],
     [fetcher, server],
@@ -109,7 +107,8 @@ async function startNode(command: string, home: string, scope: AsyncDisposableSt
   // Version 2 makes no default folder, and refuses the flag.
   const flags = (await syncthingName(command)).startsWith('Syncthing 1.') ? ['--no-default-folder'] : []
   await run(command, ['generate', `--home=${home}`, ...flags])
-  const [port, apiPort] = [await freePort(), await freePort()]
+  const port = await freePort()
+  const apiPort = await freePort()
   const address = `tcp://127.0.0.1:${port}`
   const path = join(home, 'config.xml')
   // Configure Syncthing before the first start, because by default it contacts discovery servers on the internet at

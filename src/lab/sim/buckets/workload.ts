@@ -42,7 +42,9 @@ export class BucketWorkload implements Workload {
     const { random, storage } = this.#stage
     const servers = awake.filter((peer) => !storage.has(peer))
     if (servers.length === 0) return
-    const [roll, key, peer] = [random.unit(), pick(random, keys), pick(random, servers)]
+    const roll = random.unit()
+    const key = pick(random, keys)
+    const peer = pick(random, servers)
     const found = this.#known.get(key) ?? absent
     if (roll < 0.45) for (const one of [peer, pick(random, servers)]) void this.#write(one, { key, found })
     else if (roll < 0.75) void this.#write(peer, { key })

@@ -110,15 +110,18 @@ interface Scale {
 /** Maps values to coordinates between `start` and `end`, with round numbers as bounds and ticks. */
 export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [number, number]): Scale {
   const known = [...values, axis.from, axis.to].filter((value) => value !== undefined)
-  const [low, high] = [Math.min(...known), Math.max(...known)]
+  const low = Math.min(...known)
+  const high = Math.max(...known)
   if (axis.isLogarithmic) {
-    const [from, to] = [Math.floor(Math.log10(low) + 0.05), Math.max(Math.ceil(Math.log10(high) - 1e-9), 1)]
+    const from = Math.floor(Math.log10(low) + 0.05)
+    const to = Math.max(Math.ceil(Math.log10(high) - 1e-9), 1)
     const step = Math.ceil((to - from) / 8)
     const ticks = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => 10 ** (from + index * step))
     return { at: (value) => start + ((Math.log10(value) - from) / (to - from)) * (end - start), ticks }
   }
   const step = roundStep((high - low) / 5 || 1)
-  const [from, to] = [Math.floor(low / step) * step, Math.ceil(high / step - 1e-9) * step || step]
+  const from = Math.floor(low / step) * step
+  const to = Math.ceil(high / step - 1e-9) * step || step
   const ticks = Array.from({ length: Math.round((to - from) / step) + 1 }, (_, index) => from + index * step)
   return { at: (value) => start + ((value - from) / (to - from)) * (end - start), ticks }
 }

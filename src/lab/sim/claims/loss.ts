@@ -121,7 +121,8 @@ export async function restore(
   isInTrash: boolean,
   holder?: Peer,
 ): Promise<void> {
-  const [paper, { kits, folders }] = [papers.at(-1), programOf(fresh).peer]
+  const paper = papers.at(-1)
+  const { kits, folders } = programOf(fresh).peer
   if (!paper) throw new Error('no recovery kit or recovery key was printed')
   if (paper.kind === 'key')
     return void (await folders.recover(paper.key, folder.root, { from: (holder ?? friend).machine.address }))

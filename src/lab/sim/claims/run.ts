@@ -130,7 +130,8 @@ export class ClaimsRun {
     await cluster.time.run(60_000, () => this.#claims.isIdle)
     const able = users.awake().filter((peer) => programOf(peer).folderOf(folder))
     if (able.length === 0 || !this.#claims.isIdle) return false
-    const [peer, first] = [pick(random, able), Math.floor(random.unit() * claimKinds.length)]
+    const peer = pick(random, able)
+    const first = Math.floor(random.unit() * claimKinds.length)
     for (const kind of [...claimKinds.slice(first), ...claimKinds.slice(0, first)]) {
       if (!users.awake().includes(peer) || !(await this.#runUntilDone(isClaimed(this.#claims, peer, kind)))) continue
       if (!peer.run?.program) return false
@@ -143,7 +144,8 @@ export class ClaimsRun {
   /** Follows the advice of `status`. False if a finding remains, for example because content is permanently lost. */
   async #followAdvice(): Promise<boolean> {
     const { cluster, judged } = this.#world
-    const [followed, { laptop, features }] = [new Map<string, number>(), this.#claims]
+    const followed = new Map<string, number>()
+    const { laptop, features } = this.#claims
     for (;;) {
       await cluster.time.run(calmMs)
       this.#claims.observe(cluster.running())

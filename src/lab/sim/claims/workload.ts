@@ -196,7 +196,8 @@ export class ClaimsWorkload implements Workload {
   }
 
   async #snapshot(peer: Peer, feature: 'snapshots' | 'locks'): Promise<void> {
-    const [label, files] = [`s${++this.#count}`, this.expected([peer])]
+    const label = `s${++this.#count}`
+    const files = this.expected([peer])
     const lockMs = feature === 'locks' ? Math.round(peer.run!.clock.nowMs()) + 40 * dayMs : undefined
     const isDone = await this.stage.users.call(
       peer,

@@ -69,7 +69,8 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
  * before the conversion, but no later ones.
  */
 export function searchPlaintext({ stage, writes, messages }: ConversionWorkload, judged: Judged): void {
-  const [all, later] = [new Needles<string>(), new Needles<string>()]
+  const all = new Needles<string>()
+  const later = new Needles<string>()
   all.add(mark, 'a name or content')
   for (const { name, text, block, isPrivate } of writes)
     for (const needles of isPrivate ? [all, later] : [all]) {

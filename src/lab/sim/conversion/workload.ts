@@ -46,7 +46,8 @@ export class ConversionWorkload implements Workload {
 
   async prepare(first: Peer): Promise<void> {
     const { cluster, random } = this.stage
-    const [program, others] = [programOf(first), cluster.peers.slice(1)]
+    const program = programOf(first)
+    const others = cluster.peers.slice(1)
     if (this.#options.storageMachines > 0) {
       for (const { peer } of others) if (random.unit() < 0.7) await program.peer.role(peer, 'member')
       await addStorageMachines(this.stage, first, this.#options.storageMachines)
@@ -96,7 +97,8 @@ export class ConversionWorkload implements Workload {
     const { random, users, history } = this.stage
     const { role, disk } = this.machines.get(peer.name)
     const open = peer.run?.clock.asleep ? undefined : peer.run?.program?.folderOf(converted)
-    const [name, roll] = [`s${this.writes.length + 1}`, random.unit()]
+    const name = `s${this.writes.length + 1}`
+    const roll = random.unit()
     const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!open || random.unit() < 0.85)
     if (role === 'holder' || !(isOnDisk || open)) return
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.

@@ -92,7 +92,8 @@ export class UserActions {
   }
 
   #open({ files, root }: UserDisk, path: string): string | false {
-    const [place, forMs] = [`${root}/${path}`, Math.round(this.#random.unit() * openMsMax)]
+    const place = `${root}/${path}`
+    const forMs = Math.round(this.#random.unit() * openMsMax)
     if (files.nodeAt(place)?.kind !== 'file') return false
     files.openFiles.add(place)
     this.#time.schedule(forMs, () => files.openFiles.delete(place))

@@ -26,8 +26,10 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
     return
   const owed = new Set(members.flatMap(({ name }) => [...machines.get(name).disk.owed]))
   for (const peer of members) {
-    const [{ name }, program] = [peer, programOf(peer)]
-    const [folder, { disk }] = [program.folderOf(machines.folder)!, machines.get(name)]
+    const { name } = peer
+    const program = programOf(peer)
+    const folder = program.folderOf(machines.folder)!
+    const { disk } = machines.get(name)
     judged.check(
       same,
       folder.state.done === folder.state.root,
@@ -62,7 +64,8 @@ export async function differencesOf(
   user: UserDisk,
   lost: ReadonlySet<string> = new Set(),
 ): Promise<string[]> {
-  const [{ missing, why }, { tree, files }] = [disk.status(), user]
+  const { missing, why } = disk.status()
+  const { tree, files } = user
   const [sentences, extra]: [string[], Set<string>] = [[], new Set(tree.keys())]
   const all = await Array.fromAsync(wantedBetween(state.nodes, undefined, state.state.top))
   const isThere = ({ path, item }: Wanted): boolean =>

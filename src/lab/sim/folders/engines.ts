@@ -80,7 +80,8 @@ export class Engines {
 
   /** Merges the state of `from` into `into`. Does nothing unless both are running. */
   async merge(into: EngineMachine, from: EngineMachine): Promise<void> {
-    const [state, other] = [into.folder?.state, from.folder?.state.cid]
+    const state = into.folder?.state
+    const other = from.folder?.state.cid
     if (state && other && !other.equals(state.cid)) await this.call(state.join(other))
   }
 
@@ -101,14 +102,17 @@ export class Engines {
     const { name, clock, log } = ports
     const user = this.machines.find(({ peer }) => peer.name === name)!.disk
     user.attach(ports)
-    const [store, writer] = [await ports.openStore(linksOf, (path) => user.bytesAt(path)), `${name}~1`]
+    const store = await ports.openStore(linksOf, (path) => user.bytesAt(path))
+    const writer = `${name}~1`
     const deps = { store, clock, log, fetcher: this.#fetcherFor(store), sources: () => [], isSafe: async () => true }
     const state = await SharedState.open(deps, { id: 'folder', writer })
     if (this.#firstState) await state.join(this.#firstState)
     const disk = await user.open(
       { state, store, table: ports.table('folders') },
       {
-        ...{ id: writer, path: user.root, mode: 'both' },
+        id: writer,
+        path: user.root,
+        mode: 'both',
         shared: new StateLookup(state, 'folder', { isComplete: true }),
         passed: { expiredBeforeMs: (periodMs) => clock.nowMs() - periodMs },
       },

@@ -131,7 +131,9 @@ export class MemoryFiles implements MemoryTree {
 
   /** Renames a file or directory, replacing the target. */
   rename(source: string, target: string): void {
-    const [from, replaced, to] = [this.#spelt(source), this.#spelt(target), this.#newPath(target)]
+    const from = this.#spelt(source)
+    const replaced = this.#spelt(target)
+    const to = this.#newPath(target)
     const { changedMs } = this.#times()
     const moved = this.personality.fileIds === 'positional' ? { id: this.#identity().id } : {}
     const renamed = [...this.#nodes].flatMap(([path, node]): [string, MemoryNode][] => {
@@ -143,7 +145,8 @@ export class MemoryFiles implements MemoryTree {
 
   /** Swaps the entries at two paths atomically. */
   exchange(first: string, second: string): void {
-    const [a, b] = [this.#spelt(first), this.#spelt(second)]
+    const a = this.#spelt(first)
+    const b = this.#spelt(second)
     const { changedMs } = this.#times()
     const swapped = Array.from(this.#nodes, ([path, node]): [string, MemoryNode] => {
       const [from, to] = isWithin(path, a) ? [a, b] : [b, a]

@@ -75,8 +75,13 @@ const NTFS: Personality = {
 /** exFAT stores times in steps of 2 s, plus a 10 ms field that not every driver writes. It stores no file IDs. */
 const exFAT: Personality = {
   capabilities: {
-    ...{ ...withoutUnix, stableInodes: false, birthTimes: false, hardLinks: false },
-    ...{ timeStepMs: 2_000, earliestMs: Date.UTC(1980, 0), latestMs: Date.UTC(2107, 11, 31) },
+    ...withoutUnix,
+    stableInodes: false,
+    birthTimes: false,
+    hardLinks: false,
+    timeStepMs: 2_000,
+    earliestMs: Date.UTC(1980, 0),
+    latestMs: Date.UTC(2107, 11, 31),
   },
   // The case table of exFAT also maps the Greek final sigma.
   foldCase: (name) => upcase(name.replaceAll('\u03c2', '\u03c3')),

@@ -19,7 +19,8 @@ import { MemoryFiles } from './memory-files.ts'
 const bugs = {
   // File IDs above 2^53 are rounded and still trusted.
   'rounds-file-ids': (): Disposable => {
-    const [{ statAt }, { trustsId }] = [MemoryFiles.prototype, Origins.prototype]
+    const { statAt } = MemoryFiles.prototype
+    const { trustsId } = Origins.prototype
     Origins.prototype.trustsId = () => true
     MemoryFiles.prototype.statAt = function (path) {
       const stat = statAt.call(this, path)
@@ -55,7 +56,8 @@ export async function runFileSystems({
   using _ = bug && bugs[bug]()
   const engines = new Engines({ seed, personalities: Array(peers).fill(undefined), isVerbose })
   const { time, machines, log } = engines
-  const [random, history] = [fork(engines.cluster.random), new PeerHistory(() => time.nowMs)]
+  const random = fork(engines.cluster.random)
+  const history = new PeerHistory(() => time.nowMs)
   const actions = new UserActions(fork(random), time)
   for (const machine of machines) {
     history.end(history.begin(machine.peer.name, `has ${machine.disk.description}`))
@@ -85,7 +87,9 @@ export async function runFileSystems({
 }
 
 async function disturb(engines: Engines, random: Random, history: PeerHistory): Promise<void> {
-  const [machine, other, chance] = [pick(random, engines.machines), pick(random, engines.machines), random.unit()]
+  const machine = pick(random, engines.machines)
+  const other = pick(random, engines.machines)
+  const chance = random.unit()
   const { name } = machine.peer
   if (!machine.folder) {
     history.event(`${name} starts`)

@@ -46,7 +46,9 @@ export class DisksWorkload implements Workload {
     const { random, history } = this.stage
     const { disk } = this.machines.get(name)
     const did = (what: string): void => history.end(history.begin(name, `${what} in ${folder.name}`))
-    const [chance, path, to] = [random.unit(), pick(random, paths), pick(random, paths)]
+    const chance = random.unit()
+    const path = pick(random, paths)
+    const to = pick(random, paths)
     if (chance < 0.6) {
       const text = `text ${++this.#written} of ${name}`
       if (disk.write(path, text, { isPrivate: chance < 0.2 })) did(`writes '${text}' to ${path}`)

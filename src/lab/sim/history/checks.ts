@@ -113,13 +113,12 @@ export async function restoreAndCheck(
   const versions = known.filter((one) => one.path === path)
   const one = versions[Math.floor(versions.length * stage.random.unit() ** 3)]!
   await stage.users.call(peer, `restores ${named(one)}`, async ({ folders }, options) => {
-    const [before, { vector }, wasOwed] = [
-      await rowOf(folder.state, path),
-      folder.state.state,
-      record.isOwed(one, view.realMs),
-    ]
+    const before = await rowOf(folder.state, path)
+    const { vector } = folder.state.state
+    const wasOwed = record.isOwed(one, view.realMs)
     record.changing(path, (other) => isCurrentIn(before, other), view.momentAt(peer))
-    const [changes, began] = [record.changes.get(path), view.momentAt(peer)]
+    const changes = record.changes.get(path)
+    const began = view.momentAt(peer)
     // `one.atMs` was taken after the write finished, so on a slow disk it is later than the time that the folder lists
     // for `one`. If another version falls between the two times, restore to the listed time.
     const entries = [...(before?.live ?? []), ...(before?.past ?? [])]

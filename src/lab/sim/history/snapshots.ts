@@ -40,10 +40,14 @@ export class Snapshots {
   take(peer: Peer): void {
     const { stage, machines, kept } = this.#workload
     this.#workload.observe(stage.cluster.running())
-    const [{ disk }, folder] = [machines.get(peer.name), this.#workload.folderAt(peer)]
+    const { disk } = machines.get(peer.name)
+    const folder = this.#workload.folderAt(peer)
     const snapshot: Snapshot = {
-      ...{ restoreHome: peer.disk.snapshot(), restoreFiles: disk.snapshot(), atMs: stage.cluster.time.nowMs },
-      ...{ kept: kept.get(peer.name) ?? new Set(), wasInStep: false },
+      restoreHome: peer.disk.snapshot(),
+      restoreFiles: disk.snapshot(),
+      atMs: stage.cluster.time.nowMs,
+      kept: kept.get(peer.name) ?? new Set(),
+      wasInStep: false,
     }
     stage.history.event(`a snapshot of ${peer.name} is taken`)
     this.#taken.set(peer, [...(this.#taken.get(peer) ?? []), snapshot])
@@ -107,7 +111,8 @@ export class Snapshots {
   }
 
   reported(peer: Peer, { path, now }: Edit): void {
-    const [older, content] = [this.#outdated.get(peer), now && (now.type === 'folder' ? null : `${now.cid}`)]
+    const older = this.#outdated.get(peer)
+    const content = now && (now.type === 'folder' ? null : `${now.cid}`)
     if (older?.has(path) && older.get(path) === content && this.#hasRightClock(peer))
       this.#workload.stage.judged.check(checker, false, `${peer.name} has shared ${path} from its rolled-back disk`)
   }

@@ -138,7 +138,8 @@ export class HistoryWorkload implements Workload, HistoryView {
     shared: SharedState,
     edits: readonly Edit[],
   ): Promise<(tags: (string | undefined)[]) => void> {
-    const [{ vector }, before] = [shared.state, this.momentAt(peer)]
+    const { vector } = shared.state
+    const before = this.momentAt(peer)
     // Paths at which the folder has already replaced the version that was on this disk. Deleting such a file does not
     // change the folder, so the deletion is not passed to `snapshots.reported`.
     const overtaken = new Set<string>()

@@ -65,7 +65,8 @@ export class Year {
   async #holiday(): Promise<void> {
     const { random, judged, history } = this.#world
     await this.#rest()
-    const [before, absent] = [this.#home.holdings(), pick(random, this.#home.sleepers)]
+    const before = this.#home.holdings()
+    const absent = pick(random, this.#home.sleepers)
     const compare = async (): Promise<void> => {
       await this.#collect()
       const after = this.#home.holdings()

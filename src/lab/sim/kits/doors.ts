@@ -50,14 +50,17 @@ export class Doors {
     const broken = new AbortController()
     const queues = [0, 1].map(() => ({ waiting: [] as (Uint8Array[] | undefined)[], wake: (): void => {} }))
     const endOf = (peer: PeerId, side: number): Channel => {
-      const [own, other] = [queues[side]!, queues[1 - side]!]
+      const own = queues[side]!
+      const other = queues[1 - side]!
       const push = (pieces: Uint8Array[] | undefined): void => {
         broken.signal.throwIfAborted()
         other.waiting.push(pieces)
         other.wake()
       }
       return {
-        ...{ peer, protocol, gone: broken.signal },
+        peer,
+        protocol,
+        gone: broken.signal,
         write: async (pieces) => {
           this.sent.push(Buffer.concat(pieces))
           push([Buffer.concat(pieces)])

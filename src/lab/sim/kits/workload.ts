@@ -79,7 +79,8 @@ export class KitsWorkload implements Workload {
     const { random, storage, users } = this.stage
     const able = awake.filter((peer) => !storage.has(peer))
     if (able.length === 0) return
-    const [peer, roll] = [pick(random, able), random.unit()]
+    const peer = pick(random, able)
+    const roll = random.unit()
     if (this.papers.length === 0 || (roll < 0.12 && this.#begun < kitsMost)) return void this.#create(peer)
     const { id, key, maker } = pick(random, this.papers)
     const call = (what: string, work: Parameters<typeof users.call>[2]): void =>
@@ -94,7 +95,8 @@ export class KitsWorkload implements Workload {
 
   /** Checks that a kit has no key for writes whose author's ledger already denied the kit access. */
   checkKeys(): void {
-    const [{ disks, writes }, { judged }] = [this.rights.witness, this.stage]
+    const { disks, writes } = this.rights.witness
+    const { judged } = this.stage
     const { statements } = disks
     for (const paper of this.papers) {
       const ring = new KeyRing(paper.identity, simulatedEnvelopes(paper.identity))

@@ -24,7 +24,8 @@ export class LocksWorkload implements Workload {
   }
 
   async prepare(first: Peer): Promise<void> {
-    const [program, { kind, hasRoles }] = [programOf(first), this.options]
+    const program = programOf(first)
+    const { kind, hasRoles } = this.options
     const others = this.stage.cluster.peers.slice(1)
     if (hasRoles) await program.peer.role(others.at(-1)!.peer, 'member')
     await program.peer.folders.create(name, { keepMs: dayMs, private: kind === 'private' })
@@ -51,7 +52,8 @@ export class LocksWorkload implements Workload {
   }
 
   async lock(peer: Peer): Promise<void> {
-    const [path, { skippedMs }] = [`f${++this.#count}`, this.stage.cluster]
+    const path = `f${++this.#count}`
+    const { skippedMs } = this.stage.cluster
     const block = Block.of(codecs.raw, Buffer.from(`${path} `.padEnd(pick(this.stage.random, [300, 20_000]), '.')))
     const isDone = await this.stage.users.run(peer, `locks ${path}`, async (program) => {
       if (this.options.kind === 'bucket') return await putObject(program, { bucket: name }, path, block.bytes)

@@ -18,7 +18,10 @@ export interface KademliaOptions {
   isThorough?: boolean
 }
 
-const [unasked, asked, answered, silent] = [0, 1, 2, 3]
+const unasked = 0
+const asked = 1
+const answered = 2
+const silent = 3
 
 export class Kademlia implements Method {
   readonly name: string

@@ -117,7 +117,8 @@ export function closingIn(rows: readonly LookupRow[], { nodes, seed }: { nodes: 
   return methods.map((method) => {
     const median = rows.find((row) => row.nodes === nodes && row.method === method.name)?.hops.median
     for (;;) {
-      const [asker, key] = [Math.floor(random.unit() * nodes), Math.floor(random.unit() * 2 ** 32)]
+      const asker = Math.floor(random.unit() * nodes)
+      const key = Math.floor(random.unit() * 2 ** 32)
       const path = [asker]
       if (method.lookUp(asker, key, path).hops === median)
         return { nodes, method: method.name, left: path.map((node) => method.left(node, key)) }
@@ -144,7 +145,8 @@ export function measure(
   const random = seededRandom(seed)
   const nodes = world.population.size
   const trips: LookupResult[] = []
-  let [messages, known] = [0, 0]
+  let messages = 0
+  let known = 0
   while (trips.length < lookupsLeast || (trips.length < lookupsMost && messages < messagesPerRow)) {
     let asker = Math.floor(random.unit() * nodes)
     while (world.isGone(asker)) asker = (asker + 1) % nodes

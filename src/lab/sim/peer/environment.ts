@@ -171,7 +171,13 @@ function hostOf(
   const relaying = { serving: false, reservations: 0, circuits: 0, relayedBytes: 0 }
   const addresses = { listening: network.addresses(), unreached: [], refusing: [] }
   return {
-    ...{ network, signer, admission, broadcast, dht: noDht, envelopes: simulatedEnvelopes(signer.self), loops: [] },
+    network,
+    signer,
+    admission,
+    broadcast,
+    dht: noDht,
+    envelopes: simulatedEnvelopes(signer.self),
+    loops: [],
     secrets: () => secrets,
     changeSecrets: (changed) => {
       secrets = changed

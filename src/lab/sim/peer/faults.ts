@@ -40,7 +40,8 @@ export const faultTable = {
    * period.
    */
   isolate({ cluster, history, ledger, random }) {
-    const [members, forMs] = [ledger.members(), 40_000 + 80_000 * random.unit()]
+    const members = ledger.members()
+    const forMs = 40_000 + 80_000 * random.unit()
     const side = members.filter(() => random.unit() < 0.4).slice(0, Math.floor(members.length / 2))
     if (side.length === 0) return
     history.event(`${side.map(({ name }) => name).join(' ')} are cut off for ${seconds(forMs)} s`)
@@ -106,7 +107,8 @@ export const faultTable = {
   saveOften: ({ versions }, peer) => versions!.saveOften(peer),
   /** Fills the folder's disk for a while, and half of the time also the disk of the home directory. */
   fillDisks({ versions, history, cluster, random }, peer) {
-    const [{ disk }, withHome] = [versions!.machines.get(peer.name), random.unit() < 0.5]
+    const { disk } = versions!.machines.get(peer.name)
+    const withHome = random.unit() < 0.5
     history.event(
       `the folder's disk on ${peer.name} is full${withHome ? ', as is the disk of its home directory' : ''}`,
     )

@@ -122,7 +122,8 @@ export class CopyLedger {
   update(): void {
     const { gone, wiped } = this.#deps.faults
     for (const peer of this.#cluster.peers) {
-      const [before, now] = [this.#disks.get(peer), gone.has(peer) ? undefined : peer.disk.blocks]
+      const before = this.#disks.get(peer)
+      const now = gone.has(peer) ? undefined : peer.disk.blocks
       if (before === now) continue
       if (now) this.#disks.set(peer, now)
       else this.#disks.delete(peer)

@@ -70,7 +70,8 @@ export class FolderMachines {
   /** Starts opening the folder on each of these peers that uses it and has not opened it yet. */
   open(peers: readonly Peer[]): void {
     for (const peer of peers) {
-      const [program, { role }] = [programOf(peer), this.get(peer.name)]
+      const program = programOf(peer)
+      const { role } = this.get(peer.name)
       if (role === 'holder' || program.folderOf(this.folder) || this.#opening.has(program)) continue
       this.#opening.add(program)
       void program

@@ -54,7 +54,9 @@ const historyFaults: FaultName[] = [
 
 function historyOf(random: Random): ReturnType<Preset['shapeOf']> {
   return {
-    ...{ ...paceOf(random), trouble: 'still', faultEverySteps: 3 },
+    ...paceOf(random),
+    trouble: 'still',
+    faultEverySteps: 3,
     history: { keepMs: pick(random, [2, 30, 30]) * dayMs, isPrivate: random.unit() < 0.25 },
     faults: [...historyFaults, ...Array<FaultName>(random.unit() < 0.25 ? 6 : 0).fill('saveOften')],
   }
@@ -67,8 +69,12 @@ function claimsOf(random: Random): ReturnType<Preset['shapeOf']> {
 function pinsOf(random: Random): ReturnType<Preset['shapeOf']> {
   const isUnread = random.unit() < 0.4
   return {
-    ...{ zones: pick(random, [1, 2, 3, 4]), stepMs: 1_500, faultEverySteps: 14, isTight: random.unit() < 0.25 },
-    ...{ pins: { isUnread }, pool: { roles: ['holder'], keepMs: 0, hasLongAbsence: false } },
+    zones: pick(random, [1, 2, 3, 4]),
+    stepMs: 1_500,
+    faultEverySteps: 14,
+    isTight: random.unit() < 0.25,
+    pins: { isUnread },
+    pool: { roles: ['holder'], keepMs: 0, hasLongAbsence: false },
     loss: random.unit() < 0.33 ? 0.05 * random.unit() : 0,
     trouble: pick(random, ['still', 'all', 'churn'] as const),
     faults: [isUnread ? 'loseAllBlocks' : 'rotFew', 'loseAllBlocks', 'isolate', 'switchOff', 'cutPowerInWrite'],
@@ -79,7 +85,10 @@ export const presets = {
   claims: { peers: 3, steps: 24, peersMin: 3, bugs: claimBugs, shapeOf: claimsOf },
   // Runs with roles have no joins or leaves, because the `join` fault does not simulate admission by an admin.
   peer: {
-    ...{ peers: 4, steps: 30, peersMin: 4, bugs: [...bugNames, ...claimBugs] },
+    peers: 4,
+    steps: 30,
+    peersMin: 4,
+    bugs: [...bugNames, ...claimBugs],
     shapeOf(random) {
       const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
       const kind = random.unit()
@@ -96,7 +105,10 @@ export const presets = {
       // period short, since the run must outlast it.
       const pool = { ...poolOf(random, 0), keepMs: dayMs }
       return {
-        ...{ ...common, trouble: 'still', pool, rights: { storageMachines: 1, expels: false } },
+        ...common,
+        trouble: 'still',
+        pool,
+        rights: { storageMachines: 1, expels: false },
         disks: random.unit() < 0.3 || undefined,
         faults: [...poolFaults, ...bursts, 'wipeStorage'],
       }
@@ -104,29 +116,51 @@ export const presets = {
   },
   history: { peers: 4, steps: 30, peersMin: 2, bugs: historyBugs, shapeOf: historyOf },
   household: {
-    ...{ peers: 4, steps: 6, peersMin: 3, bugs: [] },
+    peers: 4,
+    steps: 6,
+    peersMin: 3,
+    bugs: [],
     shapeOf: (random) => ({
-      ...{ ...paceOf(random), zones: 1, trouble: 'still', faults: [] },
+      ...paceOf(random),
+      zones: 1,
+      trouble: 'still',
+      faults: [],
       household: { copies: pick(random, [2, 3]) },
     }),
   },
   folders: {
-    ...{ peers: 5, steps: 200, peersMin: 1, bugs: [] },
+    peers: 5,
+    steps: 200,
+    peersMin: 1,
+    bugs: [],
     shapeOf: (random) => ({
-      ...{ zones: 2, trouble: 'still', faultEverySteps: 14, disks: true, faults: [] },
+      zones: 2,
+      trouble: 'still',
+      faultEverySteps: 14,
+      disks: true,
+      faults: [],
       stepMs: pick(random, [200, 500, 1_000]),
     }),
   },
   pool: {
-    ...{ peers: 5, steps: 60, peersMin: 1, bugs: poolBugs },
+    peers: 5,
+    steps: 60,
+    peersMin: 1,
+    bugs: poolBugs,
     shapeOf: (random) => ({
-      ...{ ...paceOf(random), pool: poolOf(random, 0.3), rotsAnything: true, faults: poolFaults },
+      ...paceOf(random),
+      pool: poolOf(random, 0.3),
+      rotsAnything: true,
+      faults: poolFaults,
       trouble: pick(random, ['still', 'all', 'all'] as const),
       isTight: random.unit() < 0.5,
     }),
   },
   pins: {
-    ...{ peers: 5, steps: 200, peersMin: 1, bugs: pinBugs },
+    peers: 5,
+    steps: 200,
+    peersMin: 1,
+    bugs: pinBugs,
     shapeOf: pinsOf,
   },
   feeds: {
@@ -141,9 +175,15 @@ export const presets = {
     },
   },
   disks: {
-    ...{ peers: 3, steps: 60, peersMin: 1, bugs: [] },
+    peers: 3,
+    steps: 60,
+    peersMin: 1,
+    bugs: [],
     shapeOf: (random) => ({
-      ...{ ...paceOf(random), faultEverySteps: 2, trouble: 'still', pool: poolOf(random, 0) },
+      ...paceOf(random),
+      faultEverySteps: 2,
+      trouble: 'still',
+      pool: poolOf(random, 0),
       faults: [...diskFaults, ...diskFaults, 'rotContent', 'passDays', 'cutPowerInWrite'],
     }),
   },
@@ -180,38 +220,55 @@ export const presets = {
     }),
   },
   conversion: {
-    ...{ peers: 4, steps: 30, peersMin: 3, bugs: [] },
+    peers: 4,
+    steps: 30,
+    peersMin: 3,
+    bugs: [],
     shapeOf: (random) => ({
-      ...{
-        ...paceOf(random),
-        zones: 1,
-        faultEverySteps: 4,
-        trouble: 'still',
-        faults: Array<FaultName>(5).fill('convert'),
-      },
+      ...paceOf(random),
+      zones: 1,
+      faultEverySteps: 4,
+      trouble: 'still',
+      faults: Array<FaultName>(5).fill('convert'),
       conversion: { roles: ['whole', 'whole', 'lean', 'bare', 'holder'], storageMachines: pick(random, [0, 1, 1]) },
     }),
   },
   locks: {
-    ...{ peers: 3, steps: 12, peersMin: 3, bugs: [] },
+    peers: 3,
+    steps: 12,
+    peersMin: 3,
+    bugs: [],
     shapeOf: (random) => ({
-      ...{ ...paceOf(random), trouble: 'still', faultEverySteps: 4 },
+      ...paceOf(random),
+      trouble: 'still',
+      faultEverySteps: 4,
       locks: { kind: pick(random, ['bucket', 'bucket', 'plain', 'private'] as const), hasRoles: random.unit() < 0.3 },
       faults: ['jumpYears', 'jumpYears', 'jumpYears', 'jumpYears', 'passDays', 'passDays', 'cutPowerInWrite'],
     }),
   },
   // `peersMin` allows for two admins, one member and two storage machines.
   rights: {
-    ...{ peers: 6, steps: 40, peersMin: 5, bugs: rightsBugs },
+    peers: 6,
+    steps: 40,
+    peersMin: 5,
+    bugs: rightsBugs,
     shapeOf: (random) => ({
-      ...{ ...paceOf(random), trouble: 'still', rights: { storageMachines: 2, expels: true } },
+      ...paceOf(random),
+      trouble: 'still',
+      rights: { storageMachines: 2, expels: true },
       faults: ['rotSome', 'rotAll', 'wipeStorage', 'cutPowerInWrite'],
     }),
   },
   kits: {
-    ...{ peers: 4, steps: 16, peersMin: 4, bugs: rightsBugs },
+    peers: 4,
+    steps: 16,
+    peersMin: 4,
+    bugs: rightsBugs,
     shapeOf: (random) => ({
-      ...{ ...paceOf(random), trouble: 'still', kits: true, faults: ['rotSome', 'cutPowerInWrite'] },
+      ...paceOf(random),
+      trouble: 'still',
+      kits: true,
+      faults: ['rotSome', 'cutPowerInWrite'],
       rights: { storageMachines: pick(random, [1, 1, 2]), expels: true },
     }),
   },

@@ -47,7 +47,8 @@ export class ReleaseWatch {
 
   /** Returns a store guard that observes the releases during one run of a machine's program. */
   guardOf(peer: Peer): Guard {
-    const [{ judged, pool, cluster }, watched] = [this.#world, new Map<string, OnlyCopy>()]
+    const { judged, pool, cluster } = this.#world
+    const watched = new Map<string, OnlyCopy>()
     this.#onlyCopies.set(peer, watched)
     return (name, root, reason) => {
       const release = `at ${seconds(cluster.time.nowMs)}, ${peer.name} releases ${name} as '${reason.kind}'`

@@ -128,18 +128,17 @@ class PeerModel extends Model<PeerProgram, Operation> {
 
   async start(ports: MachinePorts, bug: BugName | undefined): Promise<PeerProgram> {
     const peer = this.cluster.byName(ports.name)!
-    const [{ workloads }, ticket] = [this.clients, this.#world.storage.get(peer)]
+    const { workloads } = this.clients
+    const ticket = this.#world.storage.get(peer)
     const { household, claims } = this.#world
     const how = { isStorage: ticket !== undefined }
     const program = await PeerProgram.start(ports, {
       ...(this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }),
       rowsInMemory: this.#world.shape.feeds?.rowsInMemory,
-      ...{
-        ticket: claims?.second?.peer === peer ? claims.second.ticket : ticket,
-        ...(this.#world.locks && { copies: limits.copiesMax }),
-        bug: bug && bugNamed(bug),
-        settings: (household ?? claims)?.settingsOf(peer),
-      },
+      ticket: claims?.second?.peer === peer ? claims.second.ticket : ticket,
+      ...(this.#world.locks && { copies: limits.copiesMax }),
+      bug: bug && bugNamed(bug),
+      settings: (household ?? claims)?.settingsOf(peer),
       doors: (this.#world.kits ?? claims)?.doors,
       onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
       disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),

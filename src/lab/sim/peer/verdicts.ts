@@ -61,7 +61,8 @@ async function privateContentOf({ versions, ledger }: World, peer: Peer): Promis
   if (!versions || !folder) return []
   const { nodes, state } = folder.state
   const content = { name: folder.options.name, wanted: programOf(peer).peer.settings.copies }
-  let [current, all] = [content.wanted, content.wanted]
+  let current = content.wanted
+  let all = content.wanted
   for await (const { cid, isCurrent } of keptIn(nodes, state, new Breaks(peer.run!.clock), {})) {
     const copies = ledger.members().some((one) => versions.folderAt(one)?.store.has(cid)) ? content.wanted : 0
     all = Math.min(all, copies)

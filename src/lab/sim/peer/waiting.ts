@@ -84,7 +84,8 @@ async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Set
   const folder = programOf(peer).folderOf(machines.folder)
   const named = settled.folders.find(({ name }) => name === machines.folder.name)
   if (!named || folder?.options.path === undefined || folder.options.only || folder.access !== 'write') return
-  const [{ disk }, { top }] = [machines.get(peer.name), folder.state.state]
+  const { disk } = machines.get(peer.name)
+  const { top } = folder.state.state
   const unshared = disk.unreported
   // Compare only if the state is still the reported one: another machine's change may have arrived since.
   const differences = named.cid === `${top?.unixfsRoot}` ? await differencesOf(folder, disk) : []

@@ -27,7 +27,8 @@ export interface PinMoves {
 }
 
 /** The allowed ratio of fetched to needed bytes, and a fixed allowance for a few interrupted transfers. */
-const [factor, slackBytes] = [1.5, 200_000]
+const factor = 1.5
+const slackBytes = 200_000
 
 /**
  * Counts one transfer for each initial copy whose holder did not add the content itself, and one for each loss, absence

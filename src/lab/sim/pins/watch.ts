@@ -19,7 +19,8 @@ interface Minority {
 
 const isolation = 'an isolated peer names no new holders'
 /** Time to detect a partition. A member that has just started or woken distrusts its measurements, and needs longer. */
-const [noticeMs, noticeAfterStartMs] = [20_000, 60_000]
+const noticeMs = 20_000
+const noticeAfterStartMs = 60_000
 
 /** By CID, the pins whose records a member owns. */
 export function pinsKnownTo(peer: Peer): Map<string, Pin> {
@@ -112,7 +113,8 @@ export class PinsWatch {
   }
 
   #countArrivals(): void {
-    const [{ ledger }, before] = [this.#stage, this.#stored]
+    const { ledger } = this.#stage
+    const before = this.#stored
     const arrived = new Map<string, number>()
     this.#stored = new Set()
     for (const peer of ledger.members())
@@ -128,8 +130,11 @@ export class PinsWatch {
   }
 
   #checkPartitions(awake: Peer[]): void {
-    const [{ cluster, ledger, judged }, before] = [this.#stage, this.#minorities]
-    const [{ nowMs }, sides, members] = [cluster.time, sidesOf(this.#stage, awake), ledger.members()]
+    const { cluster, ledger, judged } = this.#stage
+    const before = this.#minorities
+    const { nowMs } = cluster.time
+    const sides = sidesOf(this.#stage, awake)
+    const members = ledger.members()
     const majority = sides.find(({ length }) => 2 * length > members.length) ?? []
     for (const peer of members) {
       const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs

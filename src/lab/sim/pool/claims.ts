@@ -136,7 +136,8 @@ export class Claims {
   /** The blocks and files of a state that a claim covers: all but the earlier versions that it reports as lost. */
   async #claimedIn(root: CID, claim: Claim, lostVersions: number): Promise<{ blocks: CID[]; files: FileEntry[] }> {
     const { dags } = this.#deps
-    const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])]
+    const blocks = dags.blocksOf(root)
+    const files = await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])
     const short = files.filter(({ cid }) => this.#counted(cid, claim).size < claim.copies)
     if (short.length > lostVersions || short.some(({ isCurrent }) => isCurrent)) return { blocks, files }
     // If the status reports any lost version, guarantee only current files. The lost version cannot be identified for

@@ -69,7 +69,8 @@ export class PoolEnding {
     this.#check('same', isSame, () => users.map(({ name }, at) => `${name}: ${roots[at]!.slice(-8)}`).join(', '))
     const { cid: root, state } = folders[0]?.state ?? {}
     if (!isSame || !root || !state) return false
-    const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(state.top)]
+    const blocks = dags.blocksOf(root)
+    const files = await dags.filesOf(state.top)
     for (const cid of blocks) {
       this.#ofFolder.add(keyOfBlock(cid))
       this.#wanted.set(keyOfBlock(cid), cid)

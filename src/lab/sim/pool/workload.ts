@@ -89,7 +89,8 @@ export class PoolWorkload implements Workload {
     const { random, ledger, storage, users, shape } = this.stage
     const awake = all.filter((peer) => !storage.has(peer))
     if (awake.length === 0) return
-    const [peer, roll] = [pick(random, awake), random.unit()]
+    const peer = pick(random, awake)
+    const roll = random.unit()
     if (shape.pins && roll < 0.4) this.#read(peer)
     else if (roll < 0.65 && !shape.pins) this.edit(peer)
     else if (roll < 0.85) this.#usePins(peer)
@@ -124,7 +125,9 @@ export class PoolWorkload implements Workload {
     const { role, disk } = this.machines.get(peer.name)
     if (role === 'holder') return
     const own = paths.filter((path) => role !== 'partial' || path.startsWith(`${selected}/`))
-    const [roll, path, to] = [random.unit(), pick(random, own), pick(random, own)]
+    const roll = random.unit()
+    const path = pick(random, own)
+    const to = pick(random, own)
     const isOnDisk = hasDirectory(role) && random.unit() < 0.9
     if (roll < 0.55) this.#write(peer, path, isOnDisk)
     else if (roll < 0.67) {
@@ -271,7 +274,8 @@ export class PoolWorkload implements Workload {
 
   async #pin(peer: Peer, dag: Pinned): Promise<void> {
     const { random, shape, users } = this.stage
-    const [copies, elsewhere] = [pick(random, shape.pins ? [1, 2, 3, 4] : [1, 2, 2, 3]), random.unit() < 0.4]
+    const copies = pick(random, shape.pins ? [1, 2, 3, 4] : [1, 2, 2, 3])
+    const elsewhere = random.unit() < 0.4
     const expires = shape.pins !== undefined && random.unit() < 0.15
     const expiry = expires && { expiresMs: Math.round(peer.run!.clock.nowMs() + 1_000 + 60_000 * random.unit()) }
     for (const { cid } of dag.blocks) this.machines.get(peer.name).added.add(keyOfBlock(cid))
@@ -293,7 +297,8 @@ export class PoolWorkload implements Workload {
   }
 
   #checkStatus(peer: Peer, dag: Dag | undefined): void {
-    const [{ ledger, random }, { claims }] = [this.stage, this]
+    const { ledger, random } = this.stage
+    const { claims } = this
     const program = peer.run?.program
     if (!program || !ledger.members().includes(peer)) return
     const folder = program.folderOf(poolFolder)

@@ -93,7 +93,8 @@ export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Endi
 export function falseSiblings(judged: Judged, past: Past, { replicas }: Ending): void {
   const judge = judged.checker('siblings are neither lost nor false')
   for (const { peer, key, write, values } of siblingsIn(replicas)) {
-    const [operation, newer] = [past.operation(write), values.find((other) => past.before(other).has(write))]
+    const operation = past.operation(write)
+    const newer = values.find((other) => past.before(other).has(write))
     if (!operation) judge(`${peer} has ${write} of ${key}, which nobody wrote`, key)
     else if (operation.key !== key) judge(`${peer} has ${write} at ${key}; it was written to ${operation.key}`, key)
     else if (operation.outcome === 'failed')
@@ -108,7 +109,8 @@ export function falseSiblings(judged: Judged, past: Past, { replicas }: Ending):
 /** A value that an acknowledged write or removal has replaced never reappears. */
 export function resurrections(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
   const judge = judged.checker('what was replaced or deleted stays so')
-  const [gone, siblings] = [new Map<WriteName, Operation>(), siblingsIn(replicas)]
+  const gone = new Map<WriteName, Operation>()
+  const siblings = siblingsIn(replicas)
   for (const operation of past.writes) {
     if (operation.outcome !== 'done' || isWiped(operation, wiped)) continue
     for (const write of past.before(operation.write)) gone.set(write, operation)

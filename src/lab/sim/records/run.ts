@@ -196,7 +196,8 @@ class RecordsModel extends Model<Program, Operation> {
 
   #isSettled(): boolean {
     if (!this.faults.isIdle || !this.clients.isIdle || !this.agree()) return false
-    const [judged, ending] = [new Judged(), this.#ending()]
+    const judged = new Judged()
+    const ending = this.#ending()
     for (const check of [divergences, undeliveredHints]) check(judged, ending)
     return judged.findings.length === 0
   }

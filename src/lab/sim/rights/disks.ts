@@ -66,7 +66,8 @@ export class PrivateBlocks {
   update(): void {
     let keys: FolderKey[] | undefined
     for (const peer of this.#peers) {
-      const [seen, { blocks }] = [this.#seenOn(peer), peer.disk]
+      const seen = this.#seenOn(peer)
+      const { blocks } = peer.disk
       if (seen.changes === blocks.memory.changes) continue
       seen.changes = blocks.memory.changes
       for (const name of blocks.held(seen.names)) {

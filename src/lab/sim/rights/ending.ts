@@ -116,7 +116,8 @@ export class RightsEnding {
     for (const peer of readers) {
       const { folders } = programOf(peer).peer
       const [status] = await Array.fromAsync(folders.status(privateFolder.name))
-      const [{ state: said, why, behind }, replication] = [status!, status!.replication!]
+      const { state: said, why, behind } = status!
+      const replication = status!.replication!
       // A read-only machine reports the files that its user has changed as missing. That is not a sync failure, so do
       // not count such a machine as late.
       const late = behind.filter(({ peerId: id = peer.peer, files }) => !(files && changed.includes(id)))

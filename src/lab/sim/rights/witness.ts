@@ -85,7 +85,10 @@ export class Witness {
       known: new Set(program.components.ledger.all().map(({ id }) => id)),
       barred: new Set(this.#cluster.peers.filter((peer) => peer !== author && program.levelOf(peer.peer) === 'none')),
       isRejected: program.levelOf() !== 'write',
-      ...{ wasInterrupted: false, isAcknowledged: false, isReplaced: false, mayBePurged: false },
+      wasInterrupted: false,
+      isAcknowledged: false,
+      isReplaced: false,
+      mayBePurged: false,
     }
     this.writes.push(write)
     this.#excuseGrants(write)
@@ -94,7 +97,8 @@ export class Witness {
 
   /** Updates who may have each write. Called at each start of a machine, and with each change of its ledger. */
   onLedgerChange(peer: Peer, ledger: Ledger): void {
-    const [all, { state }] = [ledger.all(), ledger]
+    const all = ledger.all()
+    const { state } = ledger
     const [ids, [folder = '']] = [new Set(all.map(({ id }) => id)), state.folders.keys()]
     this.disks.learn(all)
     for (const write of this.writes) {

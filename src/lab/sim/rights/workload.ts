@@ -36,7 +36,8 @@ export class RightsWorkload implements Workload {
 
   async prepare(first: Peer): Promise<void> {
     const { cluster, random } = this.stage
-    const [program, others] = [programOf(first), cluster.peers.slice(1)]
+    const program = programOf(first)
+    const others = cluster.peers.slice(1)
     await program.peer.folders.create(plainFolder.name)
     await Promise.all((['file', 'pin', 'name'] as const).map((kind) => this.#addPlain(first, kind)))
     for (const peer of others.slice(1)) await this.#assign(first, peer, 'member')
@@ -66,7 +67,8 @@ export class RightsWorkload implements Workload {
     const { random, storage, ledger, cluster } = this.stage
     const users = awake.filter((peer) => !storage.has(peer))
     if (users.length === 0) return
-    const [peer, roll] = [pick(random, users), random.unit()]
+    const peer = pick(random, users)
+    const roll = random.unit()
     if (roll < 0.55) this.edit(peer)
     else if (roll < 0.72) this.#changeAccess(this.#pickPreferring(users, isWriter))
     else if (roll < 0.79) this.#changeRole(this.#pickPreferring(users, isAdmin))
@@ -83,11 +85,13 @@ export class RightsWorkload implements Workload {
 
   /** Makes one random change to the private folder, if the machine has it open. */
   edit(peer: Peer): void {
-    const [{ random, users }, { machines, witness }] = [this.stage, this]
+    const { random, users } = this.stage
+    const { machines, witness } = this
     const { role, disk } = machines.get(peer.name)
     if (!peer.run?.program?.folderOf(privateFolder) || peer.run.clock.asleep) return
     const name = `s${witness.writes.length + 1}`
-    const [roll, isOnDisk] = [random.unit(), hasDirectory(role) && random.unit() < 0.85]
+    const roll = random.unit()
+    const isOnDisk = hasDirectory(role) && random.unit() < 0.85
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
     const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
     const path = pathOf(short)

@@ -40,7 +40,9 @@ export function balanceOf(
 ): Balance {
   const random = seededRandom(seed)
   const all = Array.from({ length: members }, (_, index) => newMember(random, index))
-  const [whole, before, after] = [viewOf(all), viewOf(all.slice(0, -1)), viewOf(all.slice(1))]
+  const whole = viewOf(all)
+  const before = viewOf(all.slice(0, -1))
+  const after = viewOf(all.slice(1))
   const kept = Math.min(copies, members)
   const names = perPartition.reduce((sum, count) => sum + count, 0)
   const mean = (names * kept) / members

@@ -199,7 +199,8 @@ async function auditsOfDay(
   const { one: ports } = sized.sort((a, b) => a.size - b.size)[sized.length >> 1]!
   const { coordinator, membership } = ports
   const blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
-  let [samples, sampledBytes] = [0, 0]
+  let samples = 0
+  let sampledBytes = 0
   const session = {
     async get(cid: CID): Promise<Block> {
       const block = blocks.get(keyOfBlock(cid))!

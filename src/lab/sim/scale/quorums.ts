@@ -22,7 +22,8 @@ const tries = 20_000
 /** `away`: the probability that an owner is offline. */
 export function tryQuorum({ write, read }: Quorum, { away, seed }: { away: number; seed: number }): Outcome {
   const random = seededRandom(seed)
-  let [possible, fresh] = [0, 0]
+  let possible = 0
+  let fresh = 0
   for (let attempt = 0; attempt < tries; attempt++) {
     const writers = onlineOwners(random, away)
     const readers = onlineOwners(random, away)

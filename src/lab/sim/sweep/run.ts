@@ -55,7 +55,8 @@ export interface SweepResult {
   found: number
 }
 
-const [minuteMs, hourMs] = [60_000, 3_600_000]
+const minuteMs = 60_000
+const hourMs = 3_600_000
 const stepMs = 10 * minuteMs
 const addedAtOnce = 5_000
 const firstSweepLimitMs = 24 * hourMs

@@ -100,7 +100,8 @@ export class Libp2pDht implements Dht {
 
   async listsSelf(multihash: Uint8Array, options: Abortable): Promise<boolean> {
     const { controller, detach } = linkedController(options.signal)
-    const [key, lookup] = [CID.createV1(rawCodec, Digest.decode(multihash)), { signal: controller.signal }]
+    const key = CID.createV1(rawCodec, Digest.decode(multihash))
+    const lookup = { signal: controller.signal }
     try {
       for await (const { peer } of merged(this.#networks.map((network) => this.#providersIn(network, key, lookup))))
         if (peer === this.#network.self) return true

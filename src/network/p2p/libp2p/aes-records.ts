@@ -32,7 +32,8 @@ export function noiseWithAes(init: NoiseInit): (components: NoiseComponents) => 
       onDone(handshake, takeKeys) {
         if (!handshake.payload.extensions?.streamMuxers.includes(offer)) return
         const keys = takeKeys()
-        const [sending, receiving] = [new AesDirection(keys.sending), new AesDirection(keys.receiving)]
+        const sending = new AesDirection(keys.sending)
+        const receiving = new AesDirection(keys.receiving)
         handshake.encrypt = (plain) => sending.seal(plain)
         handshake.decrypt = (sealed) => receiving.open(sealed)
       },

@@ -114,7 +114,8 @@ export function whyOf(facts: ReachFacts): string {
 
 /** Explains why this peer cannot be dialed, and what the user can do. */
 export function troubleOf(facts: ReachFacts): NonNullable<Reach['trouble']> {
-  const [hidden, { relayCount }] = [whyUndialable(facts), facts]
+  const hidden = whyUndialable(facts)
+  const { relayCount } = facts
   if (relayCount === 0) return { what: `${hidden}, and no connected peer acts as a relay`, mend: noRelayAdvice(facts) }
   const noPunching = platform.sharesDialPorts ? '' : ', and hole punching is not available on this system'
   const relays = `${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}`

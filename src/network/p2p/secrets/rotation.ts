@@ -194,7 +194,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
   async #begin({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
     const { membership, random, clock, signer } = this.#deps
-    const [held, ledger] = [this.#held(), this.#ledger]
+    const held = this.#held()
+    const ledger = this.#ledger
     requireRight(ledger, membership.self, 'replaceSecret')
     if (held?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
@@ -298,7 +299,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       // Sync the ledger first. The peer needs the roles to check the rotation's author, and to know to whom it may pass
       // the secret on.
       if (this.#ledger.hasRoles) await this.#ledger.syncWith(peer, options)
-      const [held, signed] = [this.#held(), this.#rotationFor(peer)]
+      const held = this.#held()
+      const signed = this.#rotationFor(peer)
       if (!held || !signed) return false
       const { want, take } = offers.decode(await calls.call(peer, encodeOffer({ have: ownRank(held) }), options))
       if (take) await this.#consider(take)

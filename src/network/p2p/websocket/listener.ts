@@ -122,9 +122,11 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
 
   #admit(socket: Socket): void {
     const { handshakes, clock } = this.#deps
-    const [key, abort] = [keyOf(socket), (): void => void socket.destroy()]
+    const key = keyOf(socket)
+    const abort = (): void => void socket.destroy()
     const remoteAddr = addressOf({ ip: plainIp(socket.remoteAddress), isProxied: false }, socket)
-    const [leave, cancel] = [handshakes.enter({ remoteAddr, abort }), clock.timer(networkTimes.handshakeMs, abort)]
+    const leave = handshakes.enter({ remoteAddr, abort })
+    const cancel = clock.timer(networkTimes.handshakeMs, abort)
     const stopWaiting = (): void => {
       this.#waiting.delete(key)
       leave()

@@ -34,7 +34,13 @@ interface AlertsDeps extends Pick<OnlineDeps, 'store' | 'clock' | 'random' | 'lo
 
 const alert = row('alert', {
   event: word('event', ['begin', 'end']),
-  ...{ id: words, kind, title: words, message: words, from: words, machine: maybe(words), folder: maybe(words) },
+  id: words,
+  kind,
+  title: words,
+  message: words,
+  from: words,
+  machine: maybe(words),
+  folder: maybe(words),
   at: text('time', 40),
 })
 const anyLength = Number.POSITIVE_INFINITY
@@ -94,9 +100,11 @@ export class Alerts {
     const { clock, config } = this.#deps
     const moment = { nowMs: clock.monotonicMs(), holdMs: soon(alertLimits.holdMs, config()), isComplete }
     const listed = new Map(problems.map((problem) => [problem.id, problem]))
-    let [isChanged, nextMs] = [this.#retarget(), Number.POSITIVE_INFINITY]
+    let isChanged = this.#retarget()
+    let nextMs = Number.POSITIVE_INFINITY
     for (const id of new Set([...this.#incidents.keys(), ...listed.keys()])) {
-      const [before, problem] = [this.#incidents.get(id), listed.get(id)]
+      const before = this.#incidents.get(id)
+      const problem = listed.get(id)
       const found = problem && { hasWaited: slowKinds.includes(problem.kind) }
       const { incident, event, dueMs = nextMs } = nextStep(before, found, moment)
       const alert = event === 'begin' ? this.#beginning(problem!, self) : before?.alert
@@ -199,7 +207,8 @@ export class Alerts {
 
   #beginning(problem: Problem, self: PeerId | undefined): Alert {
     const { kind, peer, folder, what, mend } = forOutside(problem)
-    const [names, stamp] = [this.#deps.names(), this.#stamp()]
+    const names = this.#deps.names()
+    const stamp = this.#stamp()
     const named = (text: string): string => text.replace(/\b12D3KooW\w{44}\b/g, (id) => names.get(id as PeerId) ?? id)
     const isRemote = peer !== undefined && peer !== self
     const title = named(isRemote ? what : `on ${stamp.from}, ${what}`)

@@ -14,10 +14,12 @@ const notesMost = 3
 
 export function safetyOf(facts: SafetyFacts): CheckResult {
   const findings = findingsOf(facts)
-  const [first, context] = [findings.find((one) => levelOf(one) !== 'note'), { facts, findings }]
+  const first = findings.find((one) => levelOf(one) !== 'note')
+  const context = { facts, findings }
   if (!first)
     return { check: 'copies', ok: true, message: safeText(facts) + notesText(context) + blockstoreText(facts) }
-  const [level, message] = [levelOf(first), sentenceOfFinding(first, context)]
+  const level = levelOf(first)
+  const message = sentenceOfFinding(first, context)
   const check = first.cause === 'excluded' ? 'members' : 'copies'
   const unknown = (level === 'unchecked' || level === 'unknown') && { unknown: true }
   if (level === 'unsafe' || level === 'unchecked')
@@ -34,10 +36,14 @@ export function problemOfVerdict(facts: SafetyFacts, problems: readonly Problem[
 
 export function findingInfos(facts: SafetyFacts): FindingInfo[] {
   return findingsOf(facts).map((finding) => {
-    const [{ cause, folder }, advice] = [finding, adviceFor(finding, facts)]
+    const { cause, folder } = finding
+    const advice = adviceFor(finding, facts)
     const [, subject, loss] = causes[cause]
     return {
-      ...{ cause, level: levelOf(finding), subject, loss: 'loss' in finding ? finding.loss : loss },
+      cause,
+      level: levelOf(finding),
+      subject,
+      loss: 'loss' in finding ? finding.loss : loss,
       ...(folder !== undefined && { folder }),
       message: sentenceOfFinding(finding, { facts, findings: [] }),
       ...(advice && {

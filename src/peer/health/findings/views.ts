@@ -51,7 +51,9 @@ const unreadable: View<'unreadable' | 'asleep'> = {
 const staged: View<'stuck' | 'staged'> = {
   wait: ({ mount: { path, staged, open, stagedWhy: why } }) => ({
     kind: why ? 'staged' : open > 0 ? 'changing' : 'scanning',
-    ...{ files: staged ?? undefined, paths: [path], why },
+    files: staged ?? undefined,
+    paths: [path],
+    why,
   }),
   risk: ({ mount: { staged, stagedWhy: why } }) =>
     findingOf('staged', staged ? 'loss' : 'unknown', { count: staged ?? 0, why }),
@@ -120,12 +122,28 @@ const views: { [C in Cause]: View<C> } = {
   },
   // Recent changes have no `wait` view, because `wait` covers only the changes that were made before it began.
   recent: { risk: ({ files }) => findingOf('unscanned', 'unknown', { count: files }), isLocal: true },
-  ...{ onlyStorage: ofProofs, sparse: ofProofs, onlyMachine: ofProofs, blocked: ofProofs, single: ofProofs },
-  ...{ copying: ofProofs, awaited: ofProofs, pinsShort: ofProofs, pinsSingle: ofProofs, pinsCopying: ofProofs },
-  ...{ offline: ofProofs, sleepers: ofProofs, unconnected: ofProofs, hidden: ofProofs, versions: ofProofs },
-  ...{ offSite: ofProofs, offSitePending: ofProofs, offSiteEnded: ofProofs, uncounted: ofProofs },
+  onlyStorage: ofProofs,
+  sparse: ofProofs,
+  onlyMachine: ofProofs,
+  blocked: ofProofs,
+  single: ofProofs,
+  copying: ofProofs,
+  awaited: ofProofs,
+  pinsShort: ofProofs,
+  pinsSingle: ofProofs,
+  pinsCopying: ofProofs,
+  offline: ofProofs,
+  sleepers: ofProofs,
+  unconnected: ofProofs,
+  hidden: ofProofs,
+  versions: ofProofs,
+  offSite: ofProofs,
+  offSitePending: ofProofs,
+  offSiteEnded: ofProofs,
+  uncounted: ofProofs,
   // `risk` checks recovery kits itself for the assumed loss, through kits/papers.ts.
-  ...{ kitOutdated: {}, keyUnprinted: {} },
+  kitOutdated: {},
+  keyUnprinted: {},
   // An access key that has stopped working does not affect what the loss of a machine would destroy.
   keyEnded: {},
 }

@@ -94,10 +94,12 @@ export class AbsenceTracker {
     this.#noteNetworks(look, here)
     const isHome = settings.presence === 'always' || isInNetworks(this.#networks, look.networks)
     const isWitness = isHome || here.some(({ presence }) => presence !== 'sometimes')
-    const [absences, sights] = [new Map<PeerId, Absence>(), new Map<PeerId, Sight>()]
+    const absences = new Map<PeerId, Absence>()
+    const sights = new Map<PeerId, Sight>()
     for (const member of others) {
       const { peer, liveness } = member
-      const [before, was] = [this.absenceOf(peer), this.#sights.get(peer)]
+      const before = this.absenceOf(peer)
+      const was = this.#sights.get(peer)
       const isSettled = awakeMs >= settleMsFor(member, settings)
       const sight = isHere(member) ? 'here' : liveness === 'dead' && isWitness && isSettled ? 'gone' : 'unknown'
       const countedMs = was === 'gone' && sight === 'gone' ? passedMs : 0
@@ -155,7 +157,8 @@ export class AbsenceTracker {
     const passedMs = last ? monotonicMs - last.monotonicMs : 0
     const patienceMs = Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
     const { jumpMs, lateMs } = gapBetween(last, look, dueMs)
-    const [isLate, hasJumped] = [settings.presence !== 'always' && lateMs > patienceMs, jumpMs >= times.sleptMs]
+    const isLate = settings.presence !== 'always' && lateMs > patienceMs
+    const hasJumped = jumpMs >= times.sleptMs
     this.#hasSlept ||= last !== undefined && (isLate || hasJumped)
     if (!last || isLate || hasJumped) this.#awakeAtMs = monotonicMs
     return isLate ? 0 : passedMs

@@ -53,7 +53,8 @@ type Two = [number, number]
 
 function contains(cidr: string, address: string): boolean {
   const [base = '', bits] = cidr.split('/')
-  const [list, family] = [new BlockList(), isIPv6(base) ? ('ipv6' as const) : ('ipv4' as const)]
+  const list = new BlockList()
+  const family = isIPv6(base) ? ('ipv6' as const) : ('ipv4' as const)
   list.addSubnet(base, Number(bits), family)
   return list.check(address, family)
 }

@@ -98,10 +98,8 @@ function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const summary = (it: string): string => `${it} has had too few copies for more than a day`
   if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
     // The details quote other members and may contain private names, so alerts get only the summary and the remedy.
-    const [details, what] = [
-      troubleOf(finding, facts),
-      'some pins or folders have had too few copies for more than a day',
-    ]
+    const details = troubleOf(finding, facts)
+    const what = 'some pins or folders have had too few copies for more than a day'
     return {
       id: 'content',
       kind: 'copies',
@@ -132,7 +130,8 @@ function offSiteProblem({ what: details, mend }: Trouble): Problem {
 function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
   const finding = findings.find(({ cause }) => cause === 'keyUnprinted')
   if (!finding) return []
-  const [what, { mend }] = [sentenceOfFinding(finding, { facts, findings }), troubleOf(finding, facts)]
+  const what = sentenceOfFinding(finding, { facts, findings })
+  const { mend } = troubleOf(finding, facts)
   const outside = { what: 'a private folder has no printed recovery kit or key', mend }
   return [{ id: 'kit-missing', kind: 'kit', what, mend, outside, finding }]
 }

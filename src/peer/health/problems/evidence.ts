@@ -41,7 +41,8 @@ export type LocalEvidence = Omit<Evidence, 'machines' | 'isolatedMs' | 'content'
 
 export async function localEvidence(deps: EvidenceDeps, options: Abortable): Promise<LocalEvidence> {
   const { home, store, clock } = deps
-  const [online, settings] = [deps.online(), deps.config()]
+  const online = deps.online()
+  const settings = deps.config()
   // Without a measurement there is no warning about space. A missing home directory stops the peer.
   const space = await home.space().catch(() => undefined)
   const added = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
@@ -142,7 +143,10 @@ async function folderEvidence(
   const { state, why, failure, held } = disk
   const stranded = diskFindings(name, disk).find((one) => 'paths' in one && one.isStranded)
   return {
-    ...{ id, name, failure, isPrivate: folder.isPrivate },
+    id,
+    name,
+    failure,
+    isPrivate: folder.isPrivate,
     pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,
     suspects: held?.reasons.find(({ reason }) => reason === 'suspect')?.files ?? 0,
     ...(await measure(folder, options)),

@@ -74,7 +74,8 @@ export class ReportExchange extends WakeableWorker {
 
   async #exchange(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { clock, online, report, onReport } = this.#deps
-    const [version, failures] = [this.#version, (this.#sent.get(peer)?.failures ?? 0) + 1]
+    const version = this.#version
+    const failures = (this.#sent.get(peer)?.failures ?? 0) + 1
     try {
       onReport(peer, reports.decode(await online()!.problemCalls.call(peer, reports.encode(report()), { signal })))
       this.#sent.set(peer, { version, failures: 0, dueMs: 0 })

@@ -11,9 +11,11 @@ import type { Problem } from './problem.ts'
 export function kitProblems({ components, machines }: Online): Problem[] {
   const waiting = [...components.ledger.state.kits].filter(([, kit]) => awaitedHere(components, kit).length > 0)
   return waiting.map(([statement, { sponsors }]) => {
-    const [id, last] = [kitIdOf(statement), sponsors.at(-1)!]
+    const id = kitIdOf(statement)
+    const last = sponsors.at(-1)!
     return {
-      ...{ id: `kit/${id}`, kind: 'kit' },
+      id: `kit/${id}`,
+      kind: 'kit',
       what: `the recovery kit ${id} gets no new keys for private folders, since ${machines.names.get(last) ?? last}, which made or confirmed the kit, has lost its access`,
       mend: `if you have that kit and nobody else does, run '${commands.kitConfirm(id)}', which lets the kit open every private folder of this machine; otherwise run '${commands.kitRevoke(id)}'`,
     }
@@ -41,7 +43,9 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
       ? `see '${commands.kitLs()}'`
       : `run '${run}'${isOther ? ', and treat that machine as stolen' : ''}`
     return {
-      ...{ id: `kit/${id}`, kind: 'kit', peer: author },
+      id: `kit/${id}`,
+      kind: 'kit',
+      peer: author,
       what: `the recovery kit ${kitIdOf(kit)} was ${verb} on ${machines.names.get(author) ?? author}`,
       mend:
         author !== members.self && !may(ledger, members.self, 'replaceSecret')

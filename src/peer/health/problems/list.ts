@@ -205,7 +205,10 @@ function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
 
 function unopenedFolders({ unopened = [], self: peer }: Evidence): Problem[] {
   return unopened.map((folder) => ({
-    ...{ id: `paused/${folder.id}`, kind: 'paused', peer, finding: { cause: 'unopened', folder: folder.name } },
+    id: `paused/${folder.id}`,
+    kind: 'paused',
+    peer,
+    finding: { cause: 'unopened', folder: folder.name },
     ...inFolder(
       folder,
       {

@@ -280,7 +280,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const { clock, config, environment } = this.#deps
     const members = this.#deps.online()?.components.members
     if (!members) return
-    const [before, monotonicMs] = [this.#tracker.signature, clock.monotonicMs()]
+    const before = this.#tracker.signature
+    const monotonicMs = clock.monotonicMs()
     const others = this.#others().map((member) => ({ ...member, isProven: members.proven(member.peer) }))
     const networks = others.length > 0 ? environment.alerts.networks() : []
     const times = { monotonicMs, nowMs: clock.nowMs(), dueMs: this.#dueMs }
@@ -301,7 +302,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return this.#others().map(({ peer, presence, trouble }) => {
       const [name = peer, absence] = [names.get(peer), this.#tracker.absenceOf(peer)]
       return {
-        ...{ peer, presence, trouble, name: uses.get(name)?.length === 1 ? name : peer },
+        peer,
+        presence,
+        trouble,
+        name: uses.get(name)?.length === 1 ? name : peer,
         watchedMs: absence.watchedMs,
         seenAgoMs: seenAgoMs(absence, this.#deps.clock.nowMs()),
         reported: this.#reported.get(peer) ?? [],

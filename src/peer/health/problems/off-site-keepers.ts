@@ -35,7 +35,8 @@ export function keepersAfter(
     return { keepers, hasEnded: keepers.length > 0 }
   }
   const keepers = givers.flatMap((one) => {
-    const [{ peer, name, incarnation }, site] = [one, siteOf(one)]
+    const { peer, name, incarnation } = one
+    const site = siteOf(one)
     return site !== undefined && isGuest(peer) ? { peer, name, site, incarnation } : []
   })
   return { keepers, hasEnded: false }

@@ -36,7 +36,8 @@ type Judged = GroupState & Exposure
 
 /** Reports a directory whose scan failed or has not finished. Files that a scan skips have their own findings. */
 export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFinding[] {
-  const [{ state }, failed] = [folder.disk.status(), unscanned.find((one) => one.folder === folder)]
+  const { state } = folder.disk.status()
+  const failed = unscanned.find((one) => one.folder === folder)
   if (folder.options.path === undefined || state === 'paused' || (!failed && state !== 'scanning')) return []
   const why = failed && codeOf(failed.error) !== 'TIMED_OUT' ? sentenceOf(failed.error) : undefined
   return [findingOf('unscanned', 'unknown', { folder: folder.options.name, why })]
@@ -64,7 +65,8 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   const floor = (index.length > 0 ? Math.min(...index.map(({ level }) => level)) : levelOf(cid)) as Level
   const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
   const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
-  const [files, versions] = [new RiskTally('files'), new RiskTally('versions')]
+  const files = new RiskTally('files')
+  const versions = new RiskTally('versions')
   for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
     const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
     const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
@@ -126,7 +128,8 @@ async function levelOfContent(
   levelOf: (cid: CID) => Level,
   { signal }: Check,
 ): Promise<Level> {
-  const [waiting, seen] = [[root], new Seen()]
+  const waiting = [root]
+  const seen = new Seen()
   let worst: number = levels.proven
   for (let cid = waiting.pop(); cid && worst < levels.loss; cid = waiting.pop()) {
     worst = Math.max(worst, levelOf(cid))

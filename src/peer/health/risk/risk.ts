@@ -89,12 +89,18 @@ export async function riskReport(
   const { self } = members
   const { names } = online.machines
   const { peers, zone } = subjectOf(online, { machine, zone: asked })
-  const [target, targets] = [peers[0]!, new Set(peers)]
+  const target = peers[0]!
+  const targets = new Set(peers)
   const at = new Date(clock.nowMs()).toISOString()
   const others = members.members().filter(({ peer, state }) => !targets.has(peer) && state !== 'left')
   const isCutOff = !hasMetNobody(components) && others.every(({ liveness }) => liveness === 'dead')
   const check: FolderCheck = {
-    ...{ targets, self, clock, signal, silent: new Set<PeerId>(), isZone: zone !== undefined },
+    targets,
+    self,
+    clock,
+    signal,
+    silent: new Set<PeerId>(),
+    isZone: zone !== undefined,
     patience,
     offline: isCutOff ? others.map(({ peer }) => peer) : undefined,
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
@@ -139,7 +145,11 @@ export async function riskReport(
   for (const finding of findings)
     finding.obstacles = finding.obstacles.map((one) => ({ ...one, machine: one.peerId && names.get(one.peerId) }))
   return {
-    ...{ peerId: target, self: target === self, at, verdict, findings },
+    peerId: target,
+    self: target === self,
+    at,
+    verdict,
+    findings,
     ...(zone === undefined
       ? { machine: names.get(target) }
       : { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }),

@@ -52,7 +52,8 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     const { ledger, table } = this.#deps
     return this.#inTurn(async () => {
       const first = await this.#enable(options)
-      const [before, role] = [ledger.roleOf(peer), decide()]
+      const before = ledger.roleOf(peer)
+      const role = decide()
       if (before !== undefined && (before === 'storage') !== (role === 'storage'))
         await table.write([{ put: dueRow, value: Uint8Array.of(1) }])
       await ledger.assign(peer, role)
@@ -103,7 +104,8 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
 
   async #rotateIfNeeded(options: Abortable): Promise<Rotated | undefined> {
     const { ledger, rotations, secrets, table } = this.#deps
-    const [held, isDue] = [secrets(), table.get(dueRow) !== undefined]
+    const held = secrets()
+    const isDue = table.get(dueRow) !== undefined
     if (!held || !this.#isAdmin || !(isDue || needsReplacing(ledger, rotationOf(held), false))) return undefined
     const rotated = await rotations.rotate({ exclude: [], keepsTickets: true }, options)
     if (isDue) await table.write([{ delete: dueRow }])

@@ -92,7 +92,8 @@ export class TicketIssuer implements AsyncDisposable {
           'REQUEST_INVALID',
           `this machine has too many open invites; '${commands.rotate()}' revokes them`,
         )
-      const [token, { generation, current }] = [random.bytes(tokenBytes), this.#secrets]
+      const token = random.bytes(tokenBytes)
+      const { generation, current } = this.#secrets
       const unused = { usedBy: undefined, isAssigned: false }
       await this.#store.put(token, { ...terms, ...unused, issuedMs: this.#state.nowMs, generation })
       await this.#serve()
@@ -153,7 +154,8 @@ export class TicketIssuer implements AsyncDisposable {
 
   async #redeem(token: Uint8Array, peer: PeerId, accept: () => void): Promise<RedeemAnswer> {
     const { ledger, members, roles, log } = this.#deps
-    const [ticket, state] = [this.#store.get(token), this.#state]
+    const ticket = this.#store.get(token)
+    const state = this.#state
     if (!ticket) return refused('unknown')
     if (!may(ledger, members.self, 'invite')) return refused('no admin')
     const decide = () =>

@@ -152,7 +152,8 @@ async function recover(
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)
     throw new NodeError('REQUEST_INVALID', 'give --from with the address of a machine that stores the folder')
-  const [address, path] = [typedAddress(String(given.from)), await deps.placeOf(given.path)]
+  const address = typedAddress(String(given.from))
+  const path = await deps.placeOf(given.path)
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
   const visitor = environment.visitor(deps, seedOf(key))
   const channel = await visitor.knock(address, recoveryService, options).catch((error: unknown) => {

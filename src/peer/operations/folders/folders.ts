@@ -326,7 +326,8 @@ async function* listFolders(
   for (const folder of open) all.push({ name: folder.options.name, ids: folder.ids, folder })
   const byName = Map.groupBy(all, ({ name }) => name)
   for (const { name, ids, folder } of all) {
-    const [top, id] = [folder?.state.state.top, privateIdIn(ids)]
+    const top = folder?.state.state.top
+    const id = privateIdIn(ids)
     const incomplete = await folder?.completeness.why(signal)
     yield {
       name,

@@ -42,7 +42,9 @@ export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[
     locks.sets().map(({ set: id, name: seen, sizeBytes, remainingMs, hasHold, isCapped }) => {
       const name = keys.nameOf(id) ?? seen
       return {
-        ...{ id, ...(name !== undefined && { name }), size: sizeBytes },
+        id,
+        ...(name !== undefined && { name }),
+        size: sizeBytes,
         ...(remainingMs !== undefined && { until: timeOf(locks.now.wallMs + remainingMs) }),
         ...(hasHold && { hold: true }),
         ...(isCapped && { capped: true }),
@@ -67,7 +69,8 @@ export function lockedFolders(
   typed: string,
   options: Abortable,
 ): LockedFolder[] {
-  const [{ sealed, exchange: fetcher, keys }, wanted] = [components, String(typed).normalize('NFC')]
+  const { sealed, exchange: fetcher, keys } = components
+  const wanted = String(typed).normalize('NFC')
   return lockedHere(components).flatMap(({ id, name }) => {
     const { readable } = isPrivateId(id) ? sealed : store
     const folder = new LockedFolder({ pool: poolOf(components, id), readable, fetcher, keys }, id, options)

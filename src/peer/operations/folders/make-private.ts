@@ -54,7 +54,9 @@ export function requireConversionOptions(
 
 /** Throws ROLE_REFUSED, FOLDER_UNKNOWN, UPGRADE_NEEDED, CONFIRMATION_NEEDED, DISK_FULL and FOLDER_PAUSED. */
 export async function makePrivate(deps: MakePrivateDeps, name: string, options: Options): Promise<Converted> {
-  const [folders, online, { signal }] = [deps.needFolders(), deps.needOnline(), options]
+  const folders = deps.needFolders()
+  const online = deps.needOnline()
+  const { signal } = options
   // Refresh the member list, so that a member that has just joined is granted access too.
   await catchUp(online, deps.clock, signal)
   folders.plain.guard.requireRight('makePrivate')

@@ -19,7 +19,8 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
       requireMergeable(...both)
       await folders.plain.history.requireUnlocked(source.folder.options.name, { signal })
       await target.folder.state.policy.requireUpgraded('merging folders', { signal })
-      const [from, to] = [source.folder.options, target.folder.options]
+      const from = source.folder.options
+      const to = target.folder.options
       const periods = both.map(({ retention }) => retention.keepMs)
       if (periods[0] !== periods[1])
         for (const { options } of both)

@@ -32,7 +32,10 @@ export async function writtenOut(
   const { latestMs } = state.state.top ?? {}
   const written = await countWritten(folder, { clock, lost: new Set(lost?.paths), signal })
   return {
-    ...{ name: options.name, path: options.path!, ...written, altered },
+    name: options.name,
+    path: options.path!,
+    ...written,
+    altered,
     ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
     ...(unwritten !== undefined && { unwritten }),
     ...(substituted.length > 0 && {

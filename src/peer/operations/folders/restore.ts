@@ -150,7 +150,8 @@ async function optionsOf(
     if (affectedOnly && kept.kind !== 'massChange')
       throw new FoldersError('SNAPSHOT_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
     const all = (await folder.kept.snapshots.list()).map((one) => one.snapshot)
-    const [{ nodes, state }, path] = [folder.state, names.join('/')]
+    const { nodes, state } = folder.state
+    const path = names.join('/')
     const steps =
       affectedOnly && kept.kind === 'massChange' ? await planUndo({ nodes, top: state.top }, kept, all) : undefined
     const isTarget = steps?.moves.values().some((to) => `${to}/`.startsWith(`${path}/`))

@@ -181,11 +181,9 @@ export async function snapshotsStatusOf(
 ): Promise<Schedule & Pick<FolderInfo, 'snapshots' | 'massChanges'>> {
   const { snapshots } = folder.kept
   if (folder.options.isView) await snapshots.refresh(options)
-  const [{ length }, massChanges, { schedule }] = [
-    await snapshots.list(),
-    await massChangesOf(folder, options),
-    snapshots,
-  ]
+  const { length } = await snapshots.list()
+  const massChanges = await massChangesOf(folder, options)
+  const { schedule } = snapshots
   return {
     ...(schedule && { keepMonthly: schedule.monthly, keepYearly: schedule.yearly }),
     ...(length > 0 && { snapshots: length }),

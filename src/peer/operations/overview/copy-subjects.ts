@@ -42,7 +42,8 @@ export async function namedSubjects(
   const converted = new Set(await folders?.conversions.replaced({ signal }).catch(() => []))
   const byCid = new Map(pins.map((pin) => [versionOneOf(pin.cid), pin]))
   return (id) => {
-    const [folder, key] = [names.get(id), versionOneOf(id)]
+    const folder = names.get(id)
+    const key = versionOneOf(id)
     if (converted.has(id)) return { about: 'folder', title: 'the unencrypted form of a folder that was made private' }
     if (folder !== undefined) return { about: 'folder', folder, title: `the folder ${folder}` }
     if (key === undefined) return unnamedSubject(id)

@@ -116,7 +116,8 @@ export class Overview implements PeerOverview, Worker {
     )
 
   space: PeerOverview['space'] = (options = {}) => {
-    const [log, sample] = [this.#space, () => this.#sample()]
+    const log = this.#space
+    const sample = () => this.#sample()
     const { config } = this.#deps
     return this.#deps.operations.stream(options, async function* () {
       const now = await sample()

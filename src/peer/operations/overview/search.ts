@@ -29,7 +29,8 @@ export async function* matchesInFolder(
   options: Abortable,
 ): AsyncGenerator<Match> {
   for await (const { name: path, type, sizeBytes } of listDirectory(reader, root, { recursive: true, ...options })) {
-    const [above, name] = [path.slice(0, path.lastIndexOf('/') + 1), path.slice(path.lastIndexOf('/') + 1)]
+    const above = path.slice(0, path.lastIndexOf('/') + 1)
+    const name = path.slice(path.lastIndexOf('/') + 1)
     if (!matches(path) || matches(above)) continue
     const kind = type === 'directory' ? 'folder' : 'file'
     yield { kind, name, ref: `${folder}/${path}`, folder, path, size: sizeBytes ?? null }

@@ -13,9 +13,15 @@ export function* describeSettings(
   const next = mergeConfig(fromEnvironment, file)
   for (const key of Object.keys(configKeys) as ConfigKey[]) {
     const { explain, atOnce = false, choices } = configKeys[key]
-    const [now, later] = [plain(key, inForce[key]), plain(key, next[key])]
+    const now = plain(key, inForce[key])
+    const later = plain(key, next[key])
     yield {
-      ...{ key, value: now, explain, atOnce, kind: kindOf(key), isDefault: !Object.hasOwn(file, key) },
+      key,
+      value: now,
+      explain,
+      atOnce,
+      kind: kindOf(key),
+      isDefault: !Object.hasOwn(file, key),
       ...(later !== now && { next: later }),
       ...(choices && { choices: [...choices] }),
       ...(Object.hasOwn(fromEnvironment, key) && { variable: variableOf(key) }),

@@ -45,7 +45,8 @@ export function listHidden(peer: Peer, options: Abortable & { name?: string }): 
 
 /** Opens or shares a directory. Its files are never merged into an existing folder that merely has the same name. */
 export async function addFolder(peer: Peer, path: string, options: Options): Promise<SetupChange[]> {
-  const [{ clock, signal }, name] = [options, basename(path).normalize('NFC')]
+  const { clock, signal } = options
+  const name = basename(path).normalize('NFC')
   // Poll for a while: a peer that has just started or joined may be about to receive access to a private folder.
   for (const untilMs = clock.monotonicMs() + times.welcomeMs; ; await sleep(clock, times.welcomeMs / 10, signal)) {
     const hidden = await listHidden(peer, { name, signal })

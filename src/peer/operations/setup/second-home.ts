@@ -81,6 +81,7 @@ async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefin
 }
 
 async function isInUse(peer: Peer): Promise<boolean> {
-  const [{ step }, { members = 0, store }] = [await peer.overview.setup(), await peer.status()]
+  const { step } = await peer.overview.setup()
+  const { members = 0, store } = await peer.status()
   return step === 'done' || members > 1 || store.pins > 0 || (await peer.joinPreview()).folders.length > 0
 }
