@@ -39,7 +39,7 @@ if (esbuild) {
   // See module-url.js. This thread hashes only with SHA-256.
   const thread = { entryPoints: [`${root}/src/content/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
   await build({ ...thread, format: 'esm' })
-  await build({ format: 'esm', entryPoints: [`${root}/src/interfaces/mount/mount-process.ts`] })
+  await build({ format: 'esm', entryPoints: [`${root}/src/peer/fuse/mount-process.ts`] })
   await buildFuse(esbuild)
   await buildHyperDht(esbuild)
   writeFileSync(`${outdir}/LICENSES`, licensesOf(inputs))

@@ -15,7 +15,7 @@ if (error) throw error
 // Continuation lines of a diagnostic are indented.
 const diagnostics = stdout.split(/^(?=\S)/m).filter((text) => text.trim() !== '')
 // fuse-napi is optional. Without it, the files that use its types cannot be checked.
-const fuseFiles = ['fuse-operations', 'load-fuse', 'mount-process'].map((name) => `src/interfaces/mount/${name}.ts`)
+const fuseFiles = ['fuse-operations', 'load-fuse', 'mount-process'].map((name) => `src/peer/fuse/${name}.ts`)
 const exempt = [...untypedFiles, ...(/TS2307: .*'fuse-napi'/.test(stdout) ? fuseFiles : [])]
 const reported = diagnostics.filter((text) => !exempt.some((file) => text.startsWith(`${file}(`)))
 const hasCrashed = status !== 0 && (status === null || stderr !== '' || diagnostics.length === 0)

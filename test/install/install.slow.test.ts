@@ -6,7 +6,7 @@ import { readdir, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { test } from 'node:test'
 import { globalPath } from '../../tools/npm.js'
-import { noFuse } from '../interfaces/mount/fuse.ts'
+import { noFuse } from '../peer/fuse/fuse.ts'
 import {
   checkVersion,
   commandIn,

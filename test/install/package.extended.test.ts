@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
 import { globalPath } from '../../tools/npm.js'
 import { noClients } from '../interfaces/library/clients/load.ts'
-import { noFuse } from '../interfaces/mount/fuse.ts'
+import { noFuse } from '../peer/fuse/fuse.ts'
 import { giveToUser } from '../twins/ordinary-user.ts'
 import {
   attempt,

@@ -91,7 +91,7 @@ const components: Record<string, Component> = {
     packages: [...formats, ...disk, '@ipld/dag-cbor', 'chokidar', 'ignore'],
   },
   // It applies the rules of a shared directory to what programs write.
-  mount: {
+  fuse: {
     layer: 6,
     imports: ['base', 'core', 'folders'],
     packages: [

@@ -8,8 +8,8 @@ import { missingBlock } from '../../base/failures.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import { readLimits } from '../../interfaces/mount/read-limits.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
+import { readLimits } from '../fuse/read-limits.ts'
 
 /** A fetch of one block. `quietTicks` counts ticks without data; `isPatient` selects the longer timeout. */
 export interface Wait {

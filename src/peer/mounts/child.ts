@@ -2,8 +2,8 @@
 // its socket closes.
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import { Channel } from '../../interfaces/mount/channel.ts'
-import type { MountCalls } from '../../interfaces/mount/protocol.ts'
+import { Channel } from '../fuse/channel.ts'
+import type { MountCalls } from '../fuse/protocol.ts'
 import { mountTimes } from './limits.ts'
 import { MountedFolder, type MountedFolderDeps, type MountedFolderOptions } from './mounted-folder.ts'
 import { spawnMountProcess } from './spawn.ts'

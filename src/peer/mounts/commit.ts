@@ -9,7 +9,7 @@ import { markerName } from '../../folders/objects/keys.ts'
 import { isMarker } from '../../folders/objects/markers.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Item } from '../../folders/types.ts'
-import type { Change } from '../../interfaces/mount/protocol.ts'
+import type { Change } from '../fuse/protocol.ts'
 
 /** Returns each change's new version tag, or null if its path was deleted or it was saved as a conflict copy. */
 export async function commitChanges(

@@ -5,7 +5,7 @@ import { FilesError } from '../../content/files/errors.ts'
 import { fileOf } from '../../content/files/read/read.ts'
 import { codecs, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import { readLimits } from '../../interfaces/mount/read-limits.ts'
+import { readLimits } from '../fuse/read-limits.ts'
 import type { BlockSource, Request } from './block-source.ts'
 
 type FileNode = ReturnType<typeof fileOf>

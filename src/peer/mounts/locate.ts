@@ -7,7 +7,7 @@ import { departureOf, destinationsOf, lastOf } from '../../folders/map/renames.t
 import { locateReplaced } from '../../folders/map/replaced-directories.ts'
 import { parseTag, tagOf } from '../../folders/map/tags.ts'
 import type { TaggedPath } from '../../folders/types.ts'
-import type { KnownDirectory, Locations } from '../../interfaces/mount/protocol.ts'
+import type { KnownDirectory, Locations } from '../fuse/protocol.ts'
 import type { Tree } from './tree.ts'
 
 export async function locate(tree: Tree, directories: readonly KnownDirectory[]): Promise<Locations> {

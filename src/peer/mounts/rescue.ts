@@ -7,9 +7,9 @@ import { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { isStaged } from '../../interfaces/mount/extents.ts'
-import { bootId } from '../../interfaces/mount/journal.ts'
-import { replay } from '../../interfaces/mount/journal-format.ts'
+import { isStaged } from '../fuse/extents.ts'
+import { bootId } from '../fuse/journal.ts'
+import { replay } from '../fuse/journal-format.ts'
 
 /**
  * Writes each changed file below `files/` in the staging directory. If unchanged parts of a file are missing from

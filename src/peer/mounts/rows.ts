@@ -2,7 +2,7 @@
 // staging directory may hold unshared changes or files.
 
 import type { Store } from '../../content/store/open.ts'
-import type { Pending } from '../../interfaces/mount/protocol.ts'
+import type { Pending } from '../fuse/protocol.ts'
 
 export interface MountRow {
   /** The name of the mount's staging directory. */

@@ -11,10 +11,7 @@ const withoutHostFlags = { NODE_OPTIONS: '' }
 /** The child's file descriptor 3 carries the calls to and from the peer. Its standard error is piped for logging. */
 export function spawnMountProcess(): ChildProcess {
   const isSource = extname(import.meta.url) === '.ts'
-  const entry = new URL(
-    isSource ? '../../interfaces/mount/mount-process.ts' : '../../bundle/mount-process.js',
-    import.meta.url,
-  )
+  const entry = new URL(isSource ? '../fuse/mount-process.ts' : '../../bundle/mount-process.js', import.meta.url)
   // Use one malloc arena to save memory. By default glibc gives each FUSE thread an arena that retains freed memory,
   // although these threads run one at a time.
   const env = { ...process.env, MALLOC_ARENA_MAX: '1', ...withoutHostFlags }

@@ -9,8 +9,8 @@ import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
 import { leafBlock, type Part, partOf, symlinkBlock } from '../../content/files/unixfs/unixfs.ts'
 import { codecs } from '../../core/block.ts'
 import type { BlockReader, BlockWriter } from '../../core/ports.ts'
-import { type Extent, isStaged, within } from '../../interfaces/mount/extents.ts'
-import type { Stored, Unstored } from '../../interfaces/mount/protocol.ts'
+import { type Extent, isStaged, within } from '../fuse/extents.ts'
+import type { Stored, Unstored } from '../fuse/protocol.ts'
 
 export interface StoreStagedDeps {
   writer: BlockWriter

@@ -1,6 +1,6 @@
 // What a mount learns about this peer's disks and the other machines, to decide how long a read or a write waits.
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import type { Room } from '../../interfaces/mount/protocol.ts'
+import type { Room } from '../fuse/protocol.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Patience } from './block-source.ts'
 import { beforeSleep } from './sleep-guard.ts'

@@ -9,10 +9,10 @@ import { type Shown, shownIn } from '../../folders/map/shown.ts'
 import { tagOf } from '../../folders/map/tags.ts'
 import type { Directory, NamedRow, Row, Snapshot, State } from '../../folders/map/types.ts'
 import { isMarkerIn } from '../../folders/objects/markers.ts'
-import { mayBeUnlisted } from '../../interfaces/mount/entry-cache.ts'
-import { mountLimits } from '../../interfaces/mount/limits.ts'
-import { nameOf, parentOf } from '../../interfaces/mount/paths.ts'
-import type { Entry, NamedEntry, PeerCalls } from '../../interfaces/mount/protocol.ts'
+import { mayBeUnlisted } from '../fuse/entry-cache.ts'
+import { mountLimits } from '../fuse/limits.ts'
+import { nameOf, parentOf } from '../fuse/paths.ts'
+import type { Entry, NamedEntry, PeerCalls } from '../fuse/protocol.ts'
 
 export interface Tree {
   nodes: Nodes

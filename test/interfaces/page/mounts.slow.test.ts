@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { isPotluckMount } from '../../../src/peer/mounts/kernel.ts'
-import { noFuse } from '../mount/fuse.ts'
+import { noFuse } from '../../peer/fuse/fuse.ts'
 import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
 
 test('a folder is mounted and unmounted', { skip: noBrowser || noFuse }, async () => {

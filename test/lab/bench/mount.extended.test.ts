@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { benchMount } from '../../../src/lab/bench/mount.ts'
-import { noFuse } from '../../interfaces/mount/fuse.ts'
+import { noFuse } from '../../peer/fuse/fuse.ts'
 
 const skip = process.platform === 'linux' ? noFuse : 'it needs Linux'
 

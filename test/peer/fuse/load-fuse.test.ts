@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { loadFuse } from '../../../src/interfaces/mount/load-fuse.ts'
+import { loadFuse } from '../../../src/peer/fuse/load-fuse.ts'
 
 const bundles = {
   EFUSEMISSING: undefined,

@@ -4,9 +4,9 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { isStaged } from '../../../src/interfaces/mount/extents.ts'
-import { openFileSystem } from '../../../src/interfaces/mount/file-system.ts'
-import { nameOf, parentOf } from '../../../src/interfaces/mount/paths.ts'
+import { isStaged } from '../../../src/peer/fuse/extents.ts'
+import { openFileSystem } from '../../../src/peer/fuse/file-system.ts'
+import { nameOf, parentOf } from '../../../src/peer/fuse/paths.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 const bytesOf = (cid) => Buffer.from(cid.slice(1), 'hex')

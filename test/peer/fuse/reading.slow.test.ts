@@ -1,7 +1,7 @@
 // The read path of a mount without FUSE, between simulated peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RemoteReader } from '../../../src/interfaces/mount/remote-reader.ts'
+import { RemoteReader } from '../../../src/peer/fuse/remote-reader.ts'
 import { MountContent } from '../../../src/peer/mounts/content.ts'
 import { worldOf } from '../../content/pool/world.ts'
 import { VirtualClock } from '../../twins/clock.ts'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { parentOf } from '../../../src/interfaces/mount/paths.ts'
+import { parentOf } from '../../../src/peer/fuse/paths.ts'
 import { World } from './world.ts'
 
 const path = fc.constantFrom('a', 'b', 'c', 'a/x', 'b/x', 'a/x/y')

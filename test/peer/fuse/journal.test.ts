@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { encodeLine } from '../../../src/interfaces/mount/journal-format.ts'
+import { encodeLine } from '../../../src/peer/fuse/journal-format.ts'
 import { World } from './world.ts'
 
 const withFile = (name, work) =>

@@ -6,8 +6,8 @@ import { open, readdir, readFile } from 'node:fs/promises'
 import { Readable } from 'node:stream'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
+import { without } from '../../interfaces/webdav/served.ts'
 import { bytesOf, clusterOf, digest, eventually, MiB, settle } from '../../twins/cluster.ts'
-import { without } from '../webdav/served.ts'
 import { noFuse } from './fuse.ts'
 
 describe('a mounted folder', { skip: noFuse }, () => {
