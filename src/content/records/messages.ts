@@ -20,10 +20,10 @@ import {
   text,
   tuple,
 } from '../../core/shapes.ts'
-import type { Accepted, Ballot } from './ballot.ts'
 import { hashBytes } from './digests.ts'
 import { key, peer } from './encoding.ts'
 import { invalid } from './errors.ts'
+import type { Accepted, Ballot } from './legacy/ballot.ts'
 import { recordLimits } from './limits.ts'
 import {
   copies,

@@ -1,5 +1,7 @@
 // Records as callers see them: siblings in the order in which they are shown, and the version as text.
+
 import { versionText } from './encoding.ts'
+import { RecordsError, shownKey } from './errors.ts'
 import type { Found, ShownSibling } from './types.ts'
 import { type SiblingSet, shownOrder, versionOf, type Write } from './version.ts'
 
@@ -19,4 +21,12 @@ export function contextOf(set: SiblingSet): string {
 
 function shown({ value, author, id, atMs }: Write): ShownSibling {
   return { value, author, writeId: id, atMs }
+}
+
+/** The error of a conditional write whose condition does not hold. */
+export function mismatch(key: string, set: SiblingSet): RecordsError {
+  return new RecordsError(
+    'VERSION_MISMATCH',
+    `'${shownKey(key)}' has changed, and its version is now ${contextOf(set)}; read it again before you retry`,
+  )
 }

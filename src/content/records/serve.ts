@@ -7,12 +7,12 @@ import { CodedError } from '../../base/errors.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Membership } from '../../core/ports.ts'
-import type { Acceptor } from './acceptor.ts'
 import type { Audience } from './audience.ts'
 import type { PartitionCoverage } from './coverage.ts'
 import { hashOfRecord } from './digests.ts'
 import { decodeWrite } from './encoding.ts'
 import { RecordsError } from './errors.ts'
+import type { Acceptor } from './legacy/acceptor.ts'
 import { recordLimits } from './limits.ts'
 import {
   type Answer,
@@ -131,7 +131,7 @@ function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
 }
 
 /**
- * Throws unless the older protocol (compare-and-set.ts) may be used for the key. Its ballots bypass the registers
+ * Throws unless the older protocol (legacy/compare-and-set.ts) may be used for the key. Its ballots bypass the registers
  * (strict/registers.ts), so it is refused for a key with a strict policy, and for all keys once a layout exists and
  * every member supports layouts.
  */

@@ -2,10 +2,10 @@
 // proposals, because another proposer may complete one of them: the write must then succeed without being applied
 // twice.
 
-import { mismatch } from '../compare-and-set.ts'
 import { RecordsError, shownKey } from '../errors.ts'
 import { recordLimits } from '../limits.ts'
 import { tooManySiblings } from '../replica.ts'
+import { mismatch } from '../results.ts'
 import type { Rules } from '../rules.ts'
 import { isRemoved, joined, knows, matches, type SiblingSet, type Version, versionOf, type Write } from '../version.ts'
 

@@ -9,9 +9,9 @@ import { strictLimits } from '../limits.ts'
 import { expect } from '../sync.ts'
 import { emptySet, issue, merge, type SiblingSet, type StoreId } from '../version.ts'
 import { strictStoreOf } from './change.ts'
+import type { ProposerDeps } from './compare-and-set.ts'
 import { highest, isVoter, type Layout, ownersOf, stampOf } from './layout.ts'
 import { uniqueId } from './layout-store.ts'
-import type { ProposerDeps } from './proposer.ts'
 import { verifiedSet } from './registers.ts'
 
 export type SalvageDeps = Pick<ProposerDeps, 'peers' | 'verifier' | 'coordinator' | 'random'>

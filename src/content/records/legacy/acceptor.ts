@@ -1,16 +1,16 @@
 // An owner's side of compare-and-set: what it has promised and accepted for each key. Promises are durable before they
 // are given. An accepted write becomes part of the record only when a proposer issues it, that is, has an owner give it
 // a dot and store it.
-import { partitionOf } from '../../core/keyspace.ts'
-import type { Table } from '../../core/ports.ts'
-import { message, tuple } from '../../core/shapes.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import type { Table } from '../../../core/ports.ts'
+import { message, tuple } from '../../../core/shapes.ts'
+import { decodeWrite } from '../encoding.ts'
+import { type Answer, accepted, ballot, bounds } from '../messages.ts'
+import type { Replica } from '../replica.ts'
+import { kinds, partsOfRow, rowOf, rowsOf } from '../rows.ts'
+import type { Verifier } from '../verifier.ts'
+import { knows, type SiblingSet, type WriteId } from '../version.ts'
 import { type Accepted, type Ballot, compareBallots, noBallot } from './ballot.ts'
-import { decodeWrite } from './encoding.ts'
-import { type Answer, accepted, ballot, bounds } from './messages.ts'
-import type { Replica } from './replica.ts'
-import { kinds, partsOfRow, rowOf, rowsOf } from './rows.ts'
-import type { Verifier } from './verifier.ts'
-import { knows, type SiblingSet, type WriteId } from './version.ts'
 
 export interface AcceptorDeps {
   table: Table

@@ -1,4 +1,4 @@
-// Used only while some member runs a version of potluck without layouts; otherwise see strict/proposer.ts.
+// Used only while some member runs potluck 0.1.0, which has no layouts; otherwise see ../strict/compare-and-set.ts.
 //
 // Compare-and-set: of several callers that saw the same version, at most one writes. The owners of each key agree on
 // its next write, following "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A proposer gets a
@@ -9,24 +9,23 @@
 // An accepted write becomes part of the record when it is issued (given a dot and stored). Any later proposer can issue
 // it too, since it keeps its ID. During a hand-off, majorities of both the old and the new owners are needed. The
 // guarantee holds only while the ring does not change. Plain writes bypass this protocol and create siblings.
-import { type Clock, sleep } from '../../base/clock.ts'
-import { codeOf } from '../../base/errors.ts'
-import type { Random } from '../../base/random.ts'
-import { partitionOf } from '../../core/keyspace.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Membership } from '../../core/ports.ts'
-import { type Ballot, highestAccepted } from './ballot.ts'
-import type { Asked, Outcome, QuorumCoordinator } from './coordinator.ts'
-import { decodeSet, decodeWrite } from './encoding.ts'
-import { RecordsError, shownKey } from './errors.ts'
-import { recordLimits, recordTimes } from './limits.ts'
-import type { Answer, Request } from './messages.ts'
-import type { RecordsClient } from './peers.ts'
-import { majorityOf } from './quorum.ts'
-import { contextOf } from './results.ts'
-import type { Rings } from './rings.ts'
-import type { Rules } from './rules.ts'
-import type { Verifier } from './verifier.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { Random } from '../../../base/random.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Membership } from '../../../core/ports.ts'
+import type { Asked, Outcome, QuorumCoordinator } from '../coordinator.ts'
+import { decodeSet, decodeWrite } from '../encoding.ts'
+import { RecordsError, shownKey } from '../errors.ts'
+import { recordLimits, recordTimes } from '../limits.ts'
+import type { Answer, Request } from '../messages.ts'
+import type { RecordsClient } from '../peers.ts'
+import { majorityOf } from '../quorum.ts'
+import { mismatch } from '../results.ts'
+import type { Rings } from '../rings.ts'
+import type { Rules } from '../rules.ts'
+import type { Verifier } from '../verifier.ts'
 import {
   emptySet,
   knows,
@@ -36,7 +35,8 @@ import {
   type Version,
   versionOf,
   type Write,
-} from './version.ts'
+} from '../version.ts'
+import { type Ballot, highestAccepted } from './ballot.ts'
 
 export interface CompareAndSetDeps {
   membership: Membership
@@ -155,13 +155,6 @@ function unfinished({ verifier }: CompareAndSetDeps, set: SiblingSet, answers: r
   if (knows(set, write.id)) return undefined
   verifier.check(write)
   return write
-}
-
-export function mismatch(key: string, set: SiblingSet): RecordsError {
-  return new RecordsError(
-    'VERSION_MISMATCH',
-    `'${shownKey(key)}' has changed, and its version is now ${contextOf(set)}; read it again before you retry`,
-  )
 }
 
 function unavailable(owners: number, answered: number): RecordsError {
