@@ -20,8 +20,15 @@ export async function eachOf<T>(
   await Promise.all(lanes)
 }
 
-export function chunksOf<T>(items: readonly T[], length: number): T[][] {
-  return Array.from({ length: Math.ceil(items.length / length) }, (_, at) =>
-    items.slice(at * length, (at + 1) * length),
-  )
+/** Splits `items` into arrays of at most `length`. It reads only as far as the chunk that it yields. */
+export function* chunksOf<T>(items: Iterable<T>, length: number): Generator<T[], undefined> {
+  let chunk: T[] = []
+  for (const item of items) {
+    chunk.push(item)
+    if (chunk.length < length) continue
+
+    yield chunk
+    chunk = []
+  }
+  if (chunk.length > 0) yield chunk
 }

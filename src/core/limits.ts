@@ -8,8 +8,7 @@
 // and src/network/p2p. Not included are 8 MiB for each call stream between members (`callAnswersBytesMax`), and
 // incomplete messages, which libp2p's DHT keeps for 10 s.
 
-const KiB = 1024
-const MiB = 1024 * KiB
+import { KiB, MiB } from '../base/quantities.ts'
 
 /** Partitions of the ring. The fullest of 100 members gets 1.13 times the mean load; with 1,024 it would be 1.46. */
 export const partitionCount = 16_384

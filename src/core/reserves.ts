@@ -1,6 +1,7 @@
 // The reserves: the free space that each kind of write must leave on a disk. As a disk fills, the writes with the
 // largest reserve stop first. Pure.
-const MiB = 1024 ** 2
+
+import { MiB } from '../base/quantities.ts'
 
 /** The fraction `part` of the disk's size, but at most `bytesMax`. */
 export interface Reserve {

@@ -1,6 +1,6 @@
 // Limits, timeouts and intervals that several parts of the folder code share, each with its reason.
 
-const MiB = 1024 ** 2
+import { MiB } from '../base/quantities.ts'
 
 export const folderLimits = {
   /** How long a read of a directory waits for the folder's first scan. */

@@ -1,7 +1,6 @@
 // The limits and durations for adding, reading and writing files. Those shared with other components are in src/core.
 import { openAtMost } from '../../base/open-files.ts'
-
-const MiB = 1024 ** 2
+import { MiB } from '../../base/quantities.ts'
 
 export const fileIoLimits = {
   /** The largest accepted CAR header, which is enough for thousands of roots. */

@@ -1,6 +1,6 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
 
-const MiB = 1024 ** 2
+import { MiB } from '../../base/quantities.ts'
 
 export const pinLimits = {
   /** Entries in the cache of CIDs that have been validated in pin records: about 100 KB. */

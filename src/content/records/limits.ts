@@ -1,8 +1,7 @@
 // Limits and durations of the records component, each with its reason. Those that other components share are in
 // src/core/limits.ts and src/core/times.ts.
 
-const KiB = 1024
-const MiB = 1024 ** 2
+import { KiB, MiB } from '../../base/quantities.ts'
 
 export const runLimits = {
   /**

@@ -1,7 +1,7 @@
 // The limits and durations of the store, each with its reason. Those that other components share are in
 // src/core/limits.ts and src/core/times.ts.
-const KiB = 1024
-const MiB = 1024 * 1024
+
+import { KiB, MiB } from '../../base/quantities.ts'
 
 export const storeLimits = {
   /** The most changes of rows and roots that can wait in memory for a later commit. Every range read scans them all. */

@@ -95,10 +95,10 @@ export class Tally {
   encode(): Uint8Array[] {
     const cellAt = (slot: number): Buffer => this.#cells.subarray(slot, slot + cellBytes)
     const runs = [...this.#kinds].flatMap(([kind, { slots }]) =>
-      chunksOf([...slots.values()], cellsPerPart).map((some) => [kind, Buffer.concat(some.map(cellAt))]),
+      Array.from(chunksOf(slots.values(), cellsPerPart), (some) => [kind, Buffer.concat(some.map(cellAt))]),
     )
 
-    return chunksOf(runs, this.size <= cellsPerPart ? cellsPerPart : 1).map((some) => encodeCbor(some))
+    return Array.from(chunksOf(runs, this.size <= cellsPerPart ? cellsPerPart : 1), (some) => encodeCbor(some))
   }
 
   /** Adds a part from `encode`, and returns the number of its cells. */

@@ -1,7 +1,8 @@
 // When the lifecycle rules of a bucket delete a version or abort an upload. As at Amazon, a number of days ends at the next midnight
 // in UTC, and of several rules the earliest applies. Pure.
+
+import { dayMs } from '../../base/quantities.ts'
 import type { LifecycleRule, Tags } from './formats.ts'
-import { dayMs } from './limits.ts'
 import type { Span } from './lock-rules.ts'
 
 export interface Candidate {

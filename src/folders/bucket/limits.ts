@@ -1,6 +1,7 @@
 // The limits of versioned objects and of a bucket's settings.
 // Unless a reason is given, they are those of Amazon S3.
-export const dayMs = 86_400_000
+
+import { dayMs } from '../../base/quantities.ts'
 
 export const bucketLimits = {
   keyBytesMax: 1_024,

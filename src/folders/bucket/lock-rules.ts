@@ -1,10 +1,10 @@
 // What Object Lock allows a request to do with a version, and with the bucket's settings. Pure.
 // Holders enforce locks independently, to protect against machines that do not follow these rules.
 import * as historyAdvice from '../../advice/history.ts'
+import { dayMs } from '../../base/quantities.ts'
 import { FoldersError } from '../errors.ts'
 import type { BucketSettings, Retention } from './formats.ts'
 import type { Annotated } from './key-versions.ts'
-import { dayMs } from './limits.ts'
 
 export type Span = Pick<Retention, 'sinceMs' | 'untilMs'>
 

@@ -1,6 +1,7 @@
 // The limits and times of linearizable commits, each with its reason; committer.ts explains the terms. The lengths of
 // the register's lists are part of the stored format: existing versions of potluck refuse longer lists.
-const MiB = 1024 * 1024
+
+import { MiB } from '../../base/quantities.ts'
 
 export const commitLimits = {
   /** Changes in one commit. */

@@ -2,12 +2,12 @@
 // written or compared, and edits that were never scanned are found as usual. The directory is attached only once the
 // private folder's state includes the plain state.
 import { join } from 'node:path'
+import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { pendingKey, relocationOf, setRelocation } from '../disk/index/closed-index.ts'
 import { FileIndex } from '../disk/index/file-index.ts'
-import { groupsOf } from '../disk/scan/walk.ts'
 import { folderLimits } from '../limits.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 import { privateTable } from '../private/tables.ts'
@@ -78,7 +78,7 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
   ])
   // Drop the locations of plain blocks in these files. The private folder records them again under its own local names
   // for the blocks.
-  for (const some of groupsOf(new FileIndex(table, writer).all(), folderLimits.editsAtOnce))
+  for (const some of chunksOf(new FileIndex(table, writer).all(), folderLimits.editsAtOnce))
     await store.references.forget(some.map(({ path }) => join(options.path!, path)))
   await moveProgress(deps, successor, options)
   // Use a new writer ID: a home directory that is rolled back to before the conversion would keep using the old one.

@@ -1,7 +1,7 @@
 // Limits and intervals for scanning a folder's directory and writing files to it. The limits of the folder format are
 // in src/folders/map/limits.ts.
 
-const MiB = 1024 ** 2
+import { MiB } from '../../base/quantities.ts'
 
 export const diskLimits = {
   /**

@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path'
 import { withDeadline } from '../../base/abort.ts'
 import { silentMs } from '../../base/disk-calls.ts'
 import { logged } from '../../base/failures.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import { describe, makeFolders, realPath, rename, syncPath } from '../../content/files/system/disk.ts'
 import { readMounts } from '../../content/files/system/mounts.ts'
 import { times } from '../../core/times.ts'
@@ -18,7 +19,6 @@ import { type Relocation, relocationOf, saveIndex, setRelocation } from './index
 import { closedIndex, FileIndex } from './index/file-index.ts'
 import { diskLimits } from './limits.ts'
 import type { DiskDeps } from './parts.ts'
-import { groupsOf } from './scan/walk.ts'
 
 /** Opens the directory of a folder. Throws FOLDER_PAUSED if its disk hangs, and file system errors. */
 export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
@@ -91,7 +91,7 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
  */
 async function moveLocations({ store, log }: DiskDeps, index: FileIndex, { from, to }: Relocation): Promise<void> {
   const located = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))
-  for (const some of groupsOf(located, folderLimits.editsAtOnce))
+  for (const some of chunksOf(located, folderLimits.editsAtOnce))
     await Promise.all(
       some.map(async ({ path, stat }) => {
         const now = await describe(join(to, path)).catch(logged(log, 'examine a moved file'))

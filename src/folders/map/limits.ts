@@ -1,6 +1,6 @@
 // Limits of the folder map. Those marked "format" determine CIDs: changing one needs a new form (format revision).
-const MiB = 1024 ** 2
-const KiB = 1024
+
+import { KiB, MiB } from '../../base/quantities.ts'
 
 export const mapLimits = {
   /** Format: in form 2, a UnixFS directory whose names and CIDs exceed this is sharded. Smaller ones stay one block. */

@@ -1,9 +1,9 @@
 // Chooses which versions of a frequently changed file are kept. Whether a version was current at the start of a day,
 // hour or minute depends on that version alone, so all machines keep the same ones. Pure.
+
+import { minuteMs } from '../../base/quantities.ts'
 import { mapLimits } from './limits.ts'
 import type { Dot, Entry, Version } from './types.ts'
-
-const minuteMs = 60_000
 
 /** The intervals at whose boundaries the current version is kept, in order of priority when a row is full. */
 const points = [

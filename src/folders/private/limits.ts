@@ -1,6 +1,7 @@
 // The limits and times of private folders, each with its reason.
 // None of them is part of the stored format.
-const hourMs = 3_600_000
+
+import { hourMs } from '../../base/quantities.ts'
 
 export const privateLimits = {
   /** Blocks that are read at a time to be encrypted or decrypted: enough to hide the disk's latency. */

@@ -1,7 +1,7 @@
 // Limits of snapshots and of the detection of mass changes, each with its reason.
 // Those that belong to the format are in src/folders/map/limits.ts.
-const hourMs = 3_600_000
-const dayMs = 24 * hourMs
+
+import { dayMs, hourMs } from '../../base/quantities.ts'
 
 export const snapshotLimits = {
   /** The most snapshots of each kind. Each adds about 170 bytes to the state's block, which every change rewrites. */

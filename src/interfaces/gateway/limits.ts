@@ -1,6 +1,6 @@
 // The limits and durations that only the gateway uses. Shared ones are in src/core.
 
-const KiB = 1024
+import { KiB } from '../../base/quantities.ts'
 
 export const gatewayLimits = {
   /** Concurrent connections to a gateway. */

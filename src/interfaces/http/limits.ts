@@ -1,7 +1,6 @@
 // The limits and durations that only the HTTP servers use. Shared ones are in src/core.
 
-const KiB = 1024
-const MiB = 1024 ** 2
+import { KiB, MiB } from '../../base/quantities.ts'
 
 export const httpLimits = {
   /** Concurrent connections to a hub's routing API. A client has one or two, and a connection uses about 20 KB. */

@@ -84,7 +84,7 @@ export async function load(address, { most, signal }) {
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
   const response = await send(`/api/v1/${operation}`, { headers: json, body: JSON.stringify(args), signal })
   let text = ''
-  let last = undefined
+  let last
   const take = (line) => {
     if (line === '') return
     const { progress, result, error } = JSON.parse(line)

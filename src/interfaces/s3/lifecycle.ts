@@ -1,5 +1,6 @@
 // Lifecycle rules in XML, and the header that announces an expiry. Rules with unsupported actions are refused.
 import { hash } from 'node:crypto'
+import { dayMs } from '../../base/quantities.ts'
 import { decoded, lifecycleRules } from '../../folders/bucket/formats.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
 import type { Bucket, LifecycleRule, ObjectInfo } from '../../peer/buckets/objects.ts'
@@ -11,7 +12,6 @@ import { s3Limits } from './limits.ts'
 import { checkedKey, encodeComponent } from './request.ts'
 import { tagElements, tagsIn } from './tags.ts'
 
-const dayMs = 86_400_000
 const conditionNames = 'Prefix Tag ObjectSizeGreaterThan ObjectSizeLessThan'
 const actionNames = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
 const transitionNames = ['Transition', 'NoncurrentVersionTransition']

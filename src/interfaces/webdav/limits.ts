@@ -1,5 +1,6 @@
 // Limits of the WebDAV adapter. docs/reference/webdav.md lists those that users can meet.
-const KiB = 1024
+
+import { KiB } from '../../base/quantities.ts'
 
 export const davLimits = {
   /** Real request bodies have a few hundred bytes. */

@@ -6,6 +6,7 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
 import type { FetchCommand, RoleAnswer } from './fetch-role.ts'
 import { closedLoop, openLoop, p99 } from './load.ts'
 import { startEtcd } from './others/etcd.ts'
@@ -60,7 +61,7 @@ async function compareFetch(
   { what, unit, units, source }: Work,
   programs: Record<string, Start>,
 ): Promise<Figure[]> {
-  await using scope = new AsyncDisposableStack()
+  await using scope = new Scope()
   const own: Figure = { what, unit, values: [], others: [] }
   const cpu: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
   const peak = (who: string): Figure => ({ what: `${what}: peak memory of who ${who}`, unit: 'MB', values: [] })

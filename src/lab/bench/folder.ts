@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../base/clock.ts'
+import { Scope } from '../../base/scope.ts'
 import { formatSize } from '../../core/units.ts'
 import type { FolderAnswer, FolderCommand } from './folder-role.ts'
 import { findProgram } from './others/program.ts'
@@ -50,7 +51,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
     figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), path.replace('/0/', '/1/')))
     if (!hasSyncthing) continue
     say(`repeating the measurements with ${other}`)
-    await using scope = new AsyncDisposableStack()
+    await using scope = new Scope()
     const pair = await syncthing(command, join(directory, `syncthing-${run}`), scope)
     await measure(pair, join(directory, `its-${run}`), { ...options, isSlow: true }, (name, value) =>
       figures[name].ceiling!.values.push(value),
@@ -59,7 +60,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   return { bench: 'folder', figures: Object.values(figures) }
 }
 
-async function syncthing(command: string, directory: string, scope: AsyncDisposableStack): Promise<Pair> {
+async function syncthing(command: string, directory: string, scope: Scope): Promise<Pair> {
   const nodes = await startPair(command, directory, scope)
   const devices = nodes.map(({ id }) => ({ deviceID: id }))
   return {

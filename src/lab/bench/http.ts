@@ -7,6 +7,7 @@ import { Agent, type IncomingMessage, request } from 'node:http'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { systemClock } from '../../base/clock.ts'
+import { Scope } from '../../base/scope.ts'
 import { launch, potluck, quiet } from './launcher.ts'
 import { closedLoop } from './load.ts'
 import { findNginx, startNginx } from './others/nginx.ts'
@@ -22,7 +23,7 @@ const remoteBytes = 4 << 20
 const durationMs = 4_000
 
 export async function benchHttp({ directory, runs, sizeBytes, signal, say }: BenchOptions): Promise<BenchResult> {
-  await using scope = new AsyncDisposableStack()
+  await using scope = new Scope()
   const served = join(directory, 'served')
   await mkdir(served)
   await largeFile(served, sizeBytes)

@@ -5,14 +5,13 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../base/clock.ts'
 import { platform } from '../../base/platform.ts'
+import { dayMs, hourMs } from '../../base/quantities.ts'
 import { times } from '../../core/times.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { Machine, type Usage, usageDuring, waitFor } from './growth/machine.ts'
 import { setUpMs, writeTree } from './growth/rows.ts'
 import type { BenchOptions, BenchResult, Figure } from './report.ts'
 
-const hourMs = 3_600_000
-const dayMs = 24 * hourMs
 const batchesPerDay = dayMs / times.batchEveryMs
 
 export interface IdleOptions extends BenchOptions {

@@ -1,12 +1,13 @@
 // The processes of `bench mount`: a server that holds a folder, and a laptop that stores none of it and mounts it.
 import { mkdir, readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Scope } from '../../base/scope.ts'
 import { potluck } from './launcher.ts'
 import { freePort, Program, run, until } from './others/program.ts'
 import { benchBucket, startPeer } from './s3-clusters.ts'
 
 export interface Pair {
-  scope: AsyncDisposableStack
+  scope: Scope
   directory: string
   /** The server's home directory. */
   server: string
@@ -37,7 +38,7 @@ export async function call<T>(home: string, route: string, given: object | Buffe
 }
 
 /** Starts both peers in one cluster. `server` is a home directory that already has the folder. */
-export async function startPair(scope: AsyncDisposableStack, directory: string, server: string): Promise<Pair> {
+export async function startPair(scope: Scope, directory: string, server: string): Promise<Pair> {
   const laptop = join(directory, 'laptop')
   const webdav = `127.0.0.1:${await freePort()}`
   await startPeer(scope, server)

@@ -3,6 +3,7 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { platform } from '../../base/platform.ts'
+import { Scope } from '../../base/scope.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { potluck } from './launcher.ts'
 import { type Mounter, mountPotluck, mountRclone, startPair } from './mount-peers.ts'
@@ -64,7 +65,7 @@ async function compare(setting: Setting, row: Row, contenders: Record<string, Me
 }
 
 async function onNewPeers(setting: Setting, { content }: Row, measure: Measure): Promise<Measured[]> {
-  await using scope = new AsyncDisposableStack()
+  await using scope = new Scope()
   const directory = await mkdtemp(join(setting.directory, 'peers-'))
   scope.defer(() => rm(directory, { recursive: true, force: true, maxRetries: 3 }))
   const server = join(directory, 'server')

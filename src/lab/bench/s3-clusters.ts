@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Scope } from '../../base/scope.ts'
 import { heapFlags } from '../../peer/node/heap.ts'
 import { launcher, potluck } from './launcher.ts'
 import { freePort, Program, run, until } from './others/program.ts'
@@ -17,14 +18,14 @@ export interface S3Cluster {
 }
 
 /** Starts one peer that serves S3, and creates an access key for it. */
-export async function startPotluckPeer(scope: AsyncDisposableStack, home: string): Promise<S3Cluster> {
+export async function startPotluckPeer(scope: Scope, home: string): Promise<S3Cluster> {
   const address = `127.0.0.1:${await freePort()}`
   const program = await startPeer(scope, home, '--s3', address)
   const { id, secret } = JSON.parse(await potluck(home, 'key', 'create', `bench-${randomBytes(4).toString('hex')}`))
   return { endpoint: { address: `http://${address}`, id, secret }, programs: [program] }
 }
 
-export async function startPeer(scope: AsyncDisposableStack, home: string, ...flags: string[]): Promise<Program> {
+export async function startPeer(scope: Scope, home: string, ...flags: string[]): Promise<Program> {
   const local = ['--listen', '/ip4/127.0.0.1/tcp/0', '--gateway', '127.0.0.1:0', '--no-mdns', '--no-upnp']
   const api = `127.0.0.1:${await freePort()}`
   const args = [launcher, '--home', home, 'start', ...local, '--api', api, '--copies', '3', ...flags]
@@ -34,7 +35,7 @@ export async function startPeer(scope: AsyncDisposableStack, home: string, ...fl
   return program
 }
 
-export async function startPotluck(scope: AsyncDisposableStack, directory: string): Promise<S3Cluster> {
+export async function startPotluck(scope: Scope, directory: string): Promise<S3Cluster> {
   const [first, ...others] = nodeNames.map((name) => join(directory, name)) as [string, ...string[]]
   const cluster = await startPotluckPeer(scope, first)
   const { line } = JSON.parse(await potluck(first, 'invite'))
@@ -52,7 +53,7 @@ export async function startPotluck(scope: AsyncDisposableStack, directory: strin
   return cluster
 }
 
-export async function startGarage(scope: AsyncDisposableStack, directory: string, command: string): Promise<S3Cluster> {
+export async function startGarage(scope: Scope, directory: string, command: string): Promise<S3Cluster> {
   const rpcSecret = randomBytes(32).toString('hex')
   const nodes = await Promise.all(nodeNames.map((name) => configureGarage(join(directory, name), rpcSecret)))
   const programs = nodes.map(({ config }) => scope.use(new Program(command, ['-c', config, 'server'])))

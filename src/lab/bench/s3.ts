@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { Home } from '../../peer/home/home.ts'
@@ -32,7 +33,7 @@ type S3Options = BenchOptions & { durationMs?: number; rows?: string[] | undefin
 
 interface Contender {
   what: string
-  start: (scope: AsyncDisposableStack, directory: string) => Promise<S3Cluster>
+  start: (scope: Scope, directory: string) => Promise<S3Cluster>
   runs: Measured[][]
 }
 
@@ -56,7 +57,7 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
     say(`run ${run + 1} of ${runs}`)
     for (const contender of [own, ...others])
       try {
-        await using scope = new AsyncDisposableStack()
+        await using scope = new Scope()
         const cluster = await contender.start(scope, join(directory, `${contender.what}-${run}`))
         contender.runs.push(await measure(options, cluster))
       } catch (error) {
@@ -161,7 +162,7 @@ async function pageMs({ directory, runs, files, signal, say }: BenchOptions, obj
   const home = join(directory, `listing-${objects}`)
   say(`filling a bucket with ${objects} objects`)
   await fill(home, objects, signal)
-  await using scope = new AsyncDisposableStack()
+  await using scope = new Scope()
   scope.defer(() => rm(home, { recursive: true, force: true, maxRetries: 3 }))
   using client = new BenchClient((await startPotluckPeer(scope, home)).endpoint, signal)
   const keys = Math.min(1_000, Math.ceil(files / 10))

@@ -2,6 +2,7 @@
 // that join and leave. The seed determines the kind, the target and the duration. An outage ends after its duration, or
 // at the latest with `heal`; only members that have left or were forgotten stay away.
 import { codeOf } from '../../base/errors.ts'
+import { dayMs } from '../../base/quantities.ts'
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Cluster, SimulatedPeer } from './cluster.ts'
@@ -50,7 +51,6 @@ const writesMs = 6
 const peersMost = 9
 /** The default limit on lost disks and machines. Data with three copies survives two losses. */
 const lossesMost = 2
-const dayMs = 86_400_000
 
 export class Faults<P extends Leaving> {
   readonly #cluster: Cluster<P>

@@ -1,8 +1,7 @@
 // The limits and durations that only the block exchange uses. Shared ones are in src/core/limits.ts and
 // src/core/times.ts. A "supplier" is a peer from which a fetch gets blocks, and a "want" is a request for one block.
 
-const KiB = 1024
-const MiB = 1024 ** 2
+import { KiB, MiB } from '../../base/quantities.ts'
 
 export const exchangeLimits = {
   /**

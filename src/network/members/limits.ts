@@ -1,8 +1,7 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
-import { limits } from '../../core/limits.ts'
 
-const KiB = 1024
-const MiB = 1024 ** 2
+import { KiB, MiB } from '../../base/quantities.ts'
+import { limits } from '../../core/limits.ts'
 
 export const memberLimits = {
   /**

@@ -1,8 +1,6 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
 import { openAtMost } from '../../base/open-files.ts'
-
-const KiB = 1024
-const MiB = 1024 ** 2
+import { KiB, MiB } from '../../base/quantities.ts'
 
 export const networkLimits = {
   /** A socket's write buffer: a few large blocks, so that it is never idle. Writing resumes when it is empty. */

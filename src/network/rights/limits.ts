@@ -1,6 +1,7 @@
 // The limits and times of the ledger, each with its reason.
 // The sizes of statements are part of the stored format (docs/internals/formats.md).
-const KiB = 1024
+
+import { KiB } from '../../base/quantities.ts'
 
 export const ledgerLimits = {
   /** The largest statement, `found` for the largest cluster with all its former members, takes about 160 KiB. */

@@ -1,7 +1,6 @@
 // Limits and durations for DHT announcements, IPNS names and queries to hubs. Shared ones are in src/core.
 
-const KiB = 1024
-const MiB = 1024 ** 2
+import { KiB, MiB } from '../../base/quantities.ts'
 
 export const routingLimits = {
   /** Cached DHT servers (about 500 bytes each), to which new roots can be announced without a lookup. */

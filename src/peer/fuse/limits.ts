@@ -1,5 +1,6 @@
 // The sizes and delays that bound the work of a mount. They apply to its file system and to its staged changes.
-const MiB = 1024 ** 2
+
+import { MiB } from '../../base/quantities.ts'
 
 export const mountLimits = {
   /** Changes are shared once writing has paused this long, so that the steps of an editor's save become one change. */

@@ -1,6 +1,7 @@
 // Limits of reading through a mount. The mount and its peer share them; those of the cache on disk are in
 // src/content/store/limits.ts.
-const MiB = 1024 ** 2
+
+import { MiB } from '../../base/quantities.ts'
 
 export const readLimits = {
   /** What the mount asks for at a time: one leaf block of a file, which can only be fetched and verified whole. */

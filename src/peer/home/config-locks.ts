@@ -1,5 +1,7 @@
 // The settings for the locks that this machine enforces.
 // They are part of `configKeys` in config.ts.
+
+import { dayMs } from '../../base/quantities.ts'
 import { exactTime, parseTime } from '../../core/units.ts'
 import { amount, flag } from './config-parsers.ts'
 
@@ -8,8 +10,6 @@ export interface LockConfig {
   readonly 'lock.max': number
   readonly 'lock.rescue': boolean
 }
-
-const dayMs = 86_400_000
 
 export const lockKeys = {
   'lock.max': {

@@ -1,7 +1,7 @@
 // Limits for generating thumbnails: the time and memory per picture, the length of the queue, and the cache sizes.
-import { reserves } from '../../core/reserves.ts'
 
-const MiB = 2 ** 20
+import { MiB } from '../../base/quantities.ts'
+import { reserves } from '../../core/reserves.ts'
 
 export const thumbnailLimits = {
   /** The largest file that gets a thumbnail. The whole file is held in memory while it is decoded. */

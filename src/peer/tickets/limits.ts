@@ -1,6 +1,6 @@
 // The limits and times of tickets, on both sides. Those of connections are in src/network/p2p/door.
-const MiB = 1024 * 1024
-const hourMs = 3_600_000
+
+import { hourMs, MiB } from '../../base/quantities.ts'
 
 export const guestLimits = {
   /** The first request of a visit, which anybody can send, and its answer. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { entryOf, pathIn } from '../../../src/interfaces/http/kubo/entries.ts'
+import { entryOf, segmentsOfFileName } from '../../../src/interfaces/http/kubo/entries.ts'
 import { partsOf } from '../../../src/interfaces/http/kubo/multipart.ts'
 import { Options } from '../../../src/interfaces/http/kubo/options.ts'
 import { filterIn, pinIn } from '../../../src/interfaces/http/pinning/input.ts'
@@ -61,7 +61,8 @@ test('a damaged body is read or refused', () => {
 test('a path never has an empty name, a dot name or a slash in a name', () =>
   fc.assert(
     fc.asyncProperty(textOf('/', '.', '..', '%2F', '%2e', '%', '%ff', '+', 'a'), async (filename) => {
-      for (const name of (await attempt(() => pathIn(filename))) ?? []) assert.doesNotMatch(name, /^\.{0,2}$|\//)
+      for (const name of (await attempt(() => segmentsOfFileName(filename))) ?? [])
+        assert.doesNotMatch(name, /^\.{0,2}$|\//)
     }),
     runs,
   ))

@@ -1,8 +1,8 @@
 // Versioned and locked buckets on whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { dayMs } from '../../../src/base/quantities.ts'
 import { lifecycleRules } from '../../../src/folders/bucket/formats.ts'
-import { dayMs } from '../../../src/folders/bucket/limits.ts'
 import { householdOf, minuteMs } from '../idle/household.ts'
 import { client, grant } from './buckets.ts'
 

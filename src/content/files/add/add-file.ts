@@ -211,7 +211,7 @@ async function addOpen(run: AddRun, { descriptor, path, sizeBytes, origin, clone
   const layout = new FileLayout(run.profile)
   const more = await run.attributesOf(path)
   const ofLeaf = { origin, clone, more: sizeBytes <= run.profile.chunkBytes ? more : undefined }
-  for await (const { bytes, offset, memory } of chunksOf(run, descriptor, path, sizeBytes))
+  for await (const { bytes, offset, memory } of readChunks(run, descriptor, path, sizeBytes))
     await run.putAll(layout.add(await run.putLeaf(bytes, offset, path, { ...ofLeaf, memory })))
   const { root, done } = layout.finish(more)
   await run.putAll(done)
@@ -236,7 +236,7 @@ interface Pending {
  * the memory budget, until the next is requested. Buffers are pooled, because fresh ones must be mapped and are slow to
  * return to the system.
  */
-async function* chunksOf(run: AddRun, descriptor: number, path: string, sizeBytes: number): AsyncGenerator<Chunk> {
+async function* readChunks(run: AddRun, descriptor: number, path: string, sizeBytes: number): AsyncGenerator<Chunk> {
   if (sizeBytes === 0) return yield { bytes: new Uint8Array(0), offset: 0 }
   const pending: Pending[] = []
   let asked = 0

@@ -11,7 +11,7 @@ import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
 import { linksIn } from '../read/list.ts'
 import { describe, type Mark, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
-import { foldedName, pathIn } from './names.ts'
+import { foldedName, joinNormalized } from './names.ts'
 import type { PlacedFiles } from './placed.ts'
 import { isTemporary } from './temporary.ts'
 
@@ -91,8 +91,8 @@ class Clearing {
     if (directory)
       for await (const { name, cid } of linksIn(reader, directory, { signal })) {
         here.add(foldedName(name))
-        const found = await this.#markOf(pathIn(path, name))
-        if (found?.isFolder) await this.folder(pathIn(path, name), await reader.get(cid, { signal }))
+        const found = await this.#markOf(joinNormalized(path, name))
+        if (found?.isFolder) await this.folder(joinNormalized(path, name), await reader.get(cid, { signal }))
         else if (found && (before.get(name) === found.mark || this.#options.placed.has(found)))
           files.push({ name, mark: found.mark })
       }
@@ -114,7 +114,7 @@ class Clearing {
     const left: { name: string; mark: string }[] = []
     for (const { name } of (await readFolder(path)).entries) {
       if (here.has(foldedName(name)) || isTemporary(name)) continue
-      const inner = pathIn(path, name)
+      const inner = joinNormalized(path, name)
       const found = await this.#markOf(inner)
       if (!found) continue
       const isOurs = found.isFolder ? this.#deps.table.get(keyOf(inner)) !== undefined : before.get(name) === found.mark

@@ -42,11 +42,11 @@ export function foldedName(name: string): string {
 }
 
 /** Like `join` for parts that are already normalized. It saves the microseconds that `join` spends on checking them. */
-export function pathIn(folder: string, name: string): string {
+export function joinNormalized(folder: string, name: string): string {
   return folder.endsWith(sep) ? folder + name : folder + sep + name
 }
 
 /** True if a normalized absolute path is the directory or is below it. */
 export function isWithin(path: string, directory: string): boolean {
-  return pathIn(path, '').startsWith(pathIn(directory, ''))
+  return joinNormalized(path, '').startsWith(joinNormalized(directory, ''))
 }

@@ -19,7 +19,7 @@ import {
   setOpen,
   syncFile,
 } from '../system/disk.ts'
-import { pathIn } from './names.ts'
+import { joinNormalized } from './names.ts'
 import { NewFile } from './new-file.ts'
 
 /** Temporary files that this process is writing now. */
@@ -114,7 +114,7 @@ export function temporaryPath(path: string, random: Random): string {
   const suffix = `.potluck-${process.pid}-${Buffer.from(random.bytes(8)).toString('hex')}`
   let name = basename(path)
   while (Buffer.byteLength(name) + suffix.length + 1 > limits.nameBytesMax) name = [...name].slice(0, -8).join('')
-  return pathIn(dirname(path), `.${name}${suffix}`)
+  return joinNormalized(dirname(path), `.${name}${suffix}`)
 }
 
 /** True if the name has the form that `temporaryPath` gives. */

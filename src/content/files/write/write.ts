@@ -35,7 +35,7 @@ import { attributesOf, type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
 import { foldsNames, hasContent, placeLink, requireOverwritable } from './already-there.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
-import { foldedName, pathIn, requireEntryName } from './names.ts'
+import { foldedName, joinNormalized, requireEntryName } from './names.ts'
 import type { PlacedFiles, Place as PlaceOnDisk } from './placed.ts'
 import { SmallFiles } from './small-files.ts'
 import { removeLeftovers, type WholeOptions } from './temporary.ts'
@@ -283,9 +283,9 @@ class Writing implements AsyncDisposable {
       requireEntryName(name, platform.name)
       if (
         Buffer.byteLength(name) > limits.nameBytesMax &&
-        (await describe(pathIn(path, name)).catch(codeOf)) === 'NAME_INVALID'
+        (await describe(joinNormalized(path, name)).catch(codeOf)) === 'NAME_INVALID'
       ) {
-        this.#tooLong ??= { first: pathIn(path, name), count: 0 }
+        this.#tooLong ??= { first: joinNormalized(path, name), count: 0 }
         this.#tooLong.count++
         continue
       }
@@ -301,7 +301,7 @@ class Writing implements AsyncDisposable {
         )
       names.add(name)
       folded.add(alike)
-      const entry = { cid, path: pathIn(path, name), sizeBytes: tsize, fresh: !there.has(alike) }
+      const entry = { cid, path: joinNormalized(path, name), sizeBytes: tsize, fresh: !there.has(alike) }
       if (!isGrouped(link))
         await this.#lanes.start(async () => {
           const block = await this.#reader.get(cid, { signal: this.#lanes.signal })

@@ -1,10 +1,8 @@
 // The limits and durations of custody (custody.ts) and of its journal of folder states (journal.ts). Custody applies
 // only in a cluster where not every member is an admin.
-import { times } from '../../../core/times.ts'
 
-const minuteMs = 60_000
-const hourMs = 60 * minuteMs
-const dayMs = 24 * hourMs
+import { dayMs, hourMs, minuteMs } from '../../../base/quantities.ts'
+import { times } from '../../../core/times.ts'
 
 export const custodyLimits = {
   /**

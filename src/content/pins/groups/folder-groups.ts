@@ -224,7 +224,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     // Random bytes make the manifests unique. Otherwise two commits of the same content would share a manifest, and
     // releasing the first would release the second too.
     const basis = random.bytes(8)
-    const built = chunksOf(entries, groupLimits.blocksMax).map((live) =>
+    const built = Array.from(chunksOf(entries, groupLimits.blocksMax), (live) =>
       buildManifest({ ...noContents, live }, basis, this.isSealed),
     )
     const nodes = built.flatMap(({ blocks }) => blocks)

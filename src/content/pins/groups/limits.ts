@@ -1,7 +1,7 @@
 // The limits and times of block groups, each with its reason.
 // The sizes of a manifest's nodes are part of the stored format (docs/internals/formats.md).
-const MiB = 1024 * 1024
-const hourMs = 3_600_000
+
+import { hourMs, MiB } from '../../../base/quantities.ts'
 
 export const groupLimits = {
   /** The most blocks and bytes in one group. They bound what a failed audit rereads, and the memory for a manifest. */

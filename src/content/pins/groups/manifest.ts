@@ -147,8 +147,8 @@ export async function appendToManifest(
 function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], nodes: Nodes): CID[] {
   const encode = (page: Entry[]): Uint8Array =>
     nodes.isSealed ? sealedPages.encode(page as Required<Entry>[]) : plainPages.encode(page)
-  const all = [...firstPages, ...chunksOf(entries, fanOut).map((page) => store(encode(page), nodes))]
-  return chunksOf(all, fanOut).map((shelf) => store(shelves.encode(shelf), nodes))
+  const all = [...firstPages, ...Array.from(chunksOf(entries, fanOut), (page) => store(encode(page), nodes))]
+  return Array.from(chunksOf(all, fanOut), (shelf) => store(shelves.encode(shelf), nodes))
 }
 
 function store(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {

@@ -1,7 +1,7 @@
 // The limits and times of the locks that holders enforce, each with its reason.
 // None of them applies to a folder without locks.
-const hourMs = 3_600_000
-const dayMs = 24 * hourMs
+
+import { dayMs, hourMs } from '../../../base/quantities.ts'
 
 export const lockLimits = {
   /** Notices of one mode in a group's record. Further ones are merged, which lengthens them. */

@@ -6,6 +6,7 @@
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import type { Random } from '../../../base/random.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
@@ -21,7 +22,6 @@ import { type Aside, type IndexChange, nameOf, parentOf } from '../index/file-in
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
 import { contentOf } from '../scan/read-items.ts'
-import { groupsOf } from '../scan/walk.ts'
 import { storedAside, storedNothing } from '../storage.ts'
 
 export class Asides {
@@ -152,7 +152,7 @@ export class Asides {
       .filter(([, { dueAtMs }]) => needsSpace || clock.nowMs() >= dueAtMs)
       .map(([file]) => index.aside(file))
       .filter((aside) => aside !== undefined)
-    for (const group of groupsOf(due, folderLimits.editsAtOnce)) {
+    for (const group of chunksOf(due, folderLimits.editsAtOnce)) {
       // Take the lock: the placer records a file before it moves it, and in between the file would seem to be gone.
       const found = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
       const open = await files.inUse(found.flatMap((each) => each?.place ?? []))

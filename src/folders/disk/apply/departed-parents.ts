@@ -2,13 +2,13 @@
 // went. Written earlier, they would recreate the directory or land in its replacement, and could not follow the move.
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { withAncestors } from '../../map/moved-directories.ts'
 import type { Wanted } from '../../types.ts'
 import { statsAtOnce } from '../fs/inspector.ts'
 import { parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import { groupsOf } from '../scan/walk.ts'
 
 export interface DepartedParentsDeps extends DiskParts {
   /** False until the first scan after a start or a pause has ended. */
@@ -69,7 +69,7 @@ export class DepartedParents {
   async #departedAmong(paths: Iterable<string>): Promise<string[]> {
     const { index, files, root } = this.#deps
     const departed: string[] = []
-    for (const some of groupsOf(paths, statsAtOnce)) {
+    for (const some of chunksOf(paths, statsAtOnce)) {
       const entries = some
         .flatMap((path) => index.get(path) ?? [])
         .filter(({ stat, tag, isMount }) => stat.kind === 'folder' && tag !== undefined && !isMount)

@@ -5,6 +5,7 @@ import { type Abortable, abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { platform } from '../../../base/platform.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
@@ -19,7 +20,6 @@ import type { FileStat } from '../fs/user-files.ts'
 import { PathSet } from '../holds/path-set.ts'
 import { type IndexChange, parentOf, versionOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { groupsOf } from '../scan/walk.ts'
 import type { Asides } from './asides.ts'
 import { DepartedParents, type DepartedParentsDeps } from './departed-parents.ts'
 import { DirectoryMoves, type DirectoryMovesDeps } from './directory-moves.ts'
@@ -181,7 +181,7 @@ export class Puller implements AsyncDisposable {
     await this.#replacedDirectories.follow({ signal })
     // Removals come first, because they free space and names.
     let hasRemoved = false
-    for (const removals of groupsOf(index.queuedRemovals().filter(isDue), folderLimits.smallEditsAtOnce)) {
+    for (const removals of chunksOf(index.queuedRemovals().filter(isDue), folderLimits.smallEditsAtOnce)) {
       await this.#remove(removals)
       if (await this.#parents.listLeftBehind(removals)) this.#deps.onFree()
       hasRemoved ||= removals.some(({ path }) => !this.#postponed.has(path))

@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { platform } from '../../../base/platform.ts'
 import { describe, readFolder, readSmall } from '../../../content/files/system/disk.ts'
 import { describeAll } from '../../../content/files/system/many-files.ts'
@@ -15,7 +16,6 @@ import {
 import { limits } from '../../../core/limits.ts'
 import { type Ignores, ignoring, rulesText } from '../../ignore/left-out.ts'
 import { parseRules, ruleFileNames } from '../../ignore/patterns.ts'
-import { groupsOf } from '../scan/walk.ts'
 import { pathIn, statsAtOnce } from './inspector.ts'
 
 export interface EvictedCount {
@@ -49,7 +49,7 @@ export async function countEvicted(clock: Clock, top: string, { signal }: Aborta
   for (const directory of directories) {
     if (clock.monotonicMs() > untilMs) return { ...count, isPartial: true }
     const { entries } = await readFolder(join(top, directory)).catch(() => ({ entries: [] }))
-    for (const some of groupsOf(entries, statsAtOnce)) {
+    for (const some of chunksOf(entries, statsAtOnce)) {
       signal?.throwIfAborted()
       const places: string[] = []
       for (const entry of some) {

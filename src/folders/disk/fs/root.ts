@@ -4,7 +4,7 @@
 import { dirname, join, sep } from 'node:path'
 import * as syncAdvice from '../../../advice/sync.ts'
 import { sentenceOf } from '../../../base/errors.ts'
-import { pathIn } from '../../../content/files/write/names.ts'
+import { joinNormalized } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
 import { isShifted } from '../decide.ts'
 import { type FileIndex, nameOf } from '../index/file-index.ts'
@@ -32,7 +32,7 @@ export class Root {
 
   at(path: string): string {
     if (path === '') return this.path
-    return sep === '/' ? pathIn(this.path, path) : join(this.path, path)
+    return sep === '/' ? joinNormalized(this.path, path) : join(this.path, path)
   }
 
   /** A status message while the root's disk hangs; otherwise undefined. */

@@ -5,6 +5,7 @@ import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { diskError, FilesError } from '../../../content/files/errors.ts'
 import type { Stats } from '../../../content/files/system/disk.ts'
 import { describe, makeFolders, readFolder, syncPath } from '../../../content/files/system/disk.ts'
@@ -12,7 +13,6 @@ import { inheritAttributes } from '../../../content/files/system/local-attribute
 import { filesInUse } from '../../../content/files/system/many-files.ts'
 import { syncTogether } from '../../../content/files/system/sync-together.ts'
 import { diskLimits } from '../limits.ts'
-import { groupsOf } from '../scan/walk.ts'
 
 /** The hidden directory's name. It has the form of a set-aside file's name, so no folder shares it. */
 export const stagingName = `.potluck-replaced-${'0'.repeat(24)}`
@@ -48,7 +48,7 @@ export class TreeCopy {
       changed = await this.#update(this.#from, this.#staging, options)
       if (changed === undefined) break
     }
-    for (const some of groupsOf(this.#copied.keys(), diskLimits.originsKept))
+    for (const some of chunksOf(this.#copied.keys(), diskLimits.originsKept))
       changed ??= (await filesInUse(some)).values().next().value
     if (changed !== undefined)
       throw new FilesError('FILE_IN_USE', `a program is writing to '${changed}'; close it, and move the folder again`)

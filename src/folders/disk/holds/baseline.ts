@@ -4,6 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -28,7 +29,6 @@ import {
 } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import { groupsOf } from '../scan/walk.ts'
 import { toBeRead } from './bit-rot.ts'
 import { type Existing, fateOf, needsHash } from './existing-files.ts'
 import { unmatchedStat } from './held-files.ts'
@@ -106,7 +106,7 @@ export class Baseline {
     const { files, root, inspector, exclusions, index, held } = this.#deps
     // The scan reports directories that cannot be read.
     const { names } = await inspector.list(directory).catch(() => ({ names: [] as string[] }))
-    for (const some of groupsOf(names, statsAtOnce)) {
+    for (const some of chunksOf(names, statsAtOnce)) {
       const versions = await this.#deps.twins.versionsIn(walk.shared, directory, some)
       const isFamiliar = (path: string): boolean =>
         Boolean(versions.get(nameOf(path))?.length || walk.closed.get(path) || walk.closed.hold(path))

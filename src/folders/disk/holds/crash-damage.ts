@@ -4,6 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import type { BlockStore } from '../../../core/ports.ts'
 import { folderLimits } from '../../limits.ts'
@@ -15,7 +16,6 @@ import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { groupsOf } from '../scan/walk.ts'
 import { toBeRead } from './bit-rot.ts'
 
 const zeroSector = Buffer.alloc(512)
@@ -85,7 +85,7 @@ export class CrashDamage {
     this.#hasCrashed = !lastWrite.isClosed
     const rows = lastWrite.directories?.values().flatMap((directory) => index.in(directory)) ?? index.all()
     const breaks = new Breaks(this.#deps.clock)
-    for (const some of groupsOf(rows, folderLimits.editsAtOnce)) {
+    for (const some of chunksOf(rows, folderLimits.editsAtOnce)) {
       await breaks.due()
       const group = some.filter((entry) => this.#isInDoubt(entry))
       const stats = await files.statAll(group.map(({ path }) => root.at(path)))

@@ -2,6 +2,7 @@
 // records the content of the path. It also ends when the user changes that content, or when the folder's current
 // version becomes equal to it.
 import * as syncAdvice from '../../../advice/sync.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
@@ -10,7 +11,6 @@ import type { FileStat } from '../fs/user-files.ts'
 import type { FileIndex, IndexChange } from '../index/file-index.ts'
 import type { Hold } from '../index/rows.ts'
 import { diskLimits } from '../limits.ts'
-import { groupsOf } from '../scan/walk.ts'
 
 /** To hold a path, write `{ hold }` to the index under the `turns` lock. */
 export class HeldFiles {
@@ -73,7 +73,7 @@ export class HeldFiles {
   /** Ends holds, so that the next scan makes the local files the folder's current versions. */
   async accept(paths: readonly string[]): Promise<void> {
     const { index, turns } = this.#deps
-    for (const some of groupsOf(paths, folderLimits.editsAtOnce))
+    for (const some of chunksOf(paths, folderLimits.editsAtOnce))
       await turns.run(() => index.write(some.flatMap((path) => this.#accepted(path))))
   }
 

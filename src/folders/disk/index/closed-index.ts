@@ -1,11 +1,11 @@
 // The data that survives moving or closing a folder: its last file index, the progress of a move, and whether a
 // baseline is due. The baseline (holds/baseline.ts) compares a directory's existing files with the folder.
 
+import { chunksOf } from '../../../base/parallel.ts'
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import { message, row, type TypeOf, text, word } from '../../../core/shapes.ts'
 import { invalid } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
-import { groupsOf } from '../scan/walk.ts'
 import { closedIndex, type FileIndex, type IndexChange } from './file-index.ts'
 
 /** The key that marks a pending baseline. Its value is 1 if the directory had entries, and 2 if it had none. */
@@ -23,7 +23,7 @@ export async function saveIndex(
   const entries = index.all().map((entry): IndexChange => ({ entry }))
   const holds = index.holds().map((hold): IndexChange => ({ hold }))
   for (const rows of [entries, holds])
-    for (const some of groupsOf(rows, folderLimits.smallEditsAtOnce)) await closed.write(some)
+    for (const some of chunksOf(rows, folderLimits.smallEditsAtOnce)) await closed.write(some)
   if (index.hasIgnoreRecords) await closed.write([{ hasIgnoreRecords: true }])
   await closed.write([{ opening: index.opening }])
 }

@@ -3,6 +3,7 @@
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -22,7 +23,6 @@ import type { Databases } from '../sqlite/databases.ts'
 import { hasDatabaseSize } from '../sqlite/journals.ts'
 import type { Storage } from '../storage.ts'
 import type { Origins } from './origins.ts'
-import { groupsOf } from './walk.ts'
 
 interface ReadingDeps {
   files: UserFiles
@@ -158,7 +158,7 @@ async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Inspec
     .filter((inspected) => isSmall(inspected) && !movedContent(deps, inspected))
     .map(({ path }) => path)
   const found = new Map<string, Content>()
-  for (const paths of groupsOf(small.length > 1 ? small : [], folderLimits.editsAtOnce)) {
+  for (const paths of chunksOf(small.length > 1 ? small : [], folderLimits.editsAtOnce)) {
     const parts = await files.addAll(
       run,
       paths.map((path) => root.at(path)),

@@ -2,6 +2,7 @@
 // It works in slices with long pauses, so that disks can sleep, and continues after a restart where it stopped.
 import { relative, sep } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -13,7 +14,6 @@ import { mayChangeUnseen, unverified } from '../holds/bit-rot.ts'
 import type { IndexEntry } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import { groupsOf } from './walk.ts'
 
 interface RehashDeps extends DiskParts {
   /** Called for each file that must be scanned again. */
@@ -89,7 +89,7 @@ export class Rehash {
   async #check(after: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
     const { files, index, root, inspector, databases, clock } = this.#deps
     const rows = index.all(after).filter(({ item }) => item.type === 'file')
-    for (const group of groupsOf(rows, filesAtOnce)) {
+    for (const group of chunksOf(rows, filesAtOnce)) {
       const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
       const inspected = (await inspector.at(group.map(({ path }) => path))).flatMap((each) =>
         !isInaccessible(each) && isRehashed(each) ? [each] : [],

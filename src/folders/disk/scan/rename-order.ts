@@ -1,5 +1,7 @@
 // Orders the changed paths of a scan so that renames are recognized, and keeps a rename's old and new paths in one
 // batch. If they were in separate batches, other machines would first see a deletion.
+
+import { chunksOf } from '../../../base/parallel.ts'
 import { folderLimits } from '../../limits.ts'
 import { statsAtOnce } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
@@ -8,7 +10,6 @@ import type { FileIndex } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { RenameParts } from './rename-parts.ts'
 import { inodeKey } from './renames.ts'
-import { groupsOf } from './walk.ts'
 
 interface Deps {
   files: UserFiles
@@ -125,7 +126,7 @@ async function* inParts(deps: Deps, gone: string[], added: string[]): AsyncGener
   for await (const [path, now] of statsOf(deps, added)) parts.addNew(path, now)
   const withNewPaths = (some: string[]): string[] =>
     some.concat(parts.take(some.map((path) => [path, deps.index.get(path)?.stat])))
-  yield { parts: groupsOf(gone, diskLimits.renamePartPaths).map(withNewPaths) }
+  yield { parts: chunksOf(gone, diskLimits.renamePartPaths).map(withNewPaths) }
   yield* parts.unmatched
 }
 
@@ -151,7 +152,7 @@ async function* statsOf(
   { files, root }: Deps,
   paths: readonly string[],
 ): AsyncGenerator<[string, FileStat | undefined]> {
-  for (const some of groupsOf(paths, statsAtOnce)) {
+  for (const some of chunksOf(paths, statsAtOnce)) {
     const stats = await files.statAll(some.map((path) => root.at(path)))
     for (const [at, now] of stats.entries()) yield [some[at]!, now instanceof Error ? undefined : now]
   }

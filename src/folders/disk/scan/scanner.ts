@@ -6,6 +6,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
 import { codecs } from '../../../core/block.ts'
@@ -34,7 +35,7 @@ import { mayCommitSoon, type Read, readChanged } from './read-items.ts'
 import { inRenameOrder } from './rename-order.ts'
 import type { Origin } from './renames.ts'
 import { enclosingDirectories, replacedAmong } from './replaced-directories.ts'
-import { groupsOf, hasOtherInode, Walk, type WalkOptions } from './walk.ts'
+import { hasOtherInode, Walk, type WalkOptions } from './walk.ts'
 
 export interface ScannerDeps extends DiskParts {
   origins: Origins
@@ -396,7 +397,7 @@ export class Scanner {
     const areIndependent = changes.every(
       (change) => 'entry' in change || 'forget' in change || 'directoryTimes' in change,
     )
-    for (const some of areIndependent ? groupsOf(changes, folderLimits.smallEditsAtOnce) : [changes])
+    for (const some of areIndependent ? chunksOf(changes, folderLimits.smallEditsAtOnce) : [changes])
       await this.#deps.index.write(some)
   }
 

@@ -2,13 +2,13 @@
 // attributes of indexed files, which the kernel answers from its cache. Listing directories would update their access times.
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { isSameStat } from '../decide.ts'
 import { statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import type { IndexEntry } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import { groupsOf } from './walk.ts'
 
 interface UnseenWritesDeps extends Pick<DiskParts, 'files' | 'index' | 'root'> {
   onChanged: (path: string) => void
@@ -71,7 +71,7 @@ export class UnseenWrites {
     const most = this.#isLarge ? diskLimits.sliceFiles : diskLimits.promptFilesMax + 1
     const rows = index.all(this.#after).filter(({ stat }) => stat.kind === 'file')
     let checked = 0
-    for (const some of groupsOf(rows.take(most), statsAtOnce)) {
+    for (const some of chunksOf(rows.take(most), statsAtOnce)) {
       await this.#compare(some, options)
       checked += some.length
       this.#passed += some.length

@@ -4,6 +4,7 @@ import * as syncAdvice from '../../../advice/sync.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import { evictedBy } from '../../../content/files/system/placeholders.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
@@ -137,7 +138,7 @@ export class Walk {
     if (isDeep && this.#isSearched.has(folder)) this.#isSearched.set(folder, true)
     // Unchanged entries are not retained, because a directory may be very large.
     const gone: IndexedPath[] = []
-    for (const some of groupsOf(index.in(folder), statsAtOnce)) {
+    for (const some of chunksOf(index.in(folder), statsAtOnce)) {
       for (const entry of some) if (entry.losses) reports.note(entry)
       const there = some.filter(({ path }) => unknown.delete(nameOf(path)))
       if (there.length < some.length) gone.push(...some.filter((entry) => !there.includes(entry)).map(indexedPathOf))
@@ -284,15 +285,4 @@ export class Walk {
  */
 export function hasOtherInode(before: FileStat, now: FileStat): boolean {
   return now.kind === 'file' && before.inode !== undefined && !mayBeSameId(before.inode, now.inode)
-}
-
-export function* groupsOf<T>(items: Iterable<T>, size: number): Generator<T[]> {
-  let group: T[] = []
-  for (const item of items) {
-    group.push(item)
-    if (group.length < size) continue
-    yield group
-    group = []
-  }
-  if (group.length > 0) yield group
 }

@@ -4,6 +4,7 @@
 // send-only folder removes no files.
 import { Breaks } from '../../../base/breaks.ts'
 import { logged } from '../../../base/failures.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import type { StepResult } from '../../../base/worker.ts'
 import { times } from '../../../core/times.ts'
 import { folderLimits } from '../../limits.ts'
@@ -12,7 +13,6 @@ import { isInaccessible } from '../fs/inspector.ts'
 import { type FileIndex, type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import { groupsOf } from '../scan/walk.ts'
 import { Selection, type Subpaths } from './selection.ts'
 
 /** Records the selection that a disk is opened with, before anything else uses its index. */
@@ -32,7 +32,7 @@ export async function recordSelection(index: FileIndex, only: Subpaths): Promise
 async function forgetUntracked(index: FileIndex, tracked: Selection): Promise<string[]> {
   const directories: string[] = []
   const untracked = index.all().filter(({ path }) => !tracked.has(path))
-  for (const group of groupsOf(untracked, folderLimits.editsAtOnce)) {
+  for (const group of chunksOf(untracked, folderLimits.editsAtOnce)) {
     directories.push(...group.filter(({ item, isMount }) => item.type === 'folder' && !isMount).map(({ path }) => path))
     await index.write(group.flatMap(({ path }) => [{ forget: path }, { done: path }]))
   }
@@ -116,7 +116,7 @@ export class Deselection {
   /** Queues the removals. Reporting a local change takes its path off the queue again, and makes `root` obsolete. */
   async #listRemovals(root: string, signal: AbortSignal): Promise<void> {
     const { index, turns, onProgress } = this.#deps
-    for (const group of groupsOf(this.#files(), folderLimits.editsAtOnce)) {
+    for (const group of chunksOf(this.#files(), folderLimits.editsAtOnce)) {
       signal.throwIfAborted()
       await turns.run(async () => {
         if (this.#root === root)

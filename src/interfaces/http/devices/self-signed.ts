@@ -3,8 +3,8 @@
 // `serverAuth`, and at most 825 days of validity.
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { isIPv4 } from 'node:net'
+import { dayMs } from '../../../base/quantities.ts'
 
-const dayMs = 86_400_000
 const validDays = 820
 
 const oids = {

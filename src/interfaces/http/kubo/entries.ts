@@ -17,14 +17,14 @@ export interface AttributeRules {
 }
 
 export async function entryOf({ type, name, filename, content }: Part, rules: AttributeRules): Promise<Uploaded> {
-  const common = { path: pathIn(filename), attributes: attributesIn(name, rules) }
+  const common = { path: segmentsOfFileName(filename), attributes: attributesIn(name, rules) }
   if (type === 'application/x-directory' || type === 'multipart/form-data') return { ...common, type: 'directory' }
   if (type !== 'application/symlink') return { ...common, type: 'file', content }
   return { ...common, type: 'symlink', target: await readAll(content, rpcLimits.pathBytesMax, 'the target of a link') }
 }
 
 /** Splits a part's file name into a path, URL-decoding it if that is possible. `..` never leads above the upload. */
-export function pathIn(filename: string): string[] {
+export function segmentsOfFileName(filename: string): string[] {
   const decode = (code: string): string =>
     code === '+' ? ' ' : String.fromCharCode(Number.parseInt(code.slice(1), 16))
   const isEncoded = !/%(?![\da-f]{2})/i.test(filename)

@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
+import { Scope } from '../../../base/scope.ts'
 import { heapFlags } from '../../../peer/node/heap.ts'
 import { cpuMsOf, launcher, quiet } from '../launcher.ts'
 import { run, secondsOf } from '../others/program.ts'
@@ -33,7 +34,7 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
   ]
   const potluck = (peer: number, args: string[]) =>
     run(process.execPath, argsOf(peer, args), { cwd: directory, signal, maxBuffer: Number.POSITIVE_INFINITY })
-  await using stack = new AsyncDisposableStack()
+  await using stack = new Scope()
   const pids: number[] = []
   for (let peer = 0; peer < peers; peer++) {
     if (peer > 0) await potluck(peer, ['join', JSON.parse((await potluck(0, ['invite'])).stdout).line])
@@ -63,7 +64,7 @@ async function totalCpuMs(pids: number[]): Promise<number> {
 }
 
 /** Starts a peer, waits until it is ready, and returns its process ID. */
-async function startPeer(args: string[], stack: AsyncDisposableStack, signal: AbortSignal): Promise<number> {
+async function startPeer(args: string[], stack: Scope, signal: AbortSignal): Promise<number> {
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
   const ended = once(child, 'exit')
   stack.defer(async () => {

@@ -3,9 +3,9 @@
 // and a few headers.
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../../../base/clock.ts'
+import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { KeyVersions } from '../../../folders/bucket/key-versions.ts'
-import { dayMs } from '../../../folders/bucket/limits.ts'
 import { noContent, settingsPuts } from '../../../folders/bucket/tree.ts'
 import type { DraftPut } from '../../../folders/state/draft.ts'
 import type { Bucket } from '../../../peer/buckets/objects.ts'

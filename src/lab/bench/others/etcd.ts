@@ -1,6 +1,7 @@
 // A cluster of three etcd members on this machine, written to through its HTTP gateway.
 import { Agent, request } from 'node:http'
 import { join } from 'node:path'
+import { Scope } from '../../../base/scope.ts'
 import { freePort, Program, until } from './program.ts'
 
 export interface OtherRecords extends AsyncDisposable {
@@ -13,7 +14,7 @@ export interface OtherRecords extends AsyncDisposable {
 const names = ['a', 'b', 'c']
 
 export async function startEtcd(command: string, directory: string): Promise<OtherRecords> {
-  const scope = new AsyncDisposableStack()
+  const scope = new Scope()
   const url = async () => `http://127.0.0.1:${await freePort()}`
   const members = await Promise.all(names.map(async (name) => ({ name, peer: await url(), client: await url() })))
   const cluster = members.map(({ name, peer }) => `${name}=${peer}`).join(',')
@@ -40,7 +41,7 @@ export async function startEtcd(command: string, directory: string): Promise<Oth
       throw new Error('etcd refused a compare-and-set: the key does not have the expected version')
   }
   await until('etcd has a leader', () => write('first', new Uint8Array(1)).then(() => true))
-  return { write, swap, [Symbol.asyncDispose]: () => scope.disposeAsync() }
+  return { write, swap, [Symbol.asyncDispose]: () => scope.close() }
 }
 
 function put(url: string, agent: Agent, body: object): Promise<string> {

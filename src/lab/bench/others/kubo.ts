@@ -1,12 +1,13 @@
 // Times a fetch between two Kubo (IPFS) nodes that connect only to each other: no bootstrap, no DHT, no mDNS.
 import { mkdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { Scope } from '../../../base/scope.ts'
 import { type OtherFetcher, Program, run, secondsOf, until } from './program.ts'
 
 const settings = { 'AutoConf.Enabled': false, 'AutoTLS.Enabled': false, 'Routing.Type': 'none', Bootstrap: [] }
 
 export async function startKubo(command: string, directory: string, source: string): Promise<OtherFetcher> {
-  const scope = new AsyncDisposableStack()
+  const scope = new Scope()
   const start = async (name: string) => {
     const env = { IPFS_PATH: join(directory, name), IPFS_TELEMETRY: 'off' }
     await mkdir(env.IPFS_PATH, { recursive: true })
@@ -30,6 +31,6 @@ export async function startKubo(command: string, directory: string, source: stri
       await fetcher('repo', 'gc', '-q')
       return seconds
     },
-    [Symbol.asyncDispose]: () => scope.disposeAsync(),
+    [Symbol.asyncDispose]: () => scope.close(),
   }
 }

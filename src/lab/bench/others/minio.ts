@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { access, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Scope } from '../../../base/scope.ts'
 import { BenchClient } from '../s3-client.ts'
 import { benchBucket, type S3Cluster } from '../s3-clusters.ts'
 import { freePort, Program, until } from './program.ts'
@@ -11,7 +12,7 @@ const names = ['a', 'b', 'c']
 
 /** In a container MinIO refuses loopback addresses; set MINIO_HOST there to another address of this machine. */
 export async function startMinio(
-  scope: AsyncDisposableStack,
+  scope: Scope,
   directory: string,
   command: string,
   signal: AbortSignal,

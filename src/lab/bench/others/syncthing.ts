@@ -3,6 +3,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemClock } from '../../../base/clock.ts'
+import { Scope } from '../../../base/scope.ts'
 import { cpuSecondsOf, freePort, type OtherFetcher, Program, run, until } from './program.ts'
 
 const apiKey = 'bench'
@@ -32,7 +33,7 @@ export interface Node {
 export async function startPair(
   command: string,
   directory: string,
-  scope: AsyncDisposableStack,
+  scope: Scope,
 ): Promise<readonly [server: Node, fetcher: Node]> {
   const server = await startNode(command, join(directory, 'server'), scope)
   const fetcher = await startNode(command, join(directory, 'fetcher'), scope)
@@ -45,7 +46,7 @@ export async function startPair(
 }
 
 export async function startSyncthing(command: string, directory: string, source: string): Promise<OtherFetcher> {
-  const scope = new AsyncDisposableStack()
+  const scope = new Scope()
   const [server, fetcher] = await startPair(command, directory, scope)
   const share = (node: Node, id: string, path: string, type: string) => {
     const devices = [server, fetcher].map((each) => ({ deviceID: each.id }))
@@ -79,7 +80,7 @@ export async function startSyncthing(command: string, directory: string, source:
       for (const node of [fetcher, server]) await node.ask('DELETE', `config/folders/${id}`)
       return seconds
     },
-    [Symbol.asyncDispose]: () => scope.disposeAsync(),
+    [Symbol.asyncDispose]: () => scope.close(),
   }
 }
 
@@ -103,7 +104,7 @@ export function isolatedConfig(generated: string, address: string): string {
   return config
 }
 
-async function startNode(command: string, home: string, scope: AsyncDisposableStack): Promise<Node> {
+async function startNode(command: string, home: string, scope: Scope): Promise<Node> {
   // Version 2 makes no default folder, and refuses the flag.
   const flags = (await syncthingName(command)).startsWith('Syncthing 1.') ? ['--no-default-folder'] : []
   await run(command, ['generate', `--home=${home}`, ...flags])

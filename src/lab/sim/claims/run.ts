@@ -3,6 +3,7 @@
 // until no finding is left, and the question is asked again. Some runs end with the test in survivor.ts instead.
 
 import type { FindingInfo } from '../../../api/findings.ts'
+import { hourMs } from '../../../base/quantities.ts'
 import { storeTimes } from '../../../content/store/limits.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
 import { addDisks, loseDisk } from '../peer/data-disks.ts'
@@ -23,7 +24,6 @@ const checkers = {
 } as const
 
 const calmMs = 30_000
-const hourMs = 3_600_000
 /** The number of fault-free waits of `calmMs` after which a remaining finding counts as permanent. */
 const patience = 8
 const roomyBytes = 100e9

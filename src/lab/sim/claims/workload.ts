@@ -1,6 +1,7 @@
 // One or two laptops, a NAS and a friend's machine with one folder, and a model of the files that the folder must
 // contain. Each user writes only their own paths, one operation at a time, so the model need not handle conflicts.
 
+import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Config } from '../../../peer/home/config.ts'
@@ -19,7 +20,7 @@ import {
   selected,
   streamOf,
 } from '../peer/program.ts'
-import { dayMs, type Stage } from '../peer/stage.ts'
+import type { Stage } from '../peer/stage.ts'
 import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'

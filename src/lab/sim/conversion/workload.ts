@@ -1,9 +1,11 @@
 // Users of a plain folder that an admin makes private while they work. They keep writing whether or not their machines
 // know of the change. The fault `convert` starts the conversion, and ending.ts checks the result.
+
+import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
 import { type FolderSpec, type Peer, programOf } from '../peer/program.ts'
-import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import type { Shape, Stage } from '../peer/stage.ts'
 import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'

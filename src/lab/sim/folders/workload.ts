@@ -1,9 +1,11 @@
 // Users who write, rename and delete in a folder that every machine has in full, whether or not the machine's peer is
 // running. Their disks have the quirks of several file systems.
+
+import { dayMs } from '../../../base/quantities.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
 import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
-import { dayMs, type Stage } from '../peer/stage.ts'
+import type { Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
 

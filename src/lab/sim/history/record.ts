@@ -2,13 +2,12 @@
 // decides which versions the folder "owes", that is, must retain: all except those whose last copy a rollback
 // destroyed, that thinning may drop, or whose retention period has passed.
 import type { CID } from 'multiformats/cid'
+import { hourMs } from '../../../base/quantities.ts'
 import { times } from '../../../core/times.ts'
 import { hasSeen, keyOfDot, machineOf } from '../../../folders/map/entries.ts'
 import { mapLimits } from '../../../folders/map/limits.ts'
 import { parseTag } from '../../../folders/map/tags.ts'
 import type { Dot, Vector } from '../../../folders/map/types.ts'
-
-const hourMs = 3_600_000
 
 export interface SharedVersion {
   readonly path: string

@@ -3,13 +3,14 @@
 // after each failure.
 
 import type { CID } from 'multiformats/cid'
+import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import type { ObjectInfo } from '../../../peer/buckets/objects.ts'
 import type { Config } from '../../../peer/home/config.ts'
 import { grant, onBucket, putObject } from '../buckets/client.ts'
 import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
-import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import type { Shape, Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork } from '../random.ts'
 import { AlertChecker } from './alerts.ts'

@@ -2,15 +2,16 @@
 // receives a backup at night. After each change, only the next minute or so is simulated, or the time until the cluster
 // settles; the rest of those days and all other days are skipped. Each year has one holiday, one NAS outage of several
 // days, and one disk failure.
+
+import { dayMs, hourMs } from '../../../base/quantities.ts'
 import type { Alert } from '../../../peer/node/observer.ts'
 import { addDisks, killDisk } from '../peer/data-disks.ts'
 import { type Peer, programOf } from '../peer/program.ts'
-import { dayMs, type Stage } from '../peer/stage.ts'
+import type { Stage } from '../peer/stage.ts'
 import type { World } from '../peer/world.ts'
 import { pick } from '../random.ts'
 import type { HouseholdWorkload } from './workload.ts'
 
-const hourMs = 3_600_000
 /** Long enough for machines to notice that another is absent, and to stop waiting for its restart. */
 const noticeMs = 50_000
 const limitMs = 600_000

@@ -4,6 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { missingBlock } from '../../../base/failures.ts'
+import { dayMs } from '../../../base/quantities.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
 import { withNotices } from '../../../content/pins/groups/record.ts'
@@ -24,7 +25,6 @@ import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
 import { lockedFolders, lockedHere } from '../../../peer/operations/folders/locked.ts'
 import type { Judged } from '../judged.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
-import { dayMs } from '../peer/stage.ts'
 import { pick } from '../random.ts'
 import { type LocksWorkload, lockMs, name } from './workload.ts'
 

@@ -1,10 +1,11 @@
 // Users who lock the objects of a bucket or the snapshots of a folder, and try to delete and purge them, while clocks
 // are wrong. attack.ts then takes over an admin's machine, and checks that the locks hold.
 
+import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { onBucket, putObject } from '../buckets/client.ts'
 import { type Peer, programOf } from '../peer/program.ts'
-import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import type { Shape, Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { pick } from '../random.ts'
 

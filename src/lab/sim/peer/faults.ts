@@ -1,12 +1,12 @@
 // Faults that a preset can add to the generic ones in ../faults.ts. Each function receives a running machine.
 import type { CID } from 'multiformats/cid'
+import { dayMs } from '../../../base/quantities.ts'
 import { reveal } from '../../../core/sealed.ts'
 import type { Part } from '../history/snapshots.ts'
 import { seconds } from '../history.ts'
 import { pick } from '../random.ts'
 import { addDisks, loseDisk, removeDisk, unplugDisk } from './data-disks.ts'
 import type { Peer } from './program.ts'
-import { dayMs } from './stage.ts'
 import type { World } from './world.ts'
 
 export type FaultName = keyof typeof faultTable

@@ -1,11 +1,13 @@
 // The presets of `potluck sim` that run whole peers. Each derives a run's parameters, its `Shape`, from the seed.
+
+import { dayMs } from '../../../base/quantities.ts'
 import type { Random } from '../../../base/random.ts'
 import { drawFeatures } from '../claims/features.ts'
 import { pick } from '../random.ts'
 import type { FaultName } from './faults.ts'
 import { type BugName, bugNames, claimBugs, historyBugs, pinBugs, poolBugs, rightsBugs } from './injected-bugs.ts'
 import type { Role } from './program.ts'
-import { dayMs, type Shape } from './stage.ts'
+import type { Shape } from './stage.ts'
 
 export interface Preset {
   /** The default number of peers. */

@@ -1,5 +1,7 @@
 // The whole-peer simulator. Machines run the production components, and users call their operations while faults are
 // injected. Then the faults end, the cluster must settle, and the checks compare its reports with its disks.
+
+import { dayMs } from '../../../base/quantities.ts'
 import { type Random, seededRandom } from '../../../base/random.ts'
 import { custodyTimes } from '../../../content/pins/custody/limits.ts'
 import { limits } from '../../../core/limits.ts'
@@ -23,7 +25,7 @@ import { CopyLedger } from './ledger.ts'
 import { type Preset, type PresetName, presets } from './presets.ts'
 import { type Peer, PeerProgram, programOf } from './program.ts'
 import { ReleaseWatch } from './releases.ts'
-import { dayMs, type Shape } from './stage.ts'
+import type { Shape } from './stage.ts'
 import { lineOf, type Operation, PeerHistory, Users } from './users.ts'
 import { type World, worldOf } from './world.ts'
 

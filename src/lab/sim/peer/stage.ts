@@ -9,8 +9,6 @@ import type { CopyLedger } from './ledger.ts'
 import type { Peer, PeerProgram, Role } from './program.ts'
 import type { PeerHistory, Users } from './users.ts'
 
-export const dayMs = 86_400_000
-
 export interface Shape {
   zones: number
   trouble: FaultMix

@@ -1,11 +1,13 @@
 // Users who write to a private folder and add plain content, while roles and access rights change. They also attempt
 // forbidden operations, and make conflicting changes on the two sides of a partition.
+
+import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import type { Role } from '../../../core/rights.ts'
 import type { Components } from '../../../peer/node/assemble.ts'
 import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
 import { type FolderSpec, type Level, type Peer, programOf, streamOf } from '../peer/program.ts'
-import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import type { Shape, Stage } from '../peer/stage.ts'
 import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'

@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
 import { silentLog } from '../../../base/log.ts'
+import { dayMs } from '../../../base/quantities.ts'
 import { type Random, seededRandom } from '../../../base/random.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { type AuditDeps, AuditWorker } from '../../../content/pins/audit.ts'
@@ -61,7 +62,6 @@ const blocksInGroup = groupLimits.bytesMax / blockBytes
 const setId = 'pin.0123456789abcdef'
 /** The members are filled to this share of their capacity. */
 const fill = 0.75
-const dayMs = 86_400_000
 /**
  * The index is measured with at most this many blocks. For more blocks, the result is multiplied by a power of two,
  * since the index grows by doubling.

@@ -5,6 +5,7 @@
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { silentLog } from '../../../base/log.ts'
+import { hourMs, minuteMs } from '../../../base/quantities.ts'
 import { type Random, seededRandom } from '../../../base/random.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
 import { sha256Code } from '../../../core/block.ts'
@@ -55,8 +56,6 @@ export interface SweepResult {
   found: number
 }
 
-const minuteMs = 60_000
-const hourMs = 3_600_000
 const stepMs = 10 * minuteMs
 const addedAtOnce = 5_000
 const firstSweepLimitMs = 24 * hourMs

@@ -1,7 +1,6 @@
 // The limits and durations of crowds. crowd.ts defines the terms.
 
-const KiB = 1024
-const MiB = 1024 ** 2
+import { KiB, MiB } from '../../../base/quantities.ts'
 
 export const crowdLimits = {
   /** A request for fewer blocks and fewer bytes is served at once, because a referral would cost more than it saves. */

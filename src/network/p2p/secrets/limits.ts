@@ -1,7 +1,7 @@
 // The limits and durations of invites and of rotations of the cluster secret, each with its reason. Those that other
 // components also use are in src/core.
 
-const KiB = 1024
+import { KiB } from '../../../base/quantities.ts'
 
 export const rotationLimits = {
   /** How long an admin waits before replacing a secret that does not match the roles. Another admin may be doing so. */

@@ -1,6 +1,7 @@
 // What `start`, `join` and `doctor` say about the setting `presence`. They only suggest; the user sets it.
 import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
+import { dayMs } from '../../../base/quantities.ts'
 import type { Presence } from '../../../core/member.ts'
 import type { PresenceFacts } from './facts.ts'
 
@@ -9,7 +10,6 @@ export interface Suggestion {
   why: string
 }
 
-const dayMs = 86_400_000
 const watchedMinMs = 3 * dayMs
 
 /** Observed uptime counts for more than a battery: an old laptop may be the household's server. */

@@ -1,7 +1,6 @@
 // The times and limits of problems and alerts. `soon` caps a delay at the setting `alerts.after`.
-const minuteMs = 60_000
-const hourMs = 60 * minuteMs
-const dayMs = 24 * hourMs
+
+import { dayMs, hourMs, minuteMs } from '../../../base/quantities.ts'
 
 export const problemLimits = {
   /** The interval between the monitor's checks of this machine's state, unless an event triggers one sooner. */

@@ -126,7 +126,7 @@ class ChunkReader implements AsyncDisposable {
   #next: Uint8Array | undefined
 
   constructor(clock: Clock, content: AsyncIterable<Uint8Array>, sizeBytes: number, signal: AbortSignal) {
-    this.#chunks = chunksOf(withoutSilence(clock, content, signal), sizeBytes)
+    this.#chunks = readChunks(withoutSilence(clock, content, signal), sizeBytes)
   }
 
   async hasMore(): Promise<boolean> {
@@ -151,7 +151,7 @@ class ChunkReader implements AsyncDisposable {
   }
 }
 
-async function* chunksOf(content: AsyncIterable<Uint8Array>, sizeBytes: number): AsyncGenerator<Uint8Array> {
+async function* readChunks(content: AsyncIterable<Uint8Array>, sizeBytes: number): AsyncGenerator<Uint8Array> {
   let left = sizeBytes
   let chunk = Buffer.allocUnsafe(Math.min(chunkBytes, left))
   let used = 0

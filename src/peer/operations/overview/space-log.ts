@@ -1,12 +1,10 @@
 // The history of this peer's disk usage: up to one sample for each hour of the last week and each day of the last year.
 
+import { dayMs, hourMs } from '../../../base/quantities.ts'
 import type { Table } from '../../../core/ports.ts'
 import { count, list, message, row, type TypeOf } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
 import { operationLimits } from '../limits.ts'
-
-const hourMs = 3_600_000
-const dayMs = 24 * hourMs
 
 const sample = row('space sample', { atMs: count('time'), usedBytes: count('size'), freeBytes: count('size') })
 export type Sample = TypeOf<typeof sample>
