@@ -7,12 +7,6 @@ import { fileURLToPath } from 'node:url'
 export const root = fileURLToPath(new URL('..', import.meta.url)).replace(/[\\/]$/, '')
 const nativePackages = JSON.parse(readFileSync(`${root}/tools/native-packages.json`, 'utf8'))
 
-// Packages that are CommonJS name these. No module of theirs or ours names what is imported here.
-export const head = `import { createRequire as requireOfBundle } from 'node:module'
-import { fileURLToPath as pathOfBundle } from 'node:url'
-const require = requireOfBundle(import.meta.url)
-const [__filename, __dirname] = [import.meta.url, new URL('.', import.meta.url)].map((url) => pathOfBundle(url))`
-
 /**
  * Our own modules find files beside them by their URL: they get that of the module that they are made from.
  *

@@ -1,9 +1,9 @@
 // Joins the program and the packages that it uses into one file, `dist/bundle/main.js`: reading over a thousand modules takes most of
 // the time of a start. `npm install` and `npm pack` run this; without it the program runs from its source. Plain JavaScript, for
 // whatever Node.js runs npm.
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { stateOfSources } from '../src/cli/sources.js'
-import { common, head, root } from './bundle-options.js'
+import { common, root } from './bundle-options.js'
 import { buildFuse } from './fuse.js'
 import { buildHyperDht } from './hyperdht.js'
 import { licensesOf } from './licenses.js'
@@ -32,10 +32,6 @@ if (esbuild) {
     inputs.push(...Object.keys(metafile.inputs))
   }
   await build({ ...asFunction, format: 'cjs', entryPoints: [`${root}/src/cli/main.ts`] })
-  // Processes of benchmarks, which shall cost what a peer does.
-  const roles = readdirSync(`${root}/src/lab/bench`).filter((name) => name.endsWith('-role.ts'))
-  const entryPoints = roles.map((name) => `${root}/src/lab/bench/${name}`)
-  await build({ banner: { js: head }, splitting: true, format: 'esm', entryPoints })
   // See module-url.js. This thread hashes only with SHA-256.
   const thread = { entryPoints: [`${root}/src/content/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
   await build({ ...thread, format: 'esm' })

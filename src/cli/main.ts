@@ -120,6 +120,13 @@ Getting started:
  * its modules.
  */
 export async function main(keepCompiled = () => {}): Promise<void> {
+  const [flag, role = ''] = process.argv.slice(2)
+  const isChildOfBenchmark = flag === '--bench-role' && process.channel !== undefined
+  if (isChildOfBenchmark) {
+    const { playRole } = await import('../lab/bench/roles.ts')
+    return await playRole(role)
+  }
+
   whenLoaded(keepCompiled)
   // Keep working if the reader of stderr has closed the pipe.
   process.stderr.on('error', () => {})

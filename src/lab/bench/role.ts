@@ -2,7 +2,7 @@
 // and reports an error in the field `failed`. The parent kills it when done.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { extname, join } from 'node:path'
+import { join } from 'node:path'
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
@@ -12,18 +12,27 @@ interface Failed {
   failed?: string
 }
 
+/** In a build, the child runs the program's bundle too: running from source takes 25 MB more than an installed peer. */
+function commandOf(name: string | URL): { module: string | URL; args: string[] } {
+  if (name instanceof URL) return { module: name, args: [] }
+
+  const isSource = import.meta.filename.endsWith('.ts')
+  if (isSource) return { module: join(import.meta.dirname, `${name}.ts`), args: [] }
+
+  // The bundle is in dist/bundle. src/cli/main.ts looks for this flag.
+  const launcher = join(import.meta.dirname, '../../src/cli/launch.js')
+  return { module: launcher, args: ['--bench-role', name] }
+}
+
 export class Role<Command extends object, Answer extends object> implements Disposable {
   readonly #child: ChildProcess
   readonly #signal: AbortSignal
   readonly #gone: Promise<never>
 
-  /**
-   * Forks the module `name` from this directory, or the one at a URL. In a build, the child runs the compiled file too,
-   * because running from source takes 25 MB more memory than an installed peer.
-   */
+  /** Forks the module `name` from this directory, or the one at a URL. */
   constructor(name: string | URL, signal: AbortSignal) {
-    const module = name instanceof URL ? name : join(import.meta.dirname, `${name}${extname(import.meta.filename)}`)
-    this.#child = fork(module, { serialization: 'json', execArgv: [...heapFlags] })
+    const { module, args } = commandOf(name)
+    this.#child = fork(module, args, { serialization: 'json', execArgv: [...heapFlags] })
     this.#signal = signal
     this.#gone = once(this.#child, 'exit').then(() => {
       throw new Error('a process of the benchmark ended early')
