@@ -1,6 +1,6 @@
-// The table of all operations of a peer. A new command needs an entry here, a method in
-// src/peer/operations/local-peer.ts, and a file in src/cli/commands. The HTTP API, its OpenAPI document and the HTTP
-// client of the commands are derived from the entry.
+// The table of all operations of a peer. A new command needs an entry here, a method in src/peer/operations/methods,
+// and a file in src/cli/commands. The HTTP API, its OpenAPI document and the HTTP client of the commands are derived
+// from the entry.
 
 import { alertOperations } from './alerts.ts'
 import { serviceOperations } from './autostart.ts'

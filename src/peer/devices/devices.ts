@@ -10,6 +10,7 @@ import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, WorkerLoop } from '../../base/worker.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
 import type { Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
@@ -45,7 +46,7 @@ export interface ListenerRequest {
   mayMove: boolean
 }
 
-export interface DevicesDeps {
+export interface DevicesDeps extends Pick<ActivityDeps, 'activity'> {
   keys: Pick<AccessKeys, 'termsForDevice' | 'createForDevice' | 'stateOfDevice' | 'remove' | 'onChange'>
   store: { table(name: string): Table }
   config: () => Pick<Config, 'devices'>

@@ -15,7 +15,9 @@ export interface RpcPeer extends Pick<Peer, 'names' | 'gc' | 'connect' | 'pinLis
   readonly keys: AccessKeys
 }
 
-export interface RpcDeps extends OnlineDeps {
+/** The library and the servers also reach the peer's ports through these. */
+export interface RpcDeps
+  extends Pick<OnlineDeps, 'home' | 'store' | 'readable' | 'environment' | 'linksOf' | 'clock' | 'random' | 'log'> {
   peer: RpcPeer
   operations: Operations
   /** Throws NO_PEER. */

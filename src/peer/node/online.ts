@@ -82,9 +82,9 @@ export interface OnlineDeps extends ActivityDeps {
   observer?: Observer
   served?: BucketAnswers
   /** The settings that were given when the peer was opened, which config.json may not have. */
-  flags?: Partial<Config>
+  flags?: Partial<Config> | undefined
   /** Those of `flags` that come from environment variables. They stay in force when config.json changes. */
-  fromEnvironment?: Partial<Config>
+  fromEnvironment?: Partial<Config> | undefined
 }
 
 /** Everything that a peer needs from the operating system, except its home directory and its store. */

@@ -113,15 +113,15 @@ export class Live {
 
 /** The poll functions for a peer. The lists are empty while it is offline, or if it is not a member. */
 export function pollersOf(
-  peer: Pick<Peer, 'status' | 'members' | 'folders'>,
+  peer: () => Pick<Peer, 'status' | 'members' | 'folders'>,
   clock: Clock,
   online: () => Online | undefined,
 ): TopicPollers {
   const isMember = () => online()?.components.members.standing === 'member'
   return {
-    status: (signal) => peer.status({ signal }),
-    members: (signal) => Array.fromAsync(isMember() ? peer.members({ signal }) : []),
-    folders: (signal) => Array.fromAsync(online()?.folders ? peer.folders.status(undefined, { signal }) : []),
+    status: (signal) => peer().status({ signal }),
+    members: (signal) => Array.fromAsync(isMember() ? peer().members({ signal }) : []),
+    folders: (signal) => Array.fromAsync(online()?.folders ? peer().folders.status(undefined, { signal }) : []),
     traffic: trafficOf(clock, () => online()?.components.exchange.status()),
   }
 }

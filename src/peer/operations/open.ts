@@ -32,7 +32,7 @@ import { plainLinks } from '../links/plain-links.ts'
 import { realEnvironment } from '../node/environment.ts'
 import { awaitFirstMember } from '../node/first-contact.ts'
 import { followingRenames } from './folders/follow-rename.ts'
-import { LocalPeer } from './local-peer.ts'
+import { createLocalPeer, type LocalPeer } from './local-peer.ts'
 import { adoptSecret, readSecretFile } from './secret-file.ts'
 import type { OpenHome } from './setup/second-home.ts'
 
@@ -112,7 +112,7 @@ export async function openPeer({
   const local = { mdns: config.mdns, upnp: config.upnp }
   const openOther: OpenHome = (home, options) => reachHome(home, { ...options, flags: local })
   const setLogLevel = output.setLevel
-  const peer = new LocalPeer(
+  const peer = createLocalPeer(
     { ...deps, ...parts, ...links, flags, fromEnvironment, openOther, setLogLevel },
     config,
     scope.move(),

@@ -28,7 +28,8 @@ import { type MatchedRef, type NameResolvers, resolveRef } from './refs.ts'
 export interface ReadingDeps {
   readable: BlockStore
   operations: Operations
-  peer: { readonly settings: Pick<Config, 'dnslinks'> }
+  config: () => Pick<Config, 'dnslinks'>
+  online: () => Online | undefined
 }
 
 /**
@@ -70,19 +71,19 @@ export class Reading {
   readonly #store: BlockStore
   readonly #operations: Operations
   readonly #online: () => Online | undefined
-  readonly #peer: ReadingDeps['peer']
+  readonly #config: ReadingDeps['config']
   #dnslinks: { from: readonly string[]; links: ReadonlyMap<string, string> } = { from: [], links: new Map() }
 
-  constructor({ readable, operations, peer }: ReadingDeps, online: () => Online | undefined) {
+  constructor({ readable, operations, config, online }: ReadingDeps) {
     this.#store = readable
     this.#operations = operations
     this.#online = online
-    this.#peer = peer
+    this.#config = config
   }
 
   /** The `dnslinks` setting, as a map from each DNS name to its target. */
   get dnslinks(): ReadonlyMap<string, string> {
-    const { dnslinks } = this.#peer.settings
+    const { dnslinks } = this.#config()
     if (this.#dnslinks.from !== dnslinks) this.#dnslinks = { from: dnslinks, links: dnslinksIn(dnslinks) ?? new Map() }
     return this.#dnslinks.links
   }

@@ -144,7 +144,10 @@ function backlogOf({ backlogs = [], unreached, isPartial }: Shortage): Pick<Stat
 }
 
 /** Runs the checks of `doctor`. */
-export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerator<CheckResult> {
+export async function* checkup(
+  own: Omit<OwnFacts, 'page' | 'startedMs' | 'log'>,
+  options: Abortable,
+): AsyncGenerator<CheckResult> {
   const { home, store, clock, config, online, monitor } = own
   const facts = online && (await factsOf(online, monitor, options))
   yield* diagnose({

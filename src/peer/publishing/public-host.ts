@@ -25,8 +25,10 @@ export interface PublicHost extends AsyncDisposable, Pick<Host, 'network' | 'dht
   show(keys: readonly string[]): () => void
 }
 
+type PublicHostDeps = Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log'>
+
 /** Throws as `openHost` does. */
-export async function openPublicHost(deps: OnlineDeps, config: Config, throttles: Throttles): Promise<PublicHost> {
+export async function openPublicHost(deps: PublicHostDeps, config: Config, throttles: Throttles): Promise<PublicHost> {
   const { home, store, linksOf, clock, random, log } = deps
   await using scope = new Scope()
 

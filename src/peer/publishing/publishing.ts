@@ -43,7 +43,9 @@ import { hasPublicCopies, PublicServer } from './server.ts'
 const settleMs = 5_000
 const settlePollMs = 200
 
-interface PublishingDeps extends OnlineDeps, Omit<PublicPinDeps, 'store'> {
+interface PublishingDeps
+  extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log' | 'activity'>,
+    Omit<PublicPinDeps, 'store'> {
   operations: Operations
   lifecycle: OnlineLifecycle
 }

@@ -21,7 +21,7 @@ export const untilWoken: StepResult = { next: 'later', delayMs: Number.POSITIVE_
 /** A failing disk reports many lost blocks, and each check walks the DAG. */
 const checkRestMs = 2_000
 
-interface CopyDeps extends OnlineDeps {
+interface CopyDeps extends Pick<OnlineDeps, 'home' | 'store'> {
   components: Pick<Components, 'exchange' | 'pins'>
   host: PublicHost
   fetches: Slots

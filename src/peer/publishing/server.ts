@@ -31,7 +31,7 @@ export function hasPublicCopies({ pins }: OnlineDeps['store']): boolean {
   return [rootPrefix, endedPrefix].some((prefix) => pins.names(prefix).length > 0)
 }
 
-interface ServerDeps extends OnlineDeps {
+interface ServerDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log' | 'activity'> {
   online: Online
   config: () => Config
 }
@@ -148,8 +148,8 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
     const key = publicationKey(cid)
     if (!this.#host || this.#served.has(key)) return
 
-    const { online, clock, log } = this.#deps
-    const deps = { ...this.#deps, components: online.components, host: this.#host, fetches: this.#fetches }
+    const { home, store, online, clock, log } = this.#deps
+    const deps = { home, store, components: online.components, host: this.#host, fetches: this.#fetches }
     const copy = new ServedCopy(deps, cid)
     const loop = new WorkerLoop({ worker: copy, clock, log })
 

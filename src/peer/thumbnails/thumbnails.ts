@@ -27,7 +27,7 @@ export interface ThumbnailsDeps {
   home: { at(name: string): string }
   reading: Pick<Reading, 'run' | 'isHere'>
   /** The cache for thumbnails of plain content. Default: `thumbnails` in the home directory. */
-  thumbnailCache?: Pick<DiskCache, keyof DiskCache>
+  thumbnailCache?: Pick<DiskCache, keyof DiskCache> | undefined
 }
 
 export interface Picture {

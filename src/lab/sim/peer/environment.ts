@@ -21,7 +21,7 @@ import {
   type OnlineHost,
   type OnlinePorts,
 } from '../../../peer/node/online.ts'
-import { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import { createLocalPeer, type LocalPeer } from '../../../peer/operations/local-peer.ts'
 import type { MachinePorts } from '../cluster.ts'
 import type { UserDisk } from '../folders/user-disk.ts'
 import type { Doors } from '../kits/doors.ts'
@@ -106,7 +106,7 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   const invited = bootstrap.length > 0 ? { 'cluster.expect': expectedByInvite } : {}
   const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, invited)
   const opened = scope.move()
-  const peer = new LocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, opened)
+  const peer = createLocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, opened)
   await scope.use(peer).goOnline()
   opened.defer(meetInviters(ports))
   scope.move()

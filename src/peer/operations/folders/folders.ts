@@ -61,23 +61,23 @@ import { requireBudget, spaceOf } from './space.ts'
 
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
-export type PeerFoldersDeps = Omit<Deps, 'placeOf' | 'keys'>
 type Deps = FolderUploadsDeps &
   FolderReadsDeps &
   MakePrivateDeps &
   Pick<OnlineDeps, 'environment' | 'store'> & { mounts: () => Mounts }
 
-export function peerFolders(deps: PeerFoldersDeps, keys: Deps['keys']): PeerFolders {
-  return withFolderArguments(folderMethods({ ...withPlaces(deps), keys }), deps.needFolders)
+export function peerFolders(deps: Deps): PeerFolders {
+  return withFolderArguments(folderMethods(deps), deps.needFolders)
 }
 
-export function withPlaces(deps: PeerFoldersDeps): Omit<Deps, 'keys'> {
-  const placeOf = async (path: string): Promise<string> => {
-    const real = await deps.environment.futurePath(path)
-    await requireOutside(deps, real)
-    return real
-  }
-  return { ...deps, placeOf }
+type PlaceDeps = Pick<Deps, 'home' | 'store' | 'environment'>
+
+/** Resolves the symbolic links of a path that may not exist yet. Throws if a folder's files may not be put there. */
+export async function checkedPlace(deps: PlaceDeps, path: string): Promise<string> {
+  const real = await deps.environment.futurePath(path)
+  await requireOutside(deps, real)
+
+  return real
 }
 
 const modes = ['both', 'send', 'receive']
@@ -284,7 +284,7 @@ export async function attributesOfRef(
 }
 
 /** Refuses a path in the home directory, a store disk or a mount. Its symbolic links must be resolved already. */
-async function requireOutside({ home, store, environment }: PeerFoldersDeps, path: string): Promise<void> {
+async function requireOutside({ home, store, environment }: PlaceDeps, path: string): Promise<void> {
   requireNoDisk(store, path)
   await requireNoMount({ store, environment }, path)
   if (!`${path}${sep}`.startsWith(`${await environment.realPath(home.path)}${sep}`)) return

@@ -41,7 +41,7 @@ export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   operations: Operations
   /** The settings in force. */
   config: () => Config
-  fromEnvironment?: Partial<Config>
+  fromEnvironment?: Partial<Config> | undefined
   /** Undefined while the peer is offline. */
   online: () => Online | undefined
   /** Throws NO_PEER. */

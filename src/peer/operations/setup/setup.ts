@@ -14,13 +14,13 @@ import { type OpenHome, secondHome } from './second-home.ts'
 export interface SetupDeps extends Pick<OnlineDeps, 'home' | 'clock' | 'random'> {
   operations: Operations
   /** Opens a second home directory; see second-home.ts. Omitted in simulations. */
-  openOther?: OpenHome
+  openOther?: OpenHome | undefined
 }
 
-export function peerSetup(peer: Peer, deps: SetupDeps): Peer['setup'] {
+export function peerSetup(peer: () => Peer, deps: SetupDeps): Peer['setup'] {
   const turns = new Turns()
   return (options = {}) =>
-    deps.operations.run(options, (signal) => turns.run(() => setUp(peer, deps, { ...options, signal })))
+    deps.operations.run(options, (signal) => turns.run(() => setUp(peer(), deps, { ...options, signal })))
 }
 
 async function setUp(

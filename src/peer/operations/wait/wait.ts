@@ -34,7 +34,7 @@ import { waitLimits } from './limits.ts'
 import { holdingReasons, PinWork } from './pins.ts'
 import { reasonText } from './text.ts'
 
-export interface WaitDeps extends ActivityDeps {
+export interface WaitDeps extends Pick<ActivityDeps, 'activities'> {
   clock: Clock
   needOnline: () => Online
   needFolders: () => AllFolders

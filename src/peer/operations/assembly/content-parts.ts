@@ -1,0 +1,35 @@
+// Assembles the components of a peer that read, name and store content. They reach the network through the peer's
+// state, so they can be built while it is offline.
+import type { PeerNames } from '../../../api/operations.ts'
+import type { RoutingIndex } from '../../../core/routing-index.ts'
+import { Dag } from '../dag.ts'
+import { peerNames } from '../names.ts'
+import { Reading } from '../reading.ts'
+import { PinReplacements } from '../replace/replacements.ts'
+import { routingIndex } from '../routing-index.ts'
+import { UnpinnedBlocks } from '../unpinned-blocks.ts'
+import type { PeerBase } from './base.ts'
+
+export interface ContentParts {
+  reading: Reading
+  routing: RoutingIndex
+  names: PeerNames
+  unpinned: UnpinnedBlocks
+  replacements: PinReplacements
+  dag: Dag
+}
+
+export function assembleContent({ ports, state, operations }: PeerBase): ContentParts {
+  const { store, readable, environment, hubPort, clock, log } = ports
+  const { config, online, needOnline, follow, pinning } = state
+
+  const reading = new Reading({ readable, operations, config, online })
+  const routing = routingIndex({ operations, hubPort, clock }, needOnline)
+  const names = peerNames({ operations, follow, needOnline: () => needOnline().components, clock, log })
+
+  const unpinned = new UnpinnedBlocks({ store, environment, operations, capacity: () => config().capacity })
+  const replacements = new PinReplacements({ store, readable, needOnline, pinning, clock, log })
+  const dag = new Dag({ readable, operations, needOnline, pinning, reading, unpinned, replacements })
+
+  return { reading, routing, names, unpinned, replacements, dag }
+}

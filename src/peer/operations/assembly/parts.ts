@@ -1,0 +1,145 @@
+// Assembles the components of a peer. Some constructors read the clock or draw random numbers, so recorded simulator
+// seeds depend on their order. A component that needs one that is built later gets a function that reaches it.
+import type { Peer } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { Activities } from '../../../core/activities.ts'
+import { findingInfos } from '../../health/findings/verdict.ts'
+import { Monitor } from '../../health/problems/monitor.ts'
+import type { Config } from '../../home/config.ts'
+import { OnlineLifecycle } from '../../node/online-lifecycle.ts'
+import { beforeSnapshot } from '../barrier.ts'
+import { Operations } from '../in-flight.ts'
+import { Overview } from '../overview/overview.ts'
+import { PageLinks } from '../page-links.ts'
+import { listPins } from '../pins.ts'
+import { peerWait, type WaitDeps } from '../wait/wait.ts'
+import type { PeerBase, PeerPorts } from './base.ts'
+import { assembleContent, type ContentParts } from './content-parts.ts'
+import { assembleFolders, type FolderParts } from './folder-parts.ts'
+import { assembleSharing, type SharingParts } from './sharing-parts.ts'
+import { peerState } from './state.ts'
+
+export interface PeerParts extends PeerBase, ContentParts, FolderParts, SharingParts {
+  monitor: Monitor
+  lifecycle: OnlineLifecycle
+  overview: Overview
+  wait: Peer['wait']
+  /** Issues sign-in links to the web page. The HTTP server stores its addresses here. */
+  page: PageLinks
+  startedMs: number
+}
+
+export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
+  const { store, clock, random } = ports
+  const state = peerState({ store, clock }, () => lifecycle)
+  const base: PeerBase = { ports, state, operations: new Operations(), activities: new Activities(clock) }
+
+  const content = assembleContent(base)
+  const { reading } = content
+
+  const findings = (options: Abortable) => monitor.safety(state.needOnline(), options).then(findingInfos)
+  const folders = assembleFolders(base, { reading, findings, onNews: () => monitor.folderChanged() })
+  const { mounts, keys, served, uploads } = folders
+
+  const monitor: Monitor = assembleMonitor(base, { mounts, keys }, () => overview)
+  const lifecycle: OnlineLifecycle = assembleLifecycle(base, config, { mounts, keys, served, monitor }, () => overview)
+  const sharing = assembleSharing(base, { reading, lifecycle, uploads })
+
+  const overview: Overview = assembleOverview(base, { mounts, monitor })
+  const wait = assembleWait(base, { mounts, findings })
+  const startedMs = clock.monotonicMs()
+  const page = new PageLinks({ clock, random })
+
+  return { ...base, ...content, ...folders, ...sharing, monitor, lifecycle, overview, wait, page, startedMs }
+}
+
+function assembleMonitor(
+  { ports, state, operations, activities }: PeerBase,
+  { mounts, keys }: Pick<PeerParts, 'mounts' | 'keys'>,
+  overview: () => Overview,
+): Monitor {
+  const { home, store, environment, clock, random, log } = ports
+  const { config, online } = state
+
+  return new Monitor({
+    home,
+    store,
+    environment,
+    operations,
+    config,
+    online,
+    mounts: () => mounts,
+    endedKeys: (options) => keys.ended(options),
+    spaceSamples: () => overview().spaceSamples,
+    activities,
+    activity: activities.cluster,
+    clock,
+    random,
+    log,
+  })
+}
+
+/** The lifecycle opens the online part, and so needs all ports, and the components that the online part calls back. */
+function assembleLifecycle(
+  { ports, activities }: PeerBase,
+  config: Config,
+  { mounts, keys, served, monitor }: Pick<PeerParts, 'mounts' | 'keys' | 'served' | 'monitor'>,
+  overview: () => Overview,
+): OnlineLifecycle {
+  const barrier = { mounts: () => mounts, clock: ports.clock }
+
+  return new OnlineLifecycle(
+    {
+      ...ports,
+      activities,
+      activity: activities.cluster,
+      observer: monitor,
+      served,
+      inheritKey: keys.inherit,
+      beforeSnapshot: (folder, signal) => beforeSnapshot(barrier, folder, signal),
+      isExposed: (zone, options) => overview().isExposed(zone, options),
+    },
+    config,
+  )
+}
+
+function assembleOverview(
+  { ports, state, operations }: PeerBase,
+  { mounts, monitor }: Pick<PeerParts, 'mounts' | 'monitor'>,
+): Overview {
+  const { home, store, fromEnvironment, clock } = ports
+  const { config, online, needOnline, pinning } = state
+
+  return new Overview({
+    home,
+    store,
+    fromEnvironment,
+    operations,
+    config,
+    online,
+    needOnline,
+    mounts: () => mounts,
+    pins: (options) => listPins(pinning(), options),
+    safety: (options) => monitor.safety(needOnline(), options),
+    clock,
+  })
+}
+
+function assembleWait(
+  { ports, state, operations, activities }: PeerBase,
+  { mounts, findings }: Pick<PeerParts, 'mounts'> & Pick<WaitDeps, 'findings'>,
+): Peer['wait'] {
+  const { config, needOnline, needFolders, pinning } = state
+
+  return peerWait({
+    operations,
+    config,
+    needOnline,
+    needFolders,
+    pinning,
+    mounts: () => mounts,
+    findings,
+    activities,
+    clock: ports.clock,
+  })
+}

@@ -1,0 +1,78 @@
+// Assembles the components of a peer that share with other people: links, tickets and published content.
+import type { Uploads } from '../../buckets/uploads.ts'
+import { Links } from '../../links/links.ts'
+import { type LinkReachability, linkReachabilityOf } from '../../links/reachability.ts'
+import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
+import { Publishing } from '../../publishing/publishing.ts'
+import { Tickets } from '../../tickets/tickets.ts'
+import type { Reading } from '../reading.ts'
+import type { PeerBase } from './base.ts'
+
+export interface SharingParts {
+  /** Determines from where this machine's links can be reached. */
+  opening: LinkReachability
+  links: Links
+  tickets: Tickets
+  publishing: Publishing
+}
+
+interface SharingDeps {
+  reading: Reading
+  lifecycle: OnlineLifecycle
+  uploads: Pick<Uploads, 'requireRoom'>
+}
+
+export function assembleSharing(base: PeerBase, { reading, lifecycle, uploads }: SharingDeps): SharingParts {
+  const { ports, state, operations, activities } = base
+  const { home, store, readable, environment, linksOf, clock, random, log } = ports
+  const { needOnline, needFolders, pinning, collectSoon } = state
+
+  const opening = linkReachabilityOf({ clock, random }, lifecycle)
+
+  const tickets = new Tickets({
+    home,
+    store,
+    readable,
+    environment,
+    operations,
+    lifecycle,
+    reading,
+    links: () => links,
+    clock,
+    random,
+    log,
+  })
+
+  const links: Links = new Links({
+    store,
+    operations,
+    peer: lifecycle,
+    needOnline,
+    needFolders,
+    collectSoon,
+    reading,
+    opening,
+    tickets,
+    requireRoom: (sizeBytes) => uploads.requireRoom(sizeBytes),
+    clock,
+    random,
+    log,
+  })
+
+  const publishing = new Publishing({
+    home,
+    store,
+    linksOf,
+    operations,
+    lifecycle,
+    needOnline,
+    pinning,
+    reading,
+    activity: activities.cluster,
+    clock,
+    random,
+    log,
+  })
+
+  return { opening, links, tickets, publishing }
+}

@@ -1,0 +1,168 @@
+// A peer's methods that add and read content. Each holds a lease, so that garbage collection spares its blocks.
+import type { CID } from 'multiformats/cid'
+import type {
+  Added,
+  AddOptions,
+  CatOptions,
+  Entry,
+  Found,
+  GetOptions,
+  Got,
+  Imported,
+  ImportOptions,
+} from '../../../api/content.ts'
+import type { LongOptions } from '../../../api/operation.ts'
+import type { Peer } from '../../../api/operations.ts'
+import { exportCar } from '../../../content/files/read/car.ts'
+import { listDirectory } from '../../../content/files/read/list.ts'
+import { readFile } from '../../../content/files/read/read.ts'
+import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { isForGuest } from '../../../core/input/pasted-message.ts'
+import type { Passing } from '../../../core/ports.ts'
+import { fetchingAndWriting } from '../../../core/progress.ts'
+import { lastName } from '../../../core/ref.ts'
+import { requireNoMount } from '../../mounts/places.ts'
+import { add } from '../adding.ts'
+import type { PeerParts } from '../assembly/parts.ts'
+import { importContent, type Source, writeContent } from '../content.ts'
+import { attributesOfRef } from '../folders/folders.ts'
+import { collectGarbage } from '../gc.ts'
+import { pinContent } from '../pins.ts'
+import type { KeyOptions, Reading } from '../reading.ts'
+import { withFetchLimit } from '../size-limit.ts'
+import { stat } from '../stat.ts'
+
+type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'tickets'>
+type ListOptions = LongOptions & { recursive?: boolean | undefined }
+
+export interface ContentMethods extends Pick<Peer, 'stat'> {
+  add(source: Source, options?: AddOptions): Promise<Added>
+  importCar(car: AsyncIterable<Uint8Array>, options?: ImportOptions): Promise<Imported[]>
+  get(ref: string, options?: GetOptions): Promise<Got>
+  /** With `isPassing`, a chunk is valid only until the next one is read. */
+  cat(ref: string, options?: CatOptions & Passing): AsyncGenerator<Uint8Array>
+  ls(ref: string, options?: ListOptions): AsyncGenerator<Entry>
+  exportCar(ref: string, options?: LongOptions): AsyncGenerator<Uint8Array>
+  find(ref: string, options?: LongOptions & KeyOptions): AsyncGenerator<Found>
+}
+
+export function contentMethods(deps: Deps): ContentMethods {
+  const { ports, reading } = deps
+
+  return {
+    add: (source, options = {}) => addSource(deps, source, options),
+    importCar: (car, options = {}) => importCar(deps, car, options),
+    get: (ref, options = {}) => get(deps, ref, options),
+    cat: (ref, options = {}) => cat(reading, ref, options),
+    ls: (ref, options = {}) => list(reading, ref, options),
+    stat: (ref, options = {}) => stat(reading, ports.readable, ref, options),
+    exportCar: (ref, options = {}) => exportRef(reading, ref, options),
+    find: (ref, options = {}) => find(deps, ref, options),
+  }
+}
+
+function addSource(deps: Deps, source: Source, options: AddOptions): Promise<Added> {
+  const { ports, state, operations, replacements, thumbnails } = deps
+  const { home, store, environment, clock } = ports
+
+  return operations.run(options, async (signal) => {
+    if (typeof source === 'string')
+      await requireNoMount({ store, environment }, source, 'add a copy that is outside it')
+
+    const config = state.config()
+    const profile = options.profile ?? config.profile
+    const collect = () => collectGarbage({ store, environment, thumbnails }, { signal })
+    const adding = { home, store, clock, config, pinning: state.pinning(), collect }
+
+    return replacements.around({ ...options, profile, signal }, (options) => add(adding, source, options))
+  })
+}
+
+function importCar(
+  { ports, state, operations }: Deps,
+  car: AsyncIterable<Uint8Array>,
+  { pin = true, ...options }: ImportOptions,
+): Promise<Imported[]> {
+  return operations.run(options, (signal) => {
+    const pinRoot = (root: CID) => pinContent(state.pinning(), root, {}, { signal })
+    const importing = { store: ports.store, online: state.online() }
+
+    return importContent(importing, car, { ...options, signal, pin: pin ? pinRoot : undefined })
+  })
+}
+
+async function get({ ports, state, reading, tickets }: Deps, ref: string, given: GetOptions): Promise<Got> {
+  const { store, environment, clock, random } = ports
+  const requirePlace = (path: string): Promise<void> =>
+    requireNoMount({ store, environment }, path, 'write it elsewhere and copy it in')
+
+  if (isForGuest(ref, given)) return await tickets.get(ref, { ...given, requirePlace })
+
+  const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
+  const table = store.table('written')
+
+  return await reading.run(ref, 'get', options, async (content, resolved, signal) => {
+    const keepsAttributes = options.preserveMode || options.preserveMtime
+    const folders = keepsAttributes ? state.online()?.folders : undefined
+    const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
+
+    // For private content, do not record where its blocks are in the written files, or they would be served to peers.
+    const pieces = resolved.space ? undefined : ports.pieces
+    const writeOptions = { ...options, name: lastName(ref), requirePlace, attributesAt, signal }
+
+    return await writeContent(content, resolved, { table, pieces, clock, random }, writeOptions)
+  })
+}
+
+async function* cat(reading: Reading, ref: string, options: CatOptions & Passing): AsyncGenerator<Uint8Array> {
+  const { offset, length, isPassing = false } = options
+
+  yield* reading.stream(ref, 'cat', options, async function* (content, resolved, signal) {
+    const target = await resolvePath(content, resolved, { signal })
+    yield* readFile(content, target.cid, { offset, length, isPassing, signal })
+  })
+}
+
+async function* list(reading: Reading, ref: string, options: ListOptions): AsyncGenerator<Entry> {
+  const { recursive = false } = options
+
+  yield* reading.stream(ref, 'ls', options, async function* (content, resolved, signal) {
+    const target = await resolvePath(content, resolved, { signal })
+
+    for await (const { name, cid, sizeBytes, type } of listDirectory(content, target.cid, { recursive, signal })) {
+      yield { name, cid: cid.toString(), size: sizeBytes ?? null, type }
+    }
+  })
+}
+
+async function* exportRef(reading: Reading, ref: string, options: LongOptions): AsyncGenerator<Uint8Array> {
+  yield* reading.stream(ref, 'export', options, async function* (content, resolved, signal) {
+    const target = await resolvePath(content, resolved, { signal })
+    await content.fetchDag(target.cid, { signal })
+    yield* exportCar(content, [target.cid], { signal })
+  })
+}
+
+async function* find(
+  { state, operations, reading }: Deps,
+  ref: string,
+  options: LongOptions & KeyOptions,
+): AsyncGenerator<Found> {
+  const { findProviders } = state.needOnline().components
+
+  yield* operations.stream(options, async function* (signal) {
+    const { root, space } = await reading.resolve(ref, { isByKey: options.isByKey, signal })
+    // A search would reveal the CID of private content.
+    if (space) return
+
+    let isFound = false
+    for await (const { peer, addresses, via } of findProviders(root, { signal })) {
+      isFound = true
+      yield { peerId: peer, addresses, via }
+    }
+    if (isFound) return
+
+    const doubt = await reading.doubtOfAbsence({ root, path: [] }, `no reachable peer provides ${root}`, { signal })
+    if (doubt) throw doubt
+  })
+}

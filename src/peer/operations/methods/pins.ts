@@ -1,0 +1,55 @@
+// A peer's methods that decide which content it keeps, and that collect and verify its store.
+import type { LongOptions } from '../../../api/operation.ts'
+import type { Peer } from '../../../api/operations.ts'
+import type { Collected, PinInfo, PinOptions, Verified } from '../../../api/pins.ts'
+import { Turns } from '../../../base/turns.ts'
+import type { PeerParts } from '../assembly/parts.ts'
+import { collectGarbage } from '../gc.ts'
+import { manageOrphans } from '../orphans.ts'
+import { setPinCopies } from '../pin-copies.ts'
+import { pinRef } from '../pin-ref.ts'
+import type { KeyOptions } from '../reading.ts'
+import { peerTrash } from '../trash.ts'
+import { verifyStore } from '../verify.ts'
+
+type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'monitor'>
+
+export interface PinMethods extends Pick<Peer, 'pinSet' | 'pinRemove' | 'pinRestore' | 'pinList' | 'pinOrphans'> {
+  pinAdd(ref: string, options?: PinOptions & KeyOptions): Promise<PinInfo>
+  gc(options?: LongOptions): Promise<Collected>
+  verify(options?: LongOptions): Promise<Verified>
+}
+
+export function pinMethods({ ports, state, operations, reading, replacements, thumbnails, monitor }: Deps): PinMethods {
+  const { store, environment, linksOf } = ports
+  const { online, needMember, needFolders, pinning } = state
+  const { pinRemove, pinRestore, pinList } = peerTrash({ operations, reading, pinning, online })
+  const orphanTurns = new Turns()
+
+  return {
+    pinAdd: (ref, options = {}) =>
+      operations.run(options, (signal) => {
+        const deps = { loose: store.loose, linksOf, reading, pinning: pinning() }
+        return replacements.around({ ...options, signal }, (options) => pinRef(deps, ref, options))
+      }),
+
+    pinSet: (ref, options) => setPinCopies({ operations, reading, pinning, online }, ref, options),
+    pinRemove,
+    pinRestore,
+    pinList,
+
+    pinOrphans: (options = {}) =>
+      operations.run(options, async (signal) => {
+        const orphans = await orphanTurns.run(() => manageOrphans(needMember(), needFolders, { ...options, signal }))
+        return { orphans }
+      }),
+
+    gc: (options = {}) =>
+      operations.run(options, (signal) =>
+        collectGarbage({ store, environment, thumbnails }, { ...options, signal, isOrdered: true }),
+      ),
+
+    verify: (options = {}) =>
+      operations.run(options, (signal) => verifyStore({ store, online: online(), monitor }, { ...options, signal })),
+  }
+}

@@ -1,0 +1,86 @@
+// A peer's `status`, which reports on the whole peer, on one pin, or on what a change of the cluster would do.
+import type { PreviewOptions, Status } from '../../../api/peer.ts'
+import type { PinInfo, PreviewInfo } from '../../../api/pins.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
+import { NodeError } from '../../home/errors.ts'
+import { learnMachines } from '../../node/catch-up.ts'
+import { requireMember } from '../../node/membership.ts'
+import { unpinnedData } from '../../node/unpinned.ts'
+import type { PeerParts } from '../assembly/parts.ts'
+import { rootOf } from '../content.ts'
+import { uploadsEnding } from '../leaving.ts'
+import { pinStatus } from '../pins.ts'
+import { previewChange } from '../preview.ts'
+import { wholeStatus } from '../status.ts'
+
+type Deps = Pick<
+  PeerParts,
+  'ports' | 'state' | 'operations' | 'reading' | 'keys' | 'uploads' | 'mounts' | 'monitor' | 'page' | 'startedMs'
+>
+
+export interface StatusMethod {
+  (): Promise<Status>
+  (ref: string, options?: Abortable): Promise<PinInfo>
+  (options: PreviewOptions): Promise<PreviewInfo>
+  (ref: string | undefined, options?: Abortable): Promise<Status | PinInfo>
+  (options: Abortable): Promise<Status>
+}
+
+export function statusMethod(deps: Deps): StatusMethod {
+  async function status(refOrOptions?: string | Partial<PreviewOptions>, given: Partial<PreviewOptions> = {}) {
+    const hasOnlyOptions = typeof refOrOptions === 'object'
+    const ref = hasOnlyOptions ? undefined : refOrOptions
+    const { preview, ...options } = hasOnlyOptions ? refOrOptions : given
+
+    if (preview !== undefined && ref !== undefined)
+      throw new NodeError('REQUEST_INVALID', 'a preview covers all pins, and cannot be limited to one')
+
+    if (preview !== undefined) return await statusAfterChange(deps, preview, options)
+    if (ref !== undefined) return await statusOfPin(deps, ref, options)
+    return await statusOfPeer(deps, options)
+  }
+
+  return status as StatusMethod
+}
+
+function statusOfPeer(deps: Deps, options: Abortable): Promise<Status> {
+  const { ports, state, operations, mounts, monitor, page, startedMs } = deps
+  const { home, store, clock, log } = ports
+
+  return operations.run(options, (signal) => {
+    const online = state.online()
+    const config = state.config()
+
+    return wholeStatus({ home, store, clock, log, online, config, mounts, monitor, page, startedMs }, { signal })
+  })
+}
+
+function statusOfPin({ state, reading }: Deps, ref: string, options: Abortable): Promise<PinInfo> {
+  const pinning = state.pinning()
+
+  return reading.run(ref, 'status', options, async (content, resolved, signal) => {
+    const root = await rootOf(content, resolved, signal)
+    return pinStatus(pinning, root, { signal })
+  })
+}
+
+function statusAfterChange(deps: Deps, preview: string, options: Abortable): Promise<PreviewInfo> {
+  const { ports, state, operations, keys, uploads } = deps
+  const online = state.needOnline()
+  const components = requireMember(online.components)
+
+  return operations.run(options, async (signal) => {
+    const forgotten = /^forget=(.+)$/su.exec(preview)?.slice(1) ?? []
+    await learnMachines(online, forgotten, { clock: ports.clock, signal })
+    const info = await previewChange(components, online.machines.names, preview, { signal })
+
+    const isLeaving = info.change === 'leave'
+    const unpinned = isLeaving && (await unpinnedData(ports.store, components.pins, { signal }))
+    // `unreached` marks a list that may be incomplete.
+    const endingKeys = info.change === 'zone' ? [] : acceptPartial(await keys.endingWith(info.peerId, { signal }))
+    const endingUploads = isLeaving && uploadsEnding(uploads, online.folders)
+
+    return { ...info, ...endingUploads, ...(unpinned && { unpinned }), ...(endingKeys.length > 0 && { endingKeys }) }
+  })
+}
