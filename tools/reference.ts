@@ -12,33 +12,40 @@ export function referencePages(): Record<string, string> {
   return { 'docs/reference/commands.md': commandsPage(program()), 'docs/reference/settings.md': settingsPage() }
 }
 
+/** Maps a flag with its description to the command under which the page first describes it. */
+type DescribedFlags = Map<string, Command>
+
 function commandsPage(root: Command): string {
-  const folder = root.commands.find((command) => command.name() === 'folder')!
-  const groups = [...groupsOf(root)].flatMap(([heading, commands]) => {
-    const own = { heading, commands: commands.filter((command) => command !== folder) }
-    if (!commands.includes(folder)) return [own]
-    return [
-      own,
-      ...[...groupsOf(folder)].map(([part, commands]) => ({ heading: `Folders: ${part.toLowerCase()}`, commands })),
-    ]
-  })
-  const link = (command: Command) => `[${command.name()}](#${pathOf(runnable(command)[0]!).replaceAll(' ', '-')})`
-  return page(
+  const described: DescribedFlags = new Map()
+  const blocks = [
     '# Commands',
     notice,
     '`potluck COMMAND --help` also shows examples. [What you can type](input.md) lists the accepted sizes, times, names and REFs.\n' +
       '[Scripting](scripting.md) covers JSON output and exit codes.',
-    table(
-      ['Task', 'Commands'],
-      groups.map(({ heading, commands }) => [heading, commands.map(link).join(', ')]),
-    ),
     '## Global flags',
-    flagList(root),
-    ...groups.flatMap(({ heading, commands }) => [
-      `## ${heading}`,
-      ...commands.flatMap(runnable).flatMap(commandSection),
-    ]),
-  )
+    flagList(root, described),
+  ]
+
+  for (const [heading, commands] of chaptersOf(root)) {
+    blocks.push(`## ${heading}`)
+    for (const command of commands.flatMap(runnable)) blocks.push(...commandSection(command, described))
+  }
+  return page(...blocks)
+}
+
+/** The groups of the help. Those of `folder` follow the group that contains it. */
+function chaptersOf(root: Command): Map<string, Command[]> {
+  const folder = root.commands.find((command) => command.name() === 'folder')!
+  const chapters = new Map<string, Command[]>()
+
+  for (const [heading, commands] of groupsOf(root)) {
+    const others = commands.filter((command) => command !== folder)
+    chapters.set(heading, others)
+    if (!commands.includes(folder)) continue
+
+    for (const [part, subcommands] of groupsOf(folder)) chapters.set(`Folders: ${part.toLowerCase()}`, subcommands)
+  }
+  return chapters
 }
 
 /** In the order of the help, without the built-in `help` command. */
@@ -60,20 +67,38 @@ function pathOf(command: Command): string {
   return command.parent?.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name()
 }
 
-function commandSection(command: Command): string[] {
+function commandSection(command: Command, described: DescribedFlags): string[] {
   const args = command.registeredArguments.map((argument) => {
     const name = argument.name().toUpperCase() + (argument.variadic ? '...' : '')
     return argument.required ? name : `[${name}]`
   })
-  const usage = ['potluck', pathOf(command), ...args].join(' ')
-  return [`### ${pathOf(command)}`, `\`${usage}\`: ${markdown(command.description())}.`, flagList(command)]
+  const usage = [pathOf(command), ...args].join(' ')
+
+  return [`### ${usage}`, sentenceOf(command.description()), flagList(command, described)]
 }
 
-function flagList(command: Command): string {
-  const lines = command.options.map(({ flags, description }) => {
-    const usage = flags.replace(/<(.*)>/, (_, value: string) => value.toUpperCase())
-    return `- \`${usage}\`: ${markdown(description)}`
-  })
+function sentenceOf(text: string): string {
+  return `${markdown(text.charAt(0).toUpperCase() + text.slice(1))}.`
+}
+
+/** Describes each flag once, and refers to that place where another command has the same flag. */
+function flagList(command: Command, described: DescribedFlags): string {
+  const lines: string[] = []
+  const repeated = new Map<Command, string[]>()
+
+  for (const { flags, description } of command.options) {
+    const usage = `\`${flags.replace(/<(.*)>/, (_, value: string) => value.toUpperCase())}\``
+    const line = `- ${usage}: ${markdown(description)}`
+    const first = described.get(line)
+    if (first) {
+      repeated.set(first, [...(repeated.get(first) ?? []), usage])
+    } else {
+      described.set(line, command)
+      lines.push(line)
+    }
+  }
+
+  for (const [first, usages] of repeated) lines.push(`- ${usages.join(', ')}: as for \`${pathOf(first)}\``)
   return lines.join('\n')
 }
 

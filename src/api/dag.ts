@@ -26,7 +26,7 @@ export const dagOperations = {
   }),
   get: operation({
     path: 'dag/get',
-    summary: 'Read a record, or a value inside one, as DAG-JSON',
+    summary: 'Read a DAG node, or a value inside one, as DAG-JSON',
     allows: 'read',
     positional: byRef,
     gives: 'bytes',

@@ -1,4 +1,4 @@
-// The command lists of `potluck --help` and `potluck folder --help`: grouped by task, everyday commands first, one line
+// The command lists of `potluck --help` and `potluck folder --help`: grouped by task, the content store first, one line
 // each. A command's own help shows the longer summary from its declaration.
 
 import type { Command } from 'commander'
@@ -7,13 +7,25 @@ import type { Command } from 'commander'
 type Groups = Record<string, Record<string, string>>
 
 const programGroups: Groups = {
-  'Everyday use': {
+  'Storing and fetching content': {
+    add: 'store files and print their content addresses (CIDs)',
+    get: 'fetch a file or directory to disk',
+    cat: 'write a file to stdout',
+    ls: 'list a directory',
+    stat: 'show the type and size of content',
+    dag: 'store and read DAG nodes, which link to other content',
+    find: 'list the peers that provide a CID',
+    pin: 'manage pins, which keep content replicated',
+    name: 'manage names for content and short texts',
+    export: 'export content as a CAR file',
+    import: 'import CAR files',
+  },
+  'Running a peer': {
     setup: 'set this machine up, and install its service',
     start: 'run a peer on this machine',
     stop: 'stop the running peer',
     ui: 'open the web page, or pair a phone',
     status: 'show whether your data is safe',
-    folder: 'share, synchronize and restore folders',
     wait: 'wait until changes are shared and replicated',
     search: 'search files, folders, names and pins by name',
     activity: 'list recent events',
@@ -35,7 +47,8 @@ const programGroups: Groups = {
     publish: 'serve content to the open IPFS network',
     unpublish: 'stop serving published content',
   },
-  'Access to files': {
+  'Folders and access for programs': {
+    folder: 'share, synchronize and restore folders',
     mount: 'mount a folder and fetch its files on demand',
     unmount: 'unmount a folder',
     key: 'manage access keys for S3, WebDAV and other programs',
@@ -56,19 +69,6 @@ const programGroups: Groups = {
     gc: 'delete blocks that are no longer needed',
     peers: 'list network connections',
     connect: 'connect to a peer by address',
-  },
-  'Content by address': {
-    add: 'store files and print their content addresses (CIDs)',
-    get: 'fetch a file or directory to disk',
-    cat: 'write a file to stdout',
-    ls: 'list a directory',
-    stat: 'show the type and size of content',
-    dag: 'store and read records with links',
-    find: 'list the peers that provide a CID',
-    pin: 'manage pins, which keep content replicated',
-    name: 'manage names for content and short texts',
-    export: 'export content as a CAR file',
-    import: 'import CAR files',
   },
   Help: {
     completion: 'print a shell completion script',

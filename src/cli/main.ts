@@ -49,7 +49,9 @@ import { escapeControls } from './output.ts'
 /** Builds the root command with all its subcommands. */
 export function program(): Command {
   const root = new Command('potluck')
-    .description('Synchronize folders and replicate files across your own machines.')
+    .description(
+      'A content store that your own machines run together. It stores files by their CIDs, keeps verified copies of them, and synchronizes folders.',
+    )
     .version(version, '--version', 'print the version')
     .option('--home <dir>', 'home directory (default: $POTLUCK_HOME or ~/.potluck)')
     .option('--json', 'print only JSON on stdout, one document per line')
@@ -113,7 +115,9 @@ const gettingStarted = `
 Getting started:
   potluck setup           answer a few questions; do the same on each machine
   potluck invite          print the invite that the next machine asks for
-  potluck start --open    or run a peer, and set it up in a browser`
+  potluck add PATH        store a file or directory, and print its CID
+  potluck get CID         fetch it on any of the machines
+  potluck start --open    run a peer, and set it up in a browser instead`
 
 /**
  * Runs the command line of this process and sets its exit code. `keepCompiled` is called once the command has loaded

@@ -24,9 +24,9 @@ for (const parent of [root, folder])
     assert.ok(!lines.includes('Commands:'))
   })
 
-test('everyday commands come first, and sim and bench last', () => {
+test('the content store comes first, and sim and bench last', () => {
   const names = (parent) => [...helpOf(parent).matchAll(/^ {2}([a-z]+) {2}/gm)].map(([, name]) => name)
-  assert.equal(names(root)[0], 'setup')
+  assert.deepEqual(names(root).slice(0, 2), ['add', 'get'])
   assert.deepEqual(names(root).slice(-2), ['sim', 'bench'])
   assert.deepEqual(names(folder).slice(0, 2), ['share', 'open'])
 })

@@ -18,7 +18,8 @@ test('every command has one section, with all its flags', () => {
   const check = (command, path) => {
     for (const child of command.commands) check(child, `${path} ${child.name()}`.trim())
     if (command.commands.length > 0 && command.registeredArguments.length === 0) return
-    const found = sections.filter((section) => section.startsWith(`${path}\n`))
+    const heading = new RegExp(`^${path}( [A-Z[].*)?\\n`)
+    const found = sections.filter((section) => heading.test(section))
     assert.equal(found.length, 1, path)
     for (const { long, short } of command.options) assert.ok(found[0].includes(long ?? short), `${path} ${long}`)
   }

@@ -5,7 +5,7 @@ import { keepFlags, keepOptions, maxSizeFlag, maxSizeOf, offloadFlag, replacesFl
 import { sourceAt } from '../source.ts'
 
 export const registerDag: Register = (parent) => {
-  const dag = parent.command('dag').description('store and read records with links')
+  const dag = parent.command('dag').description('store and read DAG nodes, which link to other content')
   define(dag, {
     name: 'put',
     args: '[file]',
@@ -37,7 +37,7 @@ export const registerDag: Register = (parent) => {
   define(dag, {
     name: 'get',
     args: '<ref>',
-    summary: 'print a record as DAG-JSON; a path selects a value inside it, and follows links',
+    summary: 'print a DAG node as DAG-JSON; a path selects a value inside it, and follows links',
     examples: ['potluck dag get bafy…', 'potluck dag get bafy…/previous/title'],
     action: onReadingPeer('dag get', async ({ peer, output, signal }, [ref = '']) => {
       for await (const bytes of peer.dag.get(ref, { signal })) await output.bytes(bytes)
