@@ -67,6 +67,11 @@ test('the README, guides and concepts stay short', () => {
   assert.ok(pagesIn(/^docs\/(tutorial|guides|concepts)/).flatMap(([, text]) => text.split(/\s+/)).length < 12_000)
 })
 
+test('the manual has at most 65,000 words', () => {
+  const words = pagesIn(/^docs\//).flatMap(([, text]) => text.trim().split(/\s+/))
+  assert.ok(words.length <= 65_000, `the manual has ${words.length} words`)
+})
+
 test("users' pages name no commits and no source files", () => {
   const unwanted = /\b(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{7}\b|(?<![\w/])(src|test|tools)\/[\w/.-]+/g
   const users = pagesIn(/^(README|CHANGELOG|docs\/(?!internals))/)
