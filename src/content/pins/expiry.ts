@@ -8,7 +8,7 @@ import type { Member } from '../../core/member.ts'
 import { times } from '../../core/times.ts'
 import type { Context } from './context.ts'
 import { stagedRequestId } from './groups/record.ts'
-import type { Pin } from './pin.ts'
+import type { Pin, PinRequest } from './pin.ts'
 import { type Deadline, hasEnded } from './trash.ts'
 
 type Deps = Pick<Context, 'membership' | 'presence'>
@@ -19,10 +19,8 @@ type Deps = Pick<Context, 'membership' | 'presence'>
  * machine may have deleted its own copy since.
  */
 export function hasExpiredRequest({ presence }: Deps, { pinRequests }: Pin, deadline: Deadline): boolean {
-  return pinRequests.some(
-    (pinRequest) =>
-      hasEnded(pinRequest, deadline) && (pinRequest.id !== stagedRequestId || presence.isCaughtUp(pinRequest.by)),
-  )
+  const isSettled = ({ id, by }: PinRequest): boolean => id !== stagedRequestId || presence.isCaughtUp(by)
+  return pinRequests.some((pinRequest) => hasEnded(pinRequest, deadline) && isSettled(pinRequest))
 }
 
 /**
@@ -45,10 +43,13 @@ export async function mayEndRequests(
 ): Promise<boolean> {
   const { membership, presence, peers, time, log } = deps
   const others = membership.members().filter(({ peer }) => peer !== membership.self && presence.seesPeer(peer))
+
   const ask = ({ peer }: Member) =>
     peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch((error: unknown) => {
       log.debug(`${peer} did not say what time it is: ${sentenceOf(error)}`)
     })
+
   if (!time.hasReading) await abortable(Promise.all(others.slice(0, most).map(ask)), signal)
+
   return presence.seesMajority && (time.hasReading || others.length === 0)
 }

@@ -18,12 +18,15 @@ export function protectCopies(owners: readonly CopyOwner[], custody: Custody, lo
   async function protect({ kind, ...copy }: GuardedCopy & Copy, reason: Reason): Promise<void> {
     const { locks: hasLocks, custody: how } = protectionOf(kind, copy.root, reason)
     if (hasLocks && copy.pin.group?.locks) await locks.keep(copy)
+
     // Only holders take a large pin's groups into custody; the machine that wrote them does not.
     if (kind === 'written' && isOfPin(copy.key)) return
+
     if (how?.rule === 'unlessContained') await custody.beforeReplace(copy, how.next)
     if (how?.rule === 'unlessMoved') await custody.beforeDrop(copy, how.provers)
     if (how?.rule === 'always') await custody.keep(copy)
   }
+
   return (name, root, reason) => {
     const [copy] = owners.flatMap((owner) => owner.copyUnder(name) ?? [])
     return copy && protect({ ...copy, root }, reason)

@@ -34,16 +34,19 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   const { signal, isFinal = false, isAutomatic = false, tag, expected, onStillPinned } = options
   const { records, time, reconciler, holdings, history } = deps
   if (isFinal && !isAutomatic) requireRight(deps.rights, deps.membership.self, 'skipTrash')
-  const releases = history.mayRelease && !isAutomatic
+
+  const releasesCustody = history.mayRelease && !isAutomatic
+  const trashMs = isFinal ? 0 : deps.trashMs
   const key = pinKey(cid)
   const { record, pin } = await recordOf(deps, cid, { signal })
-  const kept = holdings.ownPin(key)
-  const trashMs = isFinal ? 0 : deps.trashMs
-  const known = withOwnRequests(pin, kept)
-  if (expected && !(known && isWanted(known) && activeIds(known).every((id) => expected.includes(id)))) return false
-  if (!known || (known.pinRequests.length === 0 && !kept))
-    return releases && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
+  const own = holdings.ownPin(key)
+  const known = withOwnRequests(pin, own)
+
+  if (expected && !hasOnlyRequests(known, expected)) return false
+  const hasEnded = !known || (known.pinRequests.length === 0 && !own)
+  if (hasEnded) return releasesCustody && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
   if (trashMs > 0 && isTrash(known)) return false
+
   const after =
     tag === undefined
       ? removedVersion(known, cid.version, time.nowMs(), trashMs)
@@ -52,19 +55,28 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   if (hasPublicationRequest(known) && !hasPublicationRequest(after)) await requireUnpublished(deps, cid, { signal })
 
   // Release custody first, so that the command can be repeated if this fails.
-  if (releases && !isWanted(after)) await history.releasePin(cid, known, trashMs, { signal })
+  if (releasesCustody && !isWanted(after)) await history.releasePin(cid, known, trashMs, { signal })
+
   if (known.pinRequests.length > 0) {
     const { siblings = [] } = await records.put(key, encodePin(after), { context: record.context, signal })
-    if (wasChanged(known, after, pinOf({ key, siblings })) && (await unpin(deps, cid, options))) return true
+    const mustRepeat = wasChanged(known, after, pinOf({ key, siblings }))
+    if (mustRepeat && (await unpin(deps, cid, options))) return true
 
     await alignGroups(deps, after, signal)
   }
+
   // If the content was pinned here again meanwhile, that request has not ended, and the copy stays.
-  if (trashMs === 0 && after.pinRequests.length === 0 && holdings.isOwn(key, kept))
-    await holdings.removeOwn(key, { kind: 'ended' })
+  const isGone = trashMs === 0 && after.pinRequests.length === 0
+  if (isGone && holdings.isOwn(key, own)) await holdings.removeOwn(key, { kind: 'ended' })
   reconciler.release([key])
+
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
   return true
+}
+
+/** True if the pin is wanted, and has no active requests but those with the `expected` IDs. */
+function hasOnlyRequests(pin: Pin | undefined, expected: readonly string[]): boolean {
+  return pin !== undefined && isWanted(pin) && activeIds(pin).every((id) => expected.includes(id))
 }
 
 function hasPublicationRequest({ pinRequests }: Pin): boolean {
@@ -85,7 +97,7 @@ function withOwnRequests(pin: Pin | undefined, own: Pin | undefined): Pin | unde
 }
 
 function activeIds({ pinRequests }: Pin): string[] {
-  return pinRequests.flatMap((request) => (isRemoved(request) ? [] : request.id))
+  return pinRequests.filter((request) => !isRemoved(request)).map(({ id }) => id)
 }
 
 /** See `Pins.requestsOf`. */
@@ -106,7 +118,7 @@ function wasChanged(before: Pin, after: Pin, merged: Pin | undefined): boolean {
   const active = merged?.pinRequests.filter((request) => !isRemoved(request)) ?? []
 
   return active.some(({ id, copies }) =>
-    removed.some((one) => turnsOf(one.id).stem === turnsOf(id).stem && one.copies !== copies),
+    removed.some((request) => turnsOf(request.id).stem === turnsOf(id).stem && request.copies !== copies),
   )
 }
 
@@ -119,7 +131,9 @@ export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Pro
   if (!hasVersion && !isTrash(pin)) return false
 
   if (deps.history.mayRelease) await deps.history.retainPin(cid, pin, { signal })
-  const after = restored(pin, deps.time.nowMs(), hasVersion ? cid.version : undefined)
+
+  const version = hasVersion ? cid.version : undefined
+  const after = restored(pin, deps.time.nowMs(), version)
   await deps.records.put(record.key, encodePin(after), { context: record.context, signal })
   await alignGroups(deps, after, signal)
   return true
@@ -127,10 +141,11 @@ export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Pro
 
 /** Copies the pin's requests to its groups. If this fails, the pin's coordinator does it later. */
 export async function alignGroups({ pinSets, log }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
-  if (pin.set)
-    await pinSets
-      .align(pin, pin.set, { signal })
-      .catch(loggedUnlessAborted(log, 'update the groups of a removed pin', signal))
+  if (!pin.set) return
+
+  await pinSets
+    .align(pin, pin.set, { signal })
+    .catch(loggedUnlessAborted(log, 'update the groups of a removed pin', signal))
 }
 
 /** Throws PINS_UNREACHED. */
@@ -144,6 +159,7 @@ export async function recordOf(
   const record = acceptPartial(await records.get(pinKey(cid), { ownersOnly: true, signal }))
   const pin = pinOf(record)
   if (pin || !record.stale) return { record, pin }
+
   throw new PinsError(
     'PINS_UNREACHED',
     `too few machines answered to determine whether ${cid} is pinned; try again when more are online`,

@@ -61,8 +61,10 @@ export function trashOf(pin: Pin): Pin {
 export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number): Pin {
   const isMeant = (pinRequest: PinRequest): boolean => tagOf(pinRequest) === tag && !isRemoved(pinRequest)
   if (!pin.pinRequests.some(isMeant)) return pin
-  if (trashMs === 0 || pin.pinRequests.some((pinRequest) => !isMeant(pinRequest) && !isRemoved(pinRequest)))
-    return withoutRequests(pin, isMeant, nowMs)
+
+  const hasOtherActive = pin.pinRequests.some((pinRequest) => !isMeant(pinRequest) && !isRemoved(pinRequest))
+  if (trashMs === 0 || hasOtherActive) return withoutRequests(pin, isMeant, nowMs)
+
   const rest = withoutRequests(pin, (pinRequest) => isRemoved(pinRequest) && tagOf(pinRequest) !== undefined, nowMs)
   return toTrash(rest, isMeant, nowMs, nowMs + trashMs)
 }
@@ -77,13 +79,17 @@ export interface Deadline {
 }
 
 export function hasEnded(pinRequest: PinRequest, { nowMs, provenMs }: Deadline): boolean {
-  return pinRequest.expiresMs !== undefined && pinRequest.expiresMs <= (isRemoved(pinRequest) ? provenMs : nowMs)
+  if (pinRequest.expiresMs === undefined) return false
+
+  const deadlineMs = isRemoved(pinRequest) ? provenMs : nowMs
+  return pinRequest.expiresMs <= deadlineMs
 }
 
 /** Applies expiry: expired requests go to the trash, and those that have expired in the trash end. */
 export function afterExpiry(pin: Pin, nowMs: number, trashMs: number, provenMs = nowMs): Pin {
   const isOver = (pinRequest: PinRequest) => hasEnded(pinRequest, { nowMs, provenMs })
-  return withoutRequests(trashMs > 0 ? toTrash(pin, isOver, nowMs, nowMs + trashMs) : pin, isOver, nowMs)
+  const trashed = trashMs > 0 ? toTrash(pin, isOver, nowMs, nowMs + trashMs) : pin
+  return withoutRequests(trashed, isOver, nowMs)
 }
 
 /** Takes the requests out of the trash, or those for one CID version. Their original expiry times are not restored. */
@@ -96,6 +102,8 @@ export function restored(pin: Pin, nowMs: number, version?: number): Pin {
 /** Chooses replicas in the trash to evict in order to free `needBytes`, the earliest removed first. */
 export async function oldestTrash(deps: Context, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
   const { holdings } = deps
+
+  // Load enough of the dormant trash, which `holdings.all` would not list otherwise.
   let loadedBytes = 0
   for (const { key } of holdings.dormantTrash().take(pinLimits.workingMax)) {
     if (loadedBytes >= needBytes) break
@@ -104,15 +112,17 @@ export async function oldestTrash(deps: Context, needBytes: number, { signal }: 
 
   const trash = [...holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
   trash.sort((a, b) => (endOf(a.pin) ?? 0) - (endOf(b.pin) ?? 0))
-  const going: Replica[] = []
+
+  const chosen: Replica[] = []
   let leftBytes = needBytes
-  for (const held of trash) {
+  for (const replica of trash) {
     if (leftBytes <= 0) break
-    if (!(await isStillTrash(deps, held, { signal }))) continue
-    going.push(held)
-    leftBytes -= held.sizeBytes
+    if (!(await isStillTrash(deps, replica, { signal }))) continue
+
+    chosen.push(replica)
+    leftBytes -= replica.sizeBytes
   }
-  return going
+  return chosen
 }
 
 /**
@@ -128,13 +138,17 @@ async function isStillTrash(
     .get(held.key, { ownersOnly: true, signal })
     .catch(logged(log, 'confirm a removal before a deletion', signal))
   signal?.throwIfAborted()
-  if (!record || record instanceof Inconclusive || record.stale || hasUnreadable(record)) return false
+  if (!record || record instanceof Inconclusive) return false
+  if (record.stale || hasUnreadable(record)) return false
+
   const pin = pinOf(record)
   if (!pin || !isWanted(pin)) return true
+
   await holdings.noteRecord(held, pin)
   return false
 }
 
+/** Moves requests into or out of the trash: each ends, and is replaced by one whose ID counts one more turn. */
 function turned(
   pin: Pin,
   isMeant: (pinRequest: PinRequest) => boolean,
@@ -145,6 +159,7 @@ function turned(
     const { stem, turns } = turnsOf(pinRequest.id)
     return { ...pinRequest, id: `${stem}.${turns + 1}`, expiresMs }
   })
+
   const rest = withoutRequests(pin, isMeant, nowMs)
   return { ...rest, pinRequests: [...rest.pinRequests, ...next].sort((a, b) => (a.id < b.id ? -1 : 1)) }
 }

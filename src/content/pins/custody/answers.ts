@@ -15,9 +15,12 @@ export function snapshotsAt(
 ): { snapshots: Snapshot[]; manifests: string[] } {
   const distance = ({ sinceMs }: Snapshot): number => (sinceMs > atMs ? sinceMs : atMs - sinceMs)
   const snapshots = custody.journal.at(set, atMs).sort((a, b) => distance(a) - distance(b))
-  const sinceMs = snapshots.reduce((first, { knownMs }) => Math.min(first, knownMs), atMs) - custodyTimes.bucketMs
+
+  const earliestKnownMs = snapshots.reduce((earliest, { knownMs }) => Math.min(earliest, knownMs), atMs)
+  const sinceMs = earliestKnownMs - custodyTimes.bucketMs
   const entries = custody.entries({ set }).filter((entry) => entry.atMs >= sinceMs)
   const manifests = entries.sort((a, b) => a.atMs - b.atMs).map(({ root }) => root)
+
   return {
     snapshots: snapshots.slice(0, custodyLimits.answeredMax),
     manifests: manifests.slice(0, custodyLimits.answeredMax),
@@ -30,7 +33,9 @@ export function custodyOf(
   key: string,
 ): { isKept: boolean; copies: number; label: string | undefined } {
   const keys = new Set(custody.entries().map((entry) => entry.key))
-  const found = Array.from(keys, (one) => custody.observed(one)).flatMap((seen) => (seen?.pin === key ? [seen] : []))
+  const observations = Array.from(keys, (keptKey) => custody.observed(keptKey))
+  const found = observations.filter((observed) => observed !== undefined).filter(({ pin }) => pin === key)
+
   // Report the lowest number of copies, because index groups, which hold the blocks with links, can have more copies
   // than their pin.
   const [least] = found.sort((a, b) => a.copies - b.copies)

@@ -60,8 +60,12 @@ export class Custody {
   static async open(deps: CustodyDeps): Promise<Custody> {
     const { table, named } = deps
     const custody = new Custody(deps)
-    for (const entry of custody.entries())
-      if (!named.kept(nameOf(entry))) await named.keep(nameOf(entry), CID.parse(entry.root))
+
+    for (const entry of custody.entries()) {
+      const name = nameOf(entry)
+      if (!named.kept(name)) await named.keep(name, CID.parse(entry.root))
+    }
+
     const rowless = named.names(prefix).filter((name) => !table.get(name))
     await named.release(rowless, { kind: 'leftover' })
     return custody
@@ -86,19 +90,22 @@ export class Custody {
 
   observedKeys(keyPrefix: string, { after, limit }: { after?: string | undefined; limit?: number } = {}): string[] {
     const { from, to } = rowsBelow(observedPrefix + keyPrefix)
-    const bounds = { from: after === undefined ? from : rowAfter(observedPrefix + after), to, ...(limit && { limit }) }
+    const start = after === undefined ? from : rowAfter(observedPrefix + after)
+    const bounds = { from: start, to, ...(limit && { limit }) }
     return Array.from(this.#deps.table.range(bounds), ([row]) => row.slice(observedPrefix.length))
   }
 
   /** Lists the entries. `of` limits them to one record or one set. */
   entries(of?: { key: string } | { set: string }): CustodyEntry[] {
-    const start = !of ? '' : 'key' in of ? `${of.key} ` : prefixOfSet(of.set)
-    const found = Array.from(this.#deps.table.range(rowsBelow(prefix + start)), ([, value]) => entries.decode(value))
-    return of && 'key' in of ? found.filter(({ key }) => key === of.key) : found
+    if (!of) return this.#entriesBelow('')
+    if ('set' in of) return this.#entriesBelow(prefixOfSet(of.set))
+
+    return this.#entriesBelow(`${of.key} `).filter(({ key }) => key === of.key)
   }
 
   heldRoots(): CID[] {
-    return this.entries().flatMap(({ root, isHeld }) => (isHeld ? [CID.parse(root)] : []))
+    const held = this.entries().filter(({ isHeld }) => isHeld)
+    return held.map(({ root }) => CID.parse(root))
   }
 
   /**
@@ -107,19 +114,24 @@ export class Custody {
    */
   async observe(key: string, pin: Pin, { isComplete = false } = {}): Promise<void> {
     if (!this.tracks(key)) return
+
     await this.#turns.run(key, async () => {
       const before = this.observed(key)
       const nowMs = this.#nowMs()
       let after = observe(before, key, pin, nowMs)
       if (isComplete && compareRanks(rankOf(pin), after.rank) > 0) after = { ...after, rank: rankOf(pin) }
-      const subject = parseCid(pin.group?.subject)?.toString()
+
+      const writes: TableOperation[] = []
       const isOfFolder = pin.group !== undefined && !isOfPin(key)
-      const writes = !isOfFolder
-        ? []
-        : isComplete
-          ? this.journal.changes(key, { subject, rank: after.rank }, nowMs)
-          : this.journal.outdatedWrites(key, { subject, rank: rankOf(pin) }, nowMs)
-      if (!before || !equals(observations.encode(before), observations.encode(after))) writes.push(put(key, after))
+      if (isOfFolder) {
+        const subject = parseCid(pin.group?.subject)?.toString()
+        if (isComplete) writes.push(...this.journal.changes(key, { subject, rank: after.rank }, nowMs))
+        else writes.push(...this.journal.outdatedWrites(key, { subject, rank: rankOf(pin) }, nowMs))
+      }
+
+      const hasChanged = !before || !equals(observations.encode(before), observations.encode(after))
+      if (hasChanged) writes.push(observationWrite(key, after))
+
       if (writes.length > 0) await this.#deps.table.write(writes)
       if (!before) this.onChange(key)
     })
@@ -131,16 +143,19 @@ export class Custody {
    */
   async beforeReplace(copy: Copy, next: CID): Promise<void> {
     if (!this.isActive || copy.root.equals(next)) return
+
     await this.#turns.run(copy.key, async () => {
       // If the manifests cannot be compared, the whole copy is taken into custody.
       const difference = await compareManifests(this.#deps.store, copy.root, next).catch(() => undefined)
       const removed = difference?.removed.live.map(({ cid }) => keyOfBlock(cid))
+
       const bucket = Math.floor(this.#nowMs() / custodyTimes.bucketMs)
       const recent = this.#recent.get(copy.key)
-      const blocks = recent?.bucket === bucket ? recent.blocks : new Set<string>()
-      if (removed?.every((block) => blocks.has(block))) return
+      const protectedBlocks = recent?.bucket === bucket ? recent.blocks : new Set<string>()
+      if (removed?.every((block) => protectedBlocks.has(block))) return
+
       await this.#keep(copy)
-      this.#recent.set(copy.key, { bucket, blocks: blocks.union(new Set(removed)) })
+      this.#recent.set(copy.key, { bucket, blocks: protectedBlocks.union(new Set(removed)) })
     })
   }
 
@@ -148,9 +163,11 @@ export class Custody {
   async beforeDrop(copy: Copy, provers: readonly PeerId[]): Promise<void> {
     const { key } = copy
     if (!this.tracks(key)) return
+
     await this.#turns.run(key, async () => {
       const { copies, rank } = observe(this.observed(key), key, copy.pin, this.#nowMs())
       if (this.isActive && !isSafeMove(this.#deps.rights, copies, provers)) await this.#keep(copy)
+
       const writes = this.journal.changes(key, { subject: undefined, rank, isDropped: true }, this.#nowMs())
       if (writes.length > 0) await this.#deps.table.write(writes)
     })
@@ -165,10 +182,13 @@ export class Custody {
     return this.#turns.run(key, async () => {
       const { table, named } = this.#deps
       const observed = this.observed(key)
-      const over = this.entries({ key }).flatMap((entry) => (observed && isOver(entry, observed) ? nameOf(entry) : []))
+      const overEntries = this.entries({ key }).filter((entry) => observed && isOver(entry, observed))
+      const over = overEntries.map(nameOf)
       if (over.length === 0) return false
+
       this.#recent.delete(key)
-      await named.release(over, reason, table.prepare(over.map((name) => ({ delete: name }))))
+      const rows = table.prepare(over.map((name) => ({ delete: name })))
+      await named.release(over, reason, rows)
       return true
     })
   }
@@ -181,14 +201,21 @@ export class Custody {
     })
   }
 
+  #entriesBelow(start: string): CustodyEntry[] {
+    const rows = this.#deps.table.range(rowsBelow(prefix + start))
+    return Array.from(rows, ([, value]) => entries.decode(value))
+  }
+
   async #keep({ key, pin, root, isHeld }: Copy): Promise<void> {
     const { table, named } = this.#deps
     const atMs = this.#nowMs()
     const observed = observe(this.observed(key), key, pin, atMs)
-    const rank =
-      pin.cid === root.toString() && compareRanks(rankOf(pin), observed.rank) > 0 ? rankOf(pin) : observed.rank
+
+    const isLaterManifest = pin.cid === root.toString() && compareRanks(rankOf(pin), observed.rank) > 0
+    const rank = isLaterManifest ? rankOf(pin) : observed.rank
     const entry = { key, root: root.toString(), rank, atMs, isHeld }
-    const rows = table.prepare([{ put: nameOf(entry), value: entries.encode(entry) }, put(key, observed)])
+
+    const rows = table.prepare([{ put: nameOf(entry), value: entries.encode(entry) }, observationWrite(key, observed)])
     await named.keep(nameOf(entry), root, { rows })
     this.onChange(key)
   }
@@ -198,6 +225,6 @@ export class Custody {
   }
 }
 
-function put(key: string, observed: Observed): TableOperation {
+function observationWrite(key: string, observed: Observed): TableOperation {
   return { put: observedPrefix + key, value: observations.encode(observed) }
 }

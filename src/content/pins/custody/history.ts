@@ -66,8 +66,10 @@ export class CustodyHistory {
   async claimPeriod(set: string, keepMs: number, options: Abortable): Promise<void> {
     const { records, rights } = this.#deps
     if (!rights.hasRoles || keepMs <= custodyTimes.folderMs) return
+
     const record = acceptPartial(await records.get(claimedPeriodKey(set), options))
     if (valuesOf(record, durations).some(({ ms }) => ms >= keepMs)) return
+
     await records.put(record.key, durations.encode({ ms: wholeMs(keepMs) }), { ...options, context: record.context })
   }
 
@@ -77,13 +79,16 @@ export class CustodyHistory {
    */
   async releaseEarlier(set: string, current: ReadonlyMap<string, GroupPin>, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
-    const all = new Map([...requireConclusive(await this.#deps.groups.list(set, options)), ...current])
+
+    const listed = requireConclusive(await this.#deps.groups.list(set, options))
+    const all = new Map([...listed, ...current])
+
     await this.#writeAll(all.keys(), options, (key) => {
       const pin = all.get(key)!
       if (pin.pinRequests.length === 0) return this.#ending(pin, 0)
-      return current.has(key)
-        ? { ...this.#ending(pin, 0), pinRequests: undefined, rank: rankOf(pin), root: pin.cid }
-        : 'keep'
+      if (!current.has(key)) return 'keep'
+
+      return { ...this.#ending(pin, 0), pinRequests: undefined, rank: rankOf(pin), root: pin.cid }
     })
   }
 
@@ -100,17 +105,17 @@ export class CustodyHistory {
 
   /** Like `releaseLocks`, for all groups of a folder that no longer has any locks. */
   async releaseAllLocks(set: string, options: Abortable): Promise<void> {
-    await this.releaseLocks(requireConclusive(await this.#deps.groups.list(set, options)), {
-      ...options,
-      isReplaced: false,
-    })
+    const groups = requireConclusive(await this.#deps.groups.list(set, options))
+    await this.releaseLocks(groups, { ...options, isReplaced: false })
   }
 
   /** Marks a folder as removed, and releases its groups with effect from the end of the trash period. */
   async releaseFolder(set: string, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
+
     const { groups, trashMs, clock } = this.#deps
     await this.#write(endedKey(set), durations.encode({ ms: wholeMs(clock.nowMs()) }), options)
+
     const all = requireConclusive(await groups.list(set, options))
     await this.#writeAll(all.keys(), options, (key) => this.#ending(all.get(key)!, trashMs))
   }
@@ -118,23 +123,26 @@ export class CustodyHistory {
   /** Withdraws the releases of a folder that was restored from the trash. */
   async retainFolder(set: string, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
-    await this.#writeAll(requireConclusive(await this.#deps.groups.list(set, options)).keys(), options, () => undefined)
+
+    const groups = requireConclusive(await this.#deps.groups.list(set, options))
+    await this.#writeAll(groups.keys(), options, () => undefined)
     await this.#write(endedKey(set), undefined, options)
   }
 
   /** True if an admin has removed the folder. Undefined if too few members answered to tell. */
   async isFolderReleased(set: string, options: Abortable): Promise<boolean | undefined> {
     const record = acceptPartial(await this.#deps.records.get(endedKey(set), options))
-    return valuesOf(record, durations, this.#deps.rights).length > 0 || (record.stale ? undefined : false)
+    if (valuesOf(record, durations, this.#deps.rights).length > 0) return true
+
+    return record.stale ? undefined : false
   }
 
   /** Releases a pin and its groups after a delay. */
   async releasePin(cid: CID, pin: Pin, delayMs: number, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
-    await this.#writeAll(await this.#keysOfPin(cid, pin, options), options, () => ({
-      ...this.#ending(pin, delayMs),
-      pin: pinKey(cid),
-    }))
+
+    const keys = await this.#keysOfPin(cid, pin, options)
+    await this.#writeAll(keys, options, () => ({ ...this.#ending(pin, delayMs), pin: pinKey(cid) }))
   }
 
   /**
@@ -149,21 +157,30 @@ export class CustodyHistory {
 
   /** Withdraws the releases of a pin that was restored from the trash. */
   async retainPin(cid: CID, pin: Pin, options: Abortable): Promise<void> {
-    if (this.mayRelease) await this.#writeAll(await this.#keysOfPin(cid, pin, options), options, () => undefined)
+    if (!this.mayRelease) return
+
+    const keys = await this.#keysOfPin(cid, pin, options)
+    await this.#writeAll(keys, options, () => undefined)
   }
 
   /** Asks the holders which state a folder had at `atMs`. Empty unless `mayRelease` is true. */
   async snapshots(set: string, atMs: number, options: Abortable): Promise<Snapshots> {
     const answers = await this.#askAll({ kind: 'snapshots', set, atMs: wholeMs(atMs) }, 'snapshots', options)
     const manifests = new Set(answers.flatMap(({ answer }) => answer.manifests))
+
+    // Each machine counts once for a subject, however many groups name it.
     const reported = answers.flatMap(({ answer }) => [...new Set(answer.snapshots.map(({ subject }) => subject))])
-    const reports = Map.groupBy(reported, (subject) => subject)
+    const reportsBySubject = Map.groupBy(reported, (subject) => subject)
+
     const bySource: Snapshots['bySource'] = { admin: [], storage: [], members: [], member: [] }
-    for (const { role, answer } of answers)
+    for (const { role, answer } of answers) {
       for (const snapshot of answer.snapshots) {
-        const isConfirmed = role === 'member' && reports.get(snapshot.subject)!.length > 1
-        bySource[isConfirmed ? 'members' : role].push(snapshot)
+        const isConfirmed = role === 'member' && reportsBySubject.get(snapshot.subject)!.length > 1
+        const source = isConfirmed ? 'members' : role
+        bySource[source].push(snapshot)
       }
+    }
+
     return {
       bySource,
       manifests: [...manifests].flatMap((text) => parseCid(text) ?? []),
@@ -176,9 +193,12 @@ export class CustodyHistory {
     options: Abortable,
   ): Promise<{ peers: PeerId[]; copies: number; label: string | undefined } | undefined> {
     const answers = await this.#askAll({ kind: 'custody', key: pinKey(cid) }, 'custody', options)
-    const having = answers.filter(({ answer }) => answer.isKept)
-    const first = having[0]?.answer
-    return first && { peers: having.map(({ peer }) => peer), copies: first.copies, label: first.label }
+
+    const keeping = answers.filter(({ answer }) => answer.isKept)
+    const mostTrusted = keeping[0]?.answer
+    if (!mostTrusted) return undefined
+
+    return { peers: keeping.map(({ peer }) => peer), copies: mostTrusted.copies, label: mostTrusted.label }
   }
 
   /** Asks this machine and all online members, and returns the answers that arrive, the most trusted role first. */
@@ -188,6 +208,7 @@ export class CustodyHistory {
     { signal }: Abortable,
   ): Promise<{ peer: PeerId; role: Role; answer: Answer & { kind: K } }[]> {
     if (!this.mayRelease) return []
+
     const { self, rights, groups, peers } = this.#deps
     const ask = async (peer: PeerId) => {
       const role = rights.roleOf(peer)
@@ -196,14 +217,18 @@ export class CustodyHistory {
         .catch(logged(this.#deps.log, 'ask a member about copies in custody', signal))
       return role && answer ? [{ peer, role, answer }] : []
     }
-    const answers = (await Promise.all([self, ...groups.here()].map(ask))).flat()
+
+    const asked = [self, ...groups.here()]
+    const answers = (await Promise.all(asked.map(ask))).flat()
     signal?.throwIfAborted()
     return answers.sort((a, b) => trusted.indexOf(a.role) - trusted.indexOf(b.role))
   }
 
   async #keysOfPin(cid: CID, { set }: Pin, options: Abortable): Promise<string[]> {
-    const groups = set ? [...requireConclusive(await this.#deps.groups.list(set.id, options)).keys()] : []
-    return [pinKey(cid), ...groups.filter(isOfPin)]
+    if (!set) return [pinKey(cid)]
+
+    const groups = requireConclusive(await this.#deps.groups.list(set.id, options))
+    return [pinKey(cid), ...groups.keys().filter(isOfPin)]
   }
 
   #ending({ pinRequests, ended }: Pin, delayMs: number): Release {
@@ -230,6 +255,7 @@ export class CustodyHistory {
     const read = await records.get(key, { signal })
     // A release that is to be withdrawn would stay in force if it was not found.
     const { context, siblings } = value ? acceptPartial(read) : requireConclusive(read)
+
     if (value) await records.put(key, value, { context, signal })
     else if (siblings.some((sibling) => sibling.value)) await records.remove(key, { context, signal })
   }

@@ -15,9 +15,15 @@ import { compareRanks, spansBoundary } from './rules.ts'
 const prefix = 'snapshot/'
 const absencePrefix = 'absence/'
 const presenceRow = 'presence'
+
 const padded = (ms: number): string => String(ms).padStart(16, '0')
-const openRow = (key: string): string => `${prefix}${key} open`
+const rowPrefixOf = (key: string): string => `${prefix}${key} `
+const openRow = (key: string): string => `${rowPrefixOf(key)}open`
+const endedRow = (key: string, { sinceMs }: Span): string => rowPrefixOf(key) + padded(sinceMs)
 const keyOfRow = (row: string): string => row.slice(prefix.length, row.lastIndexOf(' '))
+
+/** An absence's row is named after its end, and its value is its start. */
+const absenceRow = (endMs: number): string => absencePrefix + padded(endMs)
 
 export class SnapshotJournal {
   readonly #table: Table
@@ -37,16 +43,24 @@ export class SnapshotJournal {
     { subject, rank, isDropped = false }: { subject: string | undefined; rank: Rank; isDropped?: boolean },
     nowMs: number,
   ): TableOperation[] {
-    const bytes = this.#table.get(openRow(key))
-    const open = bytes && spans.decode(bytes)
+    const open = this.#openSpan(key)
     if (open?.subject === subject) return []
-    const next =
-      subject &&
-      spans.encode({ subject, rank, sinceMs: nowMs, untilMs: undefined, outdatedMs: undefined, isCleared: false })
-    const writes: TableOperation[] = [next ? { put: openRow(key), value: next } : { delete: openRow(key) }]
-    if (!open || !spansBoundary(open.sinceMs, nowMs, nowMs)) return writes
-    const value = spans.encode({ ...open, untilMs: nowMs, isCleared: !subject && !isDropped })
-    return [...writes, { put: `${prefix}${key} ${padded(open.sinceMs)}`, value }]
+
+    const writes: TableOperation[] = []
+    if (subject) {
+      const next = { subject, rank, sinceMs: nowMs, untilMs: undefined, outdatedMs: undefined, isCleared: false }
+      writes.push({ put: openRow(key), value: spans.encode(next) })
+    } else {
+      writes.push({ delete: openRow(key) })
+    }
+
+    // Store the span that ends now, unless thinning would delete it at once.
+    if (open && spansBoundary(open.sinceMs, nowMs, nowMs)) {
+      const ended = { ...open, untilMs: nowMs, isCleared: !subject && !isDropped }
+      writes.push({ put: endedRow(key, open), value: spans.encode(ended) })
+    }
+
+    return writes
   }
 
   /**
@@ -58,39 +72,49 @@ export class SnapshotJournal {
     { subject, rank }: { subject: string | undefined; rank: Rank },
     nowMs: number,
   ): TableOperation[] {
-    const bytes = this.#table.get(openRow(key))
-    const open = bytes && spans.decode(bytes)
-    if (!open || open.outdatedMs !== undefined || !subject || subject === open.subject) return []
-    if (compareRanks(rank, open.rank) <= 0) return []
+    const open = this.#openSpan(key)
+    if (!open || open.outdatedMs !== undefined) return []
+
+    const isOtherSubject = subject && subject !== open.subject
+    if (!isOtherSubject || compareRanks(rank, open.rank) <= 0) return []
+
     return [{ put: openRow(key), value: spans.encode({ ...open, outdatedMs: nowMs }) }]
   }
 
   /** For each group of a set, the last span that began at or before `atMs`, or else the first span after that time. */
   at(set: string, atMs: number): Snapshot[] {
-    const best = new Map<string, Span>()
+    const spanByKey = new Map<string, Span>()
     for (const [row, value] of this.#table.range(rowsBelow(prefix + prefixOfSet(set)))) {
+      const key = keyOfRow(row)
       const span = spans.decode(value)
-      if (span.sinceMs <= atMs || !best.has(keyOfRow(row))) best.set(keyOfRow(row), span)
+      if (span.sinceMs <= atMs || !spanByKey.has(key)) spanByKey.set(key, span)
     }
+
     const presentMs = this.#lastPresentMs(atMs)
-    return Array.from(best, ([key, { subject, sinceMs, untilMs = atMs, outdatedMs = atMs, isCleared }]) => {
-      const knownMs = Math.max(sinceMs, Math.min(presentMs, outdatedMs, isCleared ? atMs : untilMs))
-      return { key, subject, sinceMs, knownMs: Math.min(knownMs, atMs) }
-    })
+    return Array.from(spanByKey, ([key, span]) => ({
+      key,
+      subject: span.subject,
+      sinceMs: span.sinceMs,
+      knownMs: knownCurrentUntil(span, { atMs, presentMs }),
+    }))
   }
 
   has(key: string): boolean {
-    return [...this.#table.range({ ...rowsBelow(`${prefix}${key} `), limit: 1 })].length > 0
+    const rows = [...this.#table.range({ ...rowsBelow(rowPrefixOf(key)), limit: 1 })]
+    return rows.length > 0
   }
 
   /** Thins the ended spans of a group, and deletes those for which `isOver` is true. */
   async prune(key: string, nowMs: number, isOver: (span: Span & { untilMs: number }) => boolean): Promise<void> {
     const writes: TableOperation[] = []
-    for (const [row, value] of this.#table.range(rowsBelow(`${prefix}${key} `))) {
+    for (const [row, value] of this.#table.range(rowsBelow(rowPrefixOf(key)))) {
       const { untilMs, ...span } = spans.decode(value)
       if (untilMs === undefined) continue
-      if (!spansBoundary(span.sinceMs, untilMs, nowMs) || isOver({ ...span, untilMs })) writes.push({ delete: row })
+
+      const isThinnedOut = !spansBoundary(span.sinceMs, untilMs, nowMs)
+      if (isThinnedOut || isOver({ ...span, untilMs })) writes.push({ delete: row })
     }
+
     if (writes.length > 0) await this.#table.write(writes)
   }
 
@@ -100,14 +124,19 @@ export class SnapshotJournal {
    */
   async notePresence(nowMs: number, { isIdle = false }: { isIdle?: boolean } = {}): Promise<void> {
     const lastMs = this.#presentMs()
-    if (isIdle && nowMs - lastMs <= custodyTimes.absenceMs) {
+    const gapMs = nowMs - lastMs
+    const wasAbsent = gapMs > custodyTimes.absenceMs
+    if (isIdle && !wasAbsent) {
       this.#unstoredMs = nowMs
       return
     }
-    if (this.#unstoredMs === undefined && Math.abs(nowMs - lastMs) < custodyTimes.presenceMs) return
+
+    const isStoredRecently = this.#unstoredMs === undefined && Math.abs(gapMs) < custodyTimes.presenceMs
+    if (isStoredRecently) return
+
     const writes: TableOperation[] = [{ put: presenceRow, value: durations.encode({ ms: nowMs }) }]
-    if (nowMs - lastMs > custodyTimes.absenceMs)
-      writes.push({ put: absencePrefix + padded(nowMs), value: durations.encode({ ms: lastMs }) })
+    if (wasAbsent) writes.push({ put: absenceRow(nowMs), value: durations.encode({ ms: lastMs }) })
+
     await this.#table.write(writes)
     this.#unstoredMs = undefined
   }
@@ -117,8 +146,13 @@ export class SnapshotJournal {
   }
 
   async forgetAbsences(beforeMs: number): Promise<void> {
-    const old = [...this.#table.range({ from: absencePrefix, to: absencePrefix + padded(Math.max(0, beforeMs)) })]
+    const old = [...this.#table.range({ from: absencePrefix, to: absenceRow(Math.max(0, beforeMs)) })]
     if (old.length > 0) await this.#table.write(old.map(([row]) => ({ delete: row })))
+  }
+
+  #openSpan(key: string): Span | undefined {
+    const bytes = this.#table.get(openRow(key))
+    return bytes && spans.decode(bytes)
   }
 
   #presentMs(): number {
@@ -128,8 +162,30 @@ export class SnapshotJournal {
 
   /** The last time, up to `atMs`, at which this machine was in touch with the cluster. */
   #lastPresentMs(atMs: number): number {
-    const [next] = this.#table.range({ ...rowsBelow(absencePrefix), from: absencePrefix + padded(atMs), limit: 1 })
-    if (next) return Math.min(atMs, durations.decode(next[1]).ms)
-    return atMs - this.#presentMs() > custodyTimes.absenceMs ? this.#presentMs() : atMs
+    const [nextAbsence] = this.#table.range({ ...rowsBelow(absencePrefix), from: absenceRow(atMs), limit: 1 })
+    if (nextAbsence) {
+      const [, value] = nextAbsence
+      const absentSinceMs = durations.decode(value).ms
+      return Math.min(atMs, absentSinceMs)
+    }
+
+    const presentMs = this.#presentMs()
+    const isStillAbsent = atMs - presentMs > custodyTimes.absenceMs
+    return isStillAbsent ? presentMs : atMs
   }
+}
+
+/**
+ * The latest time, up to `atMs`, at which this machine knew of no later subject than the span's. `presentMs` is when it
+ * was last in touch with the cluster.
+ */
+function knownCurrentUntil(span: Span, { atMs, presentMs }: { atMs: number; presentMs: number }): number {
+  const { sinceMs, untilMs = atMs, outdatedMs = atMs, isCleared } = span
+
+  // A cleared span was not ended by a later state, so its end does not limit the result.
+  const replacedMs = isCleared ? atMs : untilMs
+  const firstDoubtMs = Math.min(presentMs, outdatedMs, replacedMs)
+
+  const knownMs = Math.max(sinceMs, firstDoubtMs)
+  return Math.min(knownMs, atMs)
 }

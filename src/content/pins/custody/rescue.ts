@@ -11,7 +11,9 @@ import { restore } from '../removing.ts'
 
 /** See `Pins.restore`. It also rescues a pin that was found in the trash, because its manifests may be forged. */
 export async function restoreAsAdmin(parts: Parts, cid: CID, options: Abortable): Promise<boolean> {
-  if (!(await restore(parts, cid, options))) return await rescuePin(parts, cid, options)
+  const wasInTrash = await restore(parts, cid, options)
+  if (!wasInTrash) return await rescuePin(parts, cid, options)
+
   await rescuePin(parts, cid, options).catch((error: unknown) => {
     options.signal?.throwIfAborted()
     parts.log.warn(
@@ -29,9 +31,11 @@ async function rescuePin(parts: Parts, cid: CID, { signal }: Abortable): Promise
   const { history, groups, store, fetcher, coordinator } = parts
   const found = await history.custodians(cid, { signal })
   if (!found) return false
+
   using lease = store.lease(`restore ${cid}`)
   await using session = fetcher.session(cid, lease, { hints: groups.reachable(found.peers), signal })
   await session.fetchDag(cid, { signal })
+
   const copies = Math.min(found.copies || coordinator.copies, limits.copiesMax)
   const sizeBytes = await parts.measure(cid, { signal })
   await addPin(parts, cid, { copies, sizeBytes, label: found.label, regroups: true, signal })

@@ -16,6 +16,7 @@ import {
   durations,
   isReleasable,
   periods,
+  type Release,
   releasePrefix,
   releases,
   statedPeriodKey,
@@ -42,6 +43,7 @@ export class CustodySweeper implements Worker, Disposable {
     this.#deps = deps
     this.#locks = new LockExpiry(deps, () => this.#wake())
     deps.custody.onChange = (key) => this.#checkSoon(key)
+
     const onRights = (): void => {
       this.#sweptAtMs = Number.NEGATIVE_INFINITY
       this.#wake()
@@ -66,22 +68,28 @@ export class CustodySweeper implements Worker, Disposable {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { custody, rights, presence, clock, log, activity, locks } = this.#deps
     const isIdle = activity?.isIdle === true
-    const locksMs = locks.groups.size > 0 ? await this.#locks.sweep({ isIdle, signal }) : Number.POSITIVE_INFINITY
+
+    let locksMs = Number.POSITIVE_INFINITY
+    if (locks.groups.size > 0) locksMs = await this.#locks.sweep({ isIdle, signal })
     if (!rights.hasRoles) return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.sweepMs) }
+
     this.#watch()
     const nowMs = wholeMs(clock.nowMs())
-    if (custody.isActive && presence.counted.seen > 1) await custody.journal.notePresence(nowMs, { isIdle })
-    if (!isIdle && Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs) {
+    const isInTouch = custody.isActive && presence.counted.seen > 1
+    if (isInTouch) await custody.journal.notePresence(nowMs, { isIdle })
+
+    const isSweepDue = !isIdle && Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs
+    if (isSweepDue) {
       await this.#observeAll()
-      const keys = [
-        ...custody.observedKeys(groupPrefix),
-        ...custody.entries().map(({ key }) => key),
-        ...this.#somePins(),
-      ]
+
+      const keys = this.#keysToSweep()
       for (const key of keys) this.#due.add(key)
-      await this.#forgetFolders(new Set(keys.filter(isOfFolder).map(setOfKey)))
+
+      const folders = new Set(keys.filter(isOfFolder).map(setOfKey))
+      await this.#forgetFolders(folders)
       this.#sweptAtMs = nowMs
     }
+
     const periodsBySet = new Map<string, number>()
     for (const key of [...this.#due]) {
       this.#due.delete(key)
@@ -91,6 +99,7 @@ export class CustodySweeper implements Worker, Disposable {
         log.debug(`the custody of ${key} was not checked: ${sentenceOf(error)}`)
       })
     }
+
     return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.presenceMs) }
   }
 
@@ -102,6 +111,7 @@ export class CustodySweeper implements Worker, Disposable {
   #watch(): void {
     if (this.#isWatching) return
     this.#isWatching = true
+
     const { records, custody } = this.#deps
     const onRelease = ({ key }: { key: string }): void => {
       const released = key.slice(releasePrefix.length)
@@ -110,8 +120,15 @@ export class CustodySweeper implements Worker, Disposable {
     this.#stops.push(records.watch(releasePrefix, onRelease))
   }
 
+  #keysToSweep(): string[] {
+    const { custody } = this.#deps
+    const groupKeys = custody.observedKeys(groupPrefix)
+    const entryKeys = custody.entries().map(({ key }) => key)
+    return [...groupKeys, ...entryKeys, ...this.#nextPinKeys()]
+  }
+
   /** The next slice of the observed pins. Those without an entry only have to be forgotten at some time. */
-  #somePins(): string[] {
+  #nextPinKeys(): string[] {
     const keys = this.#deps.custody.observedKeys(pinPrefix, { after: this.#lastPin, limit: limits.rowsInMemoryMax })
     this.#lastPin = keys.length === limits.rowsInMemoryMax ? keys.at(-1) : undefined
     return keys
@@ -134,41 +151,63 @@ export class CustodySweeper implements Worker, Disposable {
     const { table, custody } = this.#deps
     let longestMs: number = custodyTimes.folderMs
     for (const [row, value] of [...table.range(rowsBelow(periodPrefix))]) {
-      if (sets.has(row.slice(periodPrefix.length)))
-        longestMs = Math.max(longestMs, folderPeriodMs(periods.decode(value)))
-      else await table.write([{ delete: row }])
+      const set = row.slice(periodPrefix.length)
+      if (sets.has(set)) {
+        const periodMs = folderPeriodMs(periods.decode(value))
+        longestMs = Math.max(longestMs, periodMs)
+      } else {
+        await table.write([{ delete: row }])
+      }
     }
+
     await custody.journal.forgetAbsences(this.#deps.passed.expiredBeforeMs(longestMs))
   }
 
   async #check(key: string, periodsBySet: Map<string, number>, signal: AbortSignal): Promise<void> {
     const { custody, holdings, records, rights, room, clock, passed, trashMs } = this.#deps
-    const set = isOfFolder(key) ? setOfKey(key) : undefined
-    if (set !== undefined && !periodsBySet.has(set)) periodsBySet.set(set, await this.#readPeriod(set, signal))
-    const periodMs = set === undefined ? trashMs : periodsBySet.get(set)!
+
+    let periodMs = trashMs
+    if (isOfFolder(key)) {
+      const set = setOfKey(key)
+      if (!periodsBySet.has(set)) periodsBySet.set(set, await this.#readPeriod(set, signal))
+      periodMs = periodsBySet.get(set)!
+    }
+
     const observed = custody.observed(key)
-    if (observed && (custody.entries({ key }).length > 0 || custody.journal.has(key))) {
-      const found = isReleasable(key)
-        ? valuesOf(acceptPartial(await records.get(releasePrefix + key, { signal })), releases, rights)
-        : []
+    if (observed && this.#keepsAnything(key)) {
+      let granted: Release[] = []
+      if (isReleasable(key)) {
+        const record = acceptPartial(await records.get(releasePrefix + key, { signal }))
+        granted = valuesOf(record, releases, rights)
+      }
+
       const nowMs = clock.nowMs()
       const expiredMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
+      const provenNowMs = expiredMs + periodMs + custodyTimes.bucketMs
       const isExpired = (atMs: number): boolean => atMs < expiredMs
+
       await custody.journal.prune(
         key,
-        expiredMs + periodMs + custodyTimes.bucketMs,
-        (span) => isExpired(span.untilMs) || found.some((release) => isReleased(release, span, observed, nowMs)),
+        provenNowMs,
+        (span) => isExpired(span.untilMs) || granted.some((release) => isReleased(release, span, observed, nowMs)),
       )
+
       const hasExpired = await custody.end(key, { kind: 'expired' }, ({ atMs }) => isExpired(atMs))
       const wasReleased = await custody.end(key, { kind: 'released' }, (entry, latest) =>
-        found.some((release) => isReleased(release, entry, latest, nowMs)),
+        granted.some((release) => isReleased(release, entry, latest, nowMs)),
       )
       if (hasExpired || wasReleased) {
         room.noteReleased()
         room.collect()
       }
     }
+
     await custody.forgetIfUnused(key, () => holdings.hasCopy(key))
+  }
+
+  #keepsAnything(key: string): boolean {
+    const { custody } = this.#deps
+    return custody.entries({ key }).length > 0 || custody.journal.has(key)
   }
 
   /** Reads a folder's retention period. The values are also stored locally, because a member can delete a record. */
@@ -176,17 +215,21 @@ export class CustodySweeper implements Worker, Disposable {
     const { records, rights, table } = this.#deps
     const bytes = table.get(periodPrefix + set)
     const before = bytes ? periods.decode(bytes) : { statedMs: undefined, longestMs: 0 }
+
     // A period that is out of reach may be longer than the known ones, so nothing expires until it can be read.
     const statement = requireConclusive(await records.get(statedPeriodKey(set), { signal }))
     const claim = requireConclusive(await records.get(claimedPeriodKey(set), { signal }))
+
     const stated = valuesOf(statement, durations, rights).map(({ ms }) => ms)
     const claimed = valuesOf(claim, durations).map(({ ms }) => ms)
     const after = {
       statedMs: stated.length > 0 ? Math.max(...stated) : before.statedMs,
       longestMs: Math.max(before.longestMs, ...claimed),
     }
+
     if (after.statedMs !== before.statedMs || after.longestMs !== before.longestMs)
       await table.write([{ put: periodPrefix + set, value: periods.encode(after) }])
+
     return folderPeriodMs(after)
   }
 }

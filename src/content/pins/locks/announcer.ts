@@ -24,7 +24,11 @@ export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: CustodyHis
 type Announced = ReturnType<typeof announcedStates.decode>
 type Terms = Map<Term['mode'], Term>
 
-const add = (terms: Terms, term: Term): Terms => terms.set(term.mode, longerOf(terms.get(term.mode) ?? term, term))
+/** Keeps the longest term of each mode. */
+function addTerm(terms: Terms, term: Term): Terms {
+  const longest = terms.get(term.mode) ?? term
+  return terms.set(term.mode, longerOf(longest, term))
+}
 
 export class LockAnnouncer {
   /** True if, since the last `review`, locks may have been lifted or locked content may have left the groups. */
@@ -53,15 +57,20 @@ export class LockAnnouncer {
     const { clock, log } = this.#deps
     const last = this.#last
     if (last?.root === root.toString()) return
+
     const terms: Terms = new Map()
     const hasLost = await this.#gather(state, last, terms, { signal }).catch((error: unknown) => {
       signal?.throwIfAborted()
       log.debug(`not all locks of ${root} can be read: ${sentenceOf(error)}`)
     })
-    await eachOf(terms.size > 0 ? [...this.#set.records] : [], groupLimits.writesAtOnce, async ([key, pin]) => {
+
+    const groups = terms.size > 0 ? [...this.#set.records] : []
+    await eachOf(groups, groupLimits.writesAtOnce, async ([key, pin]) => {
       const due = [...terms.values()].filter((term) => !this.#isAnnounced(key, pin, term, isAuthor))
       if (due.length > 0 && pin.group.blocks > 0) await this.#give(key, pin, due, { signal })
     })
+
+    // If not all locks could be read, the state is not saved as announced.
     if (hasLost === undefined) return
     this.isReviewDue ||= hasLost
     await this.#save({ root: `${root}`, atMs: wholeMs(clock.nowMs()), hasLost: hasLost || last?.hasLost === true })
@@ -74,6 +83,7 @@ export class LockAnnouncer {
   mayReview(isPurging: boolean): boolean {
     const { rights, self } = this.#deps
     if (!this.isReviewDue || !this.#last?.hasLost) return false
+
     return may(rights, self, 'releaseCustody') && (isPurging || !rights.isRestricted)
   }
 
@@ -84,6 +94,7 @@ export class LockAnnouncer {
   async review(state: OpaqueState, options: Abortable): Promise<void> {
     const { hooks, history } = this.#deps
     const groups = [...this.#set.records]
+
     // Give up unless `state` includes the state that each group is based on. Otherwise a notice could be released whose
     // lock is in a state that has not arrived here.
     if (!(await this.#set.refresh(options))) return
@@ -93,15 +104,19 @@ export class LockAnnouncer {
         .catch(logged(this.#deps.log, 'read a manifest', options.signal))
       if (!basis || !hooks.includes(state, basis)) return
     }
+
     const terms: Terms = new Map()
-    for await (const lock of hooks.locks.since(undefined, state, options)) if (isReleasableMode(lock)) add(terms, lock)
+    for await (const lock of hooks.locks.since(undefined, state, options)) {
+      if (isReleasableMode(lock)) addTerm(terms, lock)
+    }
+
     const isReplaced = terms.size > 0
     await eachOf(groups, groupLimits.writesAtOnce, async ([key, pin]) => {
-      const over = inForce(pin.group.locks)
-        .filter(isReleasableMode)
-        .map((one) => ({ ...one, isOver: true }))
+      const releasable = inForce(pin.group.locks).filter(isReleasableMode)
+      const over = releasable.map((notice) => ({ ...notice, isOver: true }))
       if (isReplaced || over.length > 0) await this.#give(key, withNotices(pin, over), [...terms.values()], options)
     })
+
     await history.releaseLocks(new Map(groups), { ...options, isReplaced })
     if (!isReplaced) await this.#save({ ...this.#last!, hasLost: false })
     this.isReviewDue = false
@@ -112,27 +127,38 @@ export class LockAnnouncer {
     const { hooks, clock } = this.#deps
     const known = [...this.#set.records.values()].flatMap(({ group }) => group.locks ?? [])
     const mayLose = inForce(known).some(isReleasableMode)
+
     try {
       const before = last && (await hooks.locks.stateAt(CID.parse(last.root), options))
       if (before) {
-        for await (const lock of hooks.locks.since(before, state, options)) add(terms, lock)
-        if (mayLose)
-          for await (const lock of hooks.locks.since(state, before, options)) if (isReleasableMode(lock)) return true
+        for await (const lock of hooks.locks.since(before, state, options)) addTerm(terms, lock)
+        if (!mayLose) return false
+
+        for await (const lock of hooks.locks.since(state, before, options)) {
+          if (isReleasableMode(lock)) return true
+        }
         return false
       }
     } catch {
       // The earlier state is unreadable, usually because it was garbage collected. Continue without it.
       options.signal?.throwIfAborted()
     }
+
     // Without an earlier state to compare with, go through all locks. Skip old ones that a notice already covers,
     // because announcing them again would restart their period.
-    const longest = known.reduce(add, new Map() as Terms)
+    const longest = known.reduce(addTerm, new Map() as Terms)
     const recentMs = Math.min(last?.atMs ?? Number.POSITIVE_INFINITY, clock.nowMs()) - lockTimes.recentMs
     const isOld = ({ mode, untilMs, forMs }: StateLock): boolean => {
       const given = longest.get(mode)
-      return mode !== 'hold' && !!given && untilMs - forMs < recentMs && untilMs <= given.untilMs + slackOf(given.forMs)
+      if (mode === 'hold' || !given) return false
+
+      const lockedAtMs = untilMs - forMs
+      return lockedAtMs < recentMs && untilMs <= given.untilMs + slackOf(given.forMs)
     }
-    for await (const lock of hooks.locks.since(undefined, state, options)) if (!isOld(lock)) add(terms, lock)
+
+    for await (const lock of hooks.locks.since(undefined, state, options)) {
+      if (!isOld(lock)) addTerm(terms, lock)
+    }
     return mayLose
   }
 
@@ -142,16 +168,26 @@ export class LockAnnouncer {
    */
   #isAnnounced(key: string, { group }: GroupPin, term: Term, isAuthor: boolean): boolean {
     const current = inForce(group.locks).filter(({ revision }) => revision >= group.revision)
+
     const own = this.#given.get(`${term.mode} ${key}`)
-    if (own && own.notice.revision >= group.revision && current.some((one) => outlasts(one, own.notice)))
-      if (suffices(own.notice, this.#deps.passed.elapsedAtMostMs - own.sinceMs, term)) return true
-    const ageOf = (one: Notice): number => Math.abs(term.untilMs - term.forMs - (one.untilMs - one.forMs))
-    return !isAuthor && !isReleasableMode(term) && current.some((one) => suffices(one, ageOf(one), term))
+    const isOwnInForce =
+      own && own.notice.revision >= group.revision && current.some((notice) => outlasts(notice, own.notice))
+    if (isOwnInForce) {
+      const ageMs = this.#deps.passed.elapsedAtMostMs - own.sinceMs
+      if (suffices(own.notice, ageMs, term)) return true
+    }
+
+    if (isAuthor || isReleasableMode(term)) return false
+
+    const startOf = ({ untilMs, forMs }: Term): number => untilMs - forMs
+    const ageOf = (notice: Notice): number => Math.abs(startOf(term) - startOf(notice))
+    return current.some((notice) => suffices(notice, ageOf(notice), term))
   }
 
   async #give(key: string, pin: GroupPin, terms: readonly Term[], options: Abortable): Promise<void> {
     const { groups, local, passed } = this.#deps
     const sinceMs = passed.elapsedMs
+
     let given: Notice[] = []
     // Create the notices from the merged record. It may have notices that this machine has not seen, and a new notice's
     // serial must be higher than all of theirs.
@@ -159,6 +195,7 @@ export class LockAnnouncer {
       given = terms.map((term) => noticeOf(term, merged.group))
       return withNotices(merged, given)
     }
+
     this.#set.note(key, await groups.publish(key, pin, { ...options, change }))
     await local.addNotices(key, given)
     for (const notice of given) this.#given.set(`${notice.mode} ${key}`, { notice, sinceMs })

@@ -9,9 +9,11 @@ import { valuesOf } from '../custody/rules.ts'
 import type { GroupsContext } from '../groups/groups.ts'
 import { withNotices } from '../groups/record.ts'
 import { isReleasableMode } from '../retention.ts'
-import { type LockedGroup, type LockRelease, lockReleasePrefix, lockReleases, type Seen } from './formats.ts'
+import { type Kept, type LockedGroup, type LockRelease, lockReleasePrefix, lockReleases, type Seen } from './formats.ts'
 import { idOfNotice, inForce } from './notices.ts'
 import { isReleased, remainingMs } from './rules.ts'
+
+const sweepDelayLeastMs = 1_000
 
 export class LockExpiry implements Disposable {
   readonly #deps: GroupsContext
@@ -37,22 +39,30 @@ export class LockExpiry implements Disposable {
       this.#readAtMs = clock.monotonicMs()
       this.#releases.clear()
     }
+
     // End expired locks first: that needs no other machine, so it must not wait for one.
     for (const key of [...locks.groups.keys()]) await this.#end(key, [])
+
     let nextMs = Number.POSITIVE_INFINITY
     for (const [key, { kept }] of [...locks.groups]) {
-      if (kept.some(({ notice }) => isReleasableMode(notice))) await this.#end(key, await this.#releasesOf(key, signal))
+      const isReleasable = kept.some(({ notice }) => isReleasableMode(notice))
+      if (isReleasable) await this.#end(key, await this.#releasesOf(key, signal))
       await this.#markOver(key, signal).catch(loggedUnlessAborted(this.#deps.log, 'record the end of a lock', signal))
+
       const { now } = locks
-      for (const one of locks.groups.get(key)?.kept ?? []) nextMs = Math.min(nextMs, remainingMs(one, now))
+      const remaining = locks.groups.get(key)?.kept ?? []
+      for (const lock of remaining) nextMs = Math.min(nextMs, remainingMs(lock, now))
     }
-    return Math.max(1_000, nextMs)
+
+    return Math.max(sweepDelayLeastMs, nextMs)
   }
 
   async #end(key: string, releases: readonly LockRelease[]): Promise<void> {
     const { locks, room } = this.#deps
     const reason = { kind: releases.length > 0 ? 'released' : 'expired' } as const
-    if (!(await locks.revise(key, reason, (group) => this.#swept(key, group, releases)))) return
+    const isFreed = await locks.revise(key, reason, (group) => this.#swept(key, group, releases))
+    if (!isFreed) return
+
     room.noteReleased()
     room.collect()
   }
@@ -61,16 +71,18 @@ export class LockExpiry implements Disposable {
     const { locks, holdings, passed } = this.#deps
     const { now } = locks
     const isHolder = holdings.get(key) !== undefined
-    const kept = group.kept.filter(
-      (one) => remainingMs(one, now) > 0 && !releases.some((release) => isReleased(release, one, group, isHolder)),
-    )
+
+    const wasReleased = (lock: Kept): boolean => releases.some((release) => isReleased(release, lock, group, isHolder))
+    const kept = group.kept.filter((lock) => remainingMs(lock, now) > 0 && !wasReleased(lock))
     if (kept.length === 0 && !isHolder) return undefined
+
     // Clamp timestamps that are in the future. They were made during a gap that no other clock has confirmed, or before
     // the elapsed-time count restarted.
     const stampMs = wholeMs(passed.elapsedAtMostMs)
     const isAhead = ({ sinceMs }: Seen): boolean => sinceMs > stampMs + 1
     if (kept.length === group.kept.length && ![...kept, ...group.seen].some(isAhead)) return group
-    const stamped = <T extends Seen>(one: T): T => (isAhead(one) ? { ...one, sinceMs: stampMs } : one)
+
+    const stamped = <T extends Seen>(lock: T): T => (isAhead(lock) ? { ...lock, sinceMs: stampMs } : lock)
     return { ...group, kept: kept.map(stamped), seen: group.seen.map(stamped) }
   }
 
@@ -79,11 +91,13 @@ export class LockExpiry implements Disposable {
     const { locks, holdings, groups } = this.#deps
     const held = holdings.get(key)
     const now = { ...locks.now, maxMs: Number.POSITIVE_INFINITY }
-    const open = new Set(inForce(held?.pin.group?.locks).map(idOfNotice))
-    const over = (locks.groups.get(key)?.seen ?? []).flatMap((one) =>
-      open.has(idOfNotice(one.notice)) && remainingMs(one, now) <= 0 ? { ...one.notice, isOver: true } : [],
-    )
+
+    const openIds = new Set(inForce(held?.pin.group?.locks).map(idOfNotice))
+    const seen = locks.groups.get(key)?.seen ?? []
+    const runOut = seen.filter((lock) => openIds.has(idOfNotice(lock.notice)) && remainingMs(lock, now) <= 0)
+    const over = runOut.map(({ notice }) => ({ ...notice, isOver: true }))
     if (!held || over.length === 0) return
+
     await groups.updateAll([key], (pin) => withNotices(pin, over), { signal })
     if (holdings.get(key) === held)
       await holdings.noteRecord(held, withNotices({ ...held.pin, group: held.pin.group! }, over))
@@ -91,15 +105,22 @@ export class LockExpiry implements Disposable {
 
   async #releasesOf(key: string, signal: AbortSignal): Promise<LockRelease[]> {
     const { records, rights } = this.#deps
+
     this.#stop ??= records.watch(lockReleasePrefix, (record) => {
       this.#releases.delete(record.key.slice(lockReleasePrefix.length))
       this.#wake()
     })
+
     const known = this.#releases.get(key)
     if (known) return known
+
     const found: LockRelease[] = []
     this.#releases.set(key, found)
-    const record = await records.get(lockReleasePrefix + key, { signal }).catch(() => void signal.throwIfAborted())
+
+    const record = await records.get(lockReleasePrefix + key, { signal }).catch(() => {
+      // An unreadable record releases nothing.
+      signal.throwIfAborted()
+    })
     if (record) found.push(...valuesOf(acceptPartial(record), lockReleases, rights))
     return found
   }

@@ -21,9 +21,9 @@ import { buildManifest, bytesOf, compareManifests, noContents, readManifest } fr
 import { groupPrefix, prefixOfSet, setOfKey } from '../pin.ts'
 import type { Entry } from '../ports.ts'
 import { type LockedState, lockRootPrefix, type Now } from '../retention.ts'
-import { type Kept, type LockedGroup, lockedGroups, lockedStates } from './formats.ts'
+import { type Kept, type LockedGroup, lockedGroups, lockedStates, type Seen } from './formats.ts'
 import { lockLimits } from './limits.ts'
-import { idOfNotice, inForce, outlasts } from './notices.ts'
+import { idOfNotice, inForce, type Notice, outlasts } from './notices.ts'
 import { closestPair, isCapped, joinKept, remainingMs } from './rules.ts'
 
 interface LocksDeps {
@@ -72,9 +72,12 @@ export class Locks {
   /** Loads the locks, and releases roots that have no table row, which a crash could leave before 0.4.0. */
   static async open(deps: LocksDeps, maxMs: number): Promise<Locks> {
     const locks = new Locks(deps, maxMs)
-    const names = new Set(
-      locks.#groups.entries().flatMap(([key, { kept }]) => kept.map(({ root }) => nameOf(key, root))),
-    )
+
+    const names = new Set<string>()
+    for (const [key, { kept }] of locks.#groups) {
+      for (const { root } of kept) names.add(nameOf(key, root))
+    }
+
     const rowless = deps.named.names(lockRootPrefix).filter((name) => !names.has(name))
     await deps.named.release(rowless, { kind: 'leftover' })
     return locks
@@ -96,31 +99,19 @@ export class Locks {
   }
 
   heldRoots(): CID[] {
-    return [...this.#groups.values()].flatMap(({ kept }) =>
-      kept.flatMap((one) => (one.isHeld ? CID.parse(one.root) : [])),
-    )
+    const all = [...this.#groups.values()].flatMap(({ kept }) => kept)
+    return all.filter(({ isHeld }) => isHeld).map(({ root }) => CID.parse(root))
   }
 
   /** Summarizes the locks of each set, without reading from disk. */
   sets(): LockedSet[] {
-    const having = [...this.#groups].filter(([, { kept }]) => kept.length > 0)
-    return Array.from(
-      Map.groupBy(having, ([key]) => setOfKey(key)),
-      ([set, rows]) => {
-        const { now } = this
-        const groups = rows.map(([, group]) => group)
-        const all = groups.flatMap(({ kept }) => kept)
-        const dated = all.filter(({ notice }) => notice.mode !== 'hold').map((one) => remainingMs(one, now))
-        return {
-          set,
-          name: groups.find(({ name }) => name !== undefined)?.name,
-          sizeBytes: groups.reduce((sum, { kept }) => sum + Math.max(...kept.map(({ sizeBytes }) => sizeBytes)), 0),
-          remainingMs: dated.length > 0 ? dated.reduce((a, b) => Math.max(a, b), 0) : undefined,
-          hasHold: dated.length < all.length,
-          isCapped: all.some((one) => isCapped(one, now.maxMs)),
-        }
-      },
-    )
+    const locked = [...this.#groups].filter(([, { kept }]) => kept.length > 0)
+    const bySet = Map.groupBy(locked, ([key]) => setOfKey(key))
+
+    return Array.from(bySet, ([set, rows]) => {
+      const groups = rows.map(([, group]) => group)
+      return summarize(set, groups, this.now)
+    })
   }
 
   /** The locked folder states of a set, oldest first. */
@@ -129,7 +120,8 @@ export class Locks {
   }
 
   manifests(set: string): CID[] {
-    const roots = [...this.#groups].flatMap(([key, group]) => (setOfKey(key) === set ? [...rootsOf(group)] : []))
+    const ofSet = [...this.#groups].filter(([key]) => setOfKey(key) === set)
+    const roots = ofSet.flatMap(([, group]) => [...rootsOf(group)])
     return roots.map((root) => CID.parse(root))
   }
 
@@ -145,30 +137,34 @@ export class Locks {
   keep({ key, pin, root, isHeld }: Copy): Promise<void> {
     return this.#turns.run(key, async () => {
       const before = this.#groups.get(key) ?? { name: pin.label?.name, seen: [], kept: [] }
-      const known = new Map(before.seen.map((one) => [idOfNotice(one.notice), one]))
-      const all = inForce(pin.group?.locks)
-      const isCurrent = pin.cid === root.toString()
-      const fresh = all.filter((one) => !known.has(idOfNotice(one)))
+      const seenById = new Map(before.seen.map((seen) => [idOfNotice(seen.notice), seen]))
+      const notices = inForce(pin.group?.locks)
+      const fresh = notices.filter((notice) => !seenById.has(idOfNotice(notice)))
       if (fresh.length === 0 || this.#maxMs === 0) return
+
+      const manifest = root.toString()
+      const isCurrent = pin.cid === manifest
       const sinceMs = wholeMs(this.#deps.passed().elapsedAtMostMs)
+
       let { kept } = before
       for (const notice of fresh) {
-        if (!isCurrent && kept.some((one) => one.root === `${root}` && outlasts(one.notice, notice))) continue
-        kept = await this.#with(kept, {
-          notice,
-          sinceMs,
-          root: `${root}`,
-          sizeBytes: pin.sizeBytes,
-          isHeld,
-          extraMs: 0,
-        })
+        const isCovered = !isCurrent && kept.some((old) => old.root === manifest && outlasts(old.notice, notice))
+        if (isCovered) continue
+
+        const next = { notice, sinceMs, root: manifest, sizeBytes: pin.sizeBytes, isHeld, extraMs: 0 }
+        kept = await this.#with(kept, next)
       }
       if (kept === before.kept) return
+
       using lease = this.#deps.store.lease('a locked manifest')
       for (let count = 0; count < fresh.length && kept.length > lockLimits.keptMax; count++)
         kept = await this.#merged(kept, lease)
-      const seen = isCurrent ? all.map((notice) => known.get(idOfNotice(notice)) ?? { notice, sinceMs }) : before.seen
-      await this.#store(key, { ...before, seen, kept }, superseded, isCurrent ? this.#stateWrites(key, pin) : [])
+
+      const seenOf = (notice: Notice): Seen => seenById.get(idOfNotice(notice)) ?? { notice, sinceMs }
+      const seen = isCurrent ? notices.map(seenOf) : before.seen
+      const stateWrites = isCurrent ? this.#stateWrites(key, pin) : []
+      await this.#store(key, { ...before, seen, kept }, superseded, stateWrites)
+
       if (kept.length > before.kept.length) this.onChange()
     })
   }
@@ -179,6 +175,7 @@ export class Locks {
       const before = this.#groups.get(key)
       const after = before && change(before)
       if (after === before) return false
+
       const isFreed = rootsOf(after).size < rootsOf(before).size
       if (isFreed) await this.#forgetStates(key, rootsOf(after))
       await this.#store(key, after, reason, [])
@@ -193,11 +190,14 @@ export class Locks {
   async #with(kept: readonly Kept[], next: Kept): Promise<Kept[]> {
     const shorter = kept.filter(({ notice }) => outlasts(next.notice, notice))
     const last = shorter.at(-1)?.root
+
     const comparing = last ? compareManifests(this.#deps.store, CID.parse(last), CID.parse(next.root)) : undefined
     // If the manifests cannot be compared, both are kept.
-    const hasGrown = (await comparing?.catch(() => undefined))?.removed.live.length === 0
+    const difference = await comparing?.catch(() => undefined)
+    const hasGrown = difference?.removed.live.length === 0
+
     const replaced = shorter.filter(({ root }) => root === next.root || (hasGrown && root === last))
-    return [...kept.filter((one) => !replaced.includes(one)), next]
+    return [...kept.filter((old) => !replaced.includes(old)), next]
   }
 
   /**
@@ -208,28 +208,33 @@ export class Locks {
     let candidates = kept
     for (let pair = closestPair(kept); pair; pair = closestPair(candidates)) {
       const [a, b] = pair
-      const lists = [await this.#live(a.root), await this.#live(b.root)]
-      // Deduplicate by CID and label together, so that an entry with a forged label cannot displace the true one.
-      const idOf = ({ cid, label = new Uint8Array() }: Entry): string =>
-        keyOfBlock(cid) + Buffer.from(label).toString('latin1')
-      const live = [...new Map(lists.flatMap((list = []) => list.map((one) => [idOf(one), one] as const))).values()]
+      candidates = candidates.filter((candidate) => candidate !== a)
+
+      const liveOfA = await this.#live(a.root)
+      const liveOfB = await this.#live(b.root)
+      if (!liveOfA || !liveOfB) continue
+
+      const live = withoutDuplicates([...liveOfA, ...liveOfB])
+      if (live.length > groupLimits.blocksMax) continue
+
       const isEncrypted = isSealed(CID.parse(a.root))
-      candidates = candidates.filter((one) => one !== a)
-      if (lists.includes(undefined) || live.length > groupLimits.blocksMax) continue
       if (isEncrypted !== isSealed(CID.parse(b.root))) continue
+
       const { root, blocks } = buildManifest({ ...noContents, live }, undefined, isEncrypted)
       await using writer = this.#deps.store.writer(lease)
       for (const block of blocks) await writer.put(block)
       await writer.flush()
+
       const united = { ...joinKept(a, b), root: `${root}`, sizeBytes: bytesOf(live) }
-      return kept.flatMap((one) => (one === a ? [] : one === b ? united : one))
+      return kept.filter((old) => old !== a).map((old) => (old === b ? united : old))
     }
     return kept
   }
 
   async #live(root: string): Promise<readonly Entry[] | undefined> {
-    return (await readManifest(this.#deps.store, CID.parse(root)).catch(logged(this.#deps.log, 'read a manifest')))
-      ?.live
+    const { store, log } = this.#deps
+    const contents = await readManifest(store, CID.parse(root)).catch(logged(log, 'read a manifest'))
+    return contents?.live
   }
 
   /**
@@ -239,8 +244,10 @@ export class Locks {
   #stateWrites(key: string, { group, label }: Copy['pin']): TableOperation[] {
     const { table, clock, store } = this.#deps
     const subject = parseCid(group?.subject)
+
     const put = `${statePrefix}${key} ${subject}`
     if (!subject || !store.has(subject) || table.get(put)) return []
+
     return [{ put, value: lockedStates.encode({ name: label?.name, seenMs: wholeMs(clock.nowMs()) }) }]
   }
 
@@ -259,26 +266,61 @@ export class Locks {
    * Deletes a group's locked states that none of these manifests lists. Deletes nothing if a manifest is unreadable.
    */
   async #forgetStates(key: string, roots: ReadonlySet<string>): Promise<void> {
-    let gone = this.#statesBelow(`${key} `).filter((one) => one.key === key)
+    let gone = this.#statesBelow(`${key} `).filter((state) => state.key === key)
     for (const root of roots) {
-      const live = gone.length > 0 && (await this.#live(root))
+      if (gone.length === 0) return
+
+      const live = await this.#live(root)
       if (!live) return
+
       const listed = new Set(live.map(({ cid }) => keyOfBlock(cid)))
       gone = gone.filter(({ subject }) => !listed.has(keyOfBlock(subject)))
     }
-    for (const some of chunksOf(gone, limits.tableBatchMax))
-      await this.#deps.table.write(some.map(({ subject }) => ({ delete: `${statePrefix}${key} ${subject}` })))
+
+    for (const batch of chunksOf(gone, limits.tableBatchMax))
+      await this.#deps.table.write(batch.map(({ subject }) => ({ delete: `${statePrefix}${key} ${subject}` })))
   }
 
   async #store(key: string, group: LockedGroup | undefined, reason: Reason, more: TableOperation[]): Promise<void> {
     const { table, named } = this.#deps
     const before = rootsOf(this.#groups.get(key))
     const after = rootsOf(group)
+
     const added = Array.from(after.difference(before), (root) => ({ name: nameOf(key, root), root: CID.parse(root) }))
     const released = releasesOf(Array.from(before.difference(after), (root) => nameOf(key, root)))
-    const rows = table.prepare([group ? { put: key, value: lockedGroups.encode(group) } : { delete: key }, ...more])
+
+    const groupRow = group ? { put: key, value: lockedGroups.encode(group) } : { delete: key }
+    const rows = table.prepare([groupRow, ...more])
     await named.change({ edits: [...added, ...released], reason, rows })
+
     if (group) this.#groups.set(key, group)
     else this.#groups.delete(key)
   }
+}
+
+function summarize(set: string, groups: readonly LockedGroup[], now: Now): LockedSet {
+  const all = groups.flatMap(({ kept }) => kept)
+  const dated = all.filter(({ notice }) => notice.mode !== 'hold')
+  const longestMs = dated.reduce((longest, kept) => Math.max(longest, remainingMs(kept, now)), 0)
+  const largestBytesOf = ({ kept }: LockedGroup): number => Math.max(...kept.map(({ sizeBytes }) => sizeBytes))
+
+  return {
+    set,
+    name: groups.find(({ name }) => name !== undefined)?.name,
+    sizeBytes: groups.reduce((sum, group) => sum + largestBytesOf(group), 0),
+    remainingMs: dated.length > 0 ? longestMs : undefined,
+    hasHold: dated.length < all.length,
+    isCapped: all.some((kept) => isCapped(kept, now.maxMs)),
+  }
+}
+
+/** Deduplicates by CID and label together, so that an entry with a forged label cannot displace the true one. */
+function withoutDuplicates(entries: readonly Entry[]): Entry[] {
+  const byId = new Map<string, Entry>()
+  for (const entry of entries) {
+    const { cid, label = new Uint8Array() } = entry
+    byId.set(keyOfBlock(cid) + Buffer.from(label).toString('latin1'), entry)
+  }
+
+  return [...byId.values()]
 }

@@ -45,8 +45,12 @@ export function joinNotices(a: Notice, b: Notice): Notice {
  * periods, and each notice replaces the previous one.
  */
 export function noticeOf(term: Term, group: { revision: number; locks?: readonly Notice[] | undefined }): Notice {
-  const unitMs = 2 ** Math.floor(Math.log2(Math.max(1, slackOf(term.forMs) / 16)))
-  const forMs = Math.min(times.lockForeverMs, Math.ceil(term.forMs / unitMs) * unitMs)
+  // The unit of rounding is a power of two, and at most a sixteenth of the slack.
+  const unitMostMs = Math.max(1, slackOf(term.forMs) / 16)
+  const unitMs = 2 ** Math.floor(Math.log2(unitMostMs))
+  const roundedMs = Math.ceil(term.forMs / unitMs) * unitMs
+
+  const forMs = Math.min(times.lockForeverMs, roundedMs)
   const serial = Math.min(Number.MAX_SAFE_INTEGER, lastSerial(group.locks) + 1)
   return { mode: term.mode, forMs, untilMs: term.untilMs, serial, revision: group.revision, isOver: false }
 }
@@ -65,14 +69,18 @@ export function suffices(given: Term, ageMs: number, term: Term): boolean {
  * themselves inherited (serial 0) are left out, or the lock would never end.
  */
 export function inherited(all: readonly Notice[] | undefined, nowMs: number): Notice[] {
-  return inForce(all).flatMap((one) => {
-    const forMs = one.untilMs > nowMs ? Math.min(one.forMs, Math.ceil(one.untilMs - nowMs)) : one.forMs
-    return one.serial > 0 ? { ...one, forMs, serial: 0, revision: 0 } : []
+  const issued = inForce(all).filter(({ serial }) => serial > 0)
+
+  return issued.map((old) => {
+    const leftMs = Math.ceil(old.untilMs - nowMs)
+    const forMs = old.untilMs > nowMs ? Math.min(old.forMs, leftMs) : old.forMs
+    return { ...old, forMs, serial: 0, revision: 0 }
   })
 }
 
-export function hasNewNotice(now: readonly Notice[] | undefined, before: readonly Notice[] = []): boolean {
-  return inForce(now).some((one) => !before.some((old) => idOfNotice(old) === idOfNotice(one)))
+export function hasNewNotice(after: readonly Notice[] | undefined, before: readonly Notice[] = []): boolean {
+  const knownIds = before.map(idOfNotice)
+  return inForce(after).some((given) => !knownIds.includes(idOfNotice(given)))
 }
 
 /**
@@ -80,23 +88,34 @@ export function hasNewNotice(now: readonly Notice[] | undefined, before: readonl
  * it, unless the other list marks it as over.
  */
 export function mergeNotices(a: readonly Notice[] = [], b: readonly Notice[] = []): Notice[] {
-  const all = Array.from(Map.groupBy([...a, ...b], idOfNotice).values(), (same) => ({
-    ...same[0]!,
-    isOver: same.some(({ isOver }) => isOver),
-  }))
-  return lockModes.flatMap((mode) => bounded(all.filter((one) => one.mode === mode)))
+  const byId = Map.groupBy([...a, ...b], idOfNotice)
+  const all = Array.from(byId.values(), (same) => ({ ...same[0]!, isOver: same.some(({ isOver }) => isOver) }))
+
+  return lockModes.flatMap((mode) => bounded(all.filter((given) => given.mode === mode)))
 }
 
+/**
+ * Drops the notices that others outlast. If too many remain, drops those that are over, and then joins the neighbors
+ * that differ least.
+ */
 function bounded(all: readonly Notice[]): Notice[] {
-  const left = all
-    .filter((one) => !all.some((other) => other !== one && outlasts(other, one)))
-    .sort((a, b) => a.serial - b.serial || a.revision - b.revision || b.forMs - a.forMs || b.untilMs - a.untilMs)
+  const isOutlasted = (given: Notice): boolean => all.some((other) => other !== given && outlasts(other, given))
+  const left = all.filter((given) => !isOutlasted(given)).sort(compareNotices)
   if (left.length <= lockLimits.noticesMax) return left
-  const over = left.findIndex(({ isOver }) => isOver)
-  if (over >= 0) return bounded(left.toSpliced(over, 1))
-  const costs = left
-    .slice(1)
-    .map(({ forMs, untilMs }, at) => Math.abs(forMs - left[at]!.forMs) + Math.abs(untilMs - left[at]!.untilMs))
-  const at = costs.indexOf(Math.min(...costs))
-  return bounded(left.toSpliced(at, 2, joinNotices(left[at]!, left[at + 1]!)))
+
+  const overAt = left.findIndex(({ isOver }) => isOver)
+  if (overAt >= 0) return bounded(left.toSpliced(overAt, 1))
+
+  const distances = left.slice(1).map((next, at) => distanceMs(left[at]!, next))
+  const closestAt = distances.indexOf(Math.min(...distances))
+  const joined = joinNotices(left[closestAt]!, left[closestAt + 1]!)
+  return bounded(left.toSpliced(closestAt, 2, joined))
+}
+
+function compareNotices(a: Notice, b: Notice): number {
+  return a.serial - b.serial || a.revision - b.revision || b.forMs - a.forMs || b.untilMs - a.untilMs
+}
+
+function distanceMs(a: Notice, b: Notice): number {
+  return Math.abs(a.forMs - b.forMs) + Math.abs(a.untilMs - b.untilMs)
 }

@@ -80,17 +80,20 @@ export class DormantCopies {
   async #differing(signal: AbortSignal): Promise<Set<number>> {
     const { holdings, coordinator, peers, clock, log } = this.#deps
     const { tally } = holdings.rows
-    const used = partitionsIn(bitmapOf(tally.kinds().flatMap((kind) => [...tally.partitionsOf(kind)])))
+    const partitionsOfKinds = tally.kinds().flatMap((kind) => [...tally.partitionsOf(kind)])
+    const used = partitionsIn(bitmapOf(partitionsOfKinds))
 
     const compare = async (peer: PeerId | undefined, partitions: number[]): Promise<number[]> => {
       const expected = holdings.digests(partitions, { hasOwn: true })
       try {
         const result = peer ? await compareWith(peers, peer, { of: 'records', partitions, expected, signal }) : 'unsure'
-        if (result !== 'unsure') return result === 'outdated' ? partitions : result
+        if (result === 'outdated') return partitions
+        if (result !== 'unsure') return result
       } catch (error) {
         signal.throwIfAborted()
         log.debug(`${peer} did not send the summary of its records: ${sentenceOf(error)}`)
       }
+
       this.#dueAtMs = Math.min(this.#dueAtMs, clock.monotonicMs() + pinTimes.proofRetryMs)
       return []
     }
@@ -103,12 +106,16 @@ export class DormantCopies {
   *#keysIn(partitions: ReadonlySet<number>): Generator<string[]> {
     const { holdings, time } = this.#deps
     const isDue = (key: string): boolean => this.#unconfirmed.has(key) || partitions.has(partitionOf(key))
-    if (partitions.size + this.#unconfirmed.size > 0) for (const keys of holdings.storedKeys()) yield keys.filter(isDue)
+    if (partitions.size + this.#unconfirmed.size > 0) {
+      for (const keys of holdings.storedKeys()) yield keys.filter(isDue)
+    }
 
     const expired: string[] = []
     for (const { key, endMs } of holdings.dormantTrash()) {
       if (endMs > time.nowMs()) break
-      if (expired.push(key) === limits.rowsPerSlice) yield expired.splice(0)
+
+      expired.push(key)
+      if (expired.length === limits.rowsPerSlice) yield expired.splice(0)
     }
     yield expired
   }

@@ -55,6 +55,7 @@ export class Handover {
     const { holdings } = this.#deps
     const ownKeys = holdings.ownKeys().filter((key) => !this.#isProven(key))
     const replicas = [...holdings.all()].filter((replica) => isCountedOn(replica) || !this.#isProven(replica.key))
+
     const ownBytes = ownKeys.reduce((sum, key) => sum + (holdings.ownPin(key)?.sizeBytes ?? 0), 0)
     return {
       keys: [...new Set([...ownKeys, ...replicas.map(({ key }) => key)])],
@@ -80,15 +81,19 @@ export class Handover {
   async #proveAgain({ signal }: Abortable): Promise<boolean> {
     this.reset()
     const trash = await this.#prove({ signal })
+
     // Check that these pins are still in the trash: one may have been restored during the proofs, which can take
     // minutes.
     for (const keys of chunksOf(trash, pinLimits.perMessage)) {
       const reports = await askCoordinators(this.#deps, keys, { signal })
-      for (const key of keys.filter((key) => !reportsTrash(key, reports.get(key)))) {
+      for (const key of keys) {
+        if (reportsTrash(key, reports.get(key))) continue
+
         this.#proven.delete(key)
         this.#deps.holdings.load(key)
       }
     }
+
     return this.isDone()
   }
 
@@ -104,7 +109,8 @@ export class Handover {
 
     while (!pass.isDone && unproven < pinLimits.workingMax) {
       const slice = pass.slices.next()
-      const keys = slice.done ? [] : slice.value.filter((key) => holdings.isDormant(key) && this.#needsProof(key))
+      const storedKeys: string[] = slice.done ? [] : slice.value
+      const keys = storedKeys.filter((key) => holdings.isDormant(key) && this.#needsProof(key))
       for (const key of keys) holdings.load(key)
       pass.isDone = slice.done === true
 
@@ -117,26 +123,30 @@ export class Handover {
 
   #needsProof(key: string): boolean {
     const { replica, own } = this.#deps.holdings.peek(key)
-    return !this.#isProven(key) && (own !== undefined || (replica !== undefined && !isCountedOn(replica)))
+    if (this.#isProven(key)) return false
+
+    return own !== undefined || (replica !== undefined && !isCountedOn(replica))
   }
 
   async #proveAll(keys: readonly string[], { signal }: Abortable): Promise<string[]> {
     const { holdings, log } = this.#deps
     const reports = await askCoordinators(this.#deps, keys, { signal })
+
     const proveOne = async (key: string): Promise<void> => {
       const report = reports.get(key)
       const own = holdings.ownPin(key)
       try {
-        const isProven =
-          report?.enough || reportsTrash(key, report)
-            ? await reasonToDrop(this.#deps, key, { signal })
-            : await this.#isSharedRemnant(key, report, { signal })
+        const mayDrop = report?.enough || reportsTrash(key, report)
+        const isProven = mayDrop
+          ? await reasonToDrop(this.#deps, key, { signal })
+          : await this.#isSharedRemnant(key, report, { signal })
         if (isProven) this.#proven.set(key, own)
       } catch (error) {
         signal?.throwIfAborted()
         log.debug(`could not check whether other members hold ${key}: ${sentenceOf(error)}`)
       }
     }
+
     for (const batch of chunksOf(keys, pinLimits.writesInFlight)) await Promise.all(batch.map(proveOne))
     return keys.filter((key) => this.#proven.has(key) && reportsTrash(key, reports.get(key)))
   }
@@ -153,12 +163,16 @@ export class Handover {
     const { membership, presence, holdings } = this.#deps
     const replica = holdings.get(key)
     if (!report || (replica && !this.#deps.holder.isFailing(replica))) return false
+
     // Keep waiting while any member is offline and has not been forgotten: it may have the missing blocks.
     if (membership.members().some((member) => member.state !== 'left' && !presence.isHere(member))) return false
+
     const others = report.holders.filter(({ peer }) => peer !== membership.self)
-    if (others.some(({ state }) => state !== 'failing' && state !== 'full')) return false
+    const areAllStuck = others.every(({ state }) => state === 'failing' || state === 'full')
+    if (!areAllStuck) return false
+
     const staying = others.filter(({ peer }) => membership.member(peer)?.state === 'joined')
-    const trying = staying.flatMap(({ peer, state }) => (state === 'failing' ? [peer] : []))
+    const trying = staying.filter(({ state }) => state === 'failing').map(({ peer }) => peer)
     return await allProve(this.#deps, replica?.cid ?? cidOfKey(key), trying, { whole: true, signal })
   }
 }

@@ -15,6 +15,11 @@ import type { Orphan } from '../ports.ts'
 const seenRow = 'seen'
 const unconfirmedPrefix = 'unconfirmed/'
 
+interface KeyedPin {
+  key: string
+  pin: Pin
+}
+
 export class Orphans {
   readonly #deps: Context
   /** Keys held at the end of a long absence whose record has not been found since. */
@@ -43,14 +48,18 @@ export class Orphans {
   /** After a long absence, marks every copy as unconfirmed. Call it before records are read. */
   detectAbsence(): void {
     const { clock, holdings } = this.#deps
-    if (clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY) <= times.absenceMs) return
+    const awayMs = clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY)
+    if (awayMs <= times.absenceMs) return
+
     for (const key of holdings.ownKeys()) this.#unconfirmed.add(key)
     for (const { key } of holdings.all()) this.#unconfirmed.add(key)
 
     // Copies that become dormant later during the absence have been in memory.
     if (this.#scannedForMs === this.#seenMs) return
     this.#scannedForMs = this.#seenMs
-    for (const keys of holdings.storedKeys()) for (const key of keys) this.#unconfirmed.add(key)
+    for (const keys of holdings.storedKeys()) {
+      for (const key of keys) this.#unconfirmed.add(key)
+    }
   }
 
   add(key: string): void {
@@ -66,22 +75,14 @@ export class Orphans {
   /** One entry for each pin or folder. */
   list(): (Orphan & { keys: string[] })[] {
     const { holdings } = this.#deps
-    const copies = [...this.#orphans].flatMap((key) => {
+    const copies: KeyedPin[] = []
+    for (const key of this.#orphans) {
       const { replica, own } = holdings.peek(key)
       const pin = replica?.pin ?? own
-      return pin ? [{ key, pin }] : []
-    })
-    return Array.from(Map.groupBy(copies, idOf), ([id, parts]) => {
-      // If a large pin has an own copy, take the size from that alone, since its groups have the same blocks.
-      const whole = parts.find(({ key }) => !isGroupKey(key))
-      return {
-        id,
-        cid: whole?.pin.cid ?? parts.find(({ key, pin }) => isOfPin(key) && pin.group?.subject)?.pin.group?.subject,
-        label: parts.find(({ pin }) => pin.label?.name)?.pin.label?.name,
-        sizeBytes: whole?.pin.sizeBytes ?? parts.reduce((sum, { pin }) => sum + pin.sizeBytes, 0),
-        keys: parts.map(({ key }) => key),
-      }
-    })
+      if (pin) copies.push({ key, pin })
+    }
+
+    return Array.from(Map.groupBy(copies, idOf), ([id, parts]) => orphanOf(id, parts))
   }
 
   /** Stores the unconfirmed keys. When due, the same write updates `#seenMs`, which ends an absence. */
@@ -90,23 +91,42 @@ export class Orphans {
     for (const key of this.#unconfirmed) if (!holdings.hasCopy(key)) this.settle(key)
     // The machine may have slept since the last detection.
     this.detectAbsence()
+
     const keys = new Set(this.#unconfirmed)
     const writes: TableOperation[] = [
       ...Array.from(keys.difference(this.#stored), (key) => ({ put: unconfirmedPrefix + key, value: encode(true) })),
       ...Array.from(this.#stored.difference(keys), (key) => ({ delete: unconfirmedPrefix + key })),
     ]
+
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
     const { joined, seen } = presence.counted
     const isSeen = this.#seenMs === undefined || joined <= 1 || seen > 1
-    const isDue = isSeen && Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY)) >= times.presenceEveryMs
+    const sinceSeenMs = Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY))
+    const isDue = isSeen && sinceSeenMs >= times.presenceEveryMs
     if (isDue) writes.push({ put: seenRow, value: encode(nowMs) })
+
     if (writes.length > 0) await table.write(writes)
     if (isDue) this.#seenMs = nowMs
     this.#stored = keys
   }
 }
 
+function orphanOf(id: string, parts: readonly KeyedPin[]): Orphan & { keys: string[] } {
+  // If a large pin has an own copy, take the size from that alone, since its groups have the same blocks.
+  const whole = parts.find(({ key }) => !isGroupKey(key))
+  const withSubject = parts.find(({ key, pin }) => isOfPin(key) && pin.group?.subject)
+  const labeled = parts.find(({ pin }) => pin.label?.name)
+
+  return {
+    id,
+    cid: whole?.pin.cid ?? withSubject?.pin.group?.subject,
+    label: labeled?.pin.label?.name,
+    sizeBytes: whole?.pin.sizeBytes ?? parts.reduce((sum, { pin }) => sum + pin.sizeBytes, 0),
+    keys: parts.map(({ key }) => key),
+  }
+}
+
 /** The ID of a set of groups, or the CID of a pin that has none. It is the same on every machine. */
-function idOf({ key, pin }: { key: string; pin: Pin }): string {
+function idOf({ key, pin }: KeyedPin): string {
   return isGroupKey(key) ? setOfKey(key) : (pin.set?.id ?? pin.cid)
 }

@@ -91,15 +91,13 @@ export class Reconciler extends WakeableWorker {
     this.orphans = new Orphans(deps)
     this.#dormant = new DormantCopies(deps, this.orphans.unconfirmed)
     // A check must see the requests for its replica that arrive after it was queued.
-    deps.holdings.residency.keepWhile(
-      (key) => this.#due.has(key) || this.#retries.has(key) || this.#running.values().some((keys) => keys.has(key)),
-    )
+    deps.holdings.residency.keepWhile((key) => this.#hasCheck(key))
   }
 
   status(): string {
-    return this.#unregistered > 0
-      ? `${counted(this.#unregistered, 'local pin is', 'local pins are')} not recorded in the cluster yet`
-      : 'no local pin is waiting to be recorded in the cluster'
+    if (this.#unregistered === 0) return 'no local pin is waiting to be recorded in the cluster'
+
+    return `${counted(this.#unregistered, 'local pin is', 'local pins are')} not recorded in the cluster yet`
   }
 
   /** Records may have been lost with their owners, so every copy is checked soon. */
@@ -135,34 +133,45 @@ export class Reconciler extends WakeableWorker {
     const nowMs = clock.monotonicMs()
     this.orphans.detectAbsence()
     await this.#checkAll(this.#takeDue(nowMs), { signal })
+
     const isLeaving = membership.member(membership.self)?.state === 'leaving'
     // A holder that was removed while it was offline is never notified, and leaving would wait for the periodic check.
-    const { everyMs, unaskedMs } = isLeaving
-      ? { everyMs: pinTimes.proofRetryMs, unaskedMs: pinTimes.proofRetryMs }
-      : { everyMs: pinTimes.pinsReconcileEveryMs, unaskedMs: times.pinsConfirmedMs }
+    const everyMs = isLeaving ? pinTimes.proofRetryMs : pinTimes.pinsReconcileEveryMs
+    const unaskedMs = isLeaving ? pinTimes.proofRetryMs : times.pinsConfirmedMs
     if (nowMs - this.#checkedAtMs >= everyMs) {
       this.#checkedAtMs = nowMs
       await this.#registerAll(signal)
       await this.#checkAll(this.#unaskedSince(nowMs - unaskedMs), { signal })
     }
+
     if (this.#lossAtMs !== undefined && nowMs - this.#lossAtMs >= times.recheckAfterMs) {
       const checks = this.#unaskedSince(this.#lossAtMs)
       this.#lossAtMs = undefined
       await this.#checkAll(checks, { signal })
     }
+
     const dormant = await this.#dormant.next({ everyMs: unaskedMs, backlog: this.#retries.size, signal })
     await this.#checkAll(dormant.map(unasked), { signal })
     await this.orphans.store()
     if (this.#due.size > 0) return { next: 'now' }
+
     if (isLeaving) await this.handover.prove({ signal })
     else this.handover.reset()
 
+    return this.#nextStep({ isLeaving })
+  }
+
+  #nextStep({ isLeaving }: { isLeaving: boolean }): StepResult {
     const soonest = (delayMs: number): number => Math.min(delayMs, this.#dormant.delayMs)
     if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: soonest(pinTimes.unsettledMs) }
     if (this.#retries.size > 0) return { next: 'later', delayMs: soonest(pinTimes.proofRetryMs) }
 
     const isUnfinished = this.#unregistered > 0 || this.#dormant.isPassing
     return whileActive(soonest(pinTimes.pinsReconcileEveryMs), { unless: isUnfinished })
+  }
+
+  #hasCheck(key: string): boolean {
+    return this.#due.has(key) || this.#retries.has(key) || this.#running.values().some((keys) => keys.has(key))
   }
 
   #checkOf(key: string): Check {
@@ -179,6 +188,7 @@ export class Reconciler extends WakeableWorker {
       for (const [key, check] of this.#retries) this.#due.set(key, check)
       this.#retries.clear()
     }
+
     const due = [...this.#due.values()]
     this.#due = new Map()
     return due
@@ -194,9 +204,13 @@ export class Reconciler extends WakeableWorker {
       ...holdings.ownKeys(),
       ...this.orphans.unconfirmed.values().filter((key) => !holdings.isDormant(key)),
     ]
+
     const checks = new Map<string, Check>(always.map((key) => [key, unasked(key)]))
-    for (const check of Array.from(holdings.all(), ({ key }) => this.#checkOf(key)))
-      if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(check.key, check)
+    for (const { key } of [...holdings.all()]) {
+      const check = this.#checkOf(key)
+      if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(key, check)
+    }
+
     return [...checks.values()]
   }
 
@@ -222,6 +236,7 @@ export class Reconciler extends WakeableWorker {
 
     // Older releases would not delete the row when they pin locally, so it needs a catalog that they refuse.
     if (this.#unregistered > 0 || !holdings.rows.isStored) return
+
     const value = encode(Math.max(0, Math.round(clock.nowMs())))
     await table.write([{ put: registeredRow, value }], { isDeferred: true })
   }
@@ -239,11 +254,13 @@ export class Reconciler extends WakeableWorker {
           this.#retry(check)
           this.#deps.log.debug(`${check.key} was not compared with its record: ${sentenceOf(error)}`)
         })
+
       // Several at a time, since each may wait for a member that does not answer.
       for (const batch of chunksOf(part, pinLimits.writesInFlight)) {
         await Promise.all(batch.map(run))
         signal?.throwIfAborted()
       }
+
       for (const key of keys) running.delete(key)
     }
   }
@@ -261,45 +278,69 @@ export class Reconciler extends WakeableWorker {
   async #check(check: Check, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<void> {
     const { holdings, holder, records } = this.#deps
     const { key } = check
+
     // Note the local copies before reading the record, so that a copy made later is not judged by an outdated record.
     const copies = this.#copiesOf(key)
+
     const reported = report && decodePinOf(key, report.pin)
     if (reported && copies.replica) await holdings.noteRecord(copies.replica, reported)
+
     const isAccounted = reported !== undefined && isAccountedFor(copies, reported)
     if (isAccounted && !this.orphans.unconfirmed.has(key)) return
+
     const record = await records.get(key, { ownersOnly: true, signal })
-    if (record instanceof Inconclusive || !isConclusive(record)) return isAccounted ? undefined : this.#retry(check)
+    if (record instanceof Inconclusive || !isConclusive(record)) {
+      if (!isAccounted) this.#retry(check)
+      return
+    }
     if (copies.own && (await this.#withdrawUnwritten(key, pinOf(record)))) return
     if (record.siblings.length === 0) return await this.#checkWithoutRecord(check, copies, record, { signal })
 
     this.orphans.settle(key)
+
     const isRequestedAgain = this.#askedAtMs(copies.replica) !== check.askedAtMs
     const isFull = copies.replica !== undefined && holder.stateOf(copies.replica).isFull
     const decision = decide({ ...copies, isFull }, record, { isReplicated: report?.enough === true, isRequestedAgain })
+
     if ('retries' in decision && decision.retries) this.#retry(check)
     if (decision.action === 'publish')
       await records.put(key, encodePin(decision.pin), { context: record.context, signal })
     if (decision.action !== 'release') return
+
     // Without `provenFor`, no audit is needed: the copy is no longer wanted, or the other local copy keeps the root.
     const reason = decision.provenFor
       ? await reasonToRelease(this.#deps, decision.provenFor, report, { signal })
       : ended
+
     // A release without an audit may rely on the other local copy. If a copy has gone meanwhile, check again later.
-    const isOtherGone = (copies.own && !holdings.ownPin(key)) || (copies.replica && !holdings.has(copies.replica))
-    if (reason && (decision.provenFor || !isOtherGone)) await this.#release(check, copies, decision, reason)
+    const isOtherGone = this.#hasLostCopy(key, copies)
+    const isSafe = decision.provenFor || !isOtherGone
+    if (reason && isSafe) await this.#release(check, copies, decision, reason)
     else this.#retry(check)
+  }
+
+  #hasLostCopy(key: string, { own, replica }: Copies): boolean {
+    const { holdings } = this.#deps
+    if (own && !holdings.ownPin(key)) return true
+
+    return replica !== undefined && !holdings.has(replica)
   }
 
   async #checkWithoutRecord(check: Check, copies: Copies, record: ReadRecord, { signal }: Abortable): Promise<void> {
     const { records, clock, log } = this.#deps
     const { key, ruling } = check
     const wasAway = this.orphans.unconfirmed.has(key)
+
     // Look up the copies again: one that was released while the record was being read must not be published.
     const decision = decideWithoutRecord(this.#copiesOf(key), record, { wasAway, ruling })
+
     if (decision.action === 'orphan') this.orphans.add(key)
-    if (decision.action === 'release')
-      await this.#release(check, copies, decision, ruling ? { kind: 'released' } : ended)
+    if (decision.action === 'release') {
+      const reason: Reason = ruling ? { kind: 'released' } : ended
+      await this.#release(check, copies, decision, reason)
+    }
     if (decision.action !== 'publish') return
+
     log.warn(`the record of ${decision.pin.cid} was lost; it is written again`)
     const pin = ruling ? withoutExpiry(restored(decision.pin, clock.nowMs())) : decision.pin
     await records.put(key, encodePin(pin), { context: 'none', signal })
@@ -309,6 +350,7 @@ export class Reconciler extends WakeableWorker {
   /** Each copy is released only if it has not been requested again since it was checked. */
   async #release({ key, askedAtMs }: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
     const { holdings, holder, store, roots } = this.#deps
+
     // The earlier head of a feed frees nothing, and a collection would read the whole feed.
     const onReleased = (): void => {
       const later = isGroupKey(key) ? undefined : store.whole?.above(cidOfKey(key))
@@ -319,6 +361,7 @@ export class Reconciler extends WakeableWorker {
       await holdings.removeOwn(key, reason)
       onReleased()
     }
+
     if (release.replica && replica && this.#askedAtMs(replica) === askedAtMs) {
       await holder.release(replica, reason)
       onReleased()

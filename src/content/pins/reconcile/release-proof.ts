@@ -26,15 +26,22 @@ export async function reasonToRelease(
   { signal }: Abortable,
 ): Promise<Reason | undefined> {
   if (pin.pinRequests.length === 0) return { kind: 'ended' }
+
   if (pin.set) {
     const provers = await deps.pinSets.provers(pin.set, { signal })
     return provers && { kind: 'grouped', provers }
   }
-  if (!report?.enough || (pin.group && decodePin(report.pin).cid !== pin.cid)) return undefined
+
+  if (!report?.enough) return undefined
+  const isOfOtherManifest = pin.group && decodePin(report.pin).cid !== pin.cid
+  if (isOfOtherManifest) return undefined
+
   const root = CID.parse(pin.cid)
   const provers = pin.holders.filter((peer) => peer !== deps.membership.self)
   const isProven = await holdersProve(deps, pin, provers, { signal })
-  return isProven ? { kind: 'proven', root, provers, isExcluded: offloadersOf(pin).has(deps.self) } : undefined
+  if (!isProven) return undefined
+
+  return { kind: 'proven', root, provers, isExcluded: offloadersOf(pin).has(deps.self) }
 }
 
 /** Like `reasonToRelease`, for offloading and leaving. It reads the record; a pin in the trash needs no proof. */
@@ -43,10 +50,13 @@ export async function reasonToDrop(
   key: string,
   options: Abortable,
 ): Promise<Reason | undefined> {
-  const report = (await askCoordinators(deps, [key], options)).get(key)
+  const reports = await askCoordinators(deps, [key], options)
   const record = await deps.records.get(key, { ...options, ownersOnly: true })
   if (record instanceof Inconclusive) return undefined
+
   const pin = pinOf(record)
   if (!pin || record.stale || hasUnreadable(record)) return undefined
-  return isTrash(pin) ? { kind: 'ended' } : await reasonToRelease(deps, pin, report, options)
+
+  if (isTrash(pin)) return { kind: 'ended' }
+  return await reasonToRelease(deps, pin, reports.get(key), options)
 }
