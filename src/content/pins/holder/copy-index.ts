@@ -71,11 +71,11 @@ export abstract class CopyIndex {
     this.rows = rows
     this.residency = new Residency(most)
 
-    const [held, removed, own] = [copyKinds.held, copyKinds.removed, copyKinds.own].map((one) =>
-      rows.tally.totalOf(one),
-    )
-    this.#dormant = { count: held!.count + removed!.count, sizeBytes: held!.sizeBytes + removed!.sizeBytes }
-    this.#hasDormant = rows.isStored && Math.max(this.#dormant.count, own!.count) > most
+    const held = rows.tally.totalOf(copyKinds.held)
+    const removed = rows.tally.totalOf(copyKinds.removed)
+    const own = rows.tally.totalOf(copyKinds.own)
+    this.#dormant = { count: held.count + removed.count, sizeBytes: held.sizeBytes + removed.sizeBytes }
+    this.#hasDormant = rows.isStored && Math.max(this.#dormant.count, own.count) > most
   }
 
   /** False as long as every copy has been in memory. */
@@ -171,19 +171,25 @@ export abstract class CopyIndex {
   *dormantTrash(): Generator<{ key: string; endMs: number }> {
     if (!this.#hasDormant) return
 
-    for (const { row, dueMs } of this.rows.due(atStartMs + 1))
-      if (this.isDormant(keyOfRow(row))) yield { key: keyOfRow(row), endMs: dueMs }
+    for (const { row, dueMs } of this.rows.due(atStartMs + 1)) {
+      const key = keyOfRow(row)
+      if (this.isDormant(key)) yield { key, endMs: dueMs }
+    }
   }
 
   /** For each partition, the digest of the complete replicas of wanted pins, and with `hasOwn` of the own copies too. */
   digests(partitions: readonly number[], { hasOwn }: { hasOwn: boolean }): Buffer {
-    const digests = this.rows.tally.digestsOf(hasOwn ? [copyKinds.held, copyKinds.own] : [copyKinds.held], partitions)
+    const kinds = hasOwn ? [copyKinds.held, copyKinds.own] : [copyKinds.held]
+    const digests = this.rows.tally.digestsOf(kinds, partitions)
 
     // The row of a damaged replica may still say that it is complete, as on a disk that refuses writes.
     const damaged = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
-    const spoiled = new Set([...damaged.map(({ key }) => key), ...this.#broken].map((key) => partitionOf(key)))
-    for (const [index, partition] of partitions.entries())
+    const damagedKeys = [...damaged.map(({ key }) => key), ...this.#broken]
+    const spoiled = new Set(damagedKeys.map((key) => partitionOf(key)))
+    for (const [index, partition] of partitions.entries()) {
       if (spoiled.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
+    }
+
     return digests
   }
 
@@ -259,16 +265,20 @@ export abstract class CopyIndex {
   #unload(key: string): boolean {
     const replica = this.replicas.get(key)
     const own = this.own.get(key)
+
     // A change of such a copy touches its key again.
-    if ((replica && !mayReplicaBeDormant(replica)) || (own && !mayOwnBeDormant(own))) return true
-    if (this.isBeingWritten(key) || ((replica || own) && !this.rows.isStored)) return false
+    if (replica && !mayReplicaBeDormant(replica)) return true
+    if (own && !mayOwnBeDormant(own)) return true
+
+    const hasCopy = replica !== undefined || own !== undefined
+    if (this.isBeingWritten(key) || (hasCopy && !this.rows.isStored)) return false
 
     const stored = this.#rowsOf(key)
     const isCurrent =
       requestIds(stored.replica?.pin) === requestIds(replica?.pin) && requestIds(stored.own) === requestIds(own)
     if (!isCurrent || stored.replica?.isHeld === false) return false
 
-    this.#hasDormant ||= replica !== undefined || own !== undefined
+    this.#hasDormant ||= hasCopy
     this.own.delete(key)
     if (!replica || !stored.replica) return true
 
@@ -287,9 +297,11 @@ export abstract class CopyIndex {
     const { roots, named } = this.#deps
     const replica = this.replicaOf(key, pin)
     const { cid } = replica
+
     const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
     const isHeld = isClaimed && hasRoot && !this.#broken.has(key)
     const hadRoot = wasHeld ?? (roots.has(cid) && !own)
+
     return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
   }
 
@@ -328,10 +340,15 @@ export abstract class CopyIndex {
 
   #count(replica: Replica, sign: 1 | -1): void {
     const { isHeld, wasHeld, verified, isPreferred, sizeBytes } = replica
-    if (!isHeld) this.#incomplete[sign > 0 ? 'add' : 'delete'](replica)
+    if (!isHeld) {
+      if (sign > 0) this.#incomplete.add(replica)
+      else this.#incomplete.delete(replica)
+    }
     if (isPreferred) return
+
     const isWhole = isHeld || verified !== undefined
-    this.#bytes[isWhole ? 'held' : 'open'] += sign * sizeBytes
+    if (isWhole) this.#bytes.held += sign * sizeBytes
+    else this.#bytes.open += sign * sizeBytes
     if (wasHeld && !isWhole) this.#bytes.broken += sign * sizeBytes
   }
 }

@@ -24,8 +24,10 @@ export async function fetchBatch(
   const sizeBytes = replicas.reduce((sum, replica) => sum + replica.sizeBytes, 0)
   if (room.verdict(sizeBytes) !== 'fits')
     throw new PinsError('NO_ROOM', 'there may be no space for the whole batch of pins')
+
   using lease = store.lease(`hold ${replicas.length} pins`, { isHeld: true })
   using reservation = room.reserve(sizeBytes, lease)
+
   const { controller, detach } = linkedController(signal)
   using _detaching = { [Symbol.dispose]: detach }
   const onProgress = (): void => {
@@ -33,17 +35,21 @@ export async function fetchBatch(
     if (bytes > sizeBytes) controller.abort(new PinsError('PIN_INVALID', 'a pin in the batch is larger than stated'))
     else reservation.noteReceived(bytes)
   }
+
   const roots = replicas.map(({ cid }) => cid)
   const options = { hints: sources, background: true, patienceMs: smallPins.patienceMs, signal, onProgress }
   await using session = fetcher.session(roots[0]!, lease, options)
+
   // Received blocks are verified on arrival. Local blocks are reread, since they may be corrupt.
   using shortcuts = store.whole?.shortcuts({ isHeld: true })
   await session.fetchAll(roots, { rereads: true, shortcuts, signal: controller.signal })
   controller.signal.throwIfAborted()
+
   const completing = replicas.filter((replica) => !isAborted(replica)).map((replica) => holdings.complete(replica))
   // Wait for all completions before throwing the error of any, because the lease must last until every root is durable.
   await Promise.allSettled(completing)
   await Promise.all(completing)
+
   if (replicas.every(({ isHeld }) => isHeld)) reservation.keep()
   return !shortcuts?.wereTaken
 }

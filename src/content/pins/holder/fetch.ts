@@ -45,28 +45,33 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   const { store, fetcher, holdings, room } = deps
   const { replica, signal } = attempt
   const { cid } = replica
+
   using lease = store.lease(`hold ${cid}`, { isHeld: true })
   // A damaged replica is repaired however full this machine is, since the other copies may be damaged too.
   using reservation = replica.wasHeld
     ? room.reserve(0, lease)
     : await attempt.reserve(await newBytesOf(deps, attempt, lease), lease)
   if (!reservation) return
+
   const { controller, detach } = linkedController(signal)
   using _detaching = { [Symbol.dispose]: detach }
   const onProgress = ({ phase, done }: { phase: string; done: number }): void => {
     // Progress is reported only when a block must be fetched, so the replica is incomplete.
     void attempt.onIncomplete()
     if (phase !== 'fetching') return
+
     attempt.onProgress(Math.min(done, replica.sizeBytes))
     const { bytes } = session.report()
     if (bytes > replica.sizeBytes) controller.abort(largerThanStated(replica))
     else if (!reservation.noteReceived(bytes) && !replica.wasHeld)
       controller.abort(new PinsError('NO_ROOM', noRoom(replica.sizeBytes, room)))
   }
+
   await using session = fetcher.session(cid, lease, { hints: attempt.sources(), background: true, signal, onProgress })
   const options = { signal: controller.signal }
   const rereads = !replica.isHeld
   using shortcuts = store.whole?.shortcuts({ isHeld: rereads })
+
   try {
     // Check one random block: that reveals widespread corruption, and reading every replica in full would take too
     // long.
@@ -77,10 +82,12 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
     if (!rereads && !replica.isHeld) await session.fetchDag(cid, { ...options, rereads: true })
     controller.signal.throwIfAborted()
   } catch (error) {
-    if (!controller.signal.aborted && !replica.wasHeld)
+    if (!controller.signal.aborted && !replica.wasHeld) {
       await holdings.keepPartial(replica, cid).catch(logged(deps.log, 'keep a partial copy'))
+    }
     throw error
   }
+
   const wasRead = !replica.isHeld && !(rereads && shortcuts?.wereTaken)
   await holdings.complete(replica)
   if (replica.isHeld) reservation.keep()
@@ -96,8 +103,8 @@ async function newBytesOf(deps: Context, attempt: Attempt, lease: Lease): Promis
   const { replica, signal } = attempt
   if (room.verdict(replica.sizeBytes) === 'fits') return replica.sizeBytes
   // Fetch the nodes under a separate lease, so that they do not count as held if the pin is refused.
-  using looking = store.lease(`look at ${replica.cid}`)
-  await using session = fetcher.session(replica.cid, looking, { hints: attempt.sources(), background: true, signal })
+  using measuring = store.lease(`look at ${replica.cid}`)
+  await using session = fetcher.session(replica.cid, measuring, { hints: attempt.sources(), background: true, signal })
 
   const mostBytes = replica.pin.series && (await extensionBytesOf(deps, attempt, session))
   if (mostBytes !== undefined && room.verdict(mostBytes) === 'fits') return mostBytes
@@ -117,9 +124,12 @@ async function newBytesOf(deps: Context, attempt: Attempt, lease: Lease): Promis
       return sizeBytes
     },
   }
-  const bytes = await measure(replica.cid, { reader, signal })
+
+  const knownBytes = await measure(replica.cid, { reader, signal })
   await writer.flush({ signal })
-  return replica.sizeBytes - (bytes - nodeBytes)
+
+  const heldBytes = knownBytes - nodeBytes
+  return replica.sizeBytes - heldBytes
 }
 
 /** The most space that a pin needs beyond the DAGs that are known to be held. Only its new nodes are read. */
@@ -140,37 +150,46 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   const { store, fetcher, holdings, room } = deps
   const { replica, signal } = attempt
   const { cid: root, sizeBytes, pin } = replica
+
   // For a folder, blocks that are only in the user's files are copied into the store, because the replica must survive
   // an edit of those files. A pin that was added by reference keeps relying on its file.
   const copiesReferences = !isOfPin(replica.key)
   const isHere = (cid: CID): boolean => store.has(cid) && !(copiesReferences && store.isReference?.(cid))
+
   using lease = store.lease(`hold ${replica.key}`, { isHeld: !replica.isPreferred })
   const { controller, detach } = linkedController(signal)
   using _detaching = { [Symbol.dispose]: detach }
   let onBytes = (_bytes: number): void => {}
   const onProgress = (): void => onBytes(session.report().bytes)
   await using session = fetcher.session(root, lease, { hints: attempt.sources(), background: true, signal, onProgress })
+
   const { added, lost, hasRemovals } = await workFor(deps, attempt, { session, root, isHere })
   if (bytesOf(added) + bytesOf(lost) > sizeBytes) throw largerThanStated(replica)
   if (lost.length > 0) await attempt.onIncomplete()
+
   const { here = [], absent = [] } = Object.groupBy(added, ({ cid }) => (isHere(cid) ? 'here' : 'absent'))
+
   // Release the blocks that this revision has dropped before reserving space, since the new blocks may not fit
   // otherwise. The dropped blocks are thus freed even if the fetch never succeeds.
-  if (hasRemovals && added.length + lost.length > 0 && (await holdings.keepPartial(replica, root, { alone: true }))) {
+  const isReplacing = hasRemovals && added.length + lost.length > 0
+  if (isReplacing && (await holdings.keepPartial(replica, root, { alone: true }))) {
     room.noteReleased()
     room.collect()
   }
+
   using _space = await claimDisk(deps, attempt, () => bytesOf(absent.filter(({ cid }) => !isHere(cid))))
   using reservation = await reserveForGroup(deps, attempt, { added, lease })
   if (!reservation) return
+
   const manifestBytes = session.report().bytes
   const presentBytes = sizeBytes - bytesOf(absent) - bytesOf(lost)
   onBytes = (bytes) => {
-    const came = bytes - manifestBytes
-    attempt.onProgress(Math.min(sizeBytes, presentBytes + came))
-    reservation.noteReceived(came)
-    if (came > sizeBytes + limits.blockBytesMax) controller.abort(largerThanStated(replica))
+    const receivedBytes = bytes - manifestBytes
+    attempt.onProgress(Math.min(sizeBytes, presentBytes + receivedBytes))
+    reservation.noteReceived(receivedBytes)
+    if (receivedBytes > sizeBytes + limits.blockBytesMax) controller.abort(largerThanStated(replica))
   }
+
   const cidsOf = (entries: readonly Entry[]): CID[] => entries.map(({ cid }) => cid)
   const options = { copiesReferences, signal: controller.signal }
   try {
@@ -181,14 +200,19 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
       await holdings.keepPartial(replica, root).catch(logged(deps.log, 'keep a partial copy'))
     throw error
   }
-  if (replica.isHeld && root.equals(replica.cid) && !holdings.hasPartial(replica)) return reservation.keep()
+
+  const isAlreadyComplete = replica.isHeld && root.equals(replica.cid) && !holdings.hasPartial(replica)
+  if (isAlreadyComplete) return reservation.keep()
+
   const wasRead = !replica.verified
   await holdings.complete(replica, pin)
   reservation.keep()
+
   if (replica.pin.group?.rewrites) {
     room.noteReleased()
     room.collect()
   }
+
   attempt.onComplete(wasRead)
 }
 
@@ -209,14 +233,17 @@ async function workFor(
   const isDoubted = attempt.isDoubted || holdings.hasPartial(replica)
   if (isDoubted && replica.verified && !replica.verified.equals(root))
     await readManifest(store, replica.verified, { signal }).catch(() => holdings.unverify(replica))
+
   const { verified } = replica
   const difference = await compareManifests(session, verified, root, { signal })
   const added = difference.added.live
   const hasRemovals = Object.values(difference.removed).some(({ length }) => length > 0)
   if (!isDoubted || !verified) return { added, lost: [], hasRemovals }
-  const isAdded = new Set(added.map(({ cid }) => keyOfBlock(cid)))
+
+  const addedBlocks = new Set(added.map(({ cid }) => keyOfBlock(cid)))
   const { live } = await readManifest(session, root, { signal })
-  return { added, lost: live.filter(({ cid }) => !isHere(cid) && !isAdded.has(keyOfBlock(cid))), hasRemovals }
+  const lost = live.filter(({ cid }) => !isHere(cid) && !addedBlocks.has(keyOfBlock(cid)))
+  return { added, lost, hasRemovals }
 }
 
 /** Reserves disk space, waiting for other downloads if the blocks do not fit beside them. Throws NO_ROOM. */
@@ -234,6 +261,7 @@ export async function claimDisk(
         `the copy needs ${formatSize(bytes)} more, and the disk has ${formatSize(diskBytes)} free`,
       )
     }
+
     if (!pendingWrites || bytes + pendingWrites.bytes <= diskBytes) return pendingWrites?.add(bytes)
     await pendingWrites.nextEnd(attempt)
   }
@@ -249,6 +277,7 @@ async function reserveForGroup(
   const needBytes = bytesOf(added.filter(({ cid }) => store.heldSizeOf(cid) === 0))
   const isRepair = wasHeld && !verified
   if (!isPreferred && !isRepair && needBytes > 0) return await attempt.reserve(needBytes, lease)
+
   attempt.onExempt()
   return room.reserve(0, lease)
 }

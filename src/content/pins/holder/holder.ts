@@ -63,7 +63,9 @@ export class Holder extends WakeableWorker {
   readonly #refused = new Lru<string, { changes: number; why: string }>(pinLimits.holdRefusalsMax)
   /** By folder, the monotonic time of the first request for one of its groups. */
   readonly #firstAskedAtMs = new Lru<string, number>(pinLimits.holdRefusalsMax)
-  readonly #obstacles = new HoldObstacles((keys) => void (this.#isClosed || this.#retry(keys)))
+  readonly #obstacles = new HoldObstacles((keys) => {
+    if (!this.#isClosed) void this.#retry(keys)
+  })
   /** The keys of the hold requests that are being answered. */
   readonly #accepting = new Set<string>()
   /** The running check of the dormant replicas, which follows that of the others. */
@@ -79,11 +81,13 @@ export class Holder extends WakeableWorker {
   constructor(deps: HolderDeps, { concurrency }: { concurrency: number }) {
     super()
     this.#deps = deps
+
     const seesPeer = (peer: PeerId): boolean => (deps.membership.member(peer)?.liveness ?? 'dead') !== 'dead'
     this.queue = new FetchQueue({ seesPeer, stateOf: (replica) => this.stateOf(replica) }, concurrency)
     this.losses = new LossCheck(deps, (broken) => this.#withdraw(broken))
     this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
     this.#gate = new BacklogGate(deps.clock)
+
     deps.holdings.residency.onCrowded = () => this.wake()
     deps.holdings.residency.keepWhile((key) => this.#isInUse(key))
   }
@@ -91,8 +95,10 @@ export class Holder extends WakeableWorker {
   status(): string {
     const { holdings, room } = this.#deps
     const waiting = [...holdings.open()]
-    const holds = `holds ${counted(holdings.size - waiting.length, 'pin or group', 'pins or groups')}, ${formatSize(room.usedBytes)}`
+    const heldCount = counted(holdings.size - waiting.length, 'pin or group', 'pins or groups')
+    const holds = `holds ${heldCount}, ${formatSize(room.usedBytes)}`
     if (waiting.length === 0) return holds
+
     const failing = waiting.find((replica) => this.isFailing(replica))
     const reason = failing ? `; ${failing.cid}: ${this.stateOf(failing).why}` : ''
     return `${holds}; fetches ${this.#fetching.size} of ${waiting.length} more${reason}`
@@ -125,8 +131,10 @@ export class Holder extends WakeableWorker {
 
   /** Makes fetches of a set's groups wait for `gate`, until the result is disposed of. Running fetches restart. */
   gate(set: string, gate: Gate): Disposable {
-    for (const replica of this.#deps.holdings.groups())
+    for (const replica of this.#deps.holdings.groups()) {
       if (setOfKey(replica.key) === set) this.#restart(replica, 'its folder was opened again')
+    }
+
     this.wake()
     return this.#obstacles.gate(set, gate)
   }
@@ -164,6 +172,7 @@ export class Holder extends WakeableWorker {
   noteFailedAudit(key: string, auditor: PeerId): void {
     const replica = this.#deps.holdings.get(key)
     if (!replica) return
+
     this.#update(replica, { auditor, retryAtMs: 0 })
     void this.#setIncomplete([replica])
   }
@@ -172,6 +181,7 @@ export class Holder extends WakeableWorker {
     this.#toRecheck.delete(replica)
     if (this.isFailing(replica) && !this.stateOf(replica).isFull) this.#obstacles.noteHindered(replica.key)
     this.#abort(replica, 'the copy is not needed here any more')
+
     await this.#deps.holdings.release(replica, reason)
     if (replica.wasHeld || replica.pin.group) this.#deps.room.noteReleased()
   }
@@ -183,16 +193,15 @@ export class Holder extends WakeableWorker {
 
     if (this.#running.size >= this.queue.slots) return { next: 'later', delayMs: pinTimes.holdPollMs }
     if (this.queue.isEmpty || nowMs - this.#queuedAtMs >= pinTimes.holdQueueMs) this.#fillQueue(nowMs)
-    while (this.#running.size < this.queue.slots && !this.#isClosed) {
-      const next = this.queue.next(this.#fetching.keys())
-      if (next.length === 0) break
-      const due = next.filter((replica) => this.#isWaiting(replica) || this.#toRecheck.has(replica))
-      if (due.length > 1) this.#startBatch(due)
-      else if (due[0]) this.#start(due[0])
-    }
+    this.#startQueued()
+
     const isChecking = this.#toRecheck.size > 0 || this.#cancelRecheck || this.#dormantCheck
     if (!isChecking && this.#fetching.size === 0) this.#storeRecheck(false)
-    if (this.#dormantCheck) return { next: 'later', delayMs: hasChecked ? pinTimes.slicePauseMs : pinTimes.holdQueueMs }
+
+    if (this.#dormantCheck) {
+      const delayMs = hasChecked ? pinTimes.slicePauseMs : pinTimes.holdQueueMs
+      return { next: 'later', delayMs }
+    }
 
     const isBusy = this.#running.size >= this.queue.slots
     return { next: 'later', delayMs: isBusy ? pinTimes.holdPollMs : this.#untilNextMs(nowMs) }
@@ -206,14 +215,31 @@ export class Holder extends WakeableWorker {
     await Promise.all([...this.#running, this.losses[Symbol.asyncDispose]()])
   }
 
+  /** Starts fetches until the slots are taken or the queue is empty. */
+  #startQueued(): void {
+    while (this.#running.size < this.queue.slots && !this.#isClosed) {
+      const next = this.queue.next(this.#fetching.keys())
+      if (next.length === 0) break
+
+      const due = next.filter((replica) => this.#isWaiting(replica) || this.#toRecheck.has(replica))
+      if (due.length > 1) this.#startBatch(due)
+      else if (due[0]) this.#start(due[0])
+    }
+  }
+
   /** Checks one slice, unless the earlier ones have left too much to do. Returns true if it has. */
   async #checkDormant(check: AsyncGenerator<string[]>): Promise<boolean> {
     const { holdings } = this.#deps
     if (this.losses.isRunning || !this.#gate.admits(this.#toRecheck.size + holdings.openCount)) return false
 
     const slice = await check.next()
-    if (slice.done && this.#dormantCheck === check) this.#dormantCheck = undefined
-    if (!slice.done) for (const replica of slice.value.flatMap((key) => holdings.get(key) ?? [])) this.#recheck(replica)
+    if (slice.done) {
+      if (this.#dormantCheck === check) this.#dormantCheck = undefined
+      return true
+    }
+
+    const replicas = slice.value.flatMap((key) => holdings.get(key) ?? [])
+    for (const replica of replicas) this.#recheck(replica)
     return true
   }
 
@@ -234,6 +260,7 @@ export class Holder extends WakeableWorker {
   async #accept({ key, pin: bytes, others, from, again }: HoldRequest): Promise<HolderProgress> {
     const { holdings, membership, clock, log, room } = this.#deps
     const pin = decodePinOf(key, bytes)
+
     const known = holdings.get(key)
     const refused = this.#refused.get(key)
     const refusal = refused?.changes === room.changes ? refused.why : undefined
@@ -242,18 +269,24 @@ export class Holder extends WakeableWorker {
       if (known && admission.releases) await this.release(known, { kind: 'unfinished' })
       return { state: 'full', doneBytes: 0, why: admission.why, root: undefined }
     }
+
     const mayNotFit = admission.needsSpace && room.verdict(holdings.openBytes + pin.sizeBytes) !== 'fits'
-    if (known && admission.isPreferred && !known.isPreferred) this.#update(known, { retryAtMs: 0 })
-    const rewrites = known?.pin.group?.rewrites ?? 0
+    const becomesPreferred = known && admission.isPreferred && !known.isPreferred
+    if (becomesPreferred) this.#update(known, { retryAtMs: 0 })
+
+    const rewritesBefore = known?.pin.group?.rewrites ?? 0
     const replica = await holdings.take(key, pin)
     if (isAddedAgain(replica, this.stateOf(replica), pin))
       this.#restart(replica, 'the content was added again', noObstacle)
+
     // Report `full` until the fetch has measured how much of the content is here already. Meanwhile the coordinator may
     // choose another member.
     if (mayNotFit) {
       const why = refused?.why ?? 'checking which blocks are already stored'
-      this.#update(replica, { isFull: true, isUndecided: !refused || room.mayFitLater(pin.sizeBytes), why })
+      const isUndecided = !refused || room.mayFitLater(pin.sizeBytes)
+      this.#update(replica, { isFull: true, isUndecided, why })
     }
+
     // Tolerate a failed write, because an unwritable disk may still hold the content. But if the group has locks, do
     // not report the copy as complete until they are stored.
     let isUnlocked = false
@@ -261,15 +294,20 @@ export class Holder extends WakeableWorker {
       isUnlocked = pin.group?.locks !== undefined
       log.debug(`could not save the state of ${key}: ${sentenceOf(error)}`)
     })
+
     const { readAtMs } = this.#update(replica, { others, from, askedAtMs: clock.monotonicMs() })
     // After a failed audit, the coordinator sets `again` in every request until the next audit. One full read of the
     // replica answers them all, so do not repeat a recent one.
     if (again && clock.monotonicMs() - readAtMs > pinTimes.rereadLeastMs) {
       await this.#setIncomplete([replica])
       holdings.unverify(replica)
-    } else if (again && pin.group) this.#recheck(replica)
+    } else if (again && pin.group) {
+      this.#recheck(replica)
+    }
+
     // After a rewrite, abort the running fetch: it may be waiting for a block that the group no longer needs.
-    if (pin.group && pin.group.rewrites > rewrites) this.#abort(replica, 'the group was rewritten')
+    if (pin.group && pin.group.rewrites > rewritesBefore) this.#abort(replica, 'the group was rewritten')
+
     if (!replica.isHeld) this.wake()
     return this.#progressOf(replica, { isUnlocked })
   }
@@ -295,7 +333,8 @@ export class Holder extends WakeableWorker {
    */
   #progressOf(replica: Replica, { isUnlocked = false } = {}): HolderProgress {
     const progress = progressOf(replica, this.stateOf(replica))
-    return replica.isHeld && (isUnlocked || this.losses.isRunning) ? { ...progress, state: 'fetching' } : progress
+    const isWithheld = replica.isHeld && (isUnlocked || this.losses.isRunning)
+    return isWithheld ? { ...progress, state: 'fetching' } : progress
   }
 
   #report(replicas: readonly Replica[]): Promise<void> {
@@ -306,10 +345,12 @@ export class Holder extends WakeableWorker {
   async #retry(keys: readonly string[]): Promise<void> {
     const { holdings, room, sendProgress } = this.#deps
     room.changes++
+
     const open = keys.filter((key) => !holdings.get(key)?.isHeld)
-    for (const replica of open.flatMap((key) => holdings.get(key) ?? []))
-      this.#update(replica, { ...retryNow, ...noObstacle })
+    const replicas = open.flatMap((key) => holdings.get(key) ?? [])
+    for (const replica of replicas) this.#update(replica, { ...retryNow, ...noObstacle })
     this.wake()
+
     await sendProgress(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
   }
 
@@ -319,9 +360,11 @@ export class Holder extends WakeableWorker {
    */
   #storeRecheck(isRechecking: boolean): void {
     if (isRechecking === this.#isRecheckStored) return
+
     this.#isRecheckStored = isRechecking
     const { holdings, log, room } = this.#deps
     room.isRepairing = isRechecking
+
     holdings
       .noteRecheck(isRechecking)
       .catch((error: unknown) =>
@@ -342,11 +385,13 @@ export class Holder extends WakeableWorker {
     const { holdings, log } = this.#deps
     const claimed = replicas.filter(({ isHeld }) => isHeld)
     if (claimed.length === 0) return await this.#withdrawals
+
     this.#deps.store.whole?.forget()
     for (const replica of claimed) this.#update(replica, { doneBytes: 0 })
     const storing = Promise.all(claimed.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
       log.debug(`could not mark damaged copies as incomplete on disk: ${sentenceOf(error)}`),
     )
+
     this.#withdrawals = Promise.all([this.#withdrawals, this.#report(claimed)]).then(() => {})
     await Promise.all([storing.then(() => this.wake()), this.#withdrawals])
   }
@@ -364,7 +409,9 @@ export class Holder extends WakeableWorker {
     const isDue = (replica: Replica): boolean =>
       this.stateOf(replica).retryAtMs <= nowMs && !this.#fetching.has(replica)
     const missing = [...this.#deps.holdings.open()].filter((replica) => this.#isWaiting(replica) && isDue(replica))
-    this.queue.fill({ missing, toRecheck: [...this.#toRecheck].filter((replica) => replica.isHeld && isDue(replica)) })
+    const toRecheck = [...this.#toRecheck].filter((replica) => replica.isHeld && isDue(replica))
+
+    this.queue.fill({ missing, toRecheck })
     this.#queuedAtMs = nowMs
   }
 
@@ -375,15 +422,22 @@ export class Holder extends WakeableWorker {
   /** The delay until the next retry is due and the queue may be refilled. */
   #untilNextMs(nowMs: number): number {
     let nextMs: number = pinTimes.holdPollMs
-    for (const replica of this.#deps.holdings.open())
-      if (this.#isWaiting(replica)) nextMs = Math.min(nextMs, Math.max(0, this.stateOf(replica).retryAtMs - nowMs))
-    return Math.max(nextMs, this.#queuedAtMs + pinTimes.holdQueueMs - nowMs)
+    for (const replica of this.#deps.holdings.open()) {
+      if (!this.#isWaiting(replica)) continue
+
+      const untilRetryMs = Math.max(0, this.stateOf(replica).retryAtMs - nowMs)
+      nextMs = Math.min(nextMs, untilRetryMs)
+    }
+
+    const untilRefillMs = this.#queuedAtMs + pinTimes.holdQueueMs - nowMs
+    return Math.max(nextMs, untilRefillMs)
   }
 
   #start(replica: Replica): void {
     const stop = new AbortController()
     this.#fetching.set(replica, stop)
     const isDoubted = this.#toRecheck.delete(replica)
+
     const running = this.#fetch(this.#attemptOf(replica, { isDoubted, signal: stop.signal }))
       .catch((error: unknown) => {
         if (isDoubted && replica.verified && this.#deps.holdings.has(replica)) this.#toRecheck.add(replica)
@@ -402,18 +456,27 @@ export class Holder extends WakeableWorker {
     const { log, clock } = this.#deps
     const stop = new AbortController()
     const aborted = new Set<Replica>()
-    for (const replica of replicas)
-      this.#fetching.set(replica, { abort: (why) => aborted.add(replica).size === replicas.length && stop.abort(why) })
-    const sources = new Map(replicas.flatMap((one) => this.#sourcesOf(one)).map((source) => [source.peer, source]))
+    for (const replica of replicas) {
+      const abort = (why: unknown): void => {
+        aborted.add(replica)
+        if (aborted.size === replicas.length) stop.abort(why)
+      }
+      this.#fetching.set(replica, { abort })
+    }
+
+    const allSources = replicas.flatMap((replica) => this.#sourcesOf(replica))
+    const sourceByPeer = new Map(allSources.map((source) => [source.peer, source]))
     const batch = {
       replicas,
-      sources: [...sources.values()],
-      isAborted: (one: Replica) => aborted.has(one),
+      sources: [...sourceByPeer.values()],
+      isAborted: (replica: Replica) => aborted.has(replica),
       signal: stop.signal,
     }
+
     const running = fetchBatch(this.#deps, batch)
       .then((wasRead) => {
-        if (wasRead) for (const replica of replicas) this.#update(replica, { readAtMs: clock.monotonicMs() })
+        if (!wasRead) return
+        for (const replica of replicas) this.#update(replica, { readAtMs: clock.monotonicMs() })
       })
       .catch((error: unknown) =>
         log.debug(`a batch of ${replicas.length} pins failed; fetching them one by one: ${sentenceOf(error)}`),
@@ -423,6 +486,7 @@ export class Holder extends WakeableWorker {
           this.#fetching.delete(replica)
           if (!replica.isHeld) this.#update(replica, { isAlone: true, readAtMs: Number.NEGATIVE_INFINITY })
         }
+
         void this.#report(replicas.filter(({ isHeld }) => isHeld))
         this.#running.delete(running)
         this.wake()
@@ -433,8 +497,10 @@ export class Holder extends WakeableWorker {
   async #fetch(attempt: Attempt): Promise<void> {
     const { replica, signal } = attempt
     if (!replica.pin.group) return await fetchPin(this.#deps, attempt)
+
     const { retryAtMs } = this.#update(replica, { retryAtMs: this.#firstFetchAtMs(replica) })
     if (retryAtMs > this.#deps.clock.monotonicMs()) return
+
     await this.#obstacles.pass(replica, signal)
     await fetchGroup(this.#deps, attempt)
   }
@@ -446,8 +512,12 @@ export class Holder extends WakeableWorker {
       signal,
       sources: () => this.#sourcesOf(replica),
       reserve: (needBytes, lease) => this.#reserve(replica, { needBytes, lease, signal }),
-      onExempt: () => void (this.stateOf(replica).isFull && this.#update(replica, noObstacle)),
-      onProgress: (doneBytes) => void this.#update(replica, { doneBytes }),
+      onExempt: () => {
+        if (this.stateOf(replica).isFull) this.#update(replica, noObstacle)
+      },
+      onProgress: (doneBytes) => {
+        this.#update(replica, { doneBytes })
+      },
       onIncomplete: () => this.#setIncomplete([replica]),
       onDiskFull: (needBytes) => this.diskWatch.add(replica.key, needBytes),
       onComplete: (wasRead) => {
@@ -465,7 +535,9 @@ export class Holder extends WakeableWorker {
    */
   #firstFetchAtMs({ key, pin, isPreferred, wasHeld }: Replica): number {
     const isLarge = pin.group?.kind === 'data' && pin.group.placement.setBytes >= groupLimits.collectBytes
-    if (!isLarge || isPreferred || wasHeld || isOfPin(key)) return 0
+    const isDelayed = isLarge && !isPreferred && !wasHeld
+    if (!isDelayed || isOfPin(key)) return 0
+
     const firstAskedAtMs = this.#firstAskedAtMs.get(setOfKey(key)) ?? this.#deps.clock.monotonicMs()
     this.#firstAskedAtMs.set(setOfKey(key), firstAskedAtMs)
     return firstAskedAtMs + groupTimes.openingMs
@@ -479,17 +551,18 @@ export class Holder extends WakeableWorker {
     const { membership } = this.#deps
     const { pin } = replica
     const { auditor, from, failures } = this.stateOf(replica)
-    const peers = new Set([
-      ...(auditor ? [auditor] : []),
-      ...from,
-      ...pin.holders,
-      ...pin.pinRequests.map(({ by }) => by),
-    ])
+
+    const likely = [...from, ...pin.holders, ...pin.pinRequests.map(({ by }) => by)]
+    if (auditor) likely.unshift(auditor)
+    const peers = new Set(likely)
     const known = [...peers].flatMap((peer) => membership.member(peer) ?? [])
     known.sort((a, b) => (a.latencyMs ?? Number.POSITIVE_INFINITY) - (b.latencyMs ?? Number.POSITIVE_INFINITY))
+
     const others = failures > 0 ? membership.members().filter(({ peer }) => !peers.has(peer)) : []
-    const at = (failures * limits.fetchPeersMax) % Math.max(1, others.length)
-    return [...known, ...others.slice(at), ...others.slice(0, at)]
+    const offset = (failures * limits.fetchPeersMax) % Math.max(1, others.length)
+    const rotated = [...others.slice(offset), ...others.slice(0, offset)]
+
+    return [...known, ...rotated]
       .filter(({ peer, liveness, state }) => peer !== membership.self && liveness !== 'dead' && state !== 'left')
       .map(({ peer, addresses }) => ({ peer, addresses }))
   }
@@ -499,6 +572,7 @@ export class Holder extends WakeableWorker {
     { needBytes, lease, signal }: { needBytes: number; lease: Lease; signal: AbortSignal },
   ): Promise<Reservation | undefined> {
     const { room, clock } = this.#deps
+
     let verdict = room.verdict(needBytes)
     if (verdict === 'full' && (await this.#evictTrash(needBytes, signal))) verdict = 'later'
     if (verdict !== 'fits') {
@@ -512,10 +586,13 @@ export class Holder extends WakeableWorker {
       }
       return undefined
     }
-    if (this.#update(replica, { waits: 0 }).isFull) {
+
+    const { isFull } = this.#update(replica, { waits: 0 })
+    if (isFull) {
       this.#update(replica, noObstacle)
       void this.#report([replica])
     }
+
     return room.reserve(needBytes, lease)
   }
 
@@ -525,13 +602,16 @@ export class Holder extends WakeableWorker {
    */
   async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
     const { room, custody, holdings } = this.#deps
-    const trash =
-      needBytes > room.capacity || custody.isActive ? [] : await oldestTrash(this.#deps, needBytes, { signal })
+    if (needBytes > room.capacity || custody.isActive) return false
+
+    const trash = await oldestTrash(this.#deps, needBytes, { signal })
+
     for (const { key } of trash) {
       // The replica may have become dormant, or been requested again, while the records were read.
       const replica = holdings.get(key)
       if (replica && !isWanted(replica.pin)) await this.release(replica, { kind: 'ended' })
     }
+
     if (trash.length > 0) room.collect()
     return trash.length > 0
   }
@@ -543,17 +623,21 @@ export class Holder extends WakeableWorker {
     const failure = { code, why, hasPartial: holdings.hasPartial(replica) }
     const { action, state } = afterFailure(replica, this.stateOf(replica), failure, clock.monotonicMs())
     this.#update(replica, { ...state, isUndecided: false })
+
     log.debug(`could not fetch a complete copy of ${replica.cid}: ${why}`)
     if (code === 'STORE_FULL') this.diskWatch.add(replica.key, 0)
     // Run garbage collection. Otherwise each attempt at a pin that is larger than stated would leave more blocks
     // behind.
     if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()
+
     if (action === 'retry' && replica.isHeld) {
       this.#update(replica, { doneBytes: 0 })
       await holdings.incomplete(replica).catch(logged(this.#deps.log, 'mark a copy as incomplete'))
     }
+
     void this.#report([replica])
     if (action === 'retry') return
+
     await this.release(replica, { kind: 'unfinished' }).catch((refusal: unknown) =>
       log.debug(`${replica.cid} was not released: ${sentenceOf(refusal)}`),
     )

@@ -107,9 +107,14 @@ export class Holdings extends CopyIndex {
     const names = [...named.names(groupPrefix), ...named.names(pinPrefix)]
     const rowless = names.filter((name) => !holdings.get(name.replace(partialSuffix, '')))
     await named.release(rowless, { kind: 'leftover' })
-    for (const pending of [...holdings.#interrupted.values()])
+
+    for (const pending of [...holdings.#interrupted.values()]) {
       if (!holdings.ownPin(pending.key)) await holdings.requestWritten(pending)
-    for (const key of holdings.#repinned.keys()) if (!roots.has(cidOfKey(key))) await holdings.forgetRepinned(key)
+    }
+    for (const key of holdings.#repinned.keys()) {
+      if (!roots.has(cidOfKey(key))) await holdings.forgetRepinned(key)
+    }
+
     return holdings
   }
 
@@ -122,9 +127,12 @@ export class Holdings extends CopyIndex {
    * The last revision of a group that was complete here. The record may name a later one that was lost with its writer.
    */
   lastComplete(key: string): HeldRevision | undefined {
-    const row = isGroupKey(key) && this.replicas.has(key) && this.#deps.table.get(replicaPrefix + key)
+    if (!isGroupKey(key) || !this.replicas.has(key)) return undefined
+
+    const row = this.#deps.table.get(replicaPrefix + key)
     const manifest = row && this.#deps.named.kept(key)
     if (!manifest) return undefined
+
     const { subject } = decodeReplicaRow(row).pin.group ?? {}
     return { manifest, subject: subject === undefined ? undefined : CID.parse(subject) }
   }
@@ -166,7 +174,8 @@ export class Holdings extends CopyIndex {
   }
 
   async noteRecheck(isRechecking: boolean): Promise<void> {
-    await this.#deps.table.write([isRechecking ? { put: recheckRow, value: encode(true) } : { delete: recheckRow }])
+    const write = isRechecking ? { put: recheckRow, value: encode(true) } : { delete: recheckRow }
+    await this.#deps.table.write([write])
   }
 
   /**
@@ -179,6 +188,7 @@ export class Holdings extends CopyIndex {
       if (!known.isHeld && !pin.group) this.change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
       return known
     }
+
     const replica = this.replicaOf(key, pin)
     this.add(replica)
     if (isSmall(pin)) return replica
@@ -194,20 +204,21 @@ export class Holdings extends CopyIndex {
 
   /** Updates a replica with a newer value of its record. This value is published again if the record is ever lost. */
   async noteRecord(replica: Replica, seen: Pin): Promise<void> {
-    const { key, pin: before } = replica
-    // Custody has not seen a copy that was dormant when roles were introduced, and `seen` may be forged.
     const { custody } = this.#deps
+    const { key, pin: before } = replica
+
+    // Custody has not seen a copy that was dormant when roles were introduced, and `seen` may be forged.
     if (!before.group && custody?.tracks(key) && !custody.observed(key)) await custody.observe(key, before)
 
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
-    // A change of a small pin's holders needs no write, because each hold request lists the sources.
-    const ignored = { proven: undefined, ...(isSmall(pin) && { holders: [] }) }
-    const isNew = pin !== before && !equals(encodePin({ ...pin, ...ignored }), encodePin({ ...before, ...ignored }))
+    const isNew = needsWrite(before, pin)
     this.change(replica, { pin, isPreferred: this.isPreferred(pin) })
     if (pin.group && pin.cid !== before.cid)
       this.change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
+
     if (pin.group?.locks) await this.#turns.run(key, () => this.#applyLocks(replica, pin))
     if (custody?.tracks(key)) await custody.observe(key, pin)
+
     // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
     if (isNew) await this.#write(replica, () => replica.isHeld || !replica.verified)
   }
@@ -222,10 +233,14 @@ export class Holdings extends CopyIndex {
     const { key } = replica
     return this.#turns.run(key, async () => {
       if (!this.has(replica)) return false
+
       const isNew = !named.kept(key + partialSuffix)?.equals(root)
+      const edits: RootEdit[] = []
+      if (isNew) edits.push({ name: key + partialSuffix, root })
+
       const complete = alone && named.kept(key)
-      const edits: RootEdit[] = isNew ? [{ name: key + partialSuffix, root }] : []
       if (complete) edits.push({ name: key, root: complete, metadataOnly: true })
+
       // A root without a row would be released at the next start.
       const missing = isSmall(replica.pin) ? [rowOf(replica)] : []
       const reason = { kind: 'superseded', by: root } as const
@@ -244,21 +259,27 @@ export class Holdings extends CopyIndex {
     const root = pin.group ? CID.parse(pin.cid) : replica.cid
     return this.#turns.run(key, async () => {
       if (!this.has(replica)) return
+
       const stored = root.equals(replica.cid) ? replica : { ...replica, pin, sizeBytes: pin.sizeBytes }
       const row = rowOf({ ...stored, isHeld: true, wasHeld: true })
+
       // Locks and custody must have seen the root before the row marks the copy complete.
       const isObserved = stored.pin.group?.locks !== undefined || custody?.tracks(key) === true
+      const rowsWithRoot = isObserved ? [] : [row]
       const edits = releasesOf([key + partialSuffix])
-      await this.#writeWith(isObserved ? [] : [row], (rows) =>
-        pin.group
-          ? named.change({ edits: [{ name: key, root }, ...edits], rows, reason: { kind: 'superseded', by: root } })
-          : this.#keepPin(root, { edits, rows, reason: superseded }),
-      )
+      await this.#writeWith(rowsWithRoot, (rows) => {
+        if (!pin.group) return this.#keepPin(root, { edits, rows, reason: superseded })
+
+        return named.change({ edits: [{ name: key, root }, ...edits], rows, reason: { kind: 'superseded', by: root } })
+      })
+
       if (isObserved) {
-        await this.#applyLocks(replica, root.equals(replica.cid) ? replica.pin : pin)
+        const lockingPin = root.equals(replica.cid) ? replica.pin : pin
+        await this.#applyLocks(replica, lockingPin)
         await custody?.observe(key, pin, { isComplete: true })
         await this.rows.write([row])
       }
+
       if (this.has(replica))
         this.change(replica, { isHeld: root.equals(replica.cid), wasHeld: true, verified: pin.group && root })
     })
@@ -290,20 +311,26 @@ export class Holdings extends CopyIndex {
   async addOwn(cid: CID, pin: Pin, pending: PendingRequest, writer?: RootsChange['writer']): Promise<void> {
     const { table, custody } = this.#deps
     const { key, id, before, hadRoot } = pending
-    const value = encode([key, before ? encodePin(before) : null, hadRoot])
+    const encodedBefore = before ? encodePin(before) : null
+    const value = encode([key, encodedBefore, hadRoot])
     const operations = [ownRowOf(key, pin), { put: pendingPrefix + id, value }]
     const keep = (rows: PreparedRows) => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer })
+
     this.load(key)
     this.touch(key)
     this.own.set(key, pin)
+
     try {
       await this.#turns.run(key, () => this.#writeWith(operations, keep))
       if (custody?.tracks(key)) await custody.observe(key, pin)
     } catch (error) {
-      if (table.get(pendingPrefix + id))
+      if (table.get(pendingPrefix + id)) {
         await this.withdraw(pending).catch(logged(this.#deps.log, 'withdraw a failed pin request'))
-      else if (this.own.get(key) === pin && before) this.own.set(key, before)
-      else if (this.own.get(key) === pin) this.own.delete(key)
+      } else if (this.own.get(key) === pin) {
+        // Nothing was written, so only memory has to be restored.
+        if (before) this.own.set(key, before)
+        else this.own.delete(key)
+      }
       throw error
     }
   }
@@ -312,11 +339,16 @@ export class Holdings extends CopyIndex {
   async notePlacement(key: string, { set, isBalanced }: Pin): Promise<void> {
     const own = this.ownPin(key)
     const { custody } = this.#deps
-    if (!own || (own.set?.id === set?.id && own.isBalanced === isBalanced)) return
+    if (!own) return
+
+    const isSameSet = own.set?.id === set?.id
+    if (isSameSet && own.isBalanced === isBalanced) return
+
     const pin = { ...own, set, isBalanced }
     this.own.set(key, pin)
+
     // Only a change of `set` must be written to disk.
-    if (own.set?.id === set?.id) return
+    if (isSameSet) return
     await this.#writeOwn(key, [])
     if (custody?.tracks(key)) await custody.observe(key, pin)
   }
@@ -346,11 +378,12 @@ export class Holdings extends CopyIndex {
     this.#interrupted.delete(id)
     const own = this.ownPin(key)
     if (!own) return
+
     this.touch(key)
-    const requests = new Map(
-      [...(before?.pinRequests ?? []), ...own.pinRequests].map((request) => [request.id, request]),
-    )
+    const allRequests = [...(before?.pinRequests ?? []), ...own.pinRequests]
+    const requests = new Map(allRequests.map((request) => [request.id, request]))
     requests.delete(id)
+
     // Update memory first, because a full disk may refuse the writes below. If that leaves an own copy without
     // requests, the reconciler releases it later.
     this.own.set(key, { ...own, pinRequests: [...requests.values()] })
@@ -373,29 +406,45 @@ export class Holdings extends CopyIndex {
    * memory, because a root without a copy would be taken for an import.
    */
   #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
-    const { roots, named } = this.#deps
     const { key } = copy
-    const [prefix, copies] = copy.kind === 'own' ? [ownPrefix, this.own] : [replicaPrefix, this.replicas]
+    const copies = copy.kind === 'own' ? this.own : this.replicas
     this.#leaving.add(copy)
+
     return this.#turns.run(key, async () => {
       try {
         if (copies.has(key)) return
-        const names = this.replicas.has(key) ? [] : [key + partialSuffix, ...(isGroupKey(key) ? [key] : [])]
-        const change = { edits: releasesOf(names), reason, subject: pinnedCidOf(copy.pin) }
-        const isShared = this.replicas.has(key) || this.own.has(key) || this.#repinned.has(key)
-        // A root that stays for a small replica needs that replica's row, or it would be taken for an import.
-        const sharing = this.rows.get(replicaPrefix + key) ? undefined : this.replicas.get(key)
-        await this.#writeWith([{ delete: prefix + key }, ...(sharing ? [rowOf(sharing)] : [])], (rows) =>
-          isGroupKey(key) || isShared
-            ? named.change({ ...change, rows })
-            : roots.remove(cidOfKey(key), { ...change, rows }),
-        )
+
+        await this.#deleteRowAndRoots(copy, reason)
       } catch (error) {
         if (!copies.has(key)) restore()
         throw error
       } finally {
         this.#leaving.delete(copy)
       }
+    })
+  }
+
+  #deleteRowAndRoots({ kind, key, pin }: GuardedCopy, reason: Reason): Promise<void> {
+    const { roots, named } = this.#deps
+
+    const names: string[] = []
+    if (!this.replicas.has(key)) {
+      names.push(key + partialSuffix)
+      if (isGroupKey(key)) names.push(key)
+    }
+    const change = { edits: releasesOf(names), reason, subject: pinnedCidOf(pin) }
+
+    const prefix = kind === 'own' ? ownPrefix : replicaPrefix
+    const operations: TableOperation[] = [{ delete: prefix + key }]
+    // A root that stays for a small replica needs that replica's row, or it would be taken for an import.
+    const rowlessReplica = this.rows.get(replicaPrefix + key) ? undefined : this.replicas.get(key)
+    if (rowlessReplica) operations.push(rowOf(rowlessReplica))
+
+    const isShared = this.replicas.has(key) || this.own.has(key) || this.#repinned.has(key)
+    return this.#writeWith(operations, (rows) => {
+      if (isGroupKey(key) || isShared) return named.change({ ...change, rows })
+
+      return roots.remove(cidOfKey(key), { ...change, rows })
     })
   }
 
@@ -429,7 +478,8 @@ export class Holdings extends CopyIndex {
   #writeOwn(key: string, more: TableOperation[]): Promise<void> {
     return this.#turns.run(key, () => {
       const isLeaving = this.#leaving.values().some((copy) => copy.key === key && copy.kind === 'own')
-      return this.rows.write(isLeaving ? more : [ownRowOf(key, this.own.get(key)), ...more])
+      const operations = isLeaving ? more : [ownRowOf(key, this.own.get(key)), ...more]
+      return this.rows.write(operations)
     })
   }
 
@@ -450,6 +500,15 @@ export class Holdings extends CopyIndex {
   protected override isBeingWritten(key: string): boolean {
     return this.#turns.has(key) || this.interrupted(key).length > 0
   }
+}
+
+/** True if `after` differs from `before` in a field that a replica's row must reflect. */
+function needsWrite(before: Pin, after: Pin): boolean {
+  if (after === before) return false
+
+  // A change of a small pin's holders needs no write, because each hold request lists the sources.
+  const ignored = { proven: undefined, ...(isSmall(after) && { holders: [] }) }
+  return !equals(encodePin({ ...after, ...ignored }), encodePin({ ...before, ...ignored }))
 }
 
 function guarded({ key, pin, isPreferred }: Replica): GuardedCopy {

@@ -22,6 +22,7 @@ export class HoldObstacles {
   gate(set: string, gate: Gate): Disposable {
     this.#gates.set(set, gate)
     this.retry(set)
+
     const remove = (): void => {
       if (this.#gates.get(set) !== gate) return
       this.#gates.delete(set)
@@ -43,7 +44,10 @@ export class HoldObstacles {
 
   noteHindered(key: string): void {
     this.#hindered.add(key)
-    if (this.#hindered.size > pinLimits.holdRefusalsMax) this.#hindered.delete(this.#hindered.values().next().value!)
+    if (this.#hindered.size <= pinLimits.holdRefusalsMax) return
+
+    const [oldest] = this.#hindered
+    this.#hindered.delete(oldest!)
   }
 
   /** Retries the blocked copies of one set, or of all sets. */

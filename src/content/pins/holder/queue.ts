@@ -25,9 +25,9 @@ export class FetchQueue {
   #fresh: Replica[] = []
   #isTurnOfFresh = false
 
-  constructor(deps: QueueDeps, places: number) {
+  constructor(deps: QueueDeps, slots: number) {
     this.#deps = deps
-    this.slots = places
+    this.slots = slots
   }
 
   get isEmpty(): boolean {
@@ -37,9 +37,11 @@ export class FetchQueue {
   /** Replaces the contents. */
   fill({ missing, toRecheck }: { missing: readonly Replica[]; toRecheck: readonly Replica[] }): void {
     const { stateOf } = this.#deps
-    const { likely = [], unlikely = [], fresh = [] } = Object.groupBy(missing, (one) => this.#queueOf(one))
+    const { likely = [], unlikely = [], fresh = [] } = Object.groupBy(missing, (replica) => this.#queueOf(replica))
+
     const byKey = (a: Replica, b: Replica): number => (a.key < b.key ? 1 : -1)
     likely.sort((a, b) => stateOf(b).others - stateOf(a).others || b.sizeBytes - a.sizeBytes || byKey(a, b))
+
     this.#fresh = fresh.reverse()
     this.#likely = [...toRecheck, ...likely]
     this.#unlikely = unlikely.sort((a, b) => stateOf(b).retryAtMs - stateOf(a).retryAtMs || byKey(a, b))
@@ -48,16 +50,21 @@ export class FetchQueue {
   /** Dequeues the replica or batch for one free slot. `fetching`: the replicas that are being fetched now. */
   next(fetching: Iterable<Replica>): Replica[] {
     this.#isTurnOfFresh = !this.#isTurnOfFresh
-    const queue =
-      this.#fresh.length > 0 && (this.#isTurnOfFresh || this.#likely.length === 0) ? this.#fresh : this.#likely
-    const unlikely = [...fetching].filter((replica) => !this.#isLikely(replica)).length
-    const mayTry = queue.length === 0 || unlikely < Math.floor(this.slots / 2)
-    return mayTry && this.#unlikely.length > 0 ? this.#unlikely.splice(-1) : this.#batchFrom(queue)
+    const takesFresh = this.#fresh.length > 0 && (this.#isTurnOfFresh || this.#likely.length === 0)
+    const queue = takesFresh ? this.#fresh : this.#likely
+
+    const unlikelyCount = [...fetching].filter((replica) => !this.#isLikely(replica)).length
+    const mayTryUnlikely = queue.length === 0 || unlikelyCount < Math.floor(this.slots / 2)
+    if (mayTryUnlikely && this.#unlikely.length > 0) return this.#unlikely.splice(-1)
+
+    return this.#batchFrom(queue)
   }
 
   #queueOf(replica: Replica): 'likely' | 'unlikely' | 'fresh' {
     if (!this.#isLikely(replica)) return 'unlikely'
-    return isSmall(replica.pin) && !replica.wasHeld && !replica.pin.proven?.length ? 'fresh' : 'likely'
+
+    const isFresh = isSmall(replica.pin) && !replica.wasHeld && !replica.pin.proven?.length
+    return isFresh ? 'fresh' : 'likely'
   }
 
   #batchFrom(queue: Replica[]): Replica[] {
@@ -68,14 +75,18 @@ export class FetchQueue {
       if (batch.length === smallPins.batchPinsMax || bytes > smallPins.batchBytesMax) break
       batch.push(queue.pop()!)
     }
+
     return batch.length > 0 ? batch : queue.splice(-1)
   }
 
   #isBatched(replica: Replica): boolean {
     const { isAlone, why } = this.#deps.stateOf(replica)
+
     // Do not batch private pins: a batch asks the same peers for all its roots, and private blocks come from other
     // peers than plain ones.
-    return isSmall(replica.pin) && !isPrivateBlock(replica.cid) && !replica.wasHeld && !isAlone && why === undefined
+    if (!isSmall(replica.pin) || isPrivateBlock(replica.cid)) return false
+
+    return !replica.wasHeld && !isAlone && why === undefined
   }
 
   #isLikely(replica: Replica): boolean {

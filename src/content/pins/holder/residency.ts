@@ -43,7 +43,11 @@ export class Residency {
       this.#postponed.add(key)
     }
 
-    for (const key of this.#postponed)
-      if (!this.#users.values().some((isInUse) => isInUse(key)) && unload(key)) this.#postponed.delete(key)
+    for (const key of this.#postponed) {
+      if (this.#users.values().some((isInUse) => isInUse(key))) continue
+
+      const isUnloaded = unload(key)
+      if (isUnloaded) this.#postponed.delete(key)
+    }
   }
 }
