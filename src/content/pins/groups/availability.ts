@@ -20,29 +20,48 @@ export async function lossesOf(
 ): Promise<Losses | undefined> {
   const { down = [], healthy = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'healthy'))
   const damaged = [...down, ...healthy.filter(({ pin }) => pin?.group.missing)]
-  const peers = damaged.flatMap(({ pin }) => (pin ? [...pin.holders, ...pin.pinRequests.map(({ by }) => by)] : []))
+  const peers = damaged.flatMap(peersOf)
   const { away, absent } = probedLosses(groups, sortedPeers(peers), options)
+
   const contentsOf = async ({ pin }: GroupState): Promise<Contents | undefined> => {
     const contents = pin && (await groups.contents(pin, options))
     return contents === 'lost' ? undefined : contents
   }
+
   const gone = new BlockIndex(random)
   let areManifestsKnown = true
   for (const state of damaged) {
     const contents = await contentsOf(state)
     areManifestsKnown &&= contents !== undefined
-    const suspects = [...(contents?.missing ?? []), ...(down.includes(state) ? (contents?.live ?? []) : [])]
-    for (const cid of await absent(suspects.map(({ cid }) => cid))) gone.set(cid)
+
+    const missing = contents?.missing ?? []
+    const live = down.includes(state) ? (contents?.live ?? []) : []
+    const suspects = [...missing, ...live].map(({ cid }) => cid)
+    for (const cid of await absent(suspects)) gone.set(cid)
   }
+
   // In a private folder, `gone` has sealed CIDs and the caller has plaintext ones. One block can have several sealed
   // CIDs, so `gone` cannot answer the lookup. Ask the members about each block instead.
   if (groups.isSealed && (gone.size > 0 || !areManifestsKnown)) return { away, absent }
-  if (areManifestsKnown)
-    return gone.size === 0 ? undefined : { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
+  if (areManifestsKnown) {
+    if (gone.size === 0) return undefined
+    return { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
+  }
+
   // Some manifest could not be read, so its blocks are unknown. Ask about every block that no healthy group lists.
   const held = new BlockIndex(random)
-  for (const state of healthy) for (const { cid } of (await contentsOf(state))?.live ?? []) held.set(cid)
+  for (const state of healthy) {
+    const contents = await contentsOf(state)
+    for (const { cid } of contents?.live ?? []) held.set(cid)
+  }
+
   return { away, absent: (blocks) => absent(blocks.filter((cid) => !held.has(cid))) }
+}
+
+/** The holders of a group, and the machines that requested it. */
+function peersOf({ pin }: GroupState): PeerId[] {
+  if (!pin) return []
+  return [...pin.holders, ...pin.pinRequests.map(({ by }) => by)]
 }
 
 /**
@@ -56,5 +75,6 @@ export function probedLosses(groups: Groups, peers: Iterable<PeerId>, options: A
     if (absent.length > 0) away.push(...silent.filter((peer) => !away.includes(peer)))
     return absent
   }
+
   return { away, absent }
 }

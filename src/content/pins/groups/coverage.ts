@@ -59,21 +59,30 @@ class Coverage {
     this.#queued = new BlockIndex(set.deps.random)
     this.#missing = new BlockIndex(set.deps.random)
     this.#groupBytes = set.deps.groups.bytesMax
-    for (const entries of set.missing.values()) for (const { cid } of entries) this.#missing.set(cid)
+
+    for (const entries of set.missing.values()) {
+      for (const { cid } of entries) this.#missing.set(cid)
+    }
   }
 
   async run(): Promise<boolean> {
     const set = this.#set
     const root = this.#root
     const { signal } = this.#how
-    const options = { base: set.covered, fetch: async (nodes: CID[]) => void (await this.#obtain(nodes)), signal }
-    await walkBlocks(set.deps, root, (cid, kind) => this.#visit(cid, kind), options)
+
+    const fetch = async (nodes: CID[]): Promise<void> => {
+      await this.#obtain(nodes)
+    }
+    await walkBlocks(set.deps, root, (cid, kind) => this.#visit(cid, kind), { base: set.covered, fetch, signal })
     await this.#adoptAbsent()
     await this.#flush('data')
+
     const rootBytes = set.deps.readable.sizeOf(root)
     const isRootDue = !this.#hasGap && !set.groupOf(root) && rootBytes !== undefined
     if (isRootDue) this.#batches.index.entries.push(entryOf(root, rootBytes))
-    await this.#flush('index', isRootDue ? root : undefined)
+    const subject = isRootDue ? root : undefined
+    await this.#flush('index', subject)
+
     if (this.#hasGap || this.#hasUnchecked || !set.groupOf(root)) return false
     if (this.#how.onGrouped) await this.#how.onGrouped()
     await set.setCovered(root)
@@ -88,14 +97,17 @@ class Coverage {
     }
     if (this.#queued.has(cid) || cid === this.#root) return undefined
     if (this.#missing.has(cid) && role !== 'adopt') return undefined
+
     const kind = found === 'unreadable' ? 'index' : found
     const isHere = found !== 'unreadable' && this.#set.deps.readable.has(cid)
     if (role === 'check' || (!isHere && role === 'author')) {
       this.#hasGap = true
       return undefined
     }
+
     this.#queued.set(cid)
     if (isHere && !this.#missing.has(cid)) return this.#add(cid, kind)
+
     this.#absent.push({ cid, kind })
     return this.#absent.length >= groupLimits.blocksAdopted ? this.#adoptAbsent() : undefined
   }
@@ -105,27 +117,30 @@ class Coverage {
     const sizeBytes = this.#set.deps.readable.sizeOf(cid) ?? 0
     batch.entries.push(entryOf(cid, sizeBytes))
     batch.bytes += sizeBytes
-    return batch.entries.length >= groupLimits.blocksMax || batch.bytes >= this.#groupBytes
-      ? this.#flush(kind)
-      : undefined
+
+    const isFull = batch.entries.length >= groupLimits.blocksMax || batch.bytes >= this.#groupBytes
+    return isFull ? this.#flush(kind) : undefined
   }
 
   async #flush(kind: Kind, root?: CID): Promise<void> {
     const { store, sealing } = this.#set.deps
     const batch = this.#batches[kind].entries
     this.#batches[kind] = { entries: [], bytes: 0 }
+
     let entries = sealing && batch.length > 0 ? await sealing.seal(batch, this.#how) : batch
     // Sealing omits blocks that cannot be read, as when a file has changed since it was scanned.
     this.#hasGap ||= entries.length < batch.length
-    const subject = root && sealing ? (this.#hasGap ? undefined : entries.at(-1)?.cid) : root
+
+    // In a private folder, the subject is the root's sealed CID. The root is the last entry.
+    let subject = root
+    if (root && sealing) subject = this.#hasGap ? undefined : entries.at(-1)?.cid
+
     while (entries.length > 0) {
       const { key, count } = await this.#set.append('live', entries, { ...this.#how, kind, subject })
+      const latest = entries.slice(0, count).slice(-groupLimits.recentMax)
       this.#how.onReferenced?.(
         key,
-        entries
-          .slice(0, count)
-          .slice(-groupLimits.recentMax)
-          .filter(({ cid }) => !store.has(cid)),
+        latest.filter(({ cid }) => !store.has(cid)),
       )
       entries = entries.slice(count)
     }
@@ -136,24 +151,34 @@ class Coverage {
     const absent = this.#absent
     this.#absent = []
     if (absent.length === 0) return
+
     // Read each block that seems to be here. It may be a reference to a file that has changed, which only a read
     // detects.
-    for (const { cid } of absent) if (readable.has(cid)) await readable.get(cid, this.#how).catch(missingBlock)
+    for (const { cid } of absent) {
+      if (readable.has(cid)) await readable.get(cid, this.#how).catch(missingBlock)
+    }
     const nowhere = await this.#obtain(absent.map(({ cid }) => cid))
+
     let lost: Entry[] = []
     for (const { cid, kind } of absent) {
       if (readable.has(cid)) {
         // The walk has not followed the links of a node that was fetched just now, so the state needs another walk.
         this.#hasUnchecked ||= kind === 'index'
         await this.#add(cid, kind)
-      } else if (this.#missing.has(cid)) continue
-      else if (nowhere.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
+        continue
+      }
+
+      if (this.#missing.has(cid)) continue
+      if (nowhere.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
       else this.#hasGap = true
     }
+
     const { sealing } = this.#set.deps
     if (sealing && lost.length > 0) lost = await sealing.placeholders(lost)
-    while (lost.length > 0)
-      lost = lost.slice((await this.#set.append('missing', lost, { ...this.#how, kind: 'index' })).count)
+    while (lost.length > 0) {
+      const { count } = await this.#set.append('missing', lost, { ...this.#how, kind: 'index' })
+      lost = lost.slice(count)
+    }
   }
 
   /**
@@ -164,6 +189,7 @@ class Coverage {
     const { groups, readable } = this.#set.deps
     const { sources, signal, fetch } = this.#how
     const { absent, isComplete } = await groups.probe(blocks, { first: sources, signal })
+
     const nowhere = new Set(absent)
     const elsewhere = blocks.filter((cid) => !nowhere.has(cid) && !readable.has(cid))
     if (elsewhere.length > 0)

@@ -24,6 +24,7 @@ import type {
 import type { FolderDeps } from '../locks/announcer.ts'
 import { inForce } from '../locks/notices.ts'
 import { copiesOf, type GroupPin } from '../pin.ts'
+import type { Entry } from '../ports.ts'
 import { byOtherHolders } from '../safety/deletion.ts'
 import { type Parts, spreadOf, zonesIn } from '../safety/tolerance.ts'
 import {
@@ -60,6 +61,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     this.#recent = new RecentCopies(deps.clock)
     this.worker = new Grouping(folder, deps, this)
     this.#lostFiles = new LostFileFinder(folder, deps.hooks, this)
+
     this.#stopListening = deps.store.onLost(() => {
       this.#recent.forget()
       this.worker.noteLoss()
@@ -96,36 +98,44 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { state, options: opened } = this.#folder
     const { cid } = state
     const { top } = state.state
+
     const wasCovered = this.covered?.equals(cid) === true
     const knowsAll = await this.knowsAllGroups(options)
     const states = await this.states(options)
+
     const isWorking = !opened.isView && !opened.isPaused
-    const isCovered =
-      (wasCovered && !this.mayHaveShrunk) || (!isWorking && cid && (await this.#isSubject(states, cid, options)))
+    let isCovered = wasCovered && !this.mayHaveShrunk
+    if (!isCovered && !isWorking && cid) isCovered = await this.#isSubject(states, cid, options)
+
     const { hooks, membership, presence } = this.#deps
     const summary = summarize(states, hooks.copies(), zonesIn(membership))
     const { lost, isOutdated } = await this.#lostFiles.find(states, options)
+
     const unproven = { ...withoutCopies(summary), ...(lost && { lost }) }
     if (lost?.files) return { ...unproven, state: 'unavailable' }
     if (!knowsAll)
       return { ...unproven, state: 'waiting', why: 'too few machines answer to count its copies', cause: 'away' }
+
     // If losses were found, the summary is valid only if the folder's state has not changed during the search.
     const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
     const why = opened.isPaused
       ? 'the folder is paused on this machine, and its latest changes have no proven copies'
       : this.worker.failure
     if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
+
     const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven
-    const recent = lost
-      ? undefined
-      : this.#recent.of(top?.names)?.map((some) => some.filter((peer) => presence.seesPeer(peer)))
-    return recent ? withRecentCopies(verdict, states, recent) : verdict
+    const recent = lost ? undefined : this.#recent.of(top?.names)
+    if (!recent) return verdict
+
+    const online = recent.map((peers) => peers.filter((peer) => presence.seesPeer(peer)))
+    return withRecentCopies(verdict, states, online)
   }
 
   noteStaged({ top: next }: OpaqueState, stagers: Parts): void {
     const { cid } = this.#folder.state
     const { top } = this.#folder.state.state
     const isCovered = this.covered?.equals(cid) && this.isCurrent && !this.mayHaveShrunk
+
     const recorded = isCovered ? this.#listing().map(([, { proven = [] }]) => proven) : []
     const recent = this.#recent.of(top?.names) ?? []
     const before = spreadOf(recorded) > spreadOf(recent) ? recorded : recent
@@ -149,6 +159,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const isHolder = this.#folder.state.roots.keeps === 'all'
     const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
     const cases = states.map((state) => ({ ...byOtherHolders(state, self, isHolder), ...(needed && { needed }) }))
+
     const isHeld = await groups.areJustified(cases)
     return isHeld && !this.mayHaveShrunk && !this.ungrouped().some((cid) => readable.has(cid))
   }
@@ -176,24 +187,32 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { groups, sealing, readable, random } = this.deps
     const listed = new BlockIndex(random)
     const heldSealed = new BlockIndex(random)
+
     let isComplete = true
     for (const { pin, level } of all.toSorted((a, b) => b.level - a.level)) {
       const contents = pin && (await groups.contents(pin, { signal }))
-      isComplete &&= typeof contents === 'object'
-      for (const entry of typeof contents === 'object' ? contents.live : []) {
+      if (typeof contents !== 'object') {
+        isComplete = false
+        continue
+      }
+
+      for (const entry of contents.live) {
         const plain = sealing?.plainOf(entry)
         listed.set(plain ?? entry.cid, level)
         if (plain && level > 0 && readable.has(entry.cid)) heldSealed.set(plain)
       }
     }
+
     return { levelOf: (cid) => listed.get(cid), isHere: (cid) => readable.has(cid) || heldSealed.has(cid), isComplete }
   }
 
   async keepUnproven(options: Abortable): ReturnType<FolderSet['keepUnproven']> {
     const blocks: Awaited<ReturnType<FolderSet['keepUnproven']>> = []
     await this.sync(options)
+
     for (const state of await this.states(options)) {
       if (holdersOf(state).length > 0 || state.report?.absent?.length) continue
+
       await this.deps.local.markPending(state.key)
       const { live = [] } = (await this.contents(state.key, options)) ?? {}
       for (const { cid, sizeBytes } of plainEntries(this.deps, live) ?? []) blocks.push({ cid, sizeBytes })
@@ -207,7 +226,11 @@ export class FolderGroups extends LiveSet implements FolderSet {
 
   async blocksOf(contents: readonly CID[], options: Abortable): Promise<CID[]> {
     const blocks: CID[] = []
-    for (const root of contents) await walkBlocks(this.deps, root, (cid) => void blocks.push(cid), options)
+    const collect = (cid: CID): undefined => {
+      blocks.push(cid)
+    }
+
+    for (const root of contents) await walkBlocks(this.deps, root, collect, options)
     return blocks
   }
 
@@ -217,10 +240,12 @@ export class FolderGroups extends LiveSet implements FolderSet {
     options: Abortable,
   ): Promise<Listed | undefined> {
     const { readable, sealing, random } = this.deps
-    const blocks = given.map((one) => (one instanceof Block ? one : { cid: one, bytes: undefined }))
+
+    const blocks = given.map((block) => (block instanceof Block ? block : { cid: block, bytes: undefined }))
     const plain = blocks.map(({ cid, bytes }) => entryOf(cid, bytes?.byteLength ?? readable.sizeOf(cid) ?? 0))
     const entries = (await sealing?.seal(plain, options)) ?? plain
     if (entries.length < plain.length) return undefined
+
     // Random bytes make the manifests unique. Otherwise two commits of the same content would share a manifest, and
     // releasing the first would release the second too.
     const basis = random.bytes(8)
@@ -228,37 +253,53 @@ export class FolderGroups extends LiveSet implements FolderSet {
       buildManifest({ ...noContents, live }, basis, this.isSealed),
     )
     const nodes = built.flatMap(({ blocks }) => blocks)
+
     const sizeBytes = bytesOf(entries)
     const isSmall = sizeBytes <= inlineMax.bytes && entries.length <= inlineMax.blocks
-    const read = async ({ cid }: { cid: CID }, at: number): Promise<Listed['blocks'][number]> => ({
-      cid,
-      bytes: (sealing ? undefined : blocks[at]!.bytes) ?? (await readable.unverified(cid)),
-    })
+    const read = async ({ cid }: { cid: CID }, at: number): Promise<Listed['blocks'][number]> => {
+      const givenBytes = sealing ? undefined : blocks[at]!.bytes
+      return { cid, bytes: givenBytes ?? (await readable.unverified(cid)) }
+    }
     const pushed = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
-    const last = (this.isSealed ? entries : blocks).at(-1)!.cid
+
+    const listed = this.isSealed ? entries : blocks
+    const last = listed.at(-1)!.cid
     return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, nodes }
   }
 
   async stateIn(manifest: CID, options: Abortable): Promise<CID | undefined> {
     const { groups } = this.deps
-    if ((await this.probe([manifest], options)).absent.length > 0) return undefined
+    const { absent } = await this.probe([manifest], options)
+    if (absent.length > 0) return undefined
+
     const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
     const last = typeof contents === 'object' ? contents.live.at(-1)?.cid : undefined
-    return last && (this.isSealed ? last : CID.createV1(codecs.dagCbor, last.multihash))
+    if (!last || this.isSealed) return last
+
+    return CID.createV1(codecs.dagCbor, last.multihash)
   }
 
   async heldStates(options: Abortable): Promise<CID[]> {
     const { groups } = this.deps
     await this.load(options)
+
     const states: CID[] = []
-    for (const [key, pin] of [...this.records].filter(([, { group }]) => group.kind === 'index'))
-      for (const { subject } of (await groups.heldRevisions(key, pin, options)).revisions) {
-        if (!subject || (await groups.probe([subject], options)).absent.length > 0) continue
+    const indexGroups = [...this.records].filter(([, { group }]) => group.kind === 'index')
+    for (const [key, pin] of indexGroups) {
+      const { revisions } = await groups.heldRevisions(key, pin, options)
+      for (const { subject } of revisions) {
+        if (!subject) continue
+
+        const { absent } = await groups.probe([subject], options)
+        if (absent.length > 0) continue
+
         const state = await this.stateOf(subject, [], options).catch(
           loggedUnlessAborted(this.deps.log, 'read a folder state from its holders', options.signal),
         )
         if (state) states.push(state)
       }
+    }
+
     return states
   }
 
@@ -280,39 +321,52 @@ export class FolderGroups extends LiveSet implements FolderSet {
   ): Promise<Proven | undefined> {
     const { groups, sealing } = this.deps
     if (!this.isCurrent) return undefined
+
     const listing = this.#listing()
-    const isEnough = (pin: GroupPin | undefined, provers: readonly PeerId[]): boolean =>
-      provers.length >= count &&
-      (!voters || !pin || provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin))
+    const isEnough = (pin: GroupPin | undefined, provers: readonly PeerId[]): boolean => {
+      if (provers.length < count) return false
+      if (!voters || !pin) return true
+      return provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin)
+    }
+
     const unproven = listing.filter(([, pin]) => !isEnough(pin, pin.proven ?? []))
     const states = await groups.states(new Map(unproven), options)
-    const weak = states.filter((one) => !isEnough(one.pin, holdersOf(one)))
+    const weak = states.filter((state) => !isEnough(state.pin, holdersOf(state)))
     const provers = new Map(listing.map(([key, { proven = [] }]) => [key, proven]))
     for (const state of states) provers.set(state.key, holdersOf(state))
+
     const { covered } = this
     if (!covered) return undefined
     const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
     if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...provers.values()])
+
     const weakIndex = weak.filter(({ pin }) => pin?.group.kind !== 'data')
     // Staged manifests stay until the index groups (blocks with links) are proven, except for groups that no machine
     // has. They also stay while the root is in no group, which means that the index groups are being rebuilt.
-    const isReady = weakIndex.every((one) => one.report && isDown(one)) && this.groupOf(covered) !== undefined
+    const isReady = weakIndex.every((state) => state.report && isDown(state)) && this.groupOf(covered) !== undefined
     const missing = new Set(this.ungrouped().map(keyOfBlock))
+
     // Confirm the proofs again, because a record may list machines that have gone offline since.
     const unconfirmed = lazy(async () => {
       const cases = Array.from(provers, ([key, provers]) => ({ key, provers, needed: count }))
       const confirmed = new Set((await groups.justified(cases, options)).map(({ key }) => key))
       return new Set([...provers.keys().filter((key) => !confirmed.has(key)), ...weak.map(({ key }) => key)])
     })
+
     const replaces = async (manifest: CID): Promise<boolean> => {
       if (!isReady) return false
       const keys = await unconfirmed()
       if (keys.size + missing.size === 0) return true
+
       const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
       if (typeof contents !== 'object') return false
-      const blocks = contents.live.flatMap((entry) => (sealing ? (sealing.plainOf(entry) ?? []) : entry.cid))
-      return blocks.every((cid) => !keys.has(this.groupOf(cid) ?? '') && !missing.has(keyOfBlock(cid)))
+
+      const plainOf = (entry: Entry): CID | undefined => (sealing ? sealing.plainOf(entry) : entry.cid)
+      const blocks = contents.live.map(plainOf).filter((cid) => cid !== undefined)
+      const isProven = (cid: CID): boolean => !keys.has(this.groupOf(cid) ?? '') && !missing.has(keyOfBlock(cid))
+      return blocks.every(isProven)
     }
+
     return { hasMap: weakIndex.length === 0, replaces }
   }
 }

@@ -11,7 +11,7 @@ import type { RingMember } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Keeps, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
 import type { FolderDeps } from '../locks/announcer.ts'
-import type { GroupPin } from '../pin.ts'
+import type { GroupPin, Pin } from '../pin.ts'
 import type { Entry } from '../ports.ts'
 import { type Cover, coverState } from './coverage.ts'
 import { groupLimits, groupTimes } from './limits.ts'
@@ -66,9 +66,11 @@ export class Grouping extends WakeableWorker {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
+
     this.#isDeferred = folder.state.roots.whole !== undefined
     this.covered = new Listeners(deps.log, 'the groups of a folder')
     this.#upkeep = new Upkeep(folder, deps, set)
+
     folder.state.onChange(() => this.wake())
     set.onChange = () => {
       if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
@@ -78,8 +80,11 @@ export class Grouping extends WakeableWorker {
 
   get isActive(): boolean {
     if (this.#set.isSealed) return true
+
     const isUpgraded = this.#deps.upgrades.pending().length === 0
-    return (isUpgraded && !this.#isDeferred) || this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
+    if (isUpgraded && !this.#isDeferred) return true
+
+    return this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
   }
 
   /** True once all records have been read. */
@@ -88,13 +93,10 @@ export class Grouping extends WakeableWorker {
   }
 
   get #isSettled(): boolean {
-    return (
-      this.isActive &&
-      this.isLoaded &&
-      !this.#uncovered &&
-      this.#set.isCurrent &&
-      this.#upkeep.isSettled(this.#rank() === 0)
-    )
+    if (!this.isActive || !this.isLoaded) return false
+    if (this.#uncovered || !this.#set.isCurrent) return false
+
+    return this.#upkeep.isSettled(this.#rank() === 0)
   }
 
   appendNow(): void {
@@ -109,12 +111,10 @@ export class Grouping extends WakeableWorker {
 
   status(): string {
     if (!this.isActive) return 'waits until all members are upgraded, and the holders of the folder are online'
-    return (
-      this.failure ??
-      (this.#uncovered
-        ? 'new blocks are being grouped'
-        : `all blocks are in groups (${this.#set.records.size} in total)`)
-    )
+    if (this.failure !== undefined) return this.failure
+    if (this.#uncovered) return 'new blocks are being grouped'
+
+    return `all blocks are in groups (${this.#set.records.size} in total)`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -132,32 +132,48 @@ export class Grouping extends WakeableWorker {
   async #work(signal: AbortSignal): Promise<number> {
     const { state, ids } = this.#folder
     const { clock } = this.#deps
+
     for (const id of ids) this.#set.follow(id)
     if (!this.isLoaded) await this.#folder.refresh(signal)
     if (clock.monotonicMs() - this.#refreshedAtMs >= groupTimes.alignMs) await this.#refresh(signal)
+
     this.#isDeferred = await this.#awaitsHolder(signal)
     if (!this.isActive) return groupTimes.appendEveryMs
+
     if (!this.#isAdapted) await state.adapt({ signal })
     this.#isAdapted = true
+
     if (this.#isDamaged) await this.#set.invalidate({ manifestsOnly: state.roots.keeps === 'all' })
     this.#isDamaged = false
     await this.#set.sync({ signal })
     await this.#align(signal)
-    if (this.#folder.access !== 'write')
-      return (await this.#cover({ isAuthor: false, isRecovering: false }, signal)) ?? groupTimes.maintainMs
+
+    if (this.#folder.access !== 'write') {
+      const checkMs = await this.#cover({ isAuthor: false, isRecovering: false }, signal)
+      return checkMs ?? groupTimes.maintainMs
+    }
+
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
+
     // List the written roots while no change of the folder is in progress. A write stores its root before its state, so
     // the list could otherwise have a root that the state does not include yet.
-    const written = state.roots.written().size > 0 ? await state.between(async () => state.roots.written()) : new Map()
-    const coverMs = await this.#cover({ isAuthor: written.size > 0 && !this.#hasCovered, isRecovering }, signal)
-    this.#hasCovered ||= coverMs === undefined
-    if (coverMs === undefined && written.size > 0 && this.#set.isCurrent) {
+    const hasWritten = state.roots.written().size > 0
+    const written = hasWritten ? await state.between(async () => state.roots.written()) : new Map()
+
+    const isAuthor = written.size > 0 && !this.#hasCovered
+    const coverMs = await this.#cover({ isAuthor, isRecovering }, signal)
+    const isCovered = coverMs === undefined
+    this.#hasCovered ||= isCovered
+
+    if (isCovered && written.size > 0 && this.#set.isCurrent) {
       await keepUnproven(this.#set, written.values(), { signal })
       await state.roots.releaseWritten([...written.keys()])
     }
+
     const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
-    return Math.min(coverMs ?? upkeepMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
+    const syncMs = this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs
+    return Math.min(coverMs ?? upkeepMs, upkeepMs, syncMs)
   }
 
   /**
@@ -169,13 +185,14 @@ export class Grouping extends WakeableWorker {
     const { others, state } = this.#folder
     if (this.#set.records.size > 0 || !state.roots.whole || this.#set.isSealed) return false
     if (upgrades.pending().length > 0) return true
-    const having = [
-      ...others.flatMap(({ peer, isWhole }) => (isWhole ? [peer] : [])),
-      ...(await this.#upkeep.legacyHolders(signal)),
-    ]
+
+    const withWholeCopy = others.filter(({ isWhole }) => isWhole).map(({ peer }) => peer)
+    const holders = [...withWholeCopy, ...(await this.#upkeep.legacyHolders(signal))]
+    if (!holders.some((peer) => groups.isAwaited(peer))) return false
+
     const isSpare = ({ peer, capacity }: RingMember): boolean =>
-      capacity > 0 && peer !== membership.self && !having.includes(peer)
-    return having.some((peer) => groups.isAwaited(peer)) && membership.view().members.some(isSpare)
+      capacity > 0 && peer !== membership.self && !holders.includes(peer)
+    return membership.view().members.some(isSpare)
   }
 
   async #refresh(signal: AbortSignal): Promise<void> {
@@ -195,6 +212,7 @@ export class Grouping extends WakeableWorker {
       this.#uncovered = undefined
       return undefined
     }
+
     const nowMs = clock.monotonicMs()
     const isDelayed = this.#folder.delaysGroups && before !== undefined
     this.#uncovered ??= { sinceMs: nowMs, quietMs: nowMs }
@@ -203,35 +221,37 @@ export class Grouping extends WakeableWorker {
       this.#uncovered.quietMs + patienceMs,
       this.#uncovered.sinceMs + groupTimes.adoptMostMs + patienceMs,
     )
+
     const isOwn = authored > this.#authored
     const isAlone = this.#folder.others.length === 0
-    const isDue = isRecovering || nowMs >= adoptAtMs
-    const role =
-      this.#folder.access !== 'write' || isDelayed
-        ? 'check'
-        : isDue
-          ? 'adopt'
-          : isOwn || isAuthor || isAlone || cid === this.#standsInFor
-            ? 'author'
-            : 'check'
+    const role = roleInCover({
+      mayAppend: this.#folder.access === 'write' && !isDelayed,
+      isAdoptionDue: isRecovering || nowMs >= adoptAtMs,
+      actsAsAuthor: isOwn || isAuthor || isAlone || cid === this.#standsInFor,
+    })
+
     // Appending is urgent for a change that is not a commit, and in a private folder. It stays urgent until the state
     // is covered, so that a later commit cannot postpone it.
     this.#uncovered.isUrgent ||= !this.#folder.state.isCommitted || this.#set.isSealed
-    const { isUrgent } = this.#uncovered
-    const pauseMs = this.#appendedAtMs + (isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs) - nowMs
+    const intervalMs = this.#uncovered.isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs
+    const pauseMs = this.#appendedAtMs + intervalMs - nowMs
     if (role !== 'check' && pauseMs > 0) return pauseMs
+
     if (role === 'adopt') {
       await this.#refresh(signal)
       await this.#set.sync({ signal })
     }
     if (role !== 'check') this.#appendedAtMs = nowMs
-    if (await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))) {
+
+    const isCovered = await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))
+    if (isCovered) {
       this.#uncovered = undefined
       this.#authored = authored
       this.covered.emit()
       await this.#upkeep.covered(state, before, isOwn, signal)
       return undefined
     }
+
     if (isDelayed) {
       // The author will not append before the next checkpoint, so do not start the wait for adoption yet. The
       // checkpoint wakes this worker.
@@ -240,6 +260,7 @@ export class Grouping extends WakeableWorker {
     }
     if (this.#folder.access !== 'write') return groupTimes.adoptMs
     if (role !== 'adopt') return Math.max(1, adoptAtMs - clock.monotonicMs())
+
     // What could not be adopted now is tried again less and less often.
     const waitMs = Math.min(groupTimes.adoptMostMs, (clock.monotonicMs() - this.#uncovered.sinceMs) / 2)
     this.#uncovered.quietMs = clock.monotonicMs() + waitMs - patienceMs
@@ -262,7 +283,8 @@ export class Grouping extends WakeableWorker {
       isLatest: () => shared.cid === cid,
       placement: (holding) => this.#placement(holding, signal),
       onReferenced: (key, entries) => {
-        this.#recent = [...this.#recent, ...entries.map((entry) => ({ key, entry }))].slice(-groupLimits.recentMax)
+        const added = entries.map((entry) => ({ key, entry }))
+        this.#recent = [...this.#recent, ...added].slice(-groupLimits.recentMax)
       },
     }
   }
@@ -270,15 +292,21 @@ export class Grouping extends WakeableWorker {
   async #placement(holding: ReadonlySet<PeerId>, signal: AbortSignal): Promise<Placement> {
     const { options, others, state } = this.#folder
     const { membership, groups, hooks } = this.#deps
+
     const machines = [{ peer: membership.self, keeps: state.roots.keeps }, ...others]
-    const withRole = (role: Role): PeerId[] =>
-      sortedPeers(machines.flatMap(({ peer, keeps = 'all' }) => (roles[keeps] === role ? [peer] : [])))
+    const withRole = (role: Role): PeerId[] => {
+      const matching = machines.filter(({ keeps = 'all' }) => roles[keeps] === role)
+      return sortedPeers(matching.map(({ peer }) => peer))
+    }
     const preferred = withRole('preferred')
     const excluded = withRole('excluded')
+
     const setBytes = sizeOf(state.state)
-    const having = new Set(holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal))
-    const content = { setBytes, copies: Math.max(0, hooks.copies() - preferred.length), holding: having }
+    const holders = holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal)
+    const otherCopies = Math.max(0, hooks.copies() - preferred.length)
+    const content = { setBytes, copies: otherCopies, holding: new Set(holders) }
     const places = await groups.places({ ...content, except: [...preferred, ...excluded] }, { signal })
+
     return { stamp: 0, series: options.id, setBytes, ...places, preferred, excluded, copies: hooks.copies() }
   }
 
@@ -291,17 +319,22 @@ export class Grouping extends WakeableWorker {
     const { roots, state } = this.#folder.state
     const isKeeper = this.#rank() === 0 && this.#folder.access === 'write'
     const setBytes = sizeOf(state)
+
     const change = (pin: GroupPin): GroupPin => {
       const { kind, placement } = pin.group
       const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + groups.bytesMax
+
       const role = roleChange(placement, membership.self, roles[roots.keeps])
-      return withPlacement(pin, { ...role, ...(isKeeper && { copies: hooks.copies(), ...(hasGrown && { setBytes }) }) })
+      if (!isKeeper) return withPlacement(pin, role)
+
+      return withPlacement(pin, { ...role, copies: hooks.copies(), ...(hasGrown && { setBytes }) })
     }
+
     for (const [key, known] of [...this.#set.records]) {
       if (change(known) === known) continue
-      const pin = await groups.update(key, (now) => change((now as GroupPin | undefined) ?? known), {
-        signal,
-      })
+
+      const changeStored = (stored: Pin | undefined): GroupPin => change((stored as GroupPin | undefined) ?? known)
+      const pin = await groups.update(key, changeStored, { signal })
       if (pin) this.#set.note(key, pin as GroupPin)
     }
   }
@@ -312,12 +345,13 @@ export class Grouping extends WakeableWorker {
    */
   async #dropDestroyed(signal: AbortSignal): Promise<void> {
     const { local, readable } = this.#deps
-    const { gone = [], here = [] } = Object.groupBy(
-      this.#recent.filter(({ key }) => local.get(key)?.isPending),
-      ({ entry }) => (readable.has(entry.cid) ? 'here' : 'gone'),
-    )
-    for (const [key, some] of Map.groupBy(gone, ({ key }) => key))
-      await declareMissing(this.#set, key, { suspects: some.map(({ entry }) => entry), signal })
+    const pending = this.#recent.filter(({ key }) => local.get(key)?.isPending)
+    const { gone = [], here = [] } = Object.groupBy(pending, ({ entry }) => (readable.has(entry.cid) ? 'here' : 'gone'))
+
+    for (const [key, blocks] of Map.groupBy(gone, ({ key }) => key)) {
+      const suspects = blocks.map(({ entry }) => entry)
+      await declareMissing(this.#set, key, { suspects, signal })
+    }
     this.#recent = here
   }
 
@@ -326,11 +360,19 @@ export class Grouping extends WakeableWorker {
     const { membership, presence } = this.#deps
     const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
     const own = order(membership.self, this.#folder.state.roots.keeps)
+
     const working = this.#folder.others.filter(
       ({ peer, keeps, trouble, grouped }) => keeps && !trouble && grouped !== null && presence.awayMs(peer) === 0,
     )
     return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
   }
+}
+
+function roleInCover(facts: { mayAppend: boolean; isAdoptionDue: boolean; actsAsAuthor: boolean }): Cover['role'] {
+  if (!facts.mayAppend) return 'check'
+  if (facts.isAdoptionDue) return 'adopt'
+
+  return facts.actsAsAuthor ? 'author' : 'check'
 }
 
 const sizeOf = ({ top, bucket }: OpaqueState): number => Math.max(top?.bytes ?? 0, bucket?.bytes ?? 0)

@@ -32,6 +32,8 @@ import { compareRevisions, type Placement } from './record.ts'
 
 export type GroupsContext = Context & { groups: Groups }
 
+type HeldContents = Contents & { basis: Uint8Array } & HeldRevision
+
 interface GroupsDeps extends Context {
   coordinator: Coordinator
   /** Makes this peer compare its copies of these groups with their records now. */
@@ -74,6 +76,7 @@ export class Groups {
     let gap: Error | undefined
     for await (const read of pagesBelow(this.#deps.records, prefixOfSet(set), { signal })) {
       if (read instanceof Inconclusive) gap = read.error
+
       const page = acceptPartial(read)
       for (const record of page.entries) {
         const pin = pinOf(record)
@@ -81,6 +84,7 @@ export class Groups {
       }
       for (const peer of page.unreached) unreached?.add(peer)
     }
+
     return gap ? new Inconclusive(found, gap) : found
   }
 
@@ -111,8 +115,11 @@ export class Groups {
     const { records } = this.#deps
     const record = await this.read(key, { signal })
     const before = pinOf(record)
+
     const after = change(before)
-    if (!after || (before && equals(encodePin(before), encodePin(after)))) return before
+    if (!after) return before
+    if (before && equals(encodePin(before), encodePin(after))) return before
+
     await records.put(key, encodePin(after), { context: record.context, signal })
     if (after.pinRequests.length === 0) this.#deps.release([key])
     return after
@@ -124,8 +131,13 @@ export class Groups {
     ours: GroupPin,
     { change = (pin) => pin, ...options }: Abortable & { change?: (pin: GroupPin) => GroupPin } = {},
   ): Promise<GroupPin> {
-    const merge = (pin: Pin | undefined): Pin =>
-      change(pin ? ({ ...mergePins(pin, ours), holders: pin.holders } as GroupPin) : ours)
+    const merge = (stored: Pin | undefined): Pin => {
+      if (!stored) return change(ours)
+
+      const merged = { ...mergePins(stored, ours), holders: stored.holders }
+      return change(merged as GroupPin)
+    }
+
     return (await this.update(key, merge, options)) as GroupPin
   }
 
@@ -142,6 +154,7 @@ export class Groups {
     return Array.from(known, ([key, ours]): GroupState => {
       const report = reports.get(key)
       const theirs = report && (decodePinOf(key, report.pin) as GroupPin)
+
       if (!theirs) return { key, pin: ours, report: undefined }
       if (ours && compareRevisions(ours, theirs) > 0) return { key, pin: ours, report: undefined, isBehind: true }
       return { key, pin: theirs, report }
@@ -155,23 +168,30 @@ export class Groups {
   async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
     const { presence, peers, clock } = this.#deps
     const here = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
-    const promising = cases.filter((one) => isJustified(one, here))
+    const promising = cases.filter((planned) => isJustified(planned, here))
+
     const answering = new Set<PeerId>()
     const askOne = async (peer: PeerId): Promise<void> => {
       const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
       const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} before a deletion`, ask, { signal })
-      if ((await asking.catch(logged(this.#deps.log, 'confirm a copy before a deletion', signal)))?.isDamaged === false)
-        answering.add(peer)
+      const answer = await asking.catch(logged(this.#deps.log, 'confirm a copy before a deletion', signal))
+      if (answer?.isDamaged === false) answering.add(peer)
     }
-    await Promise.all([...here.intersection(new Set(promising.flatMap(({ provers }) => provers)))].map(askOne))
+
+    const toAsk = here.intersection(new Set(promising.flatMap(({ provers }) => provers)))
+    await Promise.all([...toAsk].map(askOne))
     signal?.throwIfAborted()
-    return promising.filter((one) => isJustified(one, answering))
+
+    return promising.filter((planned) => isJustified(planned, answering))
   }
 
   /** True if `cases` is not empty and `justified` accepts all of them. */
   async areJustified(cases: readonly Justification[], options: Abortable = {}): Promise<boolean> {
-    const isPromising = cases.length > 0 && cases.every((one) => isJustified(one, new Set(one.provers)))
-    return isPromising && (await this.justified(cases, options)).length === cases.length
+    const isPromising = cases.length > 0 && cases.every((planned) => isJustified(planned, new Set(planned.provers)))
+    if (!isPromising) return false
+
+    const justified = await this.justified(cases, options)
+    return justified.length === cases.length
   }
 
   /** True if a member passes an audit of random blocks below a root now. For content that no group lists. */
@@ -185,12 +205,12 @@ export class Groups {
   async probe(blocks: readonly CID[], options: Abortable & { first?: readonly PeerId[] } = {}): Promise<Probed> {
     const { sealing } = this.#deps
     if (!sealing || blocks.every(isSealed)) return await this.#probe(blocks, options)
+
     const elsewhere = blocks.filter((cid) => !sealing.store.readable.has(cid))
-    const found = await sealing.namesOf(
-      elsewhere.filter((cid) => !isSealed(cid)),
-      options,
-    )
-    const names = elsewhere.map((cid) => (isSealed(cid) ? [cid] : found.shift()!))
+    const plain = elsewhere.filter((cid) => !isSealed(cid))
+    const namesOfPlain = await sealing.namesOf(plain, options)
+    const names = elsewhere.map((cid) => (isSealed(cid) ? [cid] : namesOfPlain.shift()!))
+
     const probed = await this.#probe(names.flat(), options)
     const absent = new Set(probed.absent)
     return { ...probed, absent: elsewhere.filter((_, at) => names[at]!.every((name) => absent.has(name))) }
@@ -201,23 +221,27 @@ export class Groups {
     { first = [], signal }: Abortable & { first?: readonly PeerId[] } = {},
   ): Promise<Probed> {
     const { membership, presence, peers, readable, clock } = this.#deps
+
     let absent = blocks.filter((cid) => !readable.has(cid))
     const silent = new Set<PeerId>()
     const members = new Set([...first, ...membership.members().map(({ peer }) => peer)])
+
     for (const peer of members) {
       if (peer === membership.self || !presence.seesPeer(peer)) continue
+
       const left: CID[] = []
-      for (const some of chunksOf(absent, groupLimits.blocksProbed)) {
-        const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks: some }, 'has', { signal })
-        const answer = await withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, {
-          signal,
-        }).catch(logged(this.#deps.log, 'ask a member for blocks', signal))
+      for (const batch of chunksOf(absent, groupLimits.blocksProbed)) {
+        const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks: batch }, 'has', { signal })
+        const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, { signal })
+        const answer = await asking.catch(logged(this.#deps.log, 'ask a member for blocks', signal))
         signal?.throwIfAborted()
+
         if (!answer) silent.add(peer)
-        left.push(...some.filter((_, at) => answer?.present[at] !== 1))
+        left.push(...batch.filter((_, at) => answer?.present[at] !== 1))
       }
       absent = left
     }
+
     return { absent, isComplete: silent.size === 0 || absent.length === 0, silent: [...silent] }
   }
 
@@ -232,8 +256,11 @@ export class Groups {
   ): Promise<T | undefined> {
     const root = CID.parse(pin.cid)
     const first = [...pin.pinRequests.map(({ by }) => by), ...pin.holders]
+
     // Probe first: fetching a block that no member has would search for half a minute.
-    if ((await this.probe([root], { first, signal })).absent.length > 0) return undefined
+    const { absent } = await this.probe([root], { first, signal })
+    if (absent.length > 0) return undefined
+
     await using session = this.#deps.fetcher.session(root, lease, {
       hints: this.reachable(first),
       patienceMs: groupTimes.probeMs,
@@ -260,6 +287,7 @@ export class Groups {
       ...options,
       hints: this.reachable(pin.holders),
     })
+
     let isLost = false
     const get = async (cid: CID): Promise<Block> => {
       const { absent, isComplete } = await this.probe([cid], { ...options, first: pin.holders })
@@ -267,10 +295,13 @@ export class Groups {
       isLost ||= isComplete
       throw new PinsError('NOT_KEPT', `no member that answered has ${cid}`)
     }
+
     const contents = await readManifest({ get }, root, options).catch(
       loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal),
     )
-    return contents ?? (isLost ? 'lost' : undefined)
+    if (contents) return contents
+
+    return isLost ? 'lost' : undefined
   }
 
   /** The distinct revisions of a group that its holders have completed. `isComplete`: all online holders answered. */
@@ -280,16 +311,19 @@ export class Groups {
     { signal }: Abortable = {},
   ): Promise<{ revisions: HeldRevision[]; isComplete: boolean }> {
     const { presence, peers, clock, self } = this.#deps
+
     const askOne = (peer: PeerId): Promise<{ revision: HeldRevision | undefined } | undefined> => {
       const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'revision', key }, 'revision', { signal })
       return withDeadline(clock, groupTimes.probeMs, `asking ${peer} for its revision`, ask, { signal }).catch(
         loggedUnlessAborted(this.#deps.log, 'ask a holder for its revision', signal),
       )
     }
-    const answers = await Promise.all(
-      [...new Set([self, ...holders])].filter((peer) => presence.seesPeer(peer)).map(askOne),
-    )
-    const distinct = new Map(answers.flatMap((answer) => answer?.revision ?? []).map((one) => [`${one.manifest}`, one]))
+
+    const online = [...new Set([self, ...holders])].filter((peer) => presence.seesPeer(peer))
+    const answers = await Promise.all(online.map(askOne))
+
+    const revisions = answers.flatMap((answer) => answer?.revision ?? [])
+    const distinct = new Map(revisions.map((revision) => [`${revision.manifest}`, revision]))
     return { revisions: [...distinct.values()], isComplete: !answers.includes(undefined) }
   }
 
@@ -298,14 +332,17 @@ export class Groups {
     key: string,
     pin: GroupPin,
     options: Abortable = {},
-  ): Promise<{ held: (Contents & { basis: Uint8Array } & HeldRevision)[]; isComplete: boolean }> {
+  ): Promise<{ held: HeldContents[]; isComplete: boolean }> {
     const { revisions, isComplete } = await this.heldRevisions(key, pin, options)
     const read = await Promise.all(
       revisions.map(({ manifest }) => this.contents({ ...pin, cid: `${manifest}` }, options)),
     )
-    const held = read.flatMap((contents, at) =>
-      typeof contents === 'object' ? { ...contents, ...revisions[at]! } : [],
-    )
+
+    const held: HeldContents[] = []
+    for (const [at, contents] of read.entries()) {
+      if (typeof contents === 'object') held.push({ ...contents, ...revisions[at]! })
+    }
+
     return { held, isComplete: isComplete && !read.includes(undefined) }
   }
 
@@ -315,17 +352,17 @@ export class Groups {
     { signal }: Abortable = {},
   ): Promise<Pick<Placement, 'first' | 'crowded'>> {
     const { membership, presence, peers, clock } = this.#deps
+
     const withRoom = async (member: RingMember) => {
       const { peer } = member
       const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
       const asking = presence.seesPeer(peer)
         ? withDeadline(clock, groupTimes.roomMs, `asking ${peer} for its room`, ask, { signal })
         : undefined
-      return {
-        ...member,
-        freeBytes: (await asking?.catch(logged(this.#deps.log, 'ask a member for its free space', signal)))?.freeBytes,
-      }
+      const answer = await asking?.catch(logged(this.#deps.log, 'ask a member for its free space', signal))
+      return { ...member, freeBytes: answer?.freeBytes }
     }
+
     const candidates = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !except.includes(peer))
     const members = await Promise.all(candidates.map(withRoom))
     signal?.throwIfAborted()
@@ -335,12 +372,14 @@ export class Groups {
   /** The online members among `peers` (default: all members), other than this peer. */
   reachable(peers: Iterable<PeerId> = this.#deps.membership.members().map(({ peer }) => peer)): PeerInfo[] {
     const { membership, presence } = this.#deps
-    return [...new Set(peers)].flatMap((peer) => {
+
+    const online: PeerInfo[] = []
+    for (const peer of new Set(peers)) {
       const member = membership.member(peer)
-      return member && peer !== membership.self && presence.isHere(member)
-        ? [{ peer, addresses: member.addresses }]
-        : []
-    })
+      if (member && peer !== membership.self && presence.isHere(member))
+        online.push({ peer, addresses: member.addresses })
+    }
+    return online
   }
 
   /** All online members, other than this peer. */

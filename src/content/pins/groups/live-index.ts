@@ -54,24 +54,33 @@ export class LiveIndex {
   add(key: string, { live, missing }: Contents): void {
     const blocks = this.#blocks
     if (!blocks) return
-    const number = this.#keys.includes(key) ? this.#keys.indexOf(key) : this.#keys.push(key) - 1
+
+    if (!this.#keys.includes(key)) this.#keys.push(key)
+    const number = this.#keys.indexOf(key)
     for (const { cid } of this.#plain(live)) {
       const first = this.groupOf(cid)
       if (first === undefined || key < first) blocks.set(cid, number)
     }
+
     if (missing.length > 0) this.missing.set(key, [...(this.missing.get(key) ?? []), ...this.#plain(missing)])
   }
 
   unlist(key: string, entries: readonly Entry[]): void {
-    for (const { cid } of this.#plain(entries)) if (this.groupOf(cid) === key) this.#blocks?.set(cid, unlisted)
+    for (const { cid } of this.#plain(entries)) {
+      if (this.groupOf(cid) === key) this.#blocks?.set(cid, unlisted)
+    }
   }
 
   #plain(entries: readonly Entry[]): readonly Entry[] {
     if (!this.#deps.sealing) return entries
+
     const plain = plainEntries(this.#deps, entries, { orSealed: true }) ?? []
-    for (const [at, entry] of entries.entries())
-      if (entry.label && plain[at]!.cid === entry.cid && this.#unreadable.size < unreadableKeysMax)
-        this.#unreadable.set(keyIdIn(entry.label), entry)
+    for (const [at, entry] of entries.entries()) {
+      const isStillSealed = plain[at]!.cid === entry.cid
+      if (!entry.label || !isStillSealed) continue
+      if (this.#unreadable.size < unreadableKeysMax) this.#unreadable.set(keyIdIn(entry.label), entry)
+    }
+
     return plain
   }
 }
@@ -86,8 +95,12 @@ export function plainEntries(
   { orSealed = false } = {},
 ): readonly Entry[] | undefined {
   if (!sealing) return entries
+
   const plain = entries.map((entry) => ({ ...entry, cid: sealing.plainOf(entry) ?? entry.cid }))
-  return orSealed || plain.every(({ cid }, at) => cid !== entries[at]!.cid) ? plain : undefined
+  if (orSealed) return plain
+
+  const areAllDecrypted = plain.every(({ cid }, at) => cid !== entries[at]!.cid)
+  return areAllDecrypted ? plain : undefined
 }
 
 /** Decrypts a manifest's `basis` (see manifest.ts). On failure, returns it unchanged, so it matches no state. */

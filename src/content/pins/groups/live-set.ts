@@ -94,12 +94,12 @@ export class LiveSet implements StoredSet {
    */
   follow(id: string): void {
     if (this.#stops.has(id)) return
+
     const { groups, local } = this.deps
     for (const key of local.keys(prefixOfSet(id))) this.records.set(key, local.get(key)!.pin)
-    this.#stops.set(
-      id,
-      groups.watch(id, (key, pin) => this.note(key, pin, true)),
-    )
+
+    const stop = groups.watch(id, (key, pin) => this.note(key, pin, true))
+    this.#stops.set(id, stop)
   }
 
   [Symbol.dispose](): void {
@@ -113,10 +113,10 @@ export class LiveSet implements StoredSet {
 
   async setCovered(root: CID | undefined): Promise<void> {
     if (!root && !this.covered) return
+
     const row = coveredRow(this.#id)
-    await this.deps.table.write([root ? { put: row, value: root.bytes } : { delete: row }], {
-      isDeferred: root !== undefined,
-    })
+    const write = root ? { put: row, value: root.bytes } : { delete: row }
+    await this.deps.table.write([write], { isDeferred: root !== undefined })
   }
 
   /** False while a known change of a manifest has not been read. */
@@ -126,24 +126,30 @@ export class LiveSet implements StoredSet {
 
   /** True while a change that may have removed blocks has not been read: `covered` may not hold any more. */
   get mayHaveShrunk(): boolean {
-    return [...this.#stale].some((key) => this.deps.local.get(key) && (this.records.get(key)?.group.rewrites ?? 1) > 0)
+    const mayBeRewritten = (key: string): boolean => (this.records.get(key)?.group.rewrites ?? 1) > 0
+    return [...this.#stale].some((key) => this.deps.local.get(key) && mayBeRewritten(key))
   }
 
   note(key: string, received: GroupPin, isNewVersion = false): void {
     const known = this.records.get(key)
     const pin = (known ? { ...mergePins(known, received), holders: received.holders } : received) as GroupPin
+
     const isEnded = pin.pinRequests.length === 0
     if (!isEnded && compareRevisions(pin, received) > 0) this.unrecorded.add(key)
     else this.unrecorded.delete(key)
     this.onNoted(key, received, isNewVersion)
+
     if (isEnded) this.records.delete(key)
     else this.records.set(key, pin)
+
     const local = this.deps.local.get(key)
     const isStale = isEnded ? local !== undefined : !local || compareRevisions(pin, local.pin) > 0
-    const hasChanged =
-      (isStale && (isEnded || pin.cid !== known?.cid)) || pin.group.placement.stamp !== known?.group.placement.stamp
     if (isStale) this.#stale.add(key)
-    if (hasChanged && (known || !isEnded)) this.onChange()
+
+    const hasNewManifest = isStale && (isEnded || pin.cid !== known?.cid)
+    const hasNewPlacement = pin.group.placement.stamp !== known?.group.placement.stamp
+    const isRelevant = known !== undefined || !isEnded
+    if (isRelevant && (hasNewManifest || hasNewPlacement)) this.onChange()
   }
 
   /** Lists the groups again. Returns false if silent members may know of further groups or revisions. */
@@ -176,6 +182,7 @@ export class LiveSet implements StoredSet {
       if (report && pin) this.note(key, pin)
       else this.unrecorded.add(key)
     }
+
     return states
       .filter(({ key }) => this.records.has(key))
       .map((state) => (!state.report && unpublished.has(state.key) ? { ...state, isBehind: true } : state))
@@ -183,7 +190,9 @@ export class LiveSet implements StoredSet {
 
   async makesRedundant(options: Abortable): Promise<boolean> {
     if (!(await this.knowsAllGroups(options))) return false
-    return await this.deps.groups.areJustified((await this.states(options)).map(byHolders), options)
+
+    const states = await this.states(options)
+    return await this.deps.groups.areJustified(states.map(byHolders), options)
   }
 
   /** Blocks in the section `missing`, by group. */
@@ -198,12 +207,14 @@ export class LiveSet implements StoredSet {
 
   /** Blocks that are listed as missing, and in no group as live. Needs `sync`. */
   ungrouped(): CID[] {
-    return [...this.missing.values()].flat().flatMap(({ cid }) => (this.groupOf(cid) ? [] : [cid]))
+    const cids = [...this.missing.values()].flat().map(({ cid }) => cid)
+    return cids.filter((cid) => !this.groupOf(cid))
   }
 
   /** Reads the manifests that have changed. If one is unavailable, its previous revision stays in use. */
   async sync({ signal }: Abortable): Promise<void> {
     const { local, log } = this.deps
+
     for (const key of [...this.#stale]) {
       const pin = this.records.get(key)
       this.#stale.delete(key)
@@ -212,6 +223,7 @@ export class LiveSet implements StoredSet {
         await local.drop(key, { kind: 'ended' })
         continue
       }
+
       const isRead = await this.#read(key, pin, signal).catch((error: unknown) => {
         log.debug(`the manifest of ${key} is unavailable: ${sentenceOf(error)}`)
         return false
@@ -219,6 +231,7 @@ export class LiveSet implements StoredSet {
       if (!isRead) this.#stale.add(key)
       signal?.throwIfAborted()
     }
+
     if (!this.#index.isBuilt) await this.#buildIndex(signal)
   }
 
@@ -249,25 +262,31 @@ export class LiveSet implements StoredSet {
     const { groups, store, time, self, random, sealing } = this.deps
     const { kind, subject, label, signal } = how
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
+
     const repeated = section === 'live' && !this.isCurrent && (await this.#repeatAppend(entries, { ...how, basis }))
     if (repeated) return repeated
+
     const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
     const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
     const before = tail ? this.records.get(tail)! : await newGroup(this.records, this.deps, how)
     const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
+
     let count = 0
     let sizeBytes = before.sizeBytes
-    while (count < Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)) {
-      if (count > 0 && sizeBytes + sizeOf(entries[count]!) > groups.bytesMax) break
-      sizeBytes += sizeOf(entries[count++]!)
+    const countMax = Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)
+    while (count < countMax) {
+      const entryBytes = sizeOf(entries[count]!)
+      if (count > 0 && sizeBytes + entryBytes > groups.bytesMax) break
+
+      sizeBytes += entryBytes
+      count++
     }
+
     const taken = entries.slice(0, count)
-    const built = await appendToManifest(
-      store,
-      tail ? CID.parse(before.cid) : undefined,
-      { [section]: taken, basis, isSealed: this.isSealed },
-      { signal },
-    )
+    const manifest = tail ? CID.parse(before.cid) : undefined
+    const added = { [section]: taken, basis, isSealed: this.isSealed }
+    const built = await appendToManifest(store, manifest, added, { signal })
+
     const group = {
       ...before.group,
       revision: before.group.revision + 1,
@@ -276,12 +295,14 @@ export class LiveSet implements StoredSet {
       missing: before.group.missing + (section === 'missing' ? count : 0),
       subject: subject?.toString() ?? before.group.subject,
     }
+
     const stamped = {
       name: sealing ? undefined : cutLabel(label),
       by: self,
       atMs: Math.max(0, Math.round(time.nowMs())),
     }
     const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: stamped, group }
+
     await this.#store(key, pin, built, { isAppend: true, signal })
     this.#tails.appended(kind, key)
     this.#index.add(key, { live: [], retired: [], missing: [], [section]: taken })
@@ -298,15 +319,20 @@ export class LiveSet implements StoredSet {
     for (const key of [...this.#stale]) {
       const pin = this.records.get(key)
       const known = local.get(key)?.pin
-      const count = pin?.group.kind === kind ? pin.group.blocks - (known?.group.blocks ?? 0) : 0
-      if (!pin || count <= 0 || count > entries.length) continue
+      if (pin?.group.kind !== kind) continue
+
+      const count = pin.group.blocks - (known?.group.blocks ?? 0)
+      if (count <= 0 || count > entries.length) continue
+
       const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }
       const built = await appendToManifest(store, known && CID.parse(known.cid), added, { signal }).catch(useFallback)
       if (!built?.root.equals(CID.parse(pin.cid))) continue
+
       using lease = store.lease('manifest')
       await using writer = store.writer(lease)
       for (const block of built.blocks) await writer.put(block, { signal })
       await local.set(key, pin, { isMine: false, isPending: true }, writer)
+
       this.#index.add(key, added)
       if (this.records.get(key)?.cid === pin.cid) this.#stale.delete(key)
       return { key, count }
@@ -323,6 +349,7 @@ export class LiveSet implements StoredSet {
     { of: before, isChecked = false, signal }: Abortable & { of: GroupPin; isChecked?: boolean },
   ): Promise<void> {
     const { store } = this.deps
+
     const built = buildManifest(contents, contents.basis, this.isSealed)
     const { live, retired, missing } = contents
     const counts = {
@@ -330,18 +357,20 @@ export class LiveSet implements StoredSet {
       missing: missing.length,
       retired: retired.length,
     }
-    const state = before.group.subject && keyOfBlock(CID.parse(before.group.subject))
-    const subject = state && live.some(({ cid }) => keyOfBlock(cid) === state) ? before.group.subject : undefined
+
+    const subjectKey = before.group.subject && keyOfBlock(CID.parse(before.group.subject))
+    const keepsSubject = subjectKey && live.some(({ cid }) => keyOfBlock(cid) === subjectKey)
+    const subject = keepsSubject ? before.group.subject : undefined
     const group = { ...before.group, ...counts, subject, rewrites: before.group.rewrites + 1 }
     const pin = { ...before, cid: built.root.toString(), sizeBytes: bytesOf(live), proven: [], group }
+
     const blocks = new Map(built.blocks.map((block) => [keyOfBlock(block.cid), block]))
     const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? (await store.get(cid)) }
-    const difference = await this.#compareWithLocal(
-      key,
-      (from) => compareManifests(reader, from, built.root, { signal }),
-      signal,
-    )
-    await this.#apply(key, difference, isChecked, () => this.#store(key, pin, built, { isAppend: false, signal }))
+    const compare = (from: CID | undefined) => compareManifests(reader, from, built.root, { signal })
+    const difference = await this.#compareWithLocal(key, compare, signal)
+
+    const save = () => this.#store(key, pin, built, { isAppend: false, signal })
+    await this.#apply(key, difference, { isChecked, save })
     await this.#publish(key, pin, signal)
   }
 
@@ -349,16 +378,19 @@ export class LiveSet implements StoredSet {
     const { groups, local, store } = this.deps
     const known = local.get(key)
     if (known && compareRevisions(pin, known.pin) <= 0) return true
+
     using lease = store.lease('manifest')
     const read = (from: CID | undefined): Promise<Difference | undefined> =>
       groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root, { signal }), { lease, signal })
     const difference = await this.#compareWithLocal(key, read, signal)
     if (!difference) return false
+
     await this.#sealKnown(difference.added.live, { signal })
+
     // If another machine has appended to this machine's group, it is using a copy of this home directory. This machine
     // then stops appending to the group.
     const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
-    await this.#apply(key, difference, false, () => local.set(key, pin, { isMine }))
+    await this.#apply(key, difference, { isChecked: false, save: () => local.set(key, pin, { isMine }) })
     return true
   }
 
@@ -369,13 +401,16 @@ export class LiveSet implements StoredSet {
   async #sealKnown(added: readonly Entry[], options: Abortable): Promise<void> {
     const { sealing, readable, store } = this.deps
     if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
+
     const lacking = added.filter(({ cid }) => !readable.has(cid))
     const known = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
+
+    if (!known?.length) return
+
     // Only log a failure, as when the current key is missing. Holders then fetch the ciphertext as usual.
-    if (known?.length)
-      await sealing
-        .seal(known, options)
-        .catch(loggedUnlessAborted(this.deps.log, 'encrypt local blocks for a group', options.signal))
+    await sealing
+      .seal(known, options)
+      .catch(loggedUnlessAborted(this.deps.log, 'encrypt local blocks for a group', options.signal))
   }
 
   /**
@@ -389,12 +424,18 @@ export class LiveSet implements StoredSet {
   ): Promise<T> {
     const known = this.deps.local.get(key)
     if (!known) return await compare(undefined)
+
     const from = CID.parse(known.pin.cid)
     try {
       if (this.deps.store.has(from)) return await compare(from)
     } catch (error) {
-      if (signal?.aborted || (await this.contents(key, { signal }).catch(missingBlock))) throw error
+      if (signal?.aborted) throw error
+
+      // If the local manifest is readable, the error has another cause.
+      const contents = await this.contents(key, { signal }).catch(missingBlock)
+      if (contents) throw error
     }
+
     await this.invalidate()
     return await compare(undefined)
   }
@@ -406,12 +447,12 @@ export class LiveSet implements StoredSet {
   async #apply(
     key: string,
     { added, removed }: Difference,
-    isChecked: boolean,
-    save: () => Promise<void>,
+    { isChecked, save }: { isChecked: boolean; save: () => Promise<void> },
   ): Promise<void> {
     const declared = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
     const isShrunk = removed.missing.length > 0 || removed.live.some(({ cid }) => !declared.has(keyOfBlock(cid)))
     if (isShrunk && !isChecked) await this.setCovered(undefined)
+
     await save()
     if (isShrunk) this.#index.drop()
     this.#index.unlist(key, removed.live)
@@ -430,6 +471,7 @@ export class LiveSet implements StoredSet {
   async #buildIndex(signal: AbortSignal | undefined): Promise<void> {
     const { local, clock } = this.deps
     const breaks = new Breaks(clock)
+
     this.#index.begin()
     try {
       for (const key of [...this.records.keys()]) {
@@ -449,11 +491,13 @@ export class LiveSet implements StoredSet {
   async #refetchDamaged(key: string): Promise<void> {
     const { groups, local, store } = this.deps
     const { pin, isPending } = local.get(key)!
+
     using lease = store.lease('manifest')
     const contents = await groups
       .withManifest(pin, (reader, root) => readManifest(reader, root), { lease })
       .catch(logged(this.deps.log, 'fetch a damaged manifest again'))
     if (contents) return this.#index.add(key, contents)
+
     await this.setCovered(undefined)
     // Do not drop a pending group (see local-groups.ts), because it keeps blocks that may exist nowhere else. Only stop
     // appending to it.
@@ -469,18 +513,24 @@ export class LiveSet implements StoredSet {
     { isAppend, signal }: Abortable & { isAppend: boolean },
   ): Promise<void> {
     const { store, local } = this.deps
+
     using lease: Lease = store.lease('manifest')
     await using writer = store.writer(lease)
     for (const block of blocks) await writer.put(block, { signal })
+
     // Mark the group pending even after a rewrite, so that `LocalGroups` publishes its record if `#publish` fails.
-    await local.set(key, pin, { isMine: isAppend || local.get(key)?.isMine === true, isPending: true }, writer)
+    const isMine = isAppend || local.get(key)?.isMine === true
+    await local.set(key, pin, { isMine, isPending: true }, writer)
+
     const known = this.records.get(key)
-    this.records.set(key, known ? (mergePins(known, pin) as GroupPin) : pin)
+    const merged = known ? (mergePins(known, pin) as GroupPin) : pin
+    this.records.set(key, merged)
   }
 
   async #publish(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<void> {
     this.#publishing.add(key)
     const publishing = this.deps.groups.publish(key, pin, { signal })
-    this.note(key, await publishing.finally(() => this.#publishing.delete(key)))
+    const published = await publishing.finally(() => this.#publishing.delete(key))
+    this.note(key, published)
   }
 }

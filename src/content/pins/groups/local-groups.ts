@@ -63,9 +63,11 @@ export class LocalGroups extends WakeableWorker {
       const key = name.slice(prefix.length)
       const { pin, ...flags } = localRows.decode(value)
       const group = { ...flags, pin: decodePinOf(key, pin) as GroupPin }
+
       local.#remember(key, group)
       if (deps.named.kept(name)?.toString() !== group.pin.cid) await local.#write(key, group)
     }
+
     const rowless = deps.named.names(prefix).filter((name) => !deps.table.get(name))
     await deps.named.release(rowless, { kind: 'leftover' })
     return local
@@ -86,7 +88,9 @@ export class LocalGroups extends WakeableWorker {
 
   /** The copy that a named root keeps. Undefined unless its group is pending: otherwise only the manifest is kept. */
   copyUnder(name: string | CID): GuardedCopy | undefined {
-    const key = typeof name === 'string' && name.startsWith(prefix) ? name.slice(prefix.length) : ''
+    if (typeof name !== 'string' || !name.startsWith(prefix)) return undefined
+
+    const key = name.slice(prefix.length)
     const local = this.#all.get(key)
     return local?.isPending ? { kind: 'written', key, pin: local.pin, isHeld: false } : undefined
   }
@@ -97,7 +101,8 @@ export class LocalGroups extends WakeableWorker {
 
   /** Groups that may exist only here. A member that leaves waits for them. */
   unproven(): LocalGroup[] {
-    return [...this.#pending.keys()].flatMap((key) => (this.#unwanted.has(key) ? [] : this.#all.get(key)!))
+    const wanted = [...this.#pending.keys()].filter((key) => !this.#unwanted.has(key))
+    return wanted.map((key) => this.#all.get(key)!)
   }
 
   /**
@@ -115,9 +120,11 @@ export class LocalGroups extends WakeableWorker {
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
       const { custody } = this.#deps
       const isExtension = flags.isPending === true && pin.group.rewrites === 0
+
       // Flush first if custody or locks may read the new manifest.
       if (!isExtension || custody.tracks(key)) await writer?.flush()
       if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
+
       await this.#write(key, group, { kind: 'superseded', by: CID.parse(pin.cid), isExtension }, writer)
       if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
     })
@@ -147,44 +154,61 @@ export class LocalGroups extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const waits = { firstMs: groupTimes.releaseFirstMs, mostMs: groupTimes.releaseMostMs }
+
     const due = [...this.#pending].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
-    for (const [, next] of due) next.dueMs = clock.monotonicMs() + backOffMs(++next.attempts, waits)
-    await this.releaseProven(
-      due.map(([key]) => key),
-      { signal },
-    )
+    for (const [, next] of due) {
+      next.attempts++
+      next.dueMs = clock.monotonicMs() + backOffMs(next.attempts, waits)
+    }
+
+    const dueKeys = due.map(([key]) => key)
+    await this.releaseProven(dueKeys, { signal })
+
     const nextMs = this.#pending.values().reduce((first, { dueMs }) => Math.min(first, dueMs), Number.POSITIVE_INFINITY)
-    return whileActive(Math.min(groupTimes.alignMs, Math.max(0, nextMs - clock.monotonicMs())))
+    const untilNextMs = Math.max(0, nextMs - clock.monotonicMs())
+    return whileActive(Math.min(groupTimes.alignMs, untilNextMs))
   }
 
   #askSoon(key: string): void {
     const soonMs = this.#deps.clock.monotonicMs() + groupTimes.releaseFirstMs
-    this.#pending.set(key, { dueMs: Math.min(soonMs, this.#pending.get(key)?.dueMs ?? soonMs), attempts: 0 })
+    const dueMs = Math.min(soonMs, this.#pending.get(key)?.dueMs ?? soonMs)
+    this.#pending.set(key, { dueMs, attempts: 0 })
     this.wake()
   }
 
   /** Releases the pending groups among `keys` that holders have proven. Returns the states of those still pending. */
   async releaseProven(keys: readonly string[], options: Abortable): Promise<GroupState[]> {
     const { groups, onReleased } = this.#deps
-    const asked = new Map(keys.filter((key) => this.#pending.has(key)).map((key) => [key, this.#all.get(key)!]))
-    const states = await groups.states(new Map(Array.from(asked, ([key, { pin }]) => [key, pin])), options)
+    const pendingKeys = keys.filter((key) => this.#pending.has(key))
+    const asked = new Map(pendingKeys.map((key) => [key, this.#all.get(key)!]))
+    const pins = new Map(Array.from(asked, ([key, { pin }]) => [key, pin]))
+    const states = await groups.states(pins, options)
+
     const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
-    const proofs = new Map((await groups.justified(cases, options)).map(({ key, provers }) => [key, provers]))
+    const justified = await groups.justified(cases, options)
+    const proofs = new Map(justified.map(({ key, provers }) => [key, provers]))
+
     for (const { key, pin, report } of states) {
       const local = asked.get(key)!
       if (pin && !isWanted(pin)) this.#unwanted.add(key)
       else this.#unwanted.delete(key)
-      // No coordinator reports on this revision, so publish it again. The process may have ended, or the network
-      // failed, between writing the group and publishing it.
-      if (!report) await groups.publish(key, local.pin, options)
-      else if (pin?.pinRequests.length === 0) await this.#release(key, local, { kind: 'ended' })
-      else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options)))
+
+      if (!report) {
+        // No coordinator reports on this revision, so publish it again. The process may have ended, or the network
+        // failed, between writing the group and publishing it.
+        await groups.publish(key, local.pin, options)
+      } else if (pin?.pinRequests.length === 0) {
+        await this.#release(key, local, { kind: 'ended' })
+      } else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options))) {
         await this.#release(key, local, { kind: 'proven', root: CID.parse(pin.cid), provers: proofs.get(key)! })
+      }
     }
+
     if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
       this.#writtenBytes = 0
       onReleased()
     }
+
     return states.filter(({ key }) => this.#pending.has(key))
   }
 
@@ -195,6 +219,7 @@ export class LocalGroups extends WakeableWorker {
   async #hasNoOnlyCopy(pin: GroupPin, options: Abortable): Promise<boolean> {
     const { groups, readable } = this.#deps
     if (pin.group.missing === 0) return true
+
     const contents = await groups.withManifest(pin, (reader, root) => readManifest(reader, root, options), options)
     return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
   }
@@ -202,13 +227,16 @@ export class LocalGroups extends WakeableWorker {
   #release(key: string, checked: LocalGroup, reason: Reason): Promise<void> {
     return this.#turns.run(key, async () => {
       if (this.#all.get(key) !== checked) return
-      await (isOfPin(key) ? this.#drop(key, reason) : this.#write(key, { ...checked, isPending: false }, reason))
+
+      if (isOfPin(key)) await this.#drop(key, reason)
+      else await this.#write(key, { ...checked, isPending: false }, reason)
     })
   }
 
   async #drop(key: string, reason: Reason): Promise<void> {
     const { table, named } = this.#deps
     if (!this.#all.has(key)) return
+
     await named.release([prefix + key], reason, table.prepare([{ delete: prefix + key }]))
     for (const known of [this.#all, this.#pending, this.#unwanted]) known.delete(key)
   }
@@ -218,6 +246,7 @@ export class LocalGroups extends WakeableWorker {
     const { pin, isMine, isPending } = group
     const name = prefix + key
     const rows = table.prepare([{ put: name, value: localRows.encode({ pin: encodePin(pin), isMine, isPending }) }])
+
     await named.change({
       edits: [{ name, root: CID.parse(pin.cid), metadataOnly: !isPending }],
       reason,

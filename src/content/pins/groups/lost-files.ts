@@ -27,6 +27,9 @@ export interface Found {
  */
 const timeShare = 1 / 20
 
+/** A search that takes longer than this counts as slow. */
+const slowSearchMs = 50
+
 export class LostFileFinder {
   readonly #folder: ReplicatedFolder
   readonly #hooks: FolderHooks
@@ -43,27 +46,39 @@ export class LostFileFinder {
     const { clock, groups } = this.#set.deps
     const damaged = states.filter((state) => isDown(state) || state.pin?.group.missing)
     if (damaged.length === 0) return { lost: undefined, isOutdated: false }
+
     const here = groups.here()
     const { cid: root } = this.#folder.state
-    const signature = [root, ...here, ...damaged.map((state) => `${state.pin?.cid} ${isDown(state)}`)].join()
-    const last = this.#last
+    const damage = damaged.map((state) => `${state.pin?.cid} ${isDown(state)}`)
+    const signature = [root, ...here, ...damage].join()
     const atMs = clock.monotonicMs()
-    const isSame = last?.signature === signature
-    if (
-      last &&
-      atMs - last.atMs < Math.max(isSame ? groupTimes.adoptMs : 0, last.tookMs > 50 ? last.tookMs / timeShare : 0)
-    )
-      return { ...last.found, isOutdated: last.found.isOutdated || !isSame }
+    const cached = this.#cached(signature, atMs)
+    if (cached) return cached
+
     const losses = await lossesOf(this.#set.deps, states, options)
     const missing = this.#set.ungrouped()
-    const gone = new Set((await losses?.absent(missing))?.map(keyOfBlock))
-    const turnedUp = new Set(missing.map(keyOfBlock)).difference(gone)
+    const absent = await losses?.absent(missing)
+    const turnedUp = new Set(missing.map(keyOfBlock)).difference(new Set(absent?.map(keyOfBlock)))
     const found = {
       lost: losses && (await this.#hooks.lostFiles(losses, options)),
       isOutdated: turnedUp.size > 0 && (await this.#mayNeed(root, turnedUp, options)),
     }
-    this.#last = { signature, found, atMs, tookMs: Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs) }
+
+    const tookMs = Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs)
+    this.#last = { signature, found, atMs, tookMs }
     return found
+  }
+
+  #cached(signature: string, nowMs: number): Found | undefined {
+    const last = this.#last
+    if (!last) return undefined
+
+    const isSame = last.signature === signature
+    const whileSameMs = isSame ? groupTimes.adoptMs : 0
+    const afterSlowMs = last.tookMs > slowSearchMs ? last.tookMs / timeShare : 0
+    if (nowMs - last.atMs >= Math.max(whileSameMs, afterSlowMs)) return undefined
+
+    return { ...last.found, isOutdated: last.found.isOutdated || !isSame }
   }
 
   /**
@@ -75,6 +90,7 @@ export class LostFileFinder {
     const visit = (cid: CID, kind: string): undefined => {
       mayNeed ||= kind === 'unreadable' || keys.has(keyOfBlock(cid))
     }
+
     if (root) await walkBlocks(this.#set.deps, root, visit, options)
     return mayNeed
   }

@@ -35,26 +35,33 @@ export async function declareMissing(
   const { groups, local } = set.deps
   const pin = set.records.get(key)
   if (!pin) return
+
   const contents = await set.contents(key, { signal }).catch(logged(set.deps.log, 'read a manifest', signal))
   signal?.throwIfAborted()
   const isKnown = contents !== undefined && local.get(key)?.pin.cid === pin.cid
-  if (!isKnown && (suspects || !(await isManifestLost(set, pin, { signal })))) return
+  if (!isKnown) {
+    if (suspects) return
+    if (!(await isManifestLost(set, pin, { signal }))) return
+  }
+
   // Without the newest manifest, start from the largest revision that is here or on a holder. Holders release whatever
   // the new manifest omits, and may have a revision that this machine has never seen.
   const others = isKnown ? undefined : await groups.heldContents(key, pin, { signal })
-  const [held] = (others?.held ?? [])
-    .filter(({ live }) => live.length > (contents?.live.length ?? 0))
-    .sort((a, b) => b.live.length - a.live.length)
+  const larger = (others?.held ?? []).filter(({ live }) => live.length > (contents?.live.length ?? 0))
+  const [held] = larger.sort((a, b) => b.live.length - a.live.length)
   const base = held ?? contents
-  if (!base && !others?.isComplete && pin.group.revision + pin.group.rewrites > 1) return
+  const hasEarlierRevisions = pin.group.revision + pin.group.rewrites > 1
+  if (!base && !others?.isComplete && hasEarlierRevisions) return
+
   const { live, retired, missing, basis } = base ?? { ...noContents, basis: new Uint8Array() }
-  const { absent, isComplete } = await groups.probe(
-    (suspects ?? live).map(({ cid }) => cid),
-    { first: pin.holders, signal },
+  const sought = (suspects ?? live).map(({ cid }) => cid)
+  const { absent, isComplete } = await groups.probe(sought, { first: pin.holders, signal })
+  const absentKeys = new Set(absent.map(keyOfBlock))
+  const { gone = [], kept = [] } = Object.groupBy(live, ({ cid }) =>
+    absentKeys.has(keyOfBlock(cid)) ? 'gone' : 'kept',
   )
-  const keys = new Set(absent.map(keyOfBlock))
-  const { gone = [], kept = [] } = Object.groupBy(live, ({ cid }) => (keys.has(keyOfBlock(cid)) ? 'gone' : 'kept'))
   if (!isComplete || (isKnown && gone.length === 0)) return
+
   const of = held?.subject ? { ...pin, group: { ...pin.group, subject: `${held.subject}` } } : pin
   await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of, signal })
 }
@@ -65,12 +72,13 @@ export async function declareMissing(
  */
 async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): Promise<boolean> {
   const { groups } = set.deps
-  const writers = [...pin.pinRequests.map(({ by }) => by), ...(pin.label ? [pin.label.by] : [])]
-  return (
-    set.covered !== undefined &&
-    !writers.some((peer) => groups.isAway(peer)) &&
-    (await groups.isManifestLost(pin, options))
-  )
+  if (set.covered === undefined) return false
+
+  const writers = pin.pinRequests.map(({ by }) => by)
+  if (pin.label) writers.push(pin.label.by)
+  if (writers.some((peer) => groups.isAway(peer))) return false
+
+  return await groups.isManifestLost(pin, options)
 }
 
 /** Reads a group's newest manifest locally. Returns undefined on failure, so that other groups can proceed. */
@@ -99,25 +107,30 @@ export async function retireUnused(
   { includes, mayDeduplicate, signal }: Compaction,
 ): Promise<number | undefined> {
   const { random } = set.deps
+
   const needed = new BlockIndex(random)
-  let isBlind = false
+  let hasUnreadable = false
   const visit = (cid: CID, kind: string): undefined => {
     needed.set(cid)
-    isBlind ||= kind === 'unreadable' && set.groupOf(cid) !== undefined
+    hasUnreadable ||= kind === 'unreadable' && set.groupOf(cid) !== undefined
   }
   await walkBlocks(set.deps, root, visit, { signal })
-  if (isBlind || !set.groupOf(root)) return undefined
+  if (hasUnreadable || !set.groupOf(root)) return undefined
+
   const plans: (() => Promise<void>)[] = []
   // Plan all rewrites before running any, because planning needs the index and a rewrite invalidates it.
   for (const [key, pin] of [...set.records]) {
     const contents = await currentContents(set, key, { signal })
     if (!contents || !includes(openBasis(set.deps, contents.basis), pin)) continue
+
     const listed = plainEntries(set.deps, contents.live)
     const lacked = plainEntries(set.deps, contents.missing)
     if (!listed || !lacked) continue
+
     const isUsed = listed.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
     const isMissed = lacked.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
     if (!isUsed.includes(false) && !isMissed.includes(false)) continue
+
     plans.push(async () => {
       // Read again, so that only one manifest is in memory at a time.
       const { live, retired, missing, basis } = (await set.contents(key, { signal }))!
@@ -126,6 +139,7 @@ export async function retireUnused(
       await set.rewrite(key, { ...kept, retired: [...retired, ...unused], basis }, { of: pin, isChecked: true, signal })
     })
   }
+
   for (const plan of plans) await plan()
   return needed.size
 }
@@ -158,20 +172,28 @@ export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { sig
  */
 export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options: Abortable): Promise<void> {
   const { local, groups, store } = set.deps
+
   const others = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
   const states = await groups.states(new Map(others), options)
   const current = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
+
   const weak = new Set(states.map(({ key }) => key))
   const cases = current.map((state) => ({ ...byHolders(state), key: state.key }))
   for (const { key } of await groups.justified(cases, options)) weak.delete(key)
+
   const reliedOn = new Set<string>()
   const visit = (cid: CID): undefined => {
     const key = set.groupOf(cid)
     if (key !== undefined && weak.has(key) && store.has(cid)) reliedOn.add(key)
   }
-  if (weak.size > 0) for (const root of written) await walkBlocks(set.deps, root, visit, options)
+  if (weak.size > 0) {
+    for (const root of written) await walkBlocks(set.deps, root, visit, options)
+  }
+
   // Also mark a group that lists as missing a block that is stored here, because no holder's proof covers that block.
-  for (const [key, entries] of set.missing)
+  for (const [key, entries] of set.missing) {
     if (entries.some(({ cid }) => !set.groupOf(cid) && store.has(cid))) reliedOn.add(key)
+  }
+
   for (const key of reliedOn) await local.markPending(key)
 }

@@ -69,9 +69,15 @@ function linked<T>(node: Block, items: readonly T[], cidOf: (item: T) => CID): r
   if (items.some((item) => isSealed(cidOf(item)) !== isSealed(node.cid))) throw refuse('a link of the wrong kind')
   return items
 }
-const shelfIn = (node: Block): readonly CID[] => linked(node, shelves.decode(node.bytes), (link) => link)
-const pageIn = (node: Block): readonly Entry[] =>
-  linked<Entry>(node, (isSealed(node.cid) ? sealedPages : plainPages).decode(node.bytes), ({ cid }) => cid)
+
+function shelfIn(node: Block): readonly CID[] {
+  return linked(node, shelves.decode(node.bytes), (link) => link)
+}
+
+function pageIn(node: Block): readonly Entry[] {
+  const pages = isSealed(node.cid) ? sealedPages : plainPages
+  return linked<Entry>(node, pages.decode(node.bytes), ({ cid }) => cid)
+}
 
 function rootIn(node: Block): Root {
   const root = roots.decode(node.bytes)
@@ -101,10 +107,9 @@ export interface Built {
 }
 
 export function entryOf(block: CID, sizeBytes: number): Entry {
-  return {
-    cid: block.code === codecs.raw && block.version === 1 ? block : CID.createV1(codecs.raw, block.multihash),
-    sizeBytes,
-  }
+  const isRaw = block.code === codecs.raw && block.version === 1
+  const cid = isRaw ? block : CID.createV1(codecs.raw, block.multihash)
+  return { cid, sizeBytes }
 }
 
 export function bytesOf(entries: readonly Entry[]): number {
@@ -132,23 +137,30 @@ export async function appendToManifest(
 ): Promise<Built> {
   const root = { ...(await readRoot(reader, before, options)), basis }
   const nodes: Nodes = { blocks: [], isSealed }
+
   for (const name of sections) {
     const entries = added[name] ?? []
     if (entries.length === 0) continue
+
     const lastShelf = root[name].at(-1)
     const shelf = lastShelf ? shelfIn(await reader.get(lastShelf, options)) : []
     const lastPage = shelf.at(-1)
     const page = lastPage ? pageIn(await reader.get(lastPage, options)) : []
-    root[name] = [...root[name].slice(0, -1), ...buildShelves(shelf.slice(0, -1), [...page, ...entries], nodes)]
+
+    const rebuilt = buildShelves(shelf.slice(0, -1), [...page, ...entries], nodes)
+    root[name] = [...root[name].slice(0, -1), ...rebuilt]
   }
+
   return { root: store(roots.encode(root), nodes), blocks: nodes.blocks }
 }
 
 function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], nodes: Nodes): CID[] {
   const encode = (page: Entry[]): Uint8Array =>
     nodes.isSealed ? sealedPages.encode(page as Required<Entry>[]) : plainPages.encode(page)
-  const all = [...firstPages, ...Array.from(chunksOf(entries, fanOut), (page) => store(encode(page), nodes))]
-  return Array.from(chunksOf(all, fanOut), (shelf) => store(shelves.encode(shelf), nodes))
+
+  const newPages = Array.from(chunksOf(entries, fanOut), (page) => store(encode(page), nodes))
+  const pages = [...firstPages, ...newPages]
+  return Array.from(chunksOf(pages, fanOut), (shelf) => store(shelves.encode(shelf), nodes))
 }
 
 function store(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {
@@ -175,17 +187,21 @@ export async function compareManifests(
   after: CID,
   options: Abortable = {},
 ): Promise<Difference> {
-  const old = await readRoot(reader, before, options)
-  const now = await readRoot(reader, after, options)
-  const difference = { added: { ...noContents }, removed: { ...noContents }, basis: now.basis }
+  const oldRoot = await readRoot(reader, before, options)
+  const newRoot = await readRoot(reader, after, options)
+  const difference = { added: { ...noContents }, removed: { ...noContents }, basis: newRoot.basis }
+
   const expand = async <T>(links: readonly CID[], decode: (node: Block) => readonly T[]): Promise<T[]> => {
     const items: T[] = []
-    for (const some of chunksOf(links, groupLimits.pagesAtOnce))
-      for (const block of await Promise.all(some.map((link) => reader.get(link, options)))) items.push(...decode(block))
+    for (const batch of chunksOf(links, groupLimits.pagesAtOnce)) {
+      const nodes = await Promise.all(batch.map((link) => reader.get(link, options)))
+      for (const node of nodes) items.push(...decode(node))
+    }
     return items
   }
+
   for (const name of sections) {
-    const [oldShelves, newShelves] = withoutShared(old[name], now[name], (link) => link)
+    const [oldShelves, newShelves] = withoutShared(oldRoot[name], newRoot[name], (link) => link)
     const [oldPages, newPages] = withoutShared(
       await expand(oldShelves, shelfIn),
       await expand(newShelves, shelfIn),
@@ -204,6 +220,7 @@ export async function compareManifests(
 
 function withoutShared<T>(a: readonly T[], b: readonly T[], cidOf: (item: T) => CID): [readonly T[], readonly T[]] {
   if (a.length === 0 || b.length === 0) return [a, b]
+
   const without = (items: readonly T[], others: readonly T[]): T[] => {
     const keys = new Set(others.map((item) => keyOfBlock(cidOf(item))))
     return items.filter((item) => !keys.has(keyOfBlock(cidOf(item))))
@@ -231,8 +248,11 @@ export async function sampleManifest(
   root: CID,
   random: Random | undefined,
 ): Promise<Block> {
-  const pick = <T>(items: readonly T[]): T | undefined =>
-    items.at(random ? Math.floor(random.unit() * items.length) : -1)
+  const pick = <T>(items: readonly T[]): T | undefined => {
+    const at = random ? Math.floor(random.unit() * items.length) : -1
+    return items.at(at)
+  }
+
   const top = await read(root)
   const shelf = pick(rootIn(top).live)
   const page = shelf && pick(shelfIn(await read(shelf)))

@@ -9,7 +9,7 @@ import { type StepResult, WakeableWorker, whileActive } from '../../../base/work
 import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted } from '../../../core/units.ts'
-import { hasAllBlocks, walkBlocks } from '../../../core/walk.ts'
+import { hasAllBlocks, type Kind, walkBlocks } from '../../../core/walk.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
 import { removalOfAll } from '../coordinator/holder-changes.ts'
@@ -75,10 +75,9 @@ export class PinSets extends WakeableWorker {
   /** Schedules a check of all pins, after a change of members or a failure. */
   sweepSoon(): void {
     this.#isSweepWanted = true
-    this.#sweptAtMs = Math.min(
-      this.#sweptAtMs,
-      this.#deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs,
-    )
+
+    const soonSweptAtMs = this.#deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs
+    this.#sweptAtMs = Math.min(this.#sweptAtMs, soonSweptAtMs)
   }
 
   /**
@@ -94,9 +93,11 @@ export class PinSets extends WakeableWorker {
     options: Abortable,
   ): Promise<boolean> {
     const { groups, upgrades } = this.#deps
-    return (
-      (sizeBytes > groups.bytesMax || blocks > groupLimits.blocksMax) && (await upgrades.check(options)).length === 0
-    )
+    const isLarge = sizeBytes > groups.bytesMax || blocks > groupLimits.blocksMax
+    if (!isLarge) return false
+
+    const outdated = await upgrades.check(options)
+    return outdated.length === 0
   }
 
   builder(options: SetOptions): SetBuilder {
@@ -114,21 +115,21 @@ export class PinSets extends WakeableWorker {
       series: pinKey(root).slice(pinPrefix.length),
       setBytes: () => sizeBytes,
     })
+
+    const add = (cid: CID, kind: Kind | 'unreadable'): Promise<void> | undefined => {
+      if (builder.has(cid)) return undefined
+
+      const blockBytes = store.sizeOf(cid)
+      if (kind === 'unreadable' || blockBytes === undefined)
+        throw new PinsError('NOT_KEPT', `block ${cid} of ${root} is not on this machine`)
+
+      if (!builder.fits(kind, blockBytes)) return builder.seal(kind).then(() => builder.add(cid, kind, blockBytes))
+      builder.add(cid, kind, blockBytes)
+      return undefined
+    }
+
     try {
-      await walkBlocks(
-        this.#deps,
-        root,
-        (cid, kind) => {
-          if (builder.has(cid)) return undefined
-          const blockBytes = store.sizeOf(cid)
-          if (kind === 'unreadable' || blockBytes === undefined)
-            throw new PinsError('NOT_KEPT', `block ${cid} of ${root} is not on this machine`)
-          if (!builder.fits(kind, blockBytes)) return builder.seal(kind).then(() => builder.add(cid, kind, blockBytes))
-          builder.add(cid, kind, blockBytes)
-          return undefined
-        },
-        options,
-      )
+      await walkBlocks(this.#deps, root, add, options)
       await builder.seal('data')
       await builder.seal('index')
       return builder
@@ -156,16 +157,20 @@ export class PinSets extends WakeableWorker {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(set)
     await groups.updateAll(keys, (group) => withRequestsOf(group, { ...pin, set }, time.nowMs()), options)
-    if (pin.pinRequests.length === 0) for (const key of keys) await local.drop(key, { kind: 'ended' })
+
+    if (pin.pinRequests.length > 0) return
+    for (const key of keys) await local.drop(key, { kind: 'ended' })
   }
 
   /** Audits every group's holders and returns them. Undefined if a group lacks copies or an audit fails. */
   async provers(set: GroupSet, options: Abortable): Promise<PeerId[] | undefined> {
     const states = await this.states(set, options)
     if (!states.every((state) => state.report?.enough && holdersOf(state).length > 0)) return undefined
+
     for (const state of states) {
-      const hasOthers = holdersOf(state).some((peer) => peer !== this.#deps.self)
-      if (hasOthers && !(await holdersProve(this.#deps, state.pin!, holdersOf(state), options))) return undefined
+      const holders = holdersOf(state)
+      const hasOthers = holders.some((peer) => peer !== this.#deps.self)
+      if (hasOthers && !(await holdersProve(this.#deps, state.pin!, holders, options))) return undefined
     }
     return proversOf(states)
   }
@@ -173,36 +178,40 @@ export class PinSets extends WakeableWorker {
   /** Rebuilds a pin's record from its locally held groups, for when the record itself cannot be read. */
   fromGroups(cid: CID): Pin | undefined {
     const key = pinKey(cid)
-    for (const { pin } of this.#deps.holdings.groups())
-      if (isGroup(pin) && pin.group.set && pin.group.subject && pinKey(CID.parse(pin.group.subject)) === key)
-        return parentOf(pin)
+    for (const { pin } of this.#deps.holdings.groups()) {
+      if (!isGroup(pin)) continue
+
+      const { set, subject } = pin.group
+      if (set && subject && pinKey(CID.parse(subject)) === key) return parentOf(pin)
+    }
+
     return undefined
   }
 
   /** The members that hold groups of a set, starting with the holders of its index groups. */
   async holders(set: GroupSet, options: Abortable): Promise<PeerId[]> {
-    const pins = [...acceptPartial(await this.#deps.groups.list(set.id, options)).values()]
+    const listed = acceptPartial(await this.#deps.groups.list(set.id, options))
+    const pins = [...listed.values()]
     const { index = [], data = [] } = Object.groupBy(pins, ({ group }) => group.kind)
     return [...new Set([...index, ...data].flatMap(({ holders }) => holders))]
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, coordinator, log } = this.#deps
+    const { clock, log } = this.#deps
+
     const attempt = (what: string, work: Promise<unknown>): Promise<unknown> =>
       work.catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`${what}: ${sentenceOf(error)}`)
         this.sweepSoon()
       })
+
     const isSweep = clock.monotonicMs() - this.#sweptAtMs >= groupTimes.alignMs
     if (isSweep) {
       this.#isSweepWanted = false
       this.#sweptAtMs = clock.monotonicMs()
-      const sets = new Map<string, GroupPin>()
-      for (const { key, pin } of coordinator.coordinated()) {
-        if (pin.set) this.#due.add(key)
-        else if (isGroup(pin) && pin.group.set && pin.pinRequests.length > 0) sets.set(setOfKey(key), pin)
-      }
+
+      const sets = this.#scanCoordinated()
       for (const [id, pin] of sets)
         await attempt(`could not compare the set ${id} with its pin's record`, this.#checkParent(pin, signal))
       for (const key of this.#deps.holdings.ownKeys())
@@ -210,35 +219,62 @@ export class PinSets extends WakeableWorker {
       for (const key of this.#convertible())
         await attempt(`${key} was not divided into groups`, this.#convert(key, signal))
     }
+
     if (clock.monotonicMs() - this.#retriedAtMs >= groupTimes.maintainMs) {
       this.#retriedAtMs = clock.monotonicMs()
       for (const key of this.untracked) this.#due.add(key)
     }
+
     for (const key of [...this.#due])
       await attempt(`the groups of ${key} were not updated`, this.#reconcileGroups(key, signal))
+
     await this.#provide(isSweep)
-    return whileActive(groupTimes.provideMs, {
-      unless: this.#isSweepWanted || this.#due.size + this.untracked.size > 0,
-    })
+
+    const isUnfinished = this.#isSweepWanted || this.#due.size + this.untracked.size > 0
+    return whileActive(groupTimes.provideMs, { unless: isUnfinished })
+  }
+
+  /** Makes the coordinated pins with groups due. Returns, by set, a coordinated group that has pin requests. */
+  #scanCoordinated(): Map<string, GroupPin> {
+    const sets = new Map<string, GroupPin>()
+    for (const { key, pin } of this.#deps.coordinator.coordinated()) {
+      if (pin.set) this.#due.add(key)
+      else if (isGroup(pin) && pin.group.set && pin.pinRequests.length > 0) sets.set(setOfKey(key), pin)
+    }
+    return sets
   }
 
   async #reconcileGroups(key: string, signal: AbortSignal): Promise<void> {
     const { coordinator, groups } = this.#deps
     this.#due.delete(key)
+
     const tracked = coordinator.get(key)
-    if (!tracked?.pin.set || !coordinator.coordinates(tracked)) return void this.untracked.delete(key)
+    if (!tracked?.pin.set || !coordinator.coordinates(tracked)) {
+      this.untracked.delete(key)
+      return
+    }
+
     const { pin } = tracked
     const states = await this.states(pin.set!, { signal })
     if (isWanted(pin) && states.some(isUntracked)) this.untracked.add(key)
     else this.untracked.delete(key)
+
     const isAligned = ({ pin: group }: GroupState): boolean =>
       group?.group.set !== undefined && hasRequestsOf(group, pin)
     if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
+
+    // Release the ungrouped copies once the groups are proven.
     if (pin.holders.length === 0 || !isWanted(pin)) return
+
     const isEnough = states.every(({ report }) => report?.enough)
-    if (!isEnough || !(await groups.areJustified(states.map(byHolders), { signal }))) return void this.#due.add(key)
+    const isProven = isEnough && (await groups.areJustified(states.map(byHolders), { signal }))
+    if (!isProven) {
+      this.#due.add(key)
+      return
+    }
+
     await this.#deps.copyLog.around(removalOfAll(tracked, 'grouped', proversOf(states)), () =>
-      groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal }),
+      groups.update(key, (stored) => stored && { ...stored, holders: [], proven: [] }, { signal }),
     )
   }
 
@@ -250,12 +286,16 @@ export class PinSets extends WakeableWorker {
     const { records, groups, time, presence } = this.#deps
     const set = group.group.set!
     const end = (): Promise<void> =>
-      groups.updateAll(keysOfSet(set), (one) => withoutRequests(one, () => true, time.nowMs()), { signal })
+      groups.updateAll(keysOfSet(set), (stored) => withoutRequests(stored, () => true, time.nowMs()), { signal })
+
     const key = pinKey(CID.parse(group.group.subject!))
     const record = await records.get(key, { ownersOnly: true, signal })
     if (record instanceof Inconclusive) return
+
     const pin = pinOf(record)
-    if (record.stale || (!pin && record.acks < record.wanted)) return
+    const mayBeOutOfReach = !pin && record.acks < record.wanted
+    if (record.stale || mayBeOutOfReach) return
+
     if (!pin && record.siblings.length > 0) {
       // If the pin's record was deleted, a holder has restored this group after the pin ended, so end the set. First
       // wait until the requesting machines have delivered their writes, which may include a new add of the pin.
@@ -263,36 +303,49 @@ export class PinSets extends WakeableWorker {
       if (isDeleted && group.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await end()
       return
     }
-    if (!pin) return void (await groups.update(key, (now) => now ?? parentOf(group), { signal }))
+
+    if (!pin) {
+      await groups.update(key, (stored) => stored ?? parentOf(group), { signal })
+      return
+    }
     if (pin.set?.id === set.id) return
+
+    // The record names another set, or none. This set stays until the other one is proven.
     const newer = pin.set ? await this.states(pin.set, { signal }) : []
-    if (!(await groups.areJustified(newer.map(byHolders), { signal }))) return await this.align(pin, set, { signal })
-    await end()
+    const isReplaced = await groups.areJustified(newer.map(byHolders), { signal })
+    if (isReplaced) await end()
+    else await this.align(pin, set, { signal })
   }
 
   /** Large ungrouped pins that this peer may convert: it is their first online holder, or added them. */
   #convertible(): string[] {
     const { holdings, groups, presence, self } = this.#deps
-    const isLarge = (pin: Pin | undefined): boolean =>
-      pin !== undefined && !pin.group && !pin.set && !pin.series && isWanted(pin) && pin.sizeBytes > groups.bytesMax
+    const isLarge = (pin: Pin | undefined): boolean => {
+      if (!pin) return false
+      if (pin.group || pin.set || pin.series) return false
+      return isWanted(pin) && pin.sizeBytes > groups.bytesMax
+    }
     const isFirst = ({ holders }: Pin): boolean => (holders.find((peer) => presence.seesPeer(peer)) ?? self) === self
+
     const held = [...holdings.all()].filter(({ pin, isHeld }) => isHeld && isLarge(pin) && isFirst(pin))
-    return [
-      ...new Set([...held.map(({ key }) => key), ...holdings.ownKeys().filter((key) => isLarge(holdings.ownPin(key)))]),
-    ]
+    const ownKeys = holdings.ownKeys().filter((key) => isLarge(holdings.ownPin(key)))
+    return [...new Set([...held.map(({ key }) => key), ...ownKeys])]
   }
 
   async #convert(key: string, signal: AbortSignal): Promise<void> {
     const { records, groups, holdings } = this.#deps
     const pin = pinOf(acceptPartial(await records.get(key, { signal })))
     if (pin?.set) await holdings.notePlacement(key, pin)
-    if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
+    if (!pin || pin.set || !isWanted(pin)) return
+    if (!(await this.isGrouped(pin, { signal }))) return
+
     // Wait until the record lists its proven holders, because only their copies count during the conversion.
     if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
     // Wait for an offline holder. It could not prove the groups, so another member would fetch them in its place.
     if (pin.holders.some((peer) => groups.isAwaited(peer))) return
     // Leave the conversion to an online holder if this machine only added the pin.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
+
     await this.#replace(key, pin, pin.holders, signal)
   }
 
@@ -304,24 +357,30 @@ export class PinSets extends WakeableWorker {
     const { records, holdings, groups, membership } = this.#deps
     const own = holdings.ownPin(key)
     if (!own?.set) return
+
     const states = await this.states(own.set, { signal })
     if (states.every((state) => !isStuck(state) && state.pin?.pinRequests.length)) return
+
     const pin = pinOf(acceptPartial(await records.get(key, { signal })))
     if (pin) await holdings.notePlacement(key, pin)
+
     // A group without a record or pin request counts as lost only if all members are online. Otherwise its record may
     // just be out of reach.
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
     let isBroken = !isAnyAway && states.some((state) => !state.pin?.pinRequests.length)
     // A stuck group needs a new set only if its manifest is lost. For other blocks, holders ask this machine anyway.
     for (const state of states.filter(isStuck)) isBroken ||= await groups.isManifestLost(state.pin!, { signal })
+
     if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
       await this.#replace(key, pin, states.flatMap(holdersOf), signal)
   }
 
   async #replace(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
     const { groups, holdings, self } = this.#deps
+
     // Check for all blocks first. Building publishes groups as it goes, so a failed attempt would leave records behind.
     if (!(await hasAllBlocks(this.#deps, CID.parse(pin.cid), { signal }))) return
+
     const how = {
       sizeBytes: pin.sizeBytes,
       holders,
@@ -330,11 +389,14 @@ export class PinSets extends WakeableWorker {
       offloaders: offloadersOf(pin),
       signal,
     }
-    const set = { ...(await this.build(CID.parse(pin.cid), how)).set, stamp: (pin.set?.stamp ?? -1) + 1 }
-    const now = await groups.update(key, (now) => now && mergePins(now, { ...now, set }), { signal })
-    if (!now) return
-    await holdings.notePlacement(key, now)
-    await this.align(now, set, { signal })
+    const builder = await this.build(CID.parse(pin.cid), how)
+    const set = { ...builder.set, stamp: (pin.set?.stamp ?? -1) + 1 }
+
+    const updated = await groups.update(key, (stored) => stored && mergePins(stored, { ...stored, set }), { signal })
+    if (!updated) return
+
+    await holdings.notePlacement(key, updated)
+    await this.align(updated, set, { signal })
   }
 
   /**
@@ -344,12 +406,16 @@ export class PinSets extends WakeableWorker {
   async #provide(isAgain: boolean): Promise<void> {
     const { holdings, provide } = this.#deps
     const before = this.#provided
+
     this.#provided = new Set()
-    for (const { pin, wasHeld } of holdings.groups())
+    for (const { pin, wasHeld } of holdings.groups()) {
       if (wasHeld && pin.group?.set) this.#provided.add(pin.group.subject!)
+    }
+
     for (const root of before.difference(this.#provided)) await provide?.(CID.parse(root), false)
-    for (const root of isAgain ? this.#provided : this.#provided.difference(before))
-      await provide?.(CID.parse(root), true)
+
+    const toAnnounce = isAgain ? this.#provided : this.#provided.difference(before)
+    for (const root of toAnnounce) await provide?.(CID.parse(root), true)
   }
 }
 
@@ -361,7 +427,8 @@ export function withRequestsOf(group: GroupPin, { cid, pinRequests, ended, label
 
 function hasRequestsOf(group: Pin, pin: Pin): boolean {
   const idsOf = ({ pinRequests }: Pin): string => pinRequests.map(({ id }) => id).join()
-  return idsOf(mergePins(group, { ...group, pinRequests: pin.pinRequests, ended: pin.ended })) === idsOf(group)
+  const merged = mergePins(group, { ...group, pinRequests: pin.pinRequests, ended: pin.ended })
+  return idsOf(merged) === idsOf(group)
 }
 
 function parentOf({ pinRequests, ended, label, group }: GroupPin): Pin {

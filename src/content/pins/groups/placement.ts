@@ -29,25 +29,35 @@ export interface PlacedGroup {
 
 export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGroup): GroupWalk {
   const { series, setBytes, first, crowded, preferred: named } = group.placement
+
   const allowed = view.members.filter(({ peer }) => !except.has(peer))
   const preferred = allowed.filter(({ peer }) => named.includes(peer))
   const others = allowed.filter(({ peer, capacity }) => capacity > 0 && !named.includes(peer))
   const roomy = others.filter(({ peer, capacity }) => capacity >= setBytes && !crowded.includes(peer))
   const needed = Math.min(others.length, Math.max(0, copies - preferred.length))
+
   const walkWith = (rest: RingMember[]) => ({
     preferred: preferred.map(({ peer }) => peer),
     walk: [...preferred, ...rest],
   })
+
   if (roomy.length < needed) {
-    const wide = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
-    return { ...walkWith(spreadOrder(others, series + key.slice(key.lastIndexOf('/')), needed)), copies: wide }
+    const spreadCopies = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
+    const seed = series + key.slice(key.lastIndexOf('/'))
+    return { ...walkWith(spreadOrder(others, seed, needed)), copies: spreadCopies }
   }
+
   // With exactly two voters, each must be able to serve a bucket alone, so both come before the sleepers.
   const voters = votersOf(view.members)
   const pair = voters.length === 2 && view.members.length > 2 ? voters : []
-  const rank = (member: RingMember): number =>
-    roomy.includes(member) ? (pair.includes(member) ? -1 : Number(!first.includes(member.peer))) : 2
-  return { ...walkWith(spreadOrder(others, series, needed).sort((a, b) => rank(a) - rank(b))), copies }
+  const rank = (member: RingMember): number => {
+    if (!roomy.includes(member)) return 2
+    if (pair.includes(member)) return -1
+    return first.includes(member.peer) ? 0 : 1
+  }
+
+  const order = spreadOrder(others, series, needed).sort((a, b) => rank(a) - rank(b))
+  return { ...walkWith(order), copies }
 }
 
 /**
@@ -62,6 +72,7 @@ export function initialPlaces(
   const roomOf = ({ peer, freeBytes }: (typeof members)[number]): number =>
     holding.has(peer) ? Number.MAX_VALUE : (freeBytes ?? -1)
   const fitting = members.filter((member) => roomOf(member) >= setBytes).sort((a, b) => roomOf(b) - roomOf(a))
+
   const crowded = members.filter((member) => member.freeBytes !== undefined && !fitting.includes(member))
   return { first: sortedPeers(chooseHolders(fitting, copies)), crowded: sortedPeers(crowded.map(({ peer }) => peer)) }
 }
@@ -71,10 +82,15 @@ export function initialPlaces(
  * false above `balancedMembersMax` members.
  */
 export function isUneven({ members }: View): boolean {
-  const capacities = members.flatMap(({ capacity }) => (capacity > 0 ? [capacity] : []))
-  return (
-    capacities.length <= groupLimits.balancedMembersMax && Math.max(...capacities) >= 1.25 * Math.min(...capacities)
-  )
+  const capacities = capacitiesOf(members)
+  if (capacities.length > groupLimits.balancedMembersMax) return false
+
+  return Math.max(...capacities) >= 1.25 * Math.min(...capacities)
+}
+
+/** The capacities of the members that offer any. */
+function capacitiesOf(members: readonly RingMember[]): number[] {
+  return members.map(({ capacity }) => capacity).filter((capacity) => capacity > 0)
 }
 
 /** Orders members round-robin by zone. Zones, and members within a zone, are drawn in proportion to capacity. */
@@ -84,30 +100,43 @@ export function spreadOrder(members: readonly RingMember[], key: string, copies:
     inside,
     capacity: inside.reduce((sum, { capacity }) => sum + capacity, 0),
   }))
+
   // Every zone gets the same number of copies, and the remainder goes to those that are drawn first.
   const each = Math.floor(copies / zones.length)
   const rest = copies % zones.length
-  const turns = draw(zones, rest, ({ name }) => `${key} zone ${name}`).map(({ inside }, at) =>
-    draw(inside, each + Number(at < rest), ({ peer }) => `${key} ${peer}`),
-  )
+  const drawnZones = draw(zones, rest, ({ name }) => `${key} zone ${name}`)
+  const turns = drawnZones.map(({ inside }, at) => {
+    const zoneCopies = at < rest ? each + 1 : each
+    return draw(inside, zoneCopies, ({ peer }) => `${key} ${peer}`)
+  })
+
   const order: RingMember[] = []
-  for (let round = 0; order.length < members.length; round++)
-    for (const zone of turns) if (round < zone.length) order.push(zone[round]!)
+  for (let round = 0; order.length < members.length; round++) {
+    for (const zone of turns) {
+      if (round < zone.length) order.push(zone[round]!)
+    }
+  }
   return order
 }
 
 /** An order whose first `count` items include each item with a probability close to its share. */
 function draw<T extends { capacity: number }>(items: readonly T[], count: number, seedOf: (item: T) => string): T[] {
-  const shares = sharesOf(
-    items.map(({ capacity }) => capacity),
-    Math.max(1, count),
-  )
+  const capacities = items.map(({ capacity }) => capacity)
+  const shares = sharesOf(capacities, Math.max(1, count))
+
   const odds = (probability: number): number => probability / (1 - probability + Number.EPSILON)
   const ranked = items.map((item, at) => {
-    const uniform = (Number.parseInt(sha256Text(seedOf(item), 'hex').slice(0, 12), 16) + 0.5) / 2 ** 48
+    const uniform = uniformOf(seedOf(item))
     return { item, rank: odds(uniform) / odds(shares[at]!) }
   })
+
   return ranked.sort((a, b) => a.rank - b.rank).map(({ item }) => item)
+}
+
+/** A number strictly between 0 and 1, from the first 48 bits of the seed's hash. */
+function uniformOf(seed: string): number {
+  const bits = Number.parseInt(sha256Text(seed, 'hex').slice(0, 12), 16)
+  return (bits + 0.5) / 2 ** 48
 }
 
 /** Shares that add up to `count` and are proportional to capacity, except that none exceeds 1. */
@@ -119,13 +148,15 @@ function sharesOf(capacities: readonly number[], count: number): number[] {
     left -= capacity
     open--
   }
+
   return capacities.map((capacity) => Math.min(1, (capacity * open) / left))
 }
 
 /** The size up to which a group is filled, and above which a pin is divided into groups. */
 export function groupBytesOf({ members }: View): number {
-  const capacities = members.flatMap(({ capacity }) => (capacity > 0 ? [capacity] : [])).sort((a, b) => a - b)
+  const capacities = capacitiesOf(members).sort((a, b) => a - b)
   const median = capacities[Math.floor((capacities.length - 1) / 2)] ?? Number.POSITIVE_INFINITY
+
   const { bytesMin, bytesMax, partsOfMember } = groupLimits
   return Math.max(bytesMin, Math.min(bytesMax, Math.floor(median / partsOfMember)))
 }
@@ -141,7 +172,11 @@ export function withPlacement(pin: GroupPin, changes: Partial<Placement>): Group
 
 /** The lists with one peer's role changed. Each machine sets only its own, so none needs to know all the others. */
 export function roleChange(placement: Placement, peer: PeerId, role: Role): Pick<Placement, 'preferred' | 'excluded'> {
-  const listed = (name: 'preferred' | 'excluded'): PeerId[] =>
-    sortedPeers([...placement[name].filter((other) => other !== peer), ...(role === name ? [peer] : [])])
+  const listed = (name: 'preferred' | 'excluded'): PeerId[] => {
+    const peers = placement[name].filter((other) => other !== peer)
+    if (role === name) peers.push(peer)
+    return sortedPeers(peers)
+  }
+
   return { preferred: listed('preferred'), excluded: listed('excluded') }
 }

@@ -26,14 +26,22 @@ export class RecentCopies {
    */
   note(root: CID, parts: Parts): void {
     if (spreadOf(this.of(root) ?? []) > spreadOf(parts)) return
+
     const distinct = new Map(parts.map((machines) => [machines.toSorted().join(), machines]))
     this.#noted.set(root.toString(), { parts: [...distinct.values()], atMs: this.#clock.monotonicMs() })
-    if (this.#noted.size > statesMax) this.#noted.delete(this.#noted.keys().next().value!)
+
+    if (this.#noted.size > statesMax) {
+      const [oldest] = this.#noted.keys()
+      this.#noted.delete(oldest!)
+    }
   }
 
   of(root: CID | undefined): Parts | undefined {
     const noted = root && this.#noted.get(root.toString())
-    return noted && this.#clock.monotonicMs() - noted.atMs < groupTimes.recentCopiesMs ? noted.parts : undefined
+    if (!noted) return undefined
+
+    const ageMs = this.#clock.monotonicMs() - noted.atMs
+    return ageMs < groupTimes.recentCopiesMs ? noted.parts : undefined
   }
 
   forget(): void {

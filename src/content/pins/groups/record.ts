@@ -70,11 +70,16 @@ export type Group = TypeOf<typeof unlocked> & { readonly locks?: readonly Notice
 /** A group without locks is encoded exactly as older versions of potluck encode it. */
 export const group: Shape<Group> = {
   pack: (value) => (value.locks ? locked.pack({ ...value, locks: value.locks }) : unlocked.pack(value)),
-  read: (packed, refuse) => (Array.isArray(packed) && packed[unlockedWidth] ? locked : unlocked).read(packed, refuse),
+  read(packed, refuse) {
+    const hasLocks = Array.isArray(packed) && packed[unlockedWidth]
+    return hasLocks ? locked.read(packed, refuse) : unlocked.read(packed, refuse)
+  },
 }
 
 export function withNotices<T extends { group: Group }>(pin: T, more: readonly Notice[]): T {
-  return more.length === 0 ? pin : { ...pin, group: { ...pin.group, locks: mergeNotices(pin.group.locks, more) } }
+  if (more.length === 0) return pin
+
+  return { ...pin, group: { ...pin.group, locks: mergeNotices(pin.group.locks, more) } }
 }
 
 /** The pin request that keeps the groups of an add until its pin is written. */
@@ -82,7 +87,9 @@ export const stagedRequestId = 'staged'
 
 export function laterSet(a: GroupSet | undefined, b: GroupSet | undefined): GroupSet | undefined {
   if (!a || !b) return a ?? b
-  return (a.stamp - b.stamp || compare(a.id, b.id)) >= 0 ? a : b
+
+  const order = a.stamp - b.stamp || compare(a.id, b.id)
+  return order >= 0 ? a : b
 }
 
 interface Revised {
@@ -97,15 +104,20 @@ export function compareRevisions(a: Revised, b: Revised): number {
 
 export function mergeGroups(a: Revised, b: Revised): Group {
   const order = compareRevisions(a, b) || compare(a.group.subject ?? '', b.group.subject ?? '')
-  const ours = a.group.placement
-  const theirs = b.group.placement
-  const isOursLater = (ours.stamp - theirs.stamp || compare(placementText(ours), placementText(theirs))) >= 0
+  const later = order >= 0 ? a : b
+  const hasLocks = a.group.locks ?? b.group.locks
+
   return {
-    ...(order >= 0 ? a : b).group,
+    ...later.group,
     set: laterSet(a.group.set, b.group.set),
-    placement: isOursLater ? ours : theirs,
-    ...((a.group.locks ?? b.group.locks) && { locks: mergeNotices(a.group.locks, b.group.locks) }),
+    placement: laterPlacement(a.group.placement, b.group.placement),
+    ...(hasLocks && { locks: mergeNotices(a.group.locks, b.group.locks) }),
   }
+}
+
+function laterPlacement(a: Placement, b: Placement): Placement {
+  const order = a.stamp - b.stamp || compare(placementText(a), placementText(b))
+  return order >= 0 ? a : b
 }
 
 /** The placement with some changes; the same object if they change nothing. */
@@ -118,5 +130,9 @@ export function sortedPeers(peers: Iterable<PeerId>): PeerId[] {
   return [...new Set(peers)].sort()
 }
 
-const placementText = (one: Placement): string => JSON.stringify(placement.pack(one))
-const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)
+const placementText = (value: Placement): string => JSON.stringify(placement.pack(value))
+
+function compare(a: string, b: string): number {
+  if (a === b) return 0
+  return a < b ? -1 : 1
+}

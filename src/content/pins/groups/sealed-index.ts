@@ -67,6 +67,7 @@ export class SealedIndex implements Disposable {
   async namesOf(blocks: readonly CID[], { signal }: Abortable): Promise<CID[][]> {
     const names = blocks.map((block) => this.known(block))
     if (names.every(({ length }) => length > 0)) return names
+
     await this.refresh()
     signal?.throwIfAborted()
     return blocks.map((block) => this.known(block))
@@ -77,6 +78,7 @@ export class SealedIndex implements Disposable {
     this.#next ??= this.#turns.run(async () => {
       this.#next = undefined
       const { groups, log } = this.#deps
+
       for (const [key, pin] of acceptPartial(await groups.list(this.#id))) this.#note(key, pin)
       for (const [key, pin] of [...this.#records])
         await this.#read(key, pin).catch((error: unknown) => log.debug(`${key} was not indexed: ${sentenceOf(error)}`))
@@ -91,11 +93,15 @@ export class SealedIndex implements Disposable {
   repair(): Promise<boolean> {
     return this.#turns.run(async () => {
       const { groups, store } = this.#deps
-      const isWhole = async (name: string): Promise<boolean> =>
-        !store.pins.kept(name) || (await this.#isWhole(store.pins.kept(name)!))
+      const isWhole = async (name: string): Promise<boolean> => {
+        const manifest = store.pins.kept(name)
+        return !manifest || (await this.#isWhole(manifest))
+      }
+
       let isRepaired = true
       for (const name of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
         if (await isWhole(name)) continue
+
         const key = name.slice(rootPrefix.length)
         const pin = acceptPartial(await groups.list(this.#id)).get(key)
         if (pin) await this.#read(key, pin, { isDamaged: true })
@@ -122,10 +128,12 @@ export class SealedIndex implements Disposable {
         const contents = await readManifest(store, store.pins.kept(name)!, options)
         for (const { cid } of [...contents.live, ...contents.retired, ...contents.missing]) listed.set(cid)
       }
+
       for (let from = ''; ; ) {
         const rows = Array.from(table.range({ from, limit: limits.tableBatchMax }), ([row]) => row)
         if (rows.length === 0) return
         options.signal?.throwIfAborted()
+
         const isUnused = (row: string): boolean => {
           const block = plainCid(Buffer.from(row, 'base64url'))
           return !store.has(block) && !this.known(block).some((name) => listed.has(name))
@@ -145,18 +153,28 @@ export class SealedIndex implements Disposable {
     const { groups, store } = this.#deps
     const name = rootPrefix + key
     const before = store.pins.kept(name)
-    if (pin.pinRequests.length === 0) return before && (await store.pins.release([name], { kind: 'cache' }))
+
+    if (pin.pinRequests.length === 0) {
+      if (before) await store.pins.release([name], { kind: 'cache' })
+      return
+    }
     if (before?.toString() === pin.cid && !isDamaged) return
+
     using lease = store.lease('manifest')
     const from = before && (await this.#isWhole(before)) ? before : undefined
     const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
-    // The writer may have gone offline before any member fetched this revision, so index the holders' revisions.
-    if (!difference)
-      for (const { live, retired } of (await groups.heldContents(key, pin)).held) await this.#add([...live, ...retired])
+
+    if (!difference) {
+      // The writer may have gone offline before any member fetched this revision, so index the holders' revisions.
+      const { held } = await groups.heldContents(key, pin)
+      for (const { live, retired } of held) await this.#add([...live, ...retired])
+      return
+    }
+
     // Mark the manifest as indexed only if all labels were decrypted. If a folder key has not arrived yet, the same
     // entries are then read again later.
-    if (difference && (await this.#add([...difference.added.live, ...difference.added.retired])))
-      await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
+    const isComplete = await this.#add([...difference.added.live, ...difference.added.retired])
+    if (isComplete) await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
   }
 
   async #isWhole(manifest: CID): Promise<boolean> {
@@ -168,23 +186,23 @@ export class SealedIndex implements Disposable {
   /** Indexes the entries. Returns false if some label could not be decrypted. */
   async #add(entries: readonly Entry[]): Promise<boolean> {
     const { table, plainOf } = this.#deps
+
     let isComplete = true
-    for (const some of chunksOf(entries, limits.tableBatchMax)) {
+    for (const batch of chunksOf(entries, limits.tableBatchMax)) {
       const rows = new Map<string, Uint8Array>()
-      for (const entry of some) {
+      for (const entry of batch) {
         const block = plainOf(entry)
         isComplete &&= block !== undefined
         if (!block) continue
+
         const row = rowOf(block)
         const { digest } = entry.cid.multihash
         const known = rows.get(row) ?? table.get(row) ?? new Uint8Array(0)
         if (isNewName(known, digest)) rows.set(row, Buffer.concat([known, digest]))
       }
-      if (rows.size > 0)
-        await table.write(
-          Array.from(rows, ([put, value]): TableOperation => ({ put, value })),
-          { isDeferred: true },
-        )
+
+      const writes = Array.from(rows, ([put, value]): TableOperation => ({ put, value }))
+      if (writes.length > 0) await table.write(writes, { isDeferred: true })
     }
     return isComplete
   }
@@ -195,8 +213,10 @@ export class SealedIndex implements Disposable {
  * a block behind false ones.
  */
 function isNewName(known: Uint8Array, digest: Uint8Array): boolean {
-  for (let at = 0; at < known.byteLength; at += digestBytes)
+  for (let at = 0; at < known.byteLength; at += digestBytes) {
     if (sameBytes(known.subarray(at, at + digestBytes), digest)) return false
+  }
+
   return digest.byteLength === digestBytes && known.byteLength < groupLimits.namesMax * digestBytes
 }
 

@@ -67,6 +67,7 @@ export class SetBuilder {
     this.#deps = deps
     this.#options = options
     this.#id = pinSetPrefix + Buffer.from(deps.random.bytes(12)).toString('base64url')
+
     const partBytes = (options.roomBytes ?? Number.POSITIVE_INFINITY) / groupLimits.partsOfFreeSpace
     this.#groupBytes = Math.min(deps.groups.bytesMax, Math.max(groupLimits.bytesMin, partBytes))
     this.#listed = new BlockIndex(deps.random)
@@ -104,13 +105,16 @@ export class SetBuilder {
     const { signal } = this.#options
     const { entries } = this.#open[kind]
     if (entries.length === 0) return
+
     if (this.#groups === 0) this.#renewedAtMs = this.#deps.time.nowMs()
     this.#open[kind] = { entries: [], bytes: 0 }
+
     const { root, blocks } = buildManifest({ ...noContents, live: entries })
     using lease = store.lease('manifest')
     await using writer = store.writer(lease)
     for (const block of blocks) await writer.put(block, { signal })
     await writer.flush({ signal })
+
     const placement = await this.#placement()
     const group = {
       kind,
@@ -131,7 +135,9 @@ export class SetBuilder {
       holders: [],
       group,
     }
-    const key = prefixOfSet(this.#id) + this.#groups++
+    const key = prefixOfSet(this.#id) + this.#groups
+    this.#groups++
+
     await local.set(key, pin, { isMine: true, isPending: true })
     await groups.publish(key, pin, { signal })
     await this.#renew()
@@ -147,7 +153,11 @@ export class SetBuilder {
 
   /** Throws NOT_KEPT if holders may have dropped some groups, because their pin requests were not renewed in time. */
   requireUnexpired(): void {
-    if (this.#groups === 0 || this.#deps.time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs * 0.9) return
+    if (this.#groups === 0) return
+
+    const sinceRenewalMs = this.#deps.time.nowMs() - this.#renewedAtMs
+    if (sinceRenewalMs < groupTimes.stagedMs * 0.9) return
+
     const why =
       'adding the content made no progress for a day, and the parts that were sent may have been deleted; add it again'
     throw new PinsError('NOT_KEPT', why, { retryable: true })
@@ -160,22 +170,28 @@ export class SetBuilder {
   async abandon(): Promise<void> {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(this.set)
+
     const isStaged = ({ id }: PinRequest): boolean => id.startsWith(stagedRequestId)
     await groups
       .updateAll(keys, (pin) => withoutRequests(pin, isStaged, time.nowMs()))
       .catch(logged(this.#deps.log, 'withdraw the groups of an unfinished pin'))
-    for (const key of keys)
+
+    for (const key of keys) {
       await local
         .drop(key, { kind: 'withdrawn' })
         .catch(logged(this.#deps.log, 'release the groups of an unfinished pin'))
+    }
   }
 
   async #placement(): Promise<Placement> {
     const { groups } = this.#deps
     const { series = this.#id, holders = [], copies } = this.#options
     const setBytes = Math.max(this.#options.setBytes(), this.sizeBytes)
-    const except = this.#pinRequests().flatMap(({ by, offload }) => (offload ? [by] : []))
+
+    const offloading = this.#pinRequests().filter(({ offload }) => offload)
+    const except = offloading.map(({ by }) => by)
     this.#places ??= await groups.places({ setBytes, copies, holding: new Set(holders), except }, this.#options)
+
     return { stamp: 0, series, setBytes, ...this.#places, preferred: [], excluded: [], copies: 0 }
   }
 
@@ -193,12 +209,14 @@ export class SetBuilder {
   async #renew(): Promise<void> {
     const { groups, time } = this.#deps
     if (time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs / 4) return
+
     const atMs = time.nowMs()
     await groups.updateAll(
       keysOfSet(this.set),
       (pin) => mergePins(pin, { ...pin, pinRequests: this.#pinRequests() }),
       this.#options,
     )
+
     this.requireUnexpired()
     this.#renewedAtMs = atMs
   }

@@ -19,34 +19,44 @@ export function infoOfSet(
   const zoneOf = zonesIn(membership)
   const { tolerates, ...replication } = summarize(states, copies, zoneOf)
   const places = placesOf(states).map((place) => ({ ...place, zone: zoneOf(place.peerId) }))
-  const sum = (count: (state: GroupState) => number): number => states.reduce((total, state) => total + count(state), 0)
-  const fetched = ({ report }: GroupState): number =>
-    report?.holders.reduce((total, { state, doneBytes }) => total + (state === 'fetching' ? doneBytes : 0), 0) ?? 0
-  const lacking = (state: GroupState): number =>
-    Math.max(0, copies - holdersOf(state).length) * (state.pin?.sizeBytes ?? 0)
-  const isMoving = replication.state === 'copying'
+
   // A safe pin can still have fewer copies than wanted, for lack of members. All groups then give the same reason.
-  const { why, cause } =
-    replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
+  const reason = replication.state === 'safe' ? states.find(({ report }) => report?.why)?.report : replication
+  const { why, cause } = reason ?? {}
+
   // While an ungrouped pin is being converted to groups, its ungrouped copies still count.
   const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && deps.presence.seesPeer(peer)) ?? []
   // A group has no report if all owners of its record are offline. A local copy of it still counts.
   const isHeldHere = ({ key, report }: GroupState): boolean => !report && deps.holdings.get(key)?.isHeld === true
   const isComplete = states.length > 0 && states.every((state) => holdersOf(state).length > 0 || isHeldHere(state))
   const held = Math.max(replication.copies, whole.length, Number(isComplete))
+
   const here = states.some(isHeldHere) ? [membership.self] : []
+  const holders = new Set([...whole, ...here, ...states.flatMap(holdersOf)])
+  const unfinishedState = replication.state === 'copying' ? 'copying' : 'waiting'
+
   const { why: _, ...info } = infoOf(deps, { ...pin, holders: [] }, undefined)
   return {
     ...info,
     held,
     ...(tolerates && { tolerates }),
-    holders: [...new Set([...whole, ...here, ...states.flatMap(holdersOf)])].sort(),
-    state: held >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
+    holders: [...holders].sort(),
+    state: held >= copies ? 'held' : unfinishedState,
     ...(why !== undefined && { why }),
     ...(cause && { cause }),
     places,
-    bytesToGo: sum((state) => Math.max(0, lacking(state) - fetched(state))),
-    bytesPerSecond: sum(({ report }) => report?.bytesPerSecond ?? 0),
+    bytesToGo: states.reduce((sum, state) => sum + bytesToGoOf(state, copies), 0),
+    bytesPerSecond: states.reduce((sum, { report }) => sum + (report?.bytesPerSecond ?? 0), 0),
     groups: states.length,
   }
+}
+
+function bytesToGoOf(state: GroupState, copies: number): number {
+  const lackingCopies = Math.max(0, copies - holdersOf(state).length)
+  const lackingBytes = lackingCopies * (state.pin?.sizeBytes ?? 0)
+
+  const fetching = state.report?.holders.filter((holder) => holder.state === 'fetching') ?? []
+  const fetchedBytes = fetching.reduce((sum, { doneBytes }) => sum + doneBytes, 0)
+
+  return Math.max(0, lackingBytes - fetchedBytes)
 }

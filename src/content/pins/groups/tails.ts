@@ -42,22 +42,27 @@ export class Tails {
    */
   async find(kind: Kind, sizeBytes: number, options: Abortable): Promise<string | undefined> {
     if (this.#jumps.take()) this.#last = {}
+
     const last = this.#last[kind]
-    if (last && this.#hasRoom(last, kind, sizeBytes, 1)) return last
-    const open = (): string[] => [...this.#set.records.keys()].filter((key) => this.#hasRoom(key, kind, sizeBytes, 0.5))
+    if (last && this.#hasRoom(last, { kind, sizeBytes, fillMax: 1 })) return last
+
+    const isOpen = (key: string): boolean => this.#hasRoom(key, { kind, sizeBytes, fillMax: 0.5 })
+    const open = (): string[] => [...this.#set.records.keys()].filter(isOpen)
     if (open().length === 0) return undefined
     if (await this.#confirm(options)) return open()[0]
+
     // Some member did not answer, so start a new group unless too many are open. In that case choose one at random, so
     // that a run which was rolled back is unlikely to have appended to the same group.
     const keys = open()
-    return keys.length < groupLimits.openGroupsMax
-      ? undefined
-      : keys[Math.floor(this.#deps.random.unit() * keys.length)]
+    if (keys.length < groupLimits.openGroupsMax) return undefined
+
+    return keys[Math.floor(this.#deps.random.unit() * keys.length)]
   }
 
   async #confirm({ signal }: Abortable): Promise<boolean> {
     const unreached = new Set<PeerId>()
     const refresh = (signal: AbortSignal): Promise<unknown> => this.#set.refresh({ signal, unreached })
+
     try {
       await withDeadline(this.#deps.clock, groupTimes.confirmMs, 'listing groups', refresh, { signal })
       return unreached.size === 0
@@ -67,14 +72,18 @@ export class Tails {
     }
   }
 
-  #hasRoom(key: string, kind: Kind, sizeBytes: number, part: number): boolean {
+  /** `fillMax` is the share of a group's limits that may be used. */
+  #hasRoom(key: string, { kind, sizeBytes, fillMax }: { kind: Kind; sizeBytes: number; fillMax: number }): boolean {
     const { local, groups, self } = this.#deps
     const pin = this.#set.records.get(key)
     const known = local.get(key)
-    if (!pin || !known?.isMine || known.pin.cid !== pin.cid || pin.group.kind !== kind || !isWanted(pin)) return false
+    if (!pin || !known?.isMine || known.pin.cid !== pin.cid) return false
+    if (pin.group.kind !== kind || !isWanted(pin)) return false
+
     // A machine whose folder has become lean still holds the groups that no other member can take. Do not enlarge them.
     if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false
-    return pin.group.blocks < groupLimits.blocksMax * part && pin.sizeBytes + sizeBytes <= groups.bytesMax * part
+
+    return pin.group.blocks < groupLimits.blocksMax * fillMax && pin.sizeBytes + sizeBytes <= groups.bytesMax * fillMax
   }
 }
 
@@ -91,12 +100,15 @@ export async function newGroup(
   const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
     holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
   const holding = new Set([...records.values()].flatMap(placed))
+
   const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
   const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
   const pinRequest = { id: requestId, by: self, copies: 1, expiresMs: undefined, offload: false }
-  const pin: GroupPin = { cid: '', sizeBytes: 0, pinRequests: [pinRequest], ended: [], holders: [], group }
+  let pin: GroupPin = { cid: '', sizeBytes: 0, pinRequests: [pinRequest], ended: [], holders: [], group }
+  if (kind !== 'index') return pin
+
   // A new index group inherits the other groups' locks. A future holder needs some folder state to read locked data,
   // and the state that was locked may be in no group by then.
-  const others = kind === 'index' ? [...records.values()] : []
-  return others.reduce((sum, { group }) => withNotices(sum, inherited(group.locks, clock.nowMs())), pin)
+  for (const other of records.values()) pin = withNotices(pin, inherited(other.group.locks, clock.nowMs()))
+  return pin
 }

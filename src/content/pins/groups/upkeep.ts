@@ -64,6 +64,7 @@ export class Upkeep {
     this.#deps = deps
     this.#set = set
     this.locks = new LockAnnouncer(deps, set, folder.options.id)
+
     set.onNoted = (key, { cid, proven, pinRequests }, isNewVersion) => {
       if (isNewVersion) folder.activity?.note()
       if (proven?.length && pinRequests.length > 0) this.#proven.set(key, cid)
@@ -84,7 +85,9 @@ export class Upkeep {
    */
   async covered(state: OpaqueState, before: CID | undefined, isOwn: boolean, signal: AbortSignal): Promise<void> {
     const last = this.#last()
-    if (last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)) return
+    const isScheduled = last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)
+    if (isScheduled) return
+
     if (!before) {
       // The first grouping leaves no garbage, so only record the size of the index groups. Later, without a state to
       // compare with, assume that a change made here has removed content.
@@ -92,7 +95,10 @@ export class Upkeep {
       else if (isOwn) await this.#save({ ...last, isDue: true, isOwn })
       return
     }
-    if (!(await this.#deps.hooks.hasDropped(state, before, { signal }).catch(() => true))) return
+
+    const hasDropped = await this.#deps.hooks.hasDropped(state, before, { signal }).catch(() => true)
+    if (!hasDropped) return
+
     this.#retryAtMs = 0
     await this.#save({ ...last, isDue: true, isOwn })
   }
@@ -102,16 +108,22 @@ export class Upkeep {
     const { readable, groups } = this.#deps
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs < this.#dueMs.recover || this.#set.missing.size === 0) return false
+
     const { here = [], elsewhere = [] } = Object.groupBy(this.#set.ungrouped(), (cid) =>
       readable.has(cid) ? 'here' : 'elsewhere',
     )
+
     let isFound = false
     for (const cid of here) isFound ||= await readable.get(cid, { signal }).then(Boolean, () => false)
+
     if (!isFound && nowMs >= this.#dueMs.probe) {
       this.#dueMs.probe = nowMs + groupTimes.maintainMs + elsewhere.length * groupTimes.compactMsPerBlock
-      isFound = (await groups.probe(elsewhere, { signal })).absent.length < elsewhere.length
+      const { absent } = await groups.probe(elsewhere, { signal })
+      isFound = absent.length < elsewhere.length
     }
+
     if (!isFound) return false
+
     this.#dueMs.recover = nowMs + this.#pauseMs()
     await this.#set.setCovered(undefined)
     // The next compaction removes the `missing` entries of blocks that are live again, or no longer needed.
@@ -129,11 +141,13 @@ export class Upkeep {
   isSettled(isKeeper: boolean): boolean {
     const { records, missing, unrecorded } = this.#set
     const { isOwn, isDue } = this.#last()
-    if (missing.size + unrecorded.size > 0 || this.#hasLegacy || this.#deps.hooks.purge.dueMs !== undefined)
-      return false
+    if (missing.size + unrecorded.size > 0) return false
+    if (this.#hasLegacy || this.#deps.hooks.purge.dueMs !== undefined) return false
+    if (isOwn || (isKeeper && isDue)) return false
+
     const isFinal = ([key, pin]: [string, GroupPin]): boolean =>
       this.#hasProof(key, pin) && pin.group.retired === 0 && !isTrash(pin)
-    return !isOwn && !(isKeeper && isDue) && records.entries().every(isFinal)
+    return records.entries().every(isFinal)
   }
 
   /** Returns the delay until the next step, in milliseconds. */
@@ -143,25 +157,33 @@ export class Upkeep {
       this.#dueMs.inspect = nowMs + groupTimes.maintainMs
       await this.#inspect(isKeeper, signal)
     }
+
     // Read the purge time and the state with no `await` between them: the state must be at least as new as the purge.
     const purgeMs = this.#deps.hooks.purge.dueMs
     const { cid, state } = this.#folder.state
     if (!cid || !this.#set.covered?.equals(cid) || !this.#set.isCurrent) return groupTimes.maintainMs
+
     if (isKeeper && nowMs >= this.#dueMs.legacy) await this.#endLegacy(signal)
-    if (this.#followsPurge(purgeMs) || (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper))) {
+
+    const mustCompact = this.#followsPurge(purgeMs) || (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper))
+    if (mustCompact) {
       await this.#compact(cid, purgeMs, signal)
       return groupTimes.retiredMs
     }
-    if (this.locks.mayReview(purgeMs !== undefined)) await this.#reviewLocks(state, purgeMs !== undefined, signal)
-    if (purgeMs !== undefined) await this.#releaseCustody(purgeMs, signal)
+
+    const isPurging = purgeMs !== undefined
+    if (this.locks.mayReview(isPurging)) await this.#reviewLocks(state, isPurging, signal)
+    if (isPurging) await this.#releaseCustody(purgeMs, signal)
+
     return await this.#releaseRetired(isKeeper, signal)
   }
 
   /** Reviews the locks, but only when no group has retired blocks, which a newly announced lock would keep too. */
   async #reviewLocks(state: OpaqueState, isPurging: boolean, signal: AbortSignal): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
-    if ((!isPurging && nowMs < this.#dueMs.locks) || this.#set.records.values().some(({ group }) => group.retired > 0))
-      return
+    if (!isPurging && nowMs < this.#dueMs.locks) return
+    if (this.#set.records.values().some(({ group }) => group.retired > 0)) return
+
     this.#dueMs.locks = nowMs + this.#pauseMs()
     await this.locks.review(state, { signal })
   }
@@ -179,6 +201,7 @@ export class Upkeep {
   async #releaseCustody(purgeMs: number, signal: AbortSignal): Promise<void> {
     const groups = [...this.#set.records]
     if (purgeMs !== this.#compactedPurgeMs || groups.some(([, { group }]) => group.retired > 0)) return
+
     for (const id of this.#folder.ids) {
       const current = new Map(groups.filter(([key]) => setOfKey(key) === id))
       await this.#deps.history.releaseEarlier(id, current, { signal })
@@ -192,17 +215,25 @@ export class Upkeep {
     // appended.
     if ([...this.#set.records.values()].some(isTrash)) await hooks.restore({ signal })
     if (isKeeper) await this.#joinSubjects(signal)
+
     const isResponsible = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
     const unproven = [...this.#set.records].filter(
       ([key, pin]) => (!this.#hasProof(key, pin) && isResponsible(key)) || this.#set.unrecorded.has(key),
     )
-    for (const state of await groups.states(new Map(unproven), { signal })) {
+
+    const states = await groups.states(new Map(unproven), { signal })
+    for (const state of states) {
       const { key, pin, report, isBehind } = state
-      if (report && pin) this.#set.note(key, pin)
-      // The group's record, or its last revision, may have been lost with its owners, so publish it again. The holders
-      // do that for a proven group.
-      else if (pin && (isBehind || !pin.proven?.length)) this.#set.note(key, await groups.publish(key, pin, { signal }))
-      else this.#set.unrecorded.delete(key)
+      if (report && pin) {
+        this.#set.note(key, pin)
+      } else if (pin && (isBehind || !pin.proven?.length)) {
+        // The group's record, or its last revision, may have been lost with its owners, so publish it again. The holders
+        // do that for a proven group.
+        this.#set.note(key, await groups.publish(key, pin, { signal }))
+      } else {
+        this.#set.unrecorded.delete(key)
+      }
+
       if (isResponsible(key) && isStuck(state)) await declareMissing(this.#set, key, { signal })
     }
   }
@@ -214,16 +245,21 @@ export class Upkeep {
   async #joinSubjects(signal: AbortSignal): Promise<void> {
     // Group records are not signed by a writer, so the states of a private folder come from heads alone.
     if (this.#set.isSealed) return
+
     const { log } = this.#deps
     const { state } = this.#folder
     for (const [key, { cid, group }] of [...this.#set.records]) {
       if (!group.subject || this.#joined.get(key) === cid) continue
+
       const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(logged(log, 'read a manifest', signal))
       const subject = CID.parse(group.subject)
+      if (!basis) continue
+
       try {
-        if (!basis) continue
         if (!this.#deps.hooks.includes(state.state, basis)) {
-          if ((await this.#deps.groups.probe([subject], { signal })).absent.length > 0) continue
+          const { absent } = await this.#deps.groups.probe([subject], { signal })
+          if (absent.length > 0) continue
+
           await state.join(subject, { signal })
         }
         this.#joined.set(key, cid)
@@ -253,26 +289,30 @@ export class Upkeep {
     const { state } = this.#folder
     this.#dueMs.legacy = clock.monotonicMs() + groupTimes.adoptMs
     if (upgrades.pending().length > 0) return
+
     this.#hasLegacy = await hooks.legacy.hasPins({ signal })
-    if (!this.#hasLegacy) this.#dueMs.legacy += groupTimes.alignMs
-    else if (
-      (await this.#set.makesRedundant({ signal })) &&
-      this.#set.ungrouped().length === 0 &&
-      this.#set.covered?.equals(state.cid)
-    )
-      await hooks.legacy.release({ signal })
+    if (!this.#hasLegacy) {
+      this.#dueMs.legacy += groupTimes.alignMs
+      return
+    }
+
+    if (!(await this.#set.makesRedundant({ signal }))) return
+
+    const isAllGrouped = this.#set.ungrouped().length === 0 && this.#set.covered?.equals(state.cid)
+    if (isAllGrouped) await hooks.legacy.release({ signal })
   }
 
   #isCompactionDue(isKeeper: boolean): boolean {
     const { isDue, isOwn, indexBytes, atMs } = this.#last()
     if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#pauseMs()) return false
+
     if (isKeeper && this.#isSweepDue(atMs)) return true
-    return (
-      isOwn ||
-      (isKeeper &&
-        ((isDue && this.#deps.clock.monotonicMs() >= this.#retryAtMs) ||
-          this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes))
-    )
+    if (isOwn) return true
+    if (!isKeeper) return false
+    if (isDue && this.#deps.clock.monotonicMs() >= this.#retryAtMs) return true
+
+    const hasIndexGrown = this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes
+    return hasIndexGrown
   }
 
   /**
@@ -281,8 +321,11 @@ export class Upkeep {
    */
   #isSweepDue(compactedMs: number): boolean {
     if (this.#compactedAppends === this.#appends()) return false
-    const labels = this.#set.records.values().map(({ label }) => label?.atMs ?? 0)
-    const sinceMs = compactedMs > 1 ? compactedMs : labels.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+
+    const appendTimes = this.#set.records.values().map(({ label }) => label?.atMs ?? 0)
+    const oldestAppendMs = appendTimes.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+    const wasCompacted = compactedMs > 1
+    const sinceMs = wasCompacted ? compactedMs : oldestAppendMs
     return this.#deps.clock.nowMs() - sinceMs >= times.folderForgetEveryMs
   }
 
@@ -295,6 +338,7 @@ export class Upkeep {
     const { clock } = this.#deps
     const { state } = this.#folder.state
     this.#dueMs.compact = clock.monotonicMs() + this.#pauseMs()
+
     const mayDeduplicate = await this.#set.makesRedundant({ signal })
     let isSkipped = false
     const isIncluded = (basis: Uint8Array, pin: GroupPin): boolean => {
@@ -302,19 +346,22 @@ export class Upkeep {
       isSkipped ||= !result
       return result
     }
+
     const appends = this.#appends()
     const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
     if (blocks === undefined) return
+
     this.#compactedAppends = appends
     this.locks.isReviewDue = true
     if (!isSkipped) this.#compactedPurgeMs = purgeMs
+
     // Groups with changes that this machine has not merged are left for a later pass, soon at first and then daily.
-    const isDue = isSkipped
     this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0
-    this.#retryAtMs =
-      clock.monotonicMs() + Math.min(times.folderForgetEveryMs, this.#pauseMs() * (2 ** this.#skippedPasses - 1))
+    const backOffMs = this.#pauseMs() * (2 ** this.#skippedPasses - 1)
+    this.#retryAtMs = clock.monotonicMs() + Math.min(times.folderForgetEveryMs, backOffMs)
+
     await this.#save({
-      isDue,
+      isDue: isSkipped,
       isOwn: false,
       indexBytes: this.#indexBytes(),
       blocks,
@@ -324,18 +371,34 @@ export class Upkeep {
 
   async #releaseRetired(isKeeper: boolean, signal: AbortSignal): Promise<number> {
     const nowMs = this.#deps.clock.monotonicMs()
-    for (const [key, seen] of this.#retired) if (this.#set.records.get(key)?.cid !== seen.cid) this.#retired.delete(key)
-    for (const [key, { cid, group }] of this.#set.records)
-      if (group.retired > 0 && !this.#retired.has(key)) this.#retired.set(key, { cid, sinceMs: nowMs })
+    this.#trackRetired(nowMs)
     if (this.#retired.size === 0) return groupTimes.maintainMs
+
     const waitMs = groupTimes.retiredMs * (isKeeper ? 1 : 3)
-    const oldestMs = Math.min(...Array.from(this.#retired.values(), ({ sinceMs }) => sinceMs))
     const due = [...this.#retired].filter(([, { sinceMs }]) => nowMs - sinceMs >= waitMs)
-    const againMs = Math.min(groupTimes.alignMs, Math.max(groupTimes.retiredMs, (nowMs - oldestMs) / 2))
-    if (due.length === 0 || !(await this.#hasMergedAllWriters(signal))) return Math.min(againMs, groupTimes.maintainMs)
-    const keys = due.flatMap(([key, { cid }]) => (this.#set.records.get(key)?.cid === cid ? [key] : []))
+    const oldestMs = Math.min(...Array.from(this.#retired.values(), ({ sinceMs }) => sinceMs))
+
+    const mayRelease = due.length > 0 && (await this.#hasMergedAllWriters(signal))
+    if (!mayRelease) {
+      const backOffMs = Math.max(groupTimes.retiredMs, (nowMs - oldestMs) / 2)
+      return Math.min(backOffMs, groupTimes.alignMs, groupTimes.maintainMs)
+    }
+
+    const unchanged = due.filter(([key, { cid }]) => this.#set.records.get(key)?.cid === cid)
+    const keys = unchanged.map(([key]) => key)
     await releaseRetired(this.#set, keys, { signal })
     return groupTimes.maintainMs
+  }
+
+  /** Updates `#retired`. The wait of a group begins again whenever its manifest changes. */
+  #trackRetired(nowMs: number): void {
+    for (const [key, seen] of this.#retired) {
+      if (this.#set.records.get(key)?.cid !== seen.cid) this.#retired.delete(key)
+    }
+
+    for (const [key, { cid, group }] of this.#set.records) {
+      if (group.retired > 0 && !this.#retired.has(key)) this.#retired.set(key, { cid, sinceMs: nowMs })
+    }
   }
 
   /**
@@ -350,8 +413,10 @@ export class Upkeep {
     // together with some holders, and still rely on retired blocks.
     const isAwaited = (peer: PeerId): boolean => presence.awayMs(peer) > 0 && presence.awayMs(peer) < times.folderAwayMs
     if (others.some(({ peer, keeps = 'all' }) => keeps !== 'all' && isAwaited(peer))) return false
+
     if (!isSettled(await this.#set.states({ signal }))) return false
     if (!(await this.#set.refresh({ signal }))) return false
+
     for (const { cid, label, group } of this.#set.records.values()) {
       if (group.kind !== 'index' || this.#isOverdue(label)) continue
       const basis = await this.#set
@@ -359,13 +424,13 @@ export class Upkeep {
         .catch(logged(this.#deps.log, 'read a manifest', signal))
       if (!basis || !this.#deps.hooks.includes(state.state, basis)) return false
     }
+
     return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true
   }
 
   #indexBytes(): number {
-    return this.#set.records
-      .values()
-      .reduce((sum, { group, sizeBytes }) => sum + (group.kind === 'index' ? sizeBytes : 0), 0)
+    const indexGroups = this.#set.records.values().filter(({ group }) => group.kind === 'index')
+    return indexGroups.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
   }
 
   #pauseMs(): number {
