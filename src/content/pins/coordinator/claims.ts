@@ -83,8 +83,10 @@ export class PartitionClaims {
   forget(peer: PeerId): void {
     if (!this.#claims.delete(peer)) return
 
-    for (const [partition, peers] of this.toAsk)
-      if (peers.delete(peer) && peers.size === 0) this.toAsk.delete(partition)
+    for (const [partition, peers] of this.toAsk) {
+      const wasListed = peers.delete(peer)
+      if (wasListed && peers.size === 0) this.toAsk.delete(partition)
+    }
     this.changes++
   }
 
@@ -100,10 +102,12 @@ export class PartitionClaims {
 
     for (const [peer, { states: byPartition, provenAtMs, refusal }] of this.#claims) {
       const state = provenOf(pin).includes(peer) ? byPartition[partition] : undefined
-      if (state === states.claimed || state === states.suspect)
-        noteClaim(tracked, peer, heldAnswer(pin.sizeBytes, provenAtMs, state === states.suspect))
-      else if (refusal && pin.sizeBytes >= refusal.sizeBytes && !pin.holders.includes(peer))
+      if (state === states.claimed || state === states.suspect) {
+        const answer = heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: state === states.suspect })
+        noteClaim(tracked, peer, answer)
+      } else if (refusal && pin.sizeBytes >= refusal.sizeBytes && !pin.holders.includes(peer)) {
         noteClaim(tracked, peer, { ...refusal.answer })
+      }
     }
   }
 
@@ -139,11 +143,12 @@ export class PartitionClaims {
     const { sizeBytes } = pin
 
     for (const [peer, answer] of answers) {
+      const isRefusal = answer.state === 'full' && !isUndecided(answer)
+      if (!isRefusal) continue
+
       const known = this.#claims.get(peer)?.refusal
       const isOutdated = known !== undefined && answer.atMs - known.answer.atMs >= pinTimes.holderRetryMs
-
-      const isRefusal = answer.state === 'full' && !isUndecided(answer)
-      if (isRefusal && (!known || isOutdated || sizeBytes < known.sizeBytes))
+      if (!known || isOutdated || sizeBytes < known.sizeBytes)
         this.#claimOf(peer).refusal = { answer: { ...answer }, sizeBytes }
     }
   }
@@ -160,8 +165,12 @@ export class PartitionClaims {
   noteAudit(peer: PeerId, { failedAudits }: HolderAnswer): void {
     const claim = this.#claims.get(peer)
     const nowMs = this.#deps.clock.monotonicMs()
-    if (claim && failedAudits === 0) claim.provenAtMs = nowMs
-    if (!claim || failedAudits < pinLimits.auditsFailedMax || nowMs - claim.suspectedAtMs < times.proofCountsMs) return
+    if (!claim) return
+
+    if (failedAudits === 0) claim.provenAtMs = nowMs
+
+    const isAlreadySuspect = nowMs - claim.suspectedAtMs < times.proofCountsMs
+    if (failedAudits < pinLimits.auditsFailedMax || isAlreadySuspect) return
 
     claim.suspectedAtMs = nowMs
     for (const partition of this.#partitions) this.#ask(peer, partition, states.suspect)
@@ -201,20 +210,28 @@ export class PartitionClaims {
 
     if (result === 'unsure') {
       const backoff = { firstMs: pinTimes.unsettledMs, mostMs: pinTimes.unsettledMostMs }
-      claim.retryAtMs = clock.monotonicMs() + backOffMs(++claim.failures, backoff)
+      claim.failures++
+      claim.retryAtMs = clock.monotonicMs() + backOffMs(claim.failures, backoff)
       return false
     }
 
     const differing = new Set(result === 'outdated' ? partitions : result)
     for (const partition of partitions.filter(isOpen)) {
+      if (!differing.has(partition)) {
+        claim.states[partition] = states.claimed
+        continue
+      }
+
       // An older member is asked about each pin, and what it last said counts until then.
       const stillCounts = result === 'outdated' && claim.states[partition] === states.claimed
-      if (differing.has(partition)) this.#ask(peer, partition, stillCounts ? states.claimed : states.differs)
-      else claim.states[partition] = states.claimed
+      const state = stillCounts ? states.claimed : states.differs
+      this.#ask(peer, partition, state)
     }
 
     const hadUnknown = claim.hasUnknown
-    Object.assign(claim, { hasUnknown: false, failures: 0, ...(isRefresh && { comparedAtMs: nowMs }) })
+    claim.hasUnknown = false
+    claim.failures = 0
+    if (isRefresh) claim.comparedAtMs = nowMs
     this.changes++
     return hadUnknown
   }
@@ -237,7 +254,10 @@ export class PartitionClaims {
 
   #ask(peer: PeerId, partition: number, state: number): void {
     this.#claimOf(peer).states[partition] = state
-    this.toAsk.set(partition, (this.toAsk.get(partition) ?? new Set<PeerId>()).add(peer))
+
+    const peers = this.toAsk.get(partition) ?? new Set<PeerId>()
+    peers.add(peer)
+    this.toAsk.set(partition, peers)
     this.changes++
   }
 
@@ -257,7 +277,10 @@ export class PartitionClaims {
   }
 }
 
-function heldAnswer(doneBytes: number, provenAtMs: number, awaitsProof: boolean): HolderAnswer {
+function heldAnswer(
+  doneBytes: number,
+  { provenAtMs, awaitsProof }: { provenAtMs: number; awaitsProof: boolean },
+): HolderAnswer {
   return {
     state: 'held',
     doneBytes,

@@ -125,11 +125,12 @@ export class Coordinator extends WakeableWorker {
     const { votes, seesMajority, mayAdd } = this.#deps.presence
     if (!seesMajority && !mayAdd)
       return `voters online: ${votes.seen} of ${votes.joined}; copies are not moved or replaced until more than half are online`
+
     const short = this.#unsettled.size
     if (short === 0 && this.#review?.hasWork) return 'checking the copies of the pins that it manages'
-    return short === 0
-      ? 'every pin that it manages has its copies'
-      : `pins and groups with copies to make or release: ${short}`
+    if (short === 0) return 'every pin that it manages has its copies'
+
+    return `pins and groups with copies to make or release: ${short}`
   }
 
   /** Tracks the current value of a record that this machine owns, and schedules a decision on it. */
@@ -140,26 +141,39 @@ export class Coordinator extends WakeableWorker {
       for (const keys of [this.#pins, this.#unsettled, this.#due, this.#idle]) keys.delete(key)
       return
     }
+
     const current = { pin, context, isSplit: siblings.length > 1 }
     const known = this.#pins.get(key) ?? this.#dormant?.from(key, () => record.previous?.())
     if (known) noteRecord(known, current, this.#deps.clock.monotonicMs())
     this.#pins.set(key, known ?? track(key, current))
     this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(pin))
-    if (known || !isSmall(pin) || pin.holders.length > 0) this.recheck(key)
-    else if (this.#gathered.push(key) === 1) this.wake()
+
+    const isNewAndSmall = !known && isSmall(pin) && pin.holders.length === 0
+    if (!isNewAndSmall) {
+      this.recheck(key)
+      return
+    }
+
+    this.#gathered.push(key)
+    if (this.#gathered.length === 1) this.wake()
   }
 
   /** Records the progress that a holder has sent on its own initiative. */
   reported(from: PeerId, progress: readonly KeyedProgress[]): void {
     const nowMs = this.#deps.clock.monotonicMs()
+
     const answers = progress.map(({ key }) => this.#pins.get(key)?.answers.get(from))
-    const accepted = answers.flatMap((answer) => (answer?.isQueued ? answer.advancedAtMs : []))
+    const accepted = answers.filter((answer) => answer?.isQueued).map((answer) => answer!.advancedAtMs)
     if (accepted.length > 0) this.#queues.set(from, { reportedAtMs: nowMs, acceptedAtMs: Math.min(...accepted) })
+
     for (const { key, ...given } of progress) {
       const wasDormant = !this.#pins.has(key)
       const tracked = this.load(key)
       if (!tracked) continue
-      if (wasDormant && given.state !== 'held' && this.confirms(tracked, from)) this.#dormant?.claims.noteDamage(from)
+
+      const isWithdrawn = wasDormant && given.state !== 'held' && this.confirms(tracked, from)
+      if (isWithdrawn) this.#dormant?.claims.noteDamage(from)
+
       noteAnswer(tracked, from, given, nowMs)
       this.recheck(key)
     }
@@ -183,6 +197,7 @@ export class Coordinator extends WakeableWorker {
     const { pin, unrecordedAtMs = Number.POSITIVE_INFINITY } = tracked
     const isLate = this.#deps.clock.monotonicMs() - unrecordedAtMs >= smallPins.awaitedRecordMs
     if (!isLate || !isSmall(pin) || pin.holders.length > 0) return
+
     noteDecision(tracked, { unrecordedAtMs: Number.NEGATIVE_INFINITY }, [])
     this.recheck(key)
   }
@@ -232,12 +247,16 @@ export class Coordinator extends WakeableWorker {
   coordinated(): Iterable<TrackedPin> {
     const { membership, presence } = this.#deps
     const view = membership.view()
+
     // Like `coordinates`, but with the ring and the online members looked up once, since there may be very many pins.
     const ring = ringOf(view)
-    const seen = new Set(view.members.flatMap(({ peer }) => (presence.seesPeer(peer) ? peer : [])))
+    const online = new Set(view.members.map(({ peer }) => peer).filter((peer) => presence.seesPeer(peer)))
     const isFirst = (partition: number): boolean =>
-      ring.owners(partition, this.copies).find((peer) => seen.has(peer)) === membership.self
-    return [...this.#pins.values()].filter((one) => (one.pin.group ? this.coordinates(one) : isFirst(one.partition)))
+      ring.owners(partition, this.copies).find((peer) => online.has(peer)) === membership.self
+
+    const isCoordinated = (tracked: TrackedPin): boolean =>
+      tracked.pin.group ? this.coordinates(tracked) : isFirst(tracked.partition)
+    return [...this.#pins.values()].filter(isCoordinated)
   }
 
   coordinates({ partition, key }: TrackedPin): boolean {
@@ -263,10 +282,12 @@ export class Coordinator extends WakeableWorker {
   isShort(tracked: TrackedPin): boolean {
     const { key, pin, answers } = tracked
     if (pin.set) return false
+
     const nowMs = this.#deps.clock.monotonicMs()
     const held = [...answers.keys()].filter(
       (peer) => isConfirmed(tracked, peer, nowMs) && this.#deps.presence.seesPeer(peer),
     )
+
     return (!isTrash(pin) && held.length < copiesOf(pin)) || this.#unsettled.has(key)
   }
 
@@ -301,6 +322,7 @@ export class Coordinator extends WakeableWorker {
     await this.#deps.presence.update()
     const isChanged = this.#noticeMembers()
     if (this.#dormant) await this.#noticeDormant(this.#dormant, isChanged, signal)
+
     const mayExpire = await mayEndRequests(this.#deps, this.copies, signal)
     // Look for expired requests only if they may be ended now. Without another member's clock to confirm the time, a
     // fast local clock could expire them early.
@@ -308,11 +330,14 @@ export class Coordinator extends WakeableWorker {
 
     const input = this.#decisionInput(mayExpire)
     const mayLoad = this.#gate.admits(this.#unsettled.size + this.#leftOver.size + this.#due.size)
-    if (mayLoad) for (const tracked of this.#review?.take(input) ?? []) this.#add(tracked)
+    if (mayLoad) {
+      for (const tracked of this.#review?.take(input) ?? []) this.#add(tracked)
+    }
 
     const due = this.#bounded(this.#takeDue())
     const decisions = this.#decide(due, input)
-    this.#applyOutcome(await abortable(execute(this.#deps, decisions, signal), signal))
+    const outcome = await abortable(execute(this.#deps, decisions, signal), signal)
+    this.#applyOutcome(outcome)
     this.#retire(due, decisions)
 
     return this.#nextStep(mayLoad)
@@ -353,19 +378,27 @@ export class Coordinator extends WakeableWorker {
     for (const key of keys) {
       const tracked = this.#pins.get(key)
       this.#idle.delete(key)
-      if (!tracked || tracked.pin.group || (this.#unsettled.has(key) && decisions.has(tracked))) continue
+      if (!tracked || tracked.pin.group) continue
+
+      const isBusy = this.#unsettled.has(key) && decisions.has(tracked)
+      if (isBusy) continue
 
       this.#idle.add(key)
       dormant.claims.noteRefusals(tracked)
     }
 
-    if (!dormant.isPossible) return
+    if (dormant.isPossible) this.#evictIdle(dormant)
+  }
+
+  #evictIdle(dormant: DormantPins): void {
     for (const key of this.#idle) {
       if (this.#idle.size <= this.#idleMost) break
       this.#idle.delete(key)
 
       const tracked = this.#pins.get(key)
-      if (!tracked || this.#due.has(key) || this.#leftOver.has(key) || !dormant.mayLeaveMemory(tracked)) continue
+      const isDue = this.#due.has(key) || this.#leftOver.has(key)
+      if (!tracked || isDue || !dormant.mayLeaveMemory(tracked)) continue
+
       this.#pins.delete(key)
       this.#unsettled.delete(key)
       dormant.noteDormant(tracked)
@@ -376,13 +409,17 @@ export class Coordinator extends WakeableWorker {
   #takeDue(): Set<string> {
     const due = this.#due
     const nowMs = this.#deps.clock.monotonicMs()
+
     if (this.#gathered.length > 0 && nowMs >= this.#gatherUntilMs) {
       const isFlood = this.#gathered.length >= smallPins.floodPins
       this.#gatheredAtMs = nowMs
-      this.#gatherUntilMs = nowMs + (isFlood ? smallPins.floodGatherMs : smallPins.gatherMs)
+      const gatherMs = isFlood ? smallPins.floodGatherMs : smallPins.gatherMs
+      this.#gatherUntilMs = nowMs + gatherMs
       for (const key of this.#gathered.splice(0)) this.#changed(key)
     }
+
     this.#due = new Set()
+
     const isSweep =
       this.#sweptAtMs === undefined ||
       (nowMs - this.#sweptAtMs >= times.pinsConfirmedMs && !this.#deps.activity?.isIdle)
@@ -390,11 +427,13 @@ export class Coordinator extends WakeableWorker {
       this.#sweptAtMs = nowMs
       for (const key of this.#pins.keys()) due.add(key)
     }
+
     if (nowMs - this.#unsettledAtMs >= this.#unsettledEveryMs) {
       this.#unsettledAtMs = nowMs
       this.#unsettledEveryMs = Math.min(2 * this.#unsettledEveryMs, pinTimes.unsettledMostMs)
       for (const key of this.#unsettledDue(nowMs)) due.add(key)
     }
+
     return due
   }
 
@@ -403,16 +442,24 @@ export class Coordinator extends WakeableWorker {
    * small pins are postponed first.
    */
   #bounded(due: Set<string>): Set<string> {
-    const isLast = (key: string): boolean => !this.#pins.has(key) || isSmall(this.#pins.get(key)!.pin)
-    const whole = due.size > pinsPerStep ? [...due].filter((key) => !isGroupKey(key)) : []
-    const { first = [], last = [] } = Object.groupBy(whole, (key) => (isLast(key) ? 'last' : 'first'))
-    for (const key of [...first, ...last].slice(pinsPerStep)) {
-      due.delete(key)
-      this.#leftOver.add(key)
+    if (due.size > pinsPerStep) {
+      const ungrouped = [...due].filter((key) => !isGroupKey(key))
+      const { first = [], last = [] } = Object.groupBy(ungrouped, (key) => (this.#isLarge(key) ? 'first' : 'last'))
+      for (const key of [...first, ...last].slice(pinsPerStep)) {
+        due.delete(key)
+        this.#leftOver.add(key)
+      }
     }
+
     for (const key of this.#leftOver.values().take(pinsPerStep)) due.add(key)
     for (const key of due) this.#leftOver.delete(key)
     return due
+  }
+
+  /** True for a pin in memory that is not small. */
+  #isLarge(key: string): boolean {
+    const tracked = this.#pins.get(key)
+    return tracked !== undefined && !isSmall(tracked.pin)
   }
 
   /**
@@ -420,8 +467,9 @@ export class Coordinator extends WakeableWorker {
    * so that a large backlog takes a bounded share of the time.
    */
   #unsettledDue(nowMs: number): Iterable<string> {
-    if (nowMs - this.#smallDueAtMs < this.#unsettled.size)
-      return this.#unsettled.values().filter((key) => this.#pins.has(key) && !isSmall(this.#pins.get(key)!.pin))
+    const includesSmall = nowMs - this.#smallDueAtMs >= this.#unsettled.size
+    if (!includesSmall) return this.#unsettled.values().filter((key) => this.#isLarge(key))
+
     this.#smallDueAtMs = nowMs
     return this.#unsettled
   }
@@ -430,6 +478,7 @@ export class Coordinator extends WakeableWorker {
     const { membership, presence, upgrades, clock, time, passed } = this.#deps
     const trashMs = this.#trashMs
     const deadline = { nowMs: time.nowMs(), provenMs: passed.expiredBeforeMs(trashMs) + trashMs }
+
     return {
       membership,
       presence,
@@ -447,6 +496,7 @@ export class Coordinator extends WakeableWorker {
     for (const key of due) {
       const tracked = this.#pins.get(key)
       if (!tracked) continue
+
       // Forget the answers for a pin that another owner coordinates. If this machine takes over, it asks again.
       const decision = this.coordinates(tracked) ? decide(tracked, input) : { isSettled: true, forgetsAnswers: true }
       this.#remember(tracked, decision)
@@ -458,15 +508,19 @@ export class Coordinator extends WakeableWorker {
   #remember(tracked: TrackedPin, { isSettled, ask, timers, forgetsAnswers, needsAudit }: Decision): void {
     if (isSettled === true) this.#unsettled.delete(tracked.key)
     if (isSettled === false) this.#unsettled.add(tracked.key)
+
     if (timers) noteDecision(tracked, timers, [...(ask?.keys() ?? [])])
     if (forgetsAnswers) forgetAnswers(tracked)
-    if (!needsAudit) return
-    this.#unproven.add(tracked.key)
-    this.onUnproven()
+
+    if (needsAudit) {
+      this.#unproven.add(tracked.key)
+      this.onUnproven()
+    }
   }
 
   #applyOutcome({ asked, changed, refused, failed, isMoving }: Outcome): void {
     for (const { peer, answered } of asked) this.#deps.presence.noteAsked(peer, { answered })
+
     // Skip keys whose records have moved to other owners meanwhile.
     for (const key of failed) if (this.#pins.has(key)) this.#unsettled.add(key)
     for (const key of refused) this.#due.add(key)
@@ -486,6 +540,7 @@ export class Coordinator extends WakeableWorker {
   #noticeSleep(): void {
     const { lateMs = 0 } = this.#sleep.take() ?? {}
     if (lateMs < pinTimes.coordinatorSleptMs) return
+
     for (const tracked of this.#pins.values()) noteSleep(tracked, lateMs)
     this.#dormant?.claims.noteSleep(lateMs)
     this.#deps.presence.woke()
@@ -495,6 +550,7 @@ export class Coordinator extends WakeableWorker {
   #noticeExpiries(): void {
     const nowMs = this.#deps.time.nowMs()
     if (nowMs < this.#nextEndMs) return
+
     this.#nextEndMs = Number.POSITIVE_INFINITY
     for (const { key, pin } of this.#pins.values()) {
       const endMs = firstEndOf(pin)
@@ -509,9 +565,13 @@ export class Coordinator extends WakeableWorker {
    */
   #noticeMembers(): boolean {
     const { membership, presence, upgrades } = this.#deps
+
     const present = new Map<PeerId, number>()
-    for (const member of membership.members()) if (presence.isHere(member)) present.set(member.peer, member.incarnation)
-    const back = [...present].flatMap(([peer, incarnation]) => (this.#present.get(peer) === incarnation ? [] : peer))
+    for (const member of membership.members()) {
+      if (presence.isHere(member)) present.set(member.peer, member.incarnation)
+    }
+    const returned = [...present.keys()].filter((peer) => this.#present.get(peer) !== present.get(peer))
+
     const fingerprint = [
       viewKey(membership.view()),
       upgrades.outdatedCount,
@@ -519,14 +579,16 @@ export class Coordinator extends WakeableWorker {
       presence.seesMajority,
       present.size,
     ].join()
-    const isChanged = fingerprint !== this.#clusterFingerprint || back.length > 0
+    const isChanged = fingerprint !== this.#clusterFingerprint || returned.length > 0
     this.#present = present
     this.#clusterFingerprint = fingerprint
-    for (const tracked of isChanged ? this.#pins.values() : []) {
-      for (const peer of back) forgetAnswers(tracked, peer)
+    if (!isChanged) return false
+
+    for (const tracked of this.#pins.values()) {
+      for (const peer of returned) forgetAnswers(tracked, peer)
       this.#changed(tracked.key)
     }
-    for (const peer of back) this.#dormant?.claims.forget(peer)
-    return isChanged
+    for (const peer of returned) this.#dormant?.claims.forget(peer)
+    return true
   }
 }

@@ -58,16 +58,19 @@ export interface Decision {
 export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
   const { pin, answers, released } = tracked
   const { deadline, presence } = input
-  if (hasExpiredRequest(input, pin, deadline))
-    return input.mayExpire
-      ? { write: afterExpiry(pin, deadline.nowMs, input.trashMs, deadline.provenMs) }
-      : { isSettled: false }
+
+  if (hasExpiredRequest(input, pin, deadline)) {
+    if (!input.mayExpire) return { isSettled: false }
+    return { write: afterExpiry(pin, deadline.nowMs, input.trashMs, deadline.provenMs) }
+  }
+
   if (pin.pinRequests.length === 0) return decideEnded(tracked, input)
   if (isTrash(pin)) {
     // Members with a complete copy keep it, and the others stop fetching.
     const involved = [...new Set([...pin.holders, ...answers.keys()])]
     return { isSettled: true, release: involved.filter((peer) => !released.has(peer) && presence.seesPeer(peer)) }
   }
+
   // The groups of a large pin have records of their own.
   return pin.set ? { isSettled: true } : decideRequested(tracked, input)
 }
@@ -78,51 +81,79 @@ export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
  */
 function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input: DecisionInput): Decision {
   const { presence, deadline } = input
+
   const involved = new Set([...pin.holders, ...pin.ended.map(({ by }) => by), ...answers.keys()])
   const left = [...involved].filter((peer) => !released.has(peer) && !presence.isGone(peer))
   if (left.length > 0) return { isSettled: false, release: left.filter((peer) => presence.seesPeer(peer)) }
+
   const done = { isSettled: true, forgetsAnswers: true }
   if (pin.holders.length > 0 || isSplit)
     return { ...done, write: { ...pin, holders: [] }, changes: removalOfAll({ key, pin }, 'ended') }
+
   return mayBeRemoved(input, pin, deadline.nowMs) ? { ...done, write: 'remove' } : done
 }
 
 function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
-  const { pin, answers, released } = tracked
+  const { pin } = tracked
   const { presence, nowMs } = input
   const plan = planFor(input, tracked, { nowMs })
-  // When it is time to retry a member that had no space, a second, optimistic plan decides whether to ask it. The main
-  // plan leaves that member out, because otherwise each retry would show a missing copy.
-  const retries = answers.values().some((answer) => isWorthAsking(answer, nowMs))
-  const toAdd = [...plan.toAdd, ...(retries ? planFor(input, tracked, { nowMs, isOptimistic: true }).toAdd : [])]
-  const { length } = plan.target
-  const hasCopies = plan.isHeld && (length >= copiesOf(pin) || length >= possibleHolders(input, pin))
-  const refreshes = hasCopies && nowMs - (tracked.settledAtMs ?? Number.NEGATIVE_INFINITY) > times.pinsConfirmedMs
-  const present = [...new Set([...toAdd, ...pin.holders])].filter((peer) => presence.seesPeer(peer))
+  const toAdd = [...plan.toAdd, ...toRetry(tracked, input)]
+
+  const targets = plan.target.length
+  const hasCopies = plan.isHeld && (targets >= copiesOf(pin) || targets >= possibleHolders(input, pin))
+  const sinceSettledMs = nowMs - (tracked.settledAtMs ?? Number.NEGATIVE_INFINITY)
+  const refreshes = hasCopies && sinceSettledMs > times.pinsConfirmedMs
+
   const { write, unrecordedAtMs } = nextRecord(tracked, plan, input)
-  const isNeeded = (peer: PeerId): boolean => [pin.holders, plan.target, toAdd].some((peers) => peers.includes(peer))
-  const isSurplus = (peer: PeerId): boolean =>
-    !isNeeded(peer) && answers.get(peer)!.state !== 'full' && !released.has(peer) && presence.seesPeer(peer)
   const standing = (peer: PeerId): Standing => standingOf(input, tracked, peer, { nowMs })
-  const awaitsRecord = (peer: PeerId): boolean =>
-    isSmall(pin) && pin.holders.length === 0 && !released.has(peer) && isConfirmed(tracked, peer, nowMs)
+
+  const present = [...new Set([...toAdd, ...pin.holders])].filter((peer) => presence.seesPeer(peer))
   const isExpected = (peer: PeerId): boolean =>
-    (awaitsRecord(peer) && !refreshes) || isReportExpected(tracked, peer, input)
-  const ask = requestsTo(
-    present.filter((peer) => !isExpected(peer)),
-    tracked,
-    { nowMs, refreshes },
-  )
-  const tellsAll = isSmall(pin) && ask.size === present.length
+    (awaitsRecord(tracked, peer, nowMs) && !refreshes) || isReportExpected(tracked, peer, input)
+  const toAsk = present.filter((peer) => !isExpected(peer))
+  const ask = requestsTo(toAsk, tracked, { nowMs, refreshes })
+  const asksAll = isSmall(pin) && ask.size === present.length
+
   return {
     isSettled: hasCopies && toAdd.length === 0 && plan.toRemove.length === 0,
     ask,
-    release: plan.isHeld ? [...answers.keys()].filter(isSurplus) : [],
+    release: plan.isHeld ? surplusOf(tracked, [...plan.target, ...toAdd], input) : [],
     write,
     changes: write && holderChanges(tracked, write, { plan, standing }),
     needsAudit: present.some((peer) => awaitsAudit(tracked, peer)),
-    timers: { unrecordedAtMs, settledAtMs: refreshes || tellsAll ? nowMs : tracked.settledAtMs },
+    timers: { unrecordedAtMs, settledAtMs: refreshes || asksAll ? nowMs : tracked.settledAtMs },
   }
+}
+
+/**
+ * When it is time to retry a member that had no space, a second, optimistic plan decides whether to ask it. The main
+ * plan leaves that member out, because otherwise each retry would show a missing copy.
+ */
+function toRetry(tracked: TrackedPin, input: DecisionInput): readonly PeerId[] {
+  const { nowMs } = input
+  if (!tracked.answers.values().some((answer) => isWorthAsking(answer, nowMs))) return []
+
+  return planFor(input, tracked, { nowMs, isOptimistic: true }).toAdd
+}
+
+/** The online members that have accepted the pin, are neither holders nor `needed`, and have not been released. */
+function surplusOf(
+  { pin, answers, released }: TrackedPin,
+  needed: readonly PeerId[],
+  { presence }: DecisionInput,
+): PeerId[] {
+  return [...answers.keys()].filter((peer) => {
+    if (pin.holders.includes(peer) || needed.includes(peer)) return false
+    return answers.get(peer)!.state !== 'full' && !released.has(peer) && presence.seesPeer(peer)
+  })
+}
+
+/** True for a member that has confirmed its copy of a small pin whose record lists no holders yet. */
+function awaitsRecord(tracked: TrackedPin, peer: PeerId, nowMs: number): boolean {
+  const { pin, released } = tracked
+  if (!isSmall(pin) || pin.holders.length > 0) return false
+
+  return !released.has(peer) && isConfirmed(tracked, peer, nowMs)
 }
 
 function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues }: DecisionInput): boolean {
@@ -130,9 +161,11 @@ function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues
   const queue = queues?.get(peer)
   if (!answer?.isQueued) return false
   const { atMs, advancedAtMs } = answer
+
   // The member has reported on pins that it accepted later, so the report on this pin may have been lost. Wait for it
   // only until `silenceMs` after the last answer about this pin.
   if (queue && queue.acceptedAtMs > atMs) return nowMs - atMs < smallPins.silenceMs
+
   // Wait longer for a member that has confirmed that the pin is still queued: it is slow, and no report was lost.
   const silenceMs = smallPins.silenceMs + 10 * Math.max(0, atMs - advancedAtMs)
   const heardAtMs = Math.max(atMs, queue?.reportedAtMs ?? atMs)
@@ -140,7 +173,8 @@ function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues
 }
 
 function awaitsAudit({ answers }: TrackedPin, peer: PeerId): boolean {
-  return answers.get(peer)?.awaitsProof === true && answers.get(peer)?.failedAudits === 0
+  const answer = answers.get(peer)
+  return answer?.awaitsProof === true && answer.failedAudits === 0
 }
 
 /**
@@ -156,16 +190,20 @@ function requestsTo(
   const confirmed = pin.holders.filter((peer) => isConfirmed(tracked, peer, nowMs))
   const requests = new Map<PeerId, HoldRequest>()
   let encoded: Uint8Array | undefined
+
   for (const peer of peers) {
     const answer = answers.get(peer)
     const isRecent = answer !== undefined && nowMs - answer.atMs < pinTimes.unsettledMs / 2
-    if (isRecent || awaitsAudit(tracked, peer) || (confirmed.includes(peer) && !refreshes)) continue
+    const isDone = confirmed.includes(peer) && !refreshes
+    if (isRecent || isDone || awaitsAudit(tracked, peer)) continue
+
     const from = [...confirmed, ...pin.pinRequests.map(({ by }) => by)].slice(0, pinLimits.sourcesMax)
     const again = answer?.state === 'held' && answer.failedAudits > 0
     const others = confirmed.filter((other) => other !== peer).length
     encoded ??= encodePin(pin)
     requests.set(peer, { key, pin: encoded, others, from, again })
   }
+
   return requests
 }
 
@@ -180,22 +218,29 @@ function nextRecord(
 ): { write: Pin | undefined; unrecordedAtMs: number | undefined } {
   const { pin, answers, released, isSplit } = tracked
   const { nowMs } = input
+
   // A target becomes a holder once it has accepted. An answer from before its release does not count.
   const accepted = plan.toAdd.filter((peer) => {
     const state = answers.get(peer)?.state
     return !released.has(peer) && (state === 'held' || state === 'fetching')
   })
-  const holders = [...new Set([...pin.holders.filter((peer) => !plan.toRemove.includes(peer)), ...accepted])].sort()
+  const staying = pin.holders.filter((peer) => !plan.toRemove.includes(peer))
+  const holders = [...new Set([...staying, ...accepted])].sort()
+
   const proven = provenHolders(input, tracked, holders, nowMs)
-  const unrecordedAtMs = proven.join() === (pin.proven ?? []).join() ? undefined : (tracked.unrecordedAtMs ?? nowMs)
+  const isRecorded = proven.join() === (pin.proven ?? []).join()
+  const unrecordedAtMs = isRecorded ? undefined : (tracked.unrecordedAtMs ?? nowMs)
+
   // New proofs are batched into one write. A proof that has become invalid is removed at once.
   const isRefuted = pin.proven?.some((peer) => !proven.includes(peer))
   const isDue =
     unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
+
   // While a target has a new small pin queued, delay recording the holders, so that one write has their proofs too.
   // A member that reports a part of so small a pin is stuck, and the proofs may never come.
   const isStuck = accepted.some((peer) => answers.get(peer)!.state === 'fetching' && answers.get(peer)!.doneBytes > 0)
   const mayWait = pin.holders.length === 0 && !isStuck && plan.target.some((peer) => answers.get(peer)?.isQueued)
   const isChanged = (accepted.length > 0 && !mayWait) || plan.toRemove.length > 0 || isSplit
+
   return { write: isChanged || isDue ? { ...pin, holders, proven } : undefined, unrecordedAtMs }
 }

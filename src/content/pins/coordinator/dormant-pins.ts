@@ -28,8 +28,9 @@ export class DormantPins {
   /** False as long as every pin has been in memory. */
   hasAny = false
   readonly #deps: DormantDeps
-  #coordinated = { of: '', partitions: new Set<number>() }
-  #examples = { of: '', counts: new Map<string, number>() }
+  /** Caches. Each is valid as long as the `fingerprint` of its inputs is the same. */
+  #coordinated = { fingerprint: '', partitions: new Set<number>() }
+  #examples = { fingerprint: '', counts: new Map<string, number>() }
 
   constructor(deps: DormantDeps) {
     this.#deps = deps
@@ -59,17 +60,18 @@ export class DormantPins {
   coordinated(): ReadonlySet<number> {
     const { membership, presence, owners } = this.#deps
     const view = membership.view()
-    const online = new Set(view.members.flatMap(({ peer }) => (presence.seesPeer(peer) ? peer : [])))
-    const of = [viewKey(view), owners(), ...online].join()
-    if (of === this.#coordinated.of) return this.#coordinated.partitions
+    const online = new Set(view.members.map(({ peer }) => peer).filter((peer) => presence.seesPeer(peer)))
+    const fingerprint = [viewKey(view), owners(), ...online].join()
+    if (fingerprint === this.#coordinated.fingerprint) return this.#coordinated.partitions
 
     const ring = ringOf(view)
     const partitions = new Set<number>()
-    for (let partition = 0; partition < partitionCount; partition++)
-      if (ring.owners(partition, owners()).find((peer) => online.has(peer)) === membership.self)
-        partitions.add(partition)
+    for (let partition = 0; partition < partitionCount; partition++) {
+      const coordinator = ring.owners(partition, owners()).find((peer) => online.has(peer))
+      if (coordinator === membership.self) partitions.add(partition)
+    }
 
-    this.#coordinated = { of, partitions }
+    this.#coordinated = { fingerprint, partitions }
     this.claims.coordinate(partitions)
     return partitions
   }
@@ -99,7 +101,8 @@ export class DormantPins {
 
   readAll(partition: number): TrackedPin[] {
     const { stored, inMemory } = this.#deps
-    return stored.keysIn(partition, pinPrefix).flatMap((key) => (inMemory.has(key) ? [] : (this.read(key) ?? [])))
+    const dormantKeys = stored.keysIn(partition, pinPrefix).filter((key) => !inMemory.has(key))
+    return dormantKeys.flatMap((key) => this.read(key) ?? [])
   }
 
   /** True unless a member is fetching the pin or is in doubt, which neither its record nor a claim would show. */
@@ -126,13 +129,16 @@ export class DormantPins {
     if (!this.hasAny) return []
 
     const coordinated = this.coordinated()
-    const of = [this.#deps.stored.tally.changes, this.claims.changes].join()
-    if (of !== this.#examples.of) this.#examples = { of, counts: this.#countByExample(coordinated) }
+    const fingerprint = [this.#deps.stored.tally.changes, this.claims.changes].join()
+    if (fingerprint !== this.#examples.fingerprint)
+      this.#examples = { fingerprint, counts: this.#countByExample(coordinated) }
 
-    return [...this.#examples.counts].flatMap(([key, count]) => {
+    const examples: [TrackedPin, number][] = []
+    for (const [key, count] of this.#examples.counts) {
       const example = this.read(key)
-      return example ? [[example, count]] : []
-    })
+      if (example) examples.push([example, count])
+    }
+    return examples
   }
 
   noteDormant(tracked: TrackedPin): void {
@@ -143,7 +149,7 @@ export class DormantPins {
 
   /** Call when a pin enters or leaves memory. */
   noteMoved(): void {
-    this.#examples.of = ''
+    this.#examples.fingerprint = ''
   }
 
   /** The keys of random coordinated pins. With `coversAll`, further ones so that every holder has at least one. */
@@ -157,15 +163,22 @@ export class DormantPins {
     const partitions = used.filter((partition) => coordinated.has(partition))
     if (partitions.length === 0) return []
 
-    const keys = Array.from({ length: count }, () => anyOf(stored.keysIn(anyOf(partitions)!, pinPrefix)) ?? []).flat()
+    const keys = new Set<string>()
+    for (let drawn = 0; drawn < count; drawn++) {
+      const partition = anyOf(partitions)!
+      const key = anyOf(stored.keysIn(partition, pinPrefix))
+      if (key !== undefined) keys.add(key)
+    }
+    if (!coversAll) return [...keys]
 
     const covered = new Set<PeerId>()
-    for (const [{ key, pin }] of coversAll ? this.examples() : []) {
+    for (const [{ key, pin }] of this.examples()) {
       if (pin.holders.every((peer) => covered.has(peer))) continue
+
       for (const peer of pin.holders) covered.add(peer)
-      keys.push(key)
+      keys.add(key)
     }
-    return [...new Set(keys)]
+    return [...keys]
   }
 
   #wantedKinds(): PinKind[] {
@@ -183,9 +196,9 @@ export class DormantPins {
       const classes = new Map<string, { partition: number; count: number }>()
       for (const partition of stored.tally.partitionsOf(name)) {
         if (!coordinated.has(partition)) continue
-        const count =
-          stored.tally.countOf(name, partition) -
-          (loaded.get(partition)?.filter(({ pin }) => kindOf(pin) === name).length ?? 0)
+
+        const loadedCount = loaded.get(partition)?.filter(({ pin }) => kindOf(pin) === name).length ?? 0
+        const count = stored.tally.countOf(name, partition) - loadedCount
         if (count <= 0) continue
 
         const standing = this.claims.standingIn(partition, proven)

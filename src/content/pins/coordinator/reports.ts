@@ -31,33 +31,48 @@ export async function askCoordinators(
   const reported = new Map<string, CoordinatorReport>()
   let open = [...keys]
   const asked = new Map<string, Set<PeerId>>(open.map((key) => [key, new Set()]))
-  while (open.length > 0) {
-    const nextOwner = (key: string): PeerId | undefined =>
-      coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !asked.get(key)!.has(peer))
-    const byPeer = new Map([...Map.groupBy(open, nextOwner)].filter((one): one is [PeerId, string[]] => !!one[0]))
-    for (const [peer, list] of byPeer) for (const key of list) asked.get(key)!.add(peer)
-    const ask = async ([peer, list]: [PeerId, string[]]) => {
-      for (let at = 0; at < list.length; ) {
-        const part = list.slice(at, at + pinLimits.perMessage)
-        const answer = await peers.ask(peer, { kind: 'tell', keys: part, isDetailed: true }, 'told', { signal })
-        for (const [index, one] of answer.reports.entries()) if (one && part[index]) reported.set(part[index], one)
-        // An answer that reaches the size limit omits the trailing reports, so continue after the last one received.
-        const last = part.findLastIndex((key) => reported.has(key))
-        at += last === -1 ? part.length : last + 1
+
+  const nextOwner = (key: string): PeerId | undefined =>
+    coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !asked.get(key)!.has(peer))
+
+  const ask = async (peer: PeerId, peerKeys: string[]): Promise<void> => {
+    for (let at = 0; at < peerKeys.length; ) {
+      const part = peerKeys.slice(at, at + pinLimits.perMessage)
+      const answer = await peers.ask(peer, { kind: 'tell', keys: part, isDetailed: true }, 'told', { signal })
+      for (const [index, report] of answer.reports.entries()) {
+        if (report && part[index]) reported.set(part[index], report)
       }
+
+      // An answer that reaches the size limit omits the trailing reports, so continue after the last one received.
+      const last = part.findLastIndex((key) => reported.has(key))
+      at += last === -1 ? part.length : last + 1
     }
-    const asking = [...byPeer].map((one) =>
-      ask(one).catch((error: unknown) => {
+  }
+
+  while (open.length > 0) {
+    const byPeer = new Map<PeerId, string[]>()
+    for (const [peer, peerKeys] of Map.groupBy(open, nextOwner)) {
+      if (!peer) continue
+
+      byPeer.set(peer, peerKeys)
+      for (const key of peerKeys) asked.get(key)!.add(peer)
+    }
+
+    const asking = Array.from(byPeer, ([peer, peerKeys]) =>
+      ask(peer, peerKeys).catch((error: unknown) => {
         signal?.throwIfAborted()
-        log.debug(`${one[0]} did not report on its pins: ${sentenceOf(error)}`)
+        log.debug(`${peer} did not report on its pins: ${sentenceOf(error)}`)
       }),
     )
     await Promise.all(asking)
-    const before = open
-    open = open.filter((key) => !reported.has(key) && byPeer.size > 0)
-    if (byPeer.size === 0 || open.length === 0) break
-    if (open.length === before.length && [...asked.values()].every(({ size }) => size >= limits.copiesMax)) break
+    if (byPeer.size === 0) break
+
+    const openBefore = open.length
+    open = open.filter((key) => !reported.has(key))
+    const isExhausted = open.length === openBefore && asked.values().every(({ size }) => size >= limits.copiesMax)
+    if (isExhausted) break
   }
+
   return reported
 }
 
@@ -67,21 +82,20 @@ export async function reportToCoordinators(
   coordinator: Coordinator,
   all: readonly KeyedProgress[],
 ): Promise<void> {
-  const tell = async ([peer, some]: [PeerId | undefined, KeyedProgress[]]): Promise<void> => {
+  const send = async ([peer, ofPeer]: [PeerId | undefined, KeyedProgress[]]): Promise<void> => {
+    if (!peer) return
+
     try {
-      if (peer)
-        for (const progress of chunksOf(some, pinLimits.perMessage))
-          await peers.ask(peer, { kind: 'report', progress }, 'noted')
+      for (const progress of chunksOf(ofPeer, pinLimits.perMessage)) {
+        await peers.ask(peer, { kind: 'report', progress }, 'noted')
+      }
     } catch (error) {
       log.debug(`could not report the progress of local copies to their coordinator ${peer}: ${sentenceOf(error)}`)
     }
   }
-  await Promise.all(
-    Array.from(
-      Map.groupBy(all, ({ key }) => coordinator.coordinatorOf(partitionOf(key), key)),
-      tell,
-    ),
-  )
+
+  const byCoordinator = Map.groupBy(all, ({ key }) => coordinator.coordinatorOf(partitionOf(key), key))
+  await Promise.all(Array.from(byCoordinator, send))
 }
 
 /** Builds the report on a pin or group. Undefined unless this machine coordinates it. */
@@ -91,9 +105,11 @@ export function reportOn(
 ): CoordinatorReport | undefined {
   const tracked = coordinator.get(key)
   if (!tracked || !coordinator.coordinates(tracked)) return undefined
+
   const pin = encodePin(tracked.pin)
   // A pin that is split into groups has no holders itself. Its groups are checked separately before a copy is released.
   if (tracked.pin.set) return { ...nothingKnown, pin, enough: true }
+
   const plan = coordinator.plan(tracked)
   const peers = new Set([...tracked.pin.holders, ...plan.target, ...tracked.answers.keys()])
   const holders = [...peers]
@@ -102,9 +118,11 @@ export function reportOn(
     // Omit the refusal of a member that the group's placement excludes. It answers `full`, but more room would not
     // help.
     .filter(({ peer, state }) => state !== 'full' || !tracked.pin.group?.placement.excluded.includes(peer))
+
   const rates = [...tracked.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
   const { copiesWithAway, absent } = keptBy(tracked, holders, { coordinator, presence })
   const obstacle = whyNot(tracked, plan, { holders, kept: copiesWithAway }, { coordinator, presence })
+
   return {
     pin,
     // Every target must also be in the record, because an unrecorded one could still release its copy.
@@ -137,51 +155,45 @@ function holderOf(
 ): ReportedHolder | undefined {
   const answer = tracked.answers.get(peer)
   const isNamed = tracked.pin.holders.includes(peer)
-  if (!presence.seesPeer(peer))
-    return isNamed
-      ? { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
-      : undefined
+  const failing = (why: string, doneBytes: number): ReportedHolder => ({ peer, state: 'failing', doneBytes, why })
+
+  if (!presence.seesPeer(peer)) {
+    if (!isNamed) return undefined
+    return { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
+  }
+
   if (!answer && presence.isUnresponsive(peer, { hasCopy: false }))
-    return {
-      peer,
-      state: 'failing',
-      doneBytes: 0,
-      why: 'the machine is online, but does not answer requests about pins',
-    }
+    return failing('the machine is online, but does not answer requests about pins', 0)
   if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
+
   // Omit a member whose progress report arrived after it was released. It will not be asked or audited soon, so it
   // would be shown as fetching indefinitely.
   const isPending = answer.state === 'fetching' || (answer.awaitsProof && answer.failedAudits === 0)
-  if (isPending && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
+  const wasReleased = tracked.released.has(peer) && !isNamed && !target.includes(peer)
+  if (isPending && wasReleased) return undefined
+
   const { doneBytes, why } = answer
   if (answer.failedAudits > 0)
-    return {
-      peer,
-      state: 'failing',
-      doneBytes,
-      why: 'the machine reports a complete copy, but the copy failed verification',
-    }
+    return failing('the machine reports a complete copy, but the copy failed verification', doneBytes)
   if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
+
   // This member has a copy but is not in the record. A target is shown as fetching until it is recorded. Any other
   // member is about to be released, and is omitted.
   if (answer.state === 'held' && !isNamed)
     return target.includes(peer) ? { peer, state: 'fetching', doneBytes, why } : undefined
   if (answer.state === 'held' && !coordinator.confirms(tracked, peer))
-    return {
-      peer,
-      state: 'failing',
-      doneBytes,
-      why: 'the machine reports a complete copy, but the copy has not been proven recently',
-    }
+    return failing('the machine reports a complete copy, but the copy has not been proven recently', doneBytes)
+
   return { peer, state: answer.state, doneBytes, why }
 }
 
 function awayText(peer: PeerId, presence: Presence): string {
   const leftMs = presence.goneInMs(peer)
   if (leftMs === undefined) return 'it does not answer'
-  return leftMs === 0
-    ? 'the machine has been offline for too long, so its copy is being replaced'
-    : `it does not answer; its copy will be replaced if it stays offline for ${formatTime(Math.ceil(leftMs / 60_000) * 60_000)} more`
+  if (leftMs === 0) return 'the machine has been offline for too long, so its copy is being replaced'
+
+  const wholeMinutesMs = Math.ceil(leftMs / 60_000) * 60_000
+  return `it does not answer; its copy will be replaced if it stays offline for ${formatTime(wholeMinutesMs)} more`
 }
 
 /** Why there are fewer copies than wanted; undefined when nothing is in the way. */
@@ -194,44 +206,38 @@ function whyNot(
   const copies = copiesOf(pin)
   const held = holders.filter(({ state }) => state === 'held').length
   if (held >= copies) return undefined
+
   const possible = coordinator.possibleFor(pin)
   const isTooLarge = pin.sizeBytes > coordinator.largestRoom && !pin.group?.placement.preferred.length
-  const onAll = { cause: 'members', why: onAllText(pin, pin.group ? Math.max(possible, held) : possible) } as const
+  const holdersMax = pin.group ? Math.max(possible, held) : possible
+  const onAll = { cause: 'members', why: onAllText(pin, holdersMax) } as const
+
   // Every possible holder has a copy, so the cause is the number of members, even if some are offline.
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
+
   // A group's reason omits the number of copies, since other groups may have fewer. `summarize` adds the number.
-  const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
-  if (!presence.seesMajority && !presence.mayAdd) {
-    const { joined, seen } = presence.votes
-    if (joined < presence.counted.joined)
-      return away('copying is on hold, because too few of the always-on machines are online')
-    return away(
-      `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} online, and new copies are made only while more than half are online`,
-    )
-  }
+  const keptNote = pin.group ? '' : keptText(kept)
+  const away = (why: string) => ({ cause: 'away', why: why + keptNote }) as const
+  const awaiting = (peer: PeerId) => away(awaitedText(peer, presence))
+  if (!presence.seesMajority && !presence.mayAdd) return away(noMajorityText(presence))
+
   // A holder that is being replaced is not waited for.
   const isWaitedFor = ({ peer, state }: ReportedHolder) =>
     state === 'failing' || (state === 'away' && !presence.isGone(peer))
   const reason = holders.find(isWaitedFor)
-  const awaiting = (peer: PeerId) =>
-    away(
-      `${peer} is ${presence.sleeps(peer) ? 'offline (it is often off)' : 'offline'}; if it stays offline, another machine gets a copy`,
-    )
   if (reason?.state === 'away') return awaiting(reason.peer)
   if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
+
   // Nothing is in the way if there are enough targets and one is fetching or has been asked to. Otherwise a lack of
   // space is reported, even though full members will be asked again later.
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
-  if (plan.target.length >= Math.min(copies, pin.group ? possible : copies) && isMoving) return undefined
+  const targetsNeeded = pin.group ? Math.min(copies, possible) : copies
+  if (plan.target.length >= targetsNeeded && isMoving) return undefined
+
   const full = holders.filter(({ state }) => state === 'full').length
   if (isTooLarge) return tooLarge(pin, coordinator)
-  if (full > 0) {
-    const unused = pin.pinRequests.some(({ offload }) => offload)
-      ? ', and the machine that offloaded it is excluded from holding a copy'
-      : ''
-    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; ${contentAdvice.findRoomForPin}`
-    return { cause: 'room', why }
-  }
+  if (full > 0) return { cause: 'room', why: noRoomText(pin, full) }
+
   const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
   if (seen >= Math.min(copies, possible)) return possible >= copies ? undefined : onAll
 
@@ -240,8 +246,31 @@ function whyNot(
   if (absent && possible > plan.target.length) return awaiting(absent)
 
   return away(
-    `${wantedText(copies)}, but only ${seen} of the ${possible} machines that can hold a copy ${seen === 1 ? 'is' : 'are'} online`,
+    `${wantedText(copies)}, but only ${seen} of the ${possible} machines that can hold a copy ${isOrAre(seen)} online`,
   )
+}
+
+const isOrAre = (count: number): string => (count === 1 ? 'is' : 'are')
+
+function noMajorityText(presence: Presence): string {
+  const { joined, seen } = presence.votes
+  if (joined < presence.counted.joined)
+    return 'copying is on hold, because too few of the always-on machines are online'
+
+  return `only ${seen} of ${joined} machines ${isOrAre(seen)} online, and new copies are made only while more than half are online`
+}
+
+function awaitedText(peer: PeerId, presence: Presence): string {
+  const state = presence.sleeps(peer) ? 'offline (it is often off)' : 'offline'
+  return `${peer} is ${state}; if it stays offline, another machine gets a copy`
+}
+
+function noRoomText({ pinRequests }: Pin, fullCount: number): string {
+  const subject = fullCount === 1 ? 'member has' : 'members have'
+  const isOffloaded = pinRequests.some(({ offload }) => offload)
+  const exclusion = isOffloaded ? ', and the machine that offloaded it is excluded from holding a copy' : ''
+
+  return `${fullCount} ${subject} no room for it${exclusion}; ${contentAdvice.findRoomForPin}`
 }
 
 export function tooLarge(
@@ -265,6 +294,7 @@ function keptBy(
 ): { copiesWithAway: number; absent: PeerId[] } {
   const held = holders.filter(({ state }) => state === 'held').length
   const open = tracked.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
+
   // A machine that has the folder open counts beyond its grace period, as a laptop should after a long weekend,
   // although its copy may have been replaced by then.
   const isExpected = (peer: PeerId) =>
@@ -272,6 +302,7 @@ function keptBy(
     (tracked.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
   const asleep = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
   const hadIt = asleep.filter(({ peer }) => tracked.pin.proven?.includes(peer) || coordinator.confirms(tracked, peer))
+
   const here = held + open.length
   return { copiesWithAway: here === 0 ? 0 : here + hadIt.length, absent: hadIt.map(({ peer }) => peer) }
 }
@@ -282,5 +313,7 @@ function onAllText(pin: Pin, possible: number): string {
   // If the pin belongs to a folder, the machines that have the folder open also have a copy.
   const having = pin.series?.others.length ?? 0
   const most = possible + having
-  return `${wantedText(copiesOf(pin) + having)}, and ${most} ${most === 1 ? 'member' : 'members'} can hold it; more copies are made when more machines join`
+  const members = most === 1 ? 'member' : 'members'
+
+  return `${wantedText(copiesOf(pin) + having)}, and ${most} ${members} can hold it; more copies are made when more machines join`
 }

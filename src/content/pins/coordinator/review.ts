@@ -48,6 +48,7 @@ export class DormantReview {
 
     const stored = deps.table.get(placedRow)
     if (!stored) return
+
     const [placement, bitmap, reviewedMs] = decode<[string, Uint8Array, number]>(stored)
     this.#reviewedMs = reviewedMs
     this.#placement = placement
@@ -74,6 +75,7 @@ export class DormantReview {
     const { clock, activity, stored } = this.#deps
     const nowMs = clock.monotonicMs()
     const isActive = !activity?.isIdle
+
     const placement = this.#currentPlacement()
     const isOverdue = isActive && Math.abs(clock.nowMs() - this.#reviewedMs) >= pinTimes.reviewEveryMs
     const isFull = placement !== this.#placement || isOverdue
@@ -84,6 +86,7 @@ export class DormantReview {
       this.#reviewedMs = Math.round(clock.nowMs())
       this.#isStored = false
     }
+
     if (!this.#dormant.hasAny) return
 
     const isRetry = nowMs >= this.#retryAtMs && (isActive || this.#dormant.claims.hasRefusals)
@@ -122,10 +125,13 @@ export class DormantReview {
     const { claims } = this.#dormant
     if (this.#queue.delete(partition)) {
       const { stored, inMemory } = this.#deps
-      const all = [...pins, ...stored.keysIn(partition, pinPrefix).flatMap((key) => inMemory.get(key) ?? [])]
-      const hasDisplaced = all.some((one) => isWanted(one.pin) && mayBeDormant(one.pin) && isDisplaced(input, one))
+      const loaded = stored.keysIn(partition, pinPrefix).flatMap((key) => inMemory.get(key) ?? [])
+      const hasDisplaced = [...pins, ...loaded].some(
+        (tracked) => isWanted(tracked.pin) && mayBeDormant(tracked.pin) && isDisplaced(input, tracked),
+      )
       this.#mark(partition, hasDisplaced)
     }
+
     if (!this.#dormant.coordinated().has(partition)) {
       claims.toAsk.delete(partition)
       return []
@@ -155,8 +161,11 @@ export class DormantReview {
       if (dueMs > nowMs) {
         this.#nextDueMs = Math.min(this.#nextDueMs, dueMs)
         this.#expiries = undefined
-      } else if (coordinated.has(partitionOf(key)) && !inMemory.has(key)) keys.push(key)
+      } else if (coordinated.has(partitionOf(key)) && !inMemory.has(key)) {
+        keys.push(key)
+      }
     }
+
     return keys.flatMap((key) => this.#dormant.read(key) ?? []).filter((tracked) => needsWork(tracked, input))
   }
 
@@ -166,7 +175,9 @@ export class DormantReview {
 
     let pins = 0
     for (const { name } of kindsIn(tally).filter((kind) => this.#isUnfinished(kind))) {
-      for (const partition of tally.partitionsOf(name)) if (coordinated.has(partition)) this.#queue.add(partition)
+      for (const partition of tally.partitionsOf(name)) {
+        if (coordinated.has(partition)) this.#queue.add(partition)
+      }
       pins += tally.totalOf(name).count
     }
     for (const partition of this.#displaced) this.#queue.add(partition)
@@ -191,7 +202,8 @@ export class DormantReview {
     const view = membership.view()
     const isLost = (peer: PeerId): boolean => presence.isGone(peer) || presence.isUnresponsive(peer, { hasCopy: true })
 
-    return sha256Text([viewKey(view), ...view.members.map(({ peer }) => peer).filter(isLost)].join(), 'hex')
+    const lost = view.members.map(({ peer }) => peer).filter(isLost)
+    return sha256Text([viewKey(view), ...lost].join(), 'hex')
   }
 
   #mark(partition: number, isDisplaced: boolean): void {

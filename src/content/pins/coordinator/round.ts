@@ -38,44 +38,49 @@ export async function execute(
 ): Promise<Outcome> {
   const outcome: Outcome = { asked: [], changed: new Set(), refused: new Set(), failed: new Set(), isMoving: false }
   const round = { ...deps, outcome, signal }
-  const all = [...decisions]
-  const asks = all.flatMap(([tracked, { ask = [] }]) =>
-    Array.from(ask, ([peer, request]) => ({ peer, tracked, request })),
-  )
-  const releases = all.flatMap(([tracked, { release = [] }]) => release.map((peer) => ({ peer, tracked })))
-  const writes = all.flatMap(([tracked, { write, changes }]) =>
-    write ? { tracked, write, changes, context: tracked.context } : [],
-  )
+
+  const asks: Asked[] = []
+  const releases: { peer: PeerId; tracked: TrackedPin }[] = []
+  const writes: Write[] = []
+  for (const [tracked, { ask = [], release = [], write, changes }] of decisions) {
+    for (const [peer, request] of ask) asks.push({ peer, tracked, request })
+    for (const peer of release) releases.push({ peer, tracked })
+    if (write) writes.push({ tracked, write, changes, context: tracked.context })
+  }
+
   const byPeer = <T extends { peer: PeerId }>(list: T[]): Map<PeerId, T[]> => Map.groupBy(list, ({ peer }) => peer)
   await Promise.all([
     ...Array.from(byPeer(asks), ([peer, list]) => ask(round, peer, list)),
     ...Array.from(byPeer(releases), ([peer, list]) => release(round, peer, list)),
   ])
-  for (const some of chunksOf(writes, smallPins.writesAtOnce)) await Promise.all(some.map((one) => write(round, one)))
+
+  for (const batch of chunksOf(writes, smallPins.writesAtOnce)) {
+    await Promise.all(batch.map((planned) => write(round, planned)))
+  }
+
   return outcome
 }
 
-async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, list: Asked[]): Promise<void> {
+async function ask(round: Round, peer: PeerId, list: Asked[]): Promise<void> {
+  const { peers, log, outcome, signal } = round
   list.sort((a, b) => a.request.others - b.request.others)
-  for (let at = 0, part = fitting(list, at); part.length > 0; at += part.length, part = fitting(list, at)) {
+
+  let at = 0
+  while (at < list.length) {
+    const part = fitting(list, at)
     try {
       const question = { kind: 'hold', pins: part.map(({ request }) => request) } as const
       const known = part.map(({ tracked }) => tracked.answers.get(peer))
       const { progress } = await peers.ask(peer, question, 'progress', { signal })
       outcome.asked.push({ peer, answered: true })
-      for (const [index, { tracked, request }] of part.entries()) {
+
+      for (const [index, asked] of part.entries()) {
         const given = progress[index]
-        const before = tracked.answers.get(peer)
-        if (!given) continue
-        const answer = unlessOvertaken(given, before === known[index] ? undefined : before)
-        noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)
-        if (before === known[index]) noteQueued(tracked, peer)
-        if (answer.state !== before?.state) outcome.changed.add(tracked.key)
-        else if (isWorthAsking(before, clock.monotonicMs())) outcome.refused.add(tracked.key)
-        else if (answer.doneBytes !== before.doneBytes) outcome.isMoving = true
+        if (given) applyAnswer(round, asked, given, known[index])
       }
     } catch (error) {
       if (signal.aborted) return
+
       log.debug(`the request to ${peer} to hold copies failed: ${sentenceOf(error)}`)
       outcome.asked.push({ peer, answered: false })
       for (const { tracked } of list.slice(at)) {
@@ -84,29 +89,54 @@ async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, 
       }
       return
     }
+
+    at += part.length
   }
+}
+
+/** Stores a member's answer about one pin. `known` is its last answer at the time when the request was sent. */
+function applyAnswer(
+  { clock, outcome }: Round,
+  { peer, tracked, request }: Asked,
+  given: HolderProgress,
+  known: HolderProgress | undefined,
+): void {
+  const before = tracked.answers.get(peer)
+  const isOvertaken = before !== known
+  const answer = isOvertaken ? reconciledWith(given, before) : given
+
+  noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)
+  if (!isOvertaken) noteQueued(tracked, peer)
+
+  if (answer.state !== before?.state) outcome.changed.add(tracked.key)
+  else if (isWorthAsking(before, clock.monotonicMs())) outcome.refused.add(tracked.key)
+  else if (answer.doneBytes !== before.doneBytes) outcome.isMoving = true
 }
 
 /**
  * A report that arrived during a request may be newer than the answer. If it contradicts the answer, the member
  * counts as fetching, so that it is asked again.
  */
-function unlessOvertaken(answer: HolderProgress, report: HolderProgress | undefined): HolderProgress {
-  const isContradicted =
-    answer.state === 'held'
-      ? report !== undefined && report.state !== 'held'
-      : answer.state !== 'fetching' && (report?.state === 'fetching' || report?.state === 'held')
+function reconciledWith(answer: HolderProgress, report: HolderProgress | undefined): HolderProgress {
+  const isContradicted = report !== undefined && contradicts(report, answer)
   return isContradicted ? { ...answer, state: 'fetching', why: undefined } : answer
+}
+
+function contradicts(report: HolderProgress, answer: HolderProgress): boolean {
+  if (answer.state === 'held') return report.state !== 'held'
+  if (answer.state === 'fetching') return false
+
+  return report.state === 'fetching' || report.state === 'held'
 }
 
 /** As many requests, from an index on, as fit into one message. */
 function fitting(list: readonly Asked[], from: number): Asked[] {
   let roomBytes = pinLimits.bytesPerMessage
   const part: Asked[] = []
-  for (const one of list.slice(from, from + pinLimits.perMessage)) {
-    roomBytes -= one.request.pin.byteLength
+  for (const asked of list.slice(from, from + pinLimits.perMessage)) {
+    roomBytes -= asked.request.pin.byteLength
     if (roomBytes < 0 && part.length > 0) break
-    part.push(one)
+    part.push(asked)
   }
   return part
 }
@@ -115,7 +145,9 @@ async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }
   const { peers, clock, log, outcome, signal } = round
   try {
     for (const part of chunksOf(list, pinLimits.perMessage)) {
-      await peers.ask(peer, { kind: 'release', keys: part.map(({ tracked }) => tracked.key) }, 'noted', { signal })
+      const keys = part.map(({ tracked }) => tracked.key)
+      await peers.ask(peer, { kind: 'release', keys }, 'noted', { signal })
+
       for (const { tracked } of part) {
         noteReleased(tracked, peer, clock.monotonicMs())
         outcome.changed.add(tracked.key)
@@ -132,6 +164,7 @@ async function write(
   { tracked, write, changes = [], context }: Write,
 ): Promise<void> {
   if (tracked.context !== context) return
+
   try {
     if (write === 'remove') await records.remove(tracked.key, { context, signal })
     else await copyLog.around(changes, () => records.put(tracked.key, encodePin(write), { context, signal }))

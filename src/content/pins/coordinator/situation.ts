@@ -28,13 +28,16 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
   const { membership, presence, upgrades } = deps
   const view = membership.view()
   const offloaders = offloadersOf(pin)
+
   const standing = (peer: PeerId): Standing => standingOf(deps, tracked, peer, when)
   const { seesMajority: sees, mayAdd } = presence
   const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees, mayAdd }
+
   if (!pin.group) {
     const candidates = (most: number) => walkOfPin(view, key, pin, most)
     return planOnRing({ ...situation, candidates, offloaders })
   }
+
   const outdated = new Set(view.members.map(({ peer }) => peer).filter((peer) => upgrades.isOutdated(peer)))
   const placed = { key, group: pin.group, copies: situation.copies }
   const staysOn = isOfPin(key) ? undefined : (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
@@ -43,7 +46,9 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
     staysOn,
     ...walkOfGroup(view, { ...placed, except: offloaders.union(outdated) }),
   })
-  if (plan.target.length > 0 || !pin.holders.some((peer) => standing(peer).holds)) return plan
+  const hasNoTarget = plan.target.length === 0 && pin.holders.some((peer) => standing(peer).holds)
+  if (!hasNoTarget) return plan
+
   // Only excluded members are left. One of them takes the group; otherwise the last holder could never leave.
   const { walk } = walkOfGroup(view, { ...placed, except: outdated })
   const holding = walk.filter(({ peer }) => standing(peer).holds)
@@ -76,17 +81,16 @@ export function walkOfPin(
   pin: Pick<Pin, 'pinRequests' | 'series' | 'isBalanced'>,
   most: number,
 ): RingMember[] {
-  if (pin.isBalanced)
-    return spreadOrder(
-      view.members.filter(({ capacity }) => capacity > 0),
-      key,
-      copiesOf(pin),
-    ).slice(0, most)
+  if (pin.isBalanced) {
+    const storing = view.members.filter(({ capacity }) => capacity > 0)
+    return spreadOrder(storing, key, copiesOf(pin)).slice(0, most)
+  }
+
   const byPeer = membersOfView.get(view) ?? new Map(view.members.map((member) => [member.peer, member]))
   membersOfView.set(view, byPeer)
-  return ringOf(view)
-    .owners(placeOf(key, pin), most)
-    .map((peer) => byPeer.get(peer)!)
+
+  const owners = ringOf(view).owners(placeOf(key, pin), most)
+  return owners.map((peer) => byPeer.get(peer)!)
 }
 
 export function possibleHolders(
@@ -96,9 +100,12 @@ export function possibleHolders(
 ): number {
   const offloaders = offloadersOf(pin)
   const mayHold = ({ peer, capacity }: RingMember): boolean => {
-    if (offloaders.has(peer) || full.has(peer) || (pin.group && upgrades.isOutdated(peer))) return false
+    if (offloaders.has(peer) || full.has(peer)) return false
+    if (pin.group && upgrades.isOutdated(peer)) return false
+
     return pin.group?.placement.preferred.includes(peer) || (capacity > 0 && capacity >= pin.sizeBytes)
   }
+
   return membership.view().members.filter(mayHold).length
 }
 
@@ -114,6 +121,7 @@ export function provenHolders(
   return holders.filter((peer) => {
     if (presence.hasLeft(peer)) return false
     if (isConfirmed(tracked, peer, nowMs)) return true
+
     const answer = tracked.answers.get(peer)
     const isUncontradicted =
       !answer || (!presence.seesPeer(peer) && answer.state === 'held' && answer.failedAudits === 0)
@@ -131,13 +139,17 @@ export function standingOf(
   const answer = tracked.answers.get(peer)
   const others = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
   const isNamed = holders.includes(peer)
+
   // For a group, being in the record is not enough, because a holder lacks whatever was appended after it went offline.
   // Its copy must also be proven.
   const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(tracked, peer, nowMs))
   // If no member has a complete copy of a group, even a full holder may have a needed part, so it is not removed.
   const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
+
   const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
-  const lags = isBehind && presence.sleeps(peer) && (isNamed || group?.placement.preferred.includes(peer) === true)
+  const isMeantToHold = isNamed || group?.placement.preferred.includes(peer) === true
+  const lags = isBehind && presence.sleeps(peer) && isMeantToHold
+
   return {
     lags,
     holds: isConfirmed(tracked, peer, nowMs) && presence.seesPeer(peer),

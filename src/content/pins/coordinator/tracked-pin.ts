@@ -59,8 +59,10 @@ export interface TrackedPin extends TrackedRecord, Timers {
 const nobody: ReadonlySet<PeerId> = new Set()
 const never = Number.NEGATIVE_INFINITY
 
-const change = <T extends TrackedPin | HolderAnswer>(target: T, fields: Partial<T>): void =>
-  void Object.assign(target, fields)
+function change<T extends TrackedPin | HolderAnswer>(target: T, fields: Partial<T>): void {
+  Object.assign(target, fields)
+}
+
 const answersOf = ({ answers }: TrackedPin): Map<PeerId, HolderAnswer> => answers as Map<PeerId, HolderAnswer>
 
 export function track(key: string, record: TrackedRecord): TrackedPin {
@@ -74,17 +76,26 @@ export function track(key: string, record: TrackedRecord): TrackedPin {
 export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: number): void {
   const before = tracked.pin
   const { cid, group, pinRequests } = record.pin
+
   // Forget the released members, unless the pin had ended already. They may be needed again, and must be told again
   // when the pin ends.
   const released = before.pinRequests.length + pinRequests.length > 0 ? nobody : tracked.released
   // The holders of a small pin need the new record only if its pin requests have changed.
   const isKnown = isSmall(record.pin) && JSON.stringify(before.pinRequests) === JSON.stringify(pinRequests)
-  change(tracked, { ...record, released, settledAtMs: isKnown ? tracked.settledAtMs : undefined })
-  if (!group || (before.cid === cid && !hasNewNotice(group.locks, before.group?.locks))) return
+  const settledAtMs = isKnown ? tracked.settledAtMs : undefined
+  change(tracked, { ...record, released, settledAtMs })
+  if (!group) return
+
+  const isOutdated = before.cid !== cid || hasNewNotice(group.locks, before.group?.locks)
+  if (!isOutdated) return
+
   for (const answer of tracked.answers.values()) {
     if (answer.state === 'full') continue
-    if (answer.state === 'held')
-      change(answer, { state: 'fetching', advancedAtMs: nowMs, hadEarlier: !answer.awaitsProof || !!answer.hadEarlier })
+
+    if (answer.state === 'held') {
+      const hadEarlier = !answer.awaitsProof || answer.hadEarlier === true
+      change(answer, { state: 'fetching', advancedAtMs: nowMs, hadEarlier })
+    }
     change(answer, { atMs: never, awaitsProof: false })
   }
 }
@@ -107,22 +118,30 @@ export function noteAnswer(
   const { group, cid, proven, sizeBytes } = tracked.pin
   const before = tracked.answers.get(peer)
   const toldLocks = group?.locks && asked ? decodePin(asked).group?.locks : before?.toldLocks
+
   // A copy counts only once its holder has the group's locks and its latest manifest.
   const isUntold = given.state === 'held' && hasNewNotice(group?.locks, toldLocks)
   const isOutdated = isUntold || (group !== undefined && given.state === 'held' && given.root !== cid)
   const state = isOutdated ? 'fetching' : given.state
-  const isUnaudited = before?.state === 'held' ? before.awaitsProof : before !== undefined || !proven?.includes(peer)
+
+  // The first report of a holder that the record lists as proven needs no audit.
+  const isProvenByRecord = before === undefined && proven?.includes(peer) === true
+  const isUnaudited = before?.state === 'held' ? before.awaitsProof : !isProvenByRecord
+
   const doneBytes = Math.min(given.doneBytes, sizeBytes)
-  const bytes = before ? doneBytes - before.doneBytes : 0
+  const newBytes = before ? doneBytes - before.doneBytes : 0
   const seconds = before ? (nowMs - before.atMs) / 1_000 : 0
+  const hasRate = state === 'fetching' && newBytes > 0 && seconds > 0
+  const isStalled = before?.state === state && newBytes <= 0
+
   answersOf(tracked).set(peer, {
     ...given,
     state,
     doneBytes,
     ...(toldLocks && { toldLocks }),
     atMs: isUntold ? never : nowMs,
-    bytesPerSecond: state === 'fetching' && bytes > 0 && seconds > 0 ? bytes / seconds : 0,
-    advancedAtMs: before?.state === state && bytes <= 0 ? before.advancedAtMs : nowMs,
+    bytesPerSecond: hasRate ? newBytes / seconds : 0,
+    advancedAtMs: isStalled ? before.advancedAtMs : nowMs,
     provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,
     // Reset the count when the member no longer reports a complete copy. Its next copy is audited again.
     failedAudits: state === 'held' ? (before?.failedAudits ?? 0) : 0,
@@ -156,8 +175,10 @@ export function forgetAnswers(tracked: TrackedPin, peer?: PeerId): void {
  */
 export function noteReleased(tracked: TrackedPin, peer: PeerId, nowMs: number): void {
   change(tracked, { released: new Set([...tracked.released, peer]) })
+
   const answer = tracked.answers.get(peer)
-  if (answer?.failedAudits === 0 && answer.state !== 'failing' && !isStuck(answer, nowMs)) forgetAnswers(tracked, peer)
+  const isSound = answer?.failedAudits === 0 && answer.state !== 'failing' && !isStuck(answer, nowMs)
+  if (isSound) forgetAnswers(tracked, peer)
 }
 
 export function noteAuditBegun(tracked: TrackedPin, nowMs: number): void {
@@ -207,9 +228,13 @@ export function isUnfit(
 ): boolean {
   const { state, failedAudits } = answer
   if (isUnproven(answer, nowMs)) return true
+
   const isForgiven = isOptimistic && nowMs >= retryAtMs(answer)
+  if (isForgiven) return false
+
   const isRefuted = failedAudits >= pinLimits.auditsFailedMax
-  return !isForgiven && (isRefuted || state === 'full' || (state === 'failing' && others) || isStuck(answer, nowMs))
+  const hasFailed = state === 'full' || (state === 'failing' && others)
+  return isRefuted || hasFailed || isStuck(answer, nowMs)
 }
 
 /** True if the member failed so long ago that it is asked again. */
