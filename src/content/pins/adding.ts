@@ -32,69 +32,114 @@ const requestIdBytes = 12
 
 /** See `Pins.pin`. Returns the record that was written. */
 export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promise<Pin> {
-  const { holdings, membership, random, records, time, log } = parts
-  const { copies = parts.coordinator.copies, sizeBytes, expiresMs, offload = false, streamed, signal } = options
+  const { holdings, records, log } = parts
+  const { copies = parts.coordinator.copies, sizeBytes, offload = false, streamed, signal } = options
   if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
+
   const key = pinKey(cid)
-  const joined = options.base || options.replaced ? await seriesFor(parts, cid, { ...options, copies }) : undefined
-  // A pin that exists already stays where it is.
-  const seriesOf = (pin: Pin | undefined) =>
-    options.series ?? (pin?.pinRequests.length || pin?.set ? pin.series : joined)
-  const unique = bytesToString(random.bytes(requestIdBytes), 'base64url')
-  const id = withCidVersion(options.tag === undefined ? unique : `${options.tag}~${unique.slice(0, 8)}`, cid)
-  const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
-  const by = membership.self
-  const pinRequest = { id, by, copies, expiresMs: endsMs, offload }
-  const label = { name: options.label && cutLabel(options.label), by, atMs: Math.max(0, Math.round(time.nowMs())) }
+  const followsEarlier = options.base || options.replaced
+  const joined = followsEarlier ? await seriesFor(parts, cid, { ...options, copies }) : undefined
+  const seriesOf = (pin: Pin | undefined) => {
+    // A pin that exists already stays where it is.
+    const exists = pin?.pinRequests.length || pin?.set
+    return options.series ?? (exists ? pin.series : joined)
+  }
+
+  const { pinRequest, label } = newRequest(parts, cid, { ...options, copies, offload })
+  const { id } = pinRequest
   const requested = (pin: Pin | undefined) =>
     withLabel(withRequest(pin, cid, sizeBytes, pinRequest, seriesOf(pin)), label)
+
   const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
   // Store the request locally first, so that after a crash the next process can check whether the record was written.
   if (pending) await holdings.addOwn(cid, requested(pending.before), pending, options.writer)
+
   let built: SetBuilder | undefined
   try {
     let record = knownAbsent(parts, key, options) ?? (await parts.groups.read(key, { signal }))
-    built = await groupsFor(parts, cid, pinOf(record), { ...options, copies, offload, series: seriesOf(pinOf(record)) })
+    const existing = pinOf(record)
+    built = await groupsFor(parts, cid, existing, { ...options, copies, offload, series: seriesOf(existing) })
     // Read the record again, because building the groups may have taken minutes.
     if (built) record = await parts.groups.read(key, { signal })
+
     const known = pinOf(record)
     // A concurrent unpin has ended this request and released the local copy. Start over with a new request.
-    if (known?.ended.some((pinRequest) => pinRequest.id === id)) {
+    if (known?.ended.some((ended) => ended.id === id)) {
       await built?.abandon()
       return await addPin(parts, cid, options)
     }
-    const set = built ? { ...built.set, stamp: (known?.set?.stamp ?? -1) + 1 } : known?.set
-    // Balanced placement (see `walkOfPin`) applies only to new pins, so that no copy moves, and only if every member's
-    // software version supports it.
-    const mayBalance = !known && !seriesOf(known) && parts.upgrades.pending().length === 0
-    const next = requested(known)
-    // If the pin has groups, mark the requests that the new one replaces as ended. Requests are merged into the groups'
-    // records, so a request that was only left out would remain there.
-    const isReplaced = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
-    const { ended } = known?.set ? withoutRequests(known, isReplaced, time.nowMs()) : next
-    const pin = { ...next, ended, set, ...(mayBalance && isUneven(membership.view()) && { isBalanced: true }) }
+
+    const pin = placed(parts, requested(known), { known, built, hasSeries: Boolean(seriesOf(known)) })
     built?.requireUnexpired()
     await records.put(key, encodePin(pin), { context: record.context, signal })
-    const noted = (error: unknown) => log.debug(sentenceOf(error))
+
     // If this machine stores the record, it can defer noting that the request was written: after a crash, it finds the
     // request in its own copy of the record.
+    const logFailure = (error: unknown) => log.debug(sentenceOf(error))
     const isDeferred = hasRequest(parts.coordinator.get(key)?.pin, id)
-    if (pending) await holdings.requestWritten(pending, { isDeferred }).catch(noted)
+    if (pending) await holdings.requestWritten(pending, { isDeferred }).catch(logFailure)
+
     // Copy the pin's requests to its groups. If this fails, the pin's coordinator does it later.
-    if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(noted)
-    await holdings.notePlacement(key, pin).catch(noted)
+    if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(logFailure)
+    await holdings.notePlacement(key, pin).catch(logFailure)
+
     if (built === streamed) streamed?.requireUnexpired()
     return pin
   } catch (error) {
     if (built !== streamed) await built?.abandon()
+
     // A request that was reported as failed must not take effect later, perhaps after the content has been unpinned.
-    if (pending)
+    if (pending) {
       await holdings.withdraw(pending).catch((failure: unknown) => {
         log.warn(`pinning ${cid} failed, and its local pin request could not be withdrawn: ${sentenceOf(failure)}`)
       })
+    }
     throw error
   }
+}
+
+function newRequest(
+  { membership, random, time }: Parts,
+  cid: CID,
+  options: PinOptions & { copies: number; offload: boolean },
+): { pinRequest: PinRequest; label: NonNullable<Pin['label']> } {
+  const { copies, offload, tag, expiresMs } = options
+  const by = membership.self
+
+  const unique = bytesToString(random.bytes(requestIdBytes), 'base64url')
+  const tagged = tag === undefined ? unique : `${tag}~${unique.slice(0, 8)}`
+  const id = withCidVersion(tagged, cid)
+
+  const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
+  const atMs = Math.max(0, Math.round(time.nowMs()))
+
+  return {
+    pinRequest: { id, by, copies, expiresMs: endsMs, offload },
+    label: { name: options.label && cutLabel(options.label), by, atMs },
+  }
+}
+
+/** Completes `next`, which is `known` with the new request, by the pin's groups and kind of placement. */
+function placed(
+  { membership, upgrades, time }: Parts,
+  next: Pin,
+  { known, built, hasSeries }: { known: Pin | undefined; built: SetBuilder | undefined; hasSeries: boolean },
+): Pin {
+  const nextStamp = (known?.set?.stamp ?? -1) + 1
+  const set = built ? { ...built.set, stamp: nextStamp } : known?.set
+
+  // Balanced placement (see `walkOfPin`) applies only to new pins, so that no copy moves, and only if every member's
+  // software version supports it.
+  const mayBalance = !known && !hasSeries && upgrades.pending().length === 0
+  const isBalanced = mayBalance && isUneven(membership.view())
+
+  // If the pin has groups, mark the requests that the new one replaces as ended. Requests are merged into the groups'
+  // records, so a request that was only left out would remain there.
+  const isReplaced = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
+  const { ended } = known?.set ? withoutRequests(known, isReplaced, time.nowMs()) : next
+
+  return { ...next, ended, set, ...(isBalanced && { isBalanced }) }
 }
 
 /**
@@ -116,12 +161,18 @@ async function groupsFor(
   options: PinOptions & { copies: number; offload: boolean },
 ): Promise<SetBuilder | undefined> {
   const { sizeBytes, copies, offload, series, streamed, signal } = options
+
   if (known?.set && !options.regroups && (await pinSets.isUsable(known.set, { signal }))) {
     await streamed?.abandon()
     return undefined
   }
+
   if (streamed) return streamed
-  if (!known?.set && (series || !(await pinSets.isGrouped(options, { signal })))) return undefined
+  if (!known?.set) {
+    if (series) return undefined
+    if (!(await pinSets.isGrouped(options, { signal }))) return undefined
+  }
+
   const offloaders = known && isWanted(known) ? offloadersOf(known) : undefined
   return await pinSets.build(cid, { sizeBytes, copies, offload, offloaders, holders: known?.holders ?? [], signal })
 }

@@ -61,47 +61,63 @@ export class AuditWorker implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, random } = this.#deps
+    const { clock, coordinator } = this.#deps
     const nowMs = clock.monotonicMs()
-    const unproven = this.#deps.coordinator.takeUnproven()
+
+    const unproven = coordinator.takeUnproven()
     await this.#auditAll(unproven, { isFirst: true, signal })
+
     const batched = this.#nextOfBatch()
     const unanswered = await this.#auditAll(batched, { isFirst: false, signal })
     // Put unanswered audits back into the batch. Otherwise a single lost answer could let a holder's last proof expire,
     // and its copy would no longer be counted.
     this.#batch.keys.unshift(...new Set(unanswered.map(({ tracked }) => tracked.key)))
+
     const done = [...unproven, ...batched]
-    if (done.length > 0 && nowMs < this.#nextScanMs && !done.some(isInDoubt))
-      return this.#later(this.#nextScanMs - nowMs)
-    const sampled =
-      nowMs >= this.#nextRoundMs ? this.#load(this.#deps.coordinator.sampleDormant(pinLimits.dormantPerRound)) : []
-    const coordinated = [...this.#deps.coordinator.coordinated()]
-    const inDoubt = coordinated.filter(isInDoubt)
-    const claimed = inDoubt.filter((one) => this.#claimants(one).length > 0)
-    const chosen = new Set([...oldest(claimed, pinLimits.audited / 2), ...sampled])
-    if (nowMs >= this.#nextRoundMs) {
-      this.#nextRoundMs = nowMs + pinTimes.auditEveryMs * (0.75 + 0.5 * random.unit())
-      for (const one of this.#round(coordinated)) chosen.add(one)
-    }
-    await this.#auditAll([...chosen], { isFirst: false, signal })
+    const maySkipScan = done.length > 0 && nowMs < this.#nextScanMs && !done.some(isInDoubt)
+    if (maySkipScan) return this.#later(this.#nextScanMs - nowMs)
+
+    const { coordinated, chosen, hasDoubts } = this.#scan(nowMs)
+    await this.#auditAll(chosen, { isFirst: false, signal })
+
     const untilRoundMs = Math.max(0, this.#nextRoundMs - clock.monotonicMs())
-    const delayMs = inDoubt.length > 0 ? Math.min(pinTimes.auditRetryMs, untilRoundMs) : untilRoundMs
+    const delayMs = hasDoubts ? Math.min(pinTimes.auditRetryMs, untilRoundMs) : untilRoundMs
     this.#nextScanMs = clock.monotonicMs() + delayMs
+
     // Keep auditing while idle until every pin has had an audit: this machine may never be on when a batch is due.
-    const isUnaudited = (one: TrackedPin): boolean =>
-      !Number.isFinite(one.auditedAtMs) && this.#claimants(one).length > 0
-    this.#isUnfinished = coordinated.some(
-      (one) => (isInDoubt(one) && this.#claimants(one).length > 0) || isUnaudited(one),
-    )
+    const needsAudit = (tracked: TrackedPin): boolean => isInDoubt(tracked) || !Number.isFinite(tracked.auditedAtMs)
+    this.#isUnfinished = coordinated.some((tracked) => needsAudit(tracked) && this.#isClaimed(tracked))
     return this.#later(delayMs)
+  }
+
+  /** Chooses the pins to audit now: some that are in doubt and, if a round is due, those of the round. */
+  #scan(nowMs: number): { coordinated: TrackedPin[]; chosen: TrackedPin[]; hasDoubts: boolean } {
+    const { coordinator, random } = this.#deps
+    const isRoundDue = nowMs >= this.#nextRoundMs
+    const sampled = isRoundDue ? this.#load(coordinator.sampleDormant(pinLimits.dormantPerRound)) : []
+    const coordinated = [...coordinator.coordinated()]
+
+    const inDoubt = coordinated.filter(isInDoubt)
+    const claimed = inDoubt.filter((tracked) => this.#isClaimed(tracked))
+    const chosen = new Set([...oldest(claimed, pinLimits.audited / 2), ...sampled])
+
+    if (isRoundDue) {
+      const jitter = 0.75 + 0.5 * random.unit()
+      this.#nextRoundMs = nowMs + pinTimes.auditEveryMs * jitter
+      for (const tracked of this.#round(coordinated)) chosen.add(tracked)
+    }
+
+    return { coordinated, chosen: [...chosen], hasDoubts: inDoubt.length > 0 }
   }
 
   #later(delayMs: number): StepResult {
     const isAwaited = this.#unanswered.keys().some((peer) => !this.#isUnresponsive(peer))
     if (this.#batch.keys.length > 0)
       return { next: 'later', delayMs: isAwaited ? pinTimes.auditRetryMs : pinTimes.auditBatchPauseMs }
+
     const untilBatchMs = (this.#batch.number + 1) * times.batchEveryMs - this.#deps.clock.nowMs()
     if (untilBatchMs <= delayMs) return { next: 'later', delayMs: Math.max(1, untilBatchMs) }
+
     return whileActive(delayMs, { unless: this.#isUnfinished })
   }
 
@@ -114,6 +130,7 @@ export class AuditWorker implements Worker {
       const sampled = coordinator.sampleDormant(pinLimits.dormantPerBatch, { coversAll: true })
       this.#batch = { number, keys: [...new Set([...latestFirst.map(({ key }) => key), ...sampled])] }
     }
+
     return this.#load(this.#batch.keys.splice(-pinLimits.audited))
   }
 
@@ -124,11 +141,16 @@ export class AuditWorker implements Worker {
   /** Audits these pins and records the results. Returns the unanswered audits that do not count as failed yet. */
   async #auditAll(open: readonly TrackedPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
     if (open.length === 0) return []
+
     const audited: Audited[] = []
-    for (const some of chunksOf(open, pinLimits.audited))
-      audited.push(...(await Promise.all(some.map((one) => this.#audit(one, how)))).flat())
+    for (const batch of chunksOf(open, pinLimits.audited)) {
+      const results = await Promise.all(batch.map((tracked) => this.#audit(tracked, how)))
+      audited.push(...results.flat())
+    }
+
     this.#countSilence(audited)
-    for (const one of audited) this.#judge(one)
+    for (const result of audited) this.#judge(result)
+
     return audited.filter(({ peer, verdict }) => verdict === 'silent' && !this.#isUnresponsive(peer))
   }
 
@@ -144,10 +166,12 @@ export class AuditWorker implements Worker {
     const { holdings, clock } = this.#deps
     const isDue = ({ pin, auditedAtMs }: TrackedPin) =>
       !pin.group || clock.monotonicMs() - auditedAtMs >= groupTimes.auditMs
-    const held = coordinated.filter((one) => isDue(one) && this.#claimants(one).length > 0)
+    const held = coordinated.filter((tracked) => isDue(tracked) && this.#isClaimed(tracked))
+
     const isHere = ({ key }: TrackedPin) => holdings.get(key)?.isHeld || holdings.ownPin(key) !== undefined
     const here = held.filter(isHere)
-    const elsewhere = held.filter((one) => !isHere(one))
+    const elsewhere = held.filter((tracked) => !isHere(tracked))
+
     const share = ({ length }: readonly TrackedPin[]) =>
       Math.ceil((length * pinTimes.auditEveryMs) / pinTimes.proofEveryMs)
     return [
@@ -159,7 +183,12 @@ export class AuditWorker implements Worker {
   /** The online members that report a complete copy. */
   #claimants({ answers }: TrackedPin): PeerId[] {
     const { presence } = this.#deps
-    return [...answers].flatMap(([peer, { state }]) => (state === 'held' && presence.seesPeer(peer) ? [peer] : []))
+    const claims = [...answers].filter(([peer, { state }]) => state === 'held' && presence.seesPeer(peer))
+    return claims.map(([peer]) => peer)
+  }
+
+  #isClaimed(tracked: TrackedPin): boolean {
+    return this.#claimants(tracked).length > 0
   }
 
   /**
@@ -173,10 +202,13 @@ export class AuditWorker implements Worker {
     const { pin, answers } = tracked
     const asked = this.#claimants(tracked).filter((peer) => !isFirst || answers.get(peer)?.awaitsProof)
     if (asked.length === 0) return []
+
     const isAppend = isFirst && asked.every((peer) => answers.get(peer)?.hadEarlier)
     if (!isAppend) noteAuditBegun(tracked, this.#deps.clock.monotonicMs())
-    const pick = pickOf(pin, isAppend ? undefined : this.#deps.random)
+    const random = isAppend ? undefined : this.#deps.random
+    const pick = pickOf(pin, random)
     const samples = await randomSamples(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal, pick)
+
     const ask = async (peer: PeerId) => ({
       tracked,
       peer,
@@ -184,7 +216,8 @@ export class AuditWorker implements Worker {
       block: samples[0]!.cid,
       verdict: await askForProof(this.#deps, peer, samples, signal),
     })
-    return await Promise.all((pin.group ? asked : this.#claimants(tracked)).map(ask))
+    const holders = pin.group ? asked : this.#claimants(tracked)
+    return await Promise.all(holders.map(ask))
   }
 
   /** The other online members that may have the content. */
@@ -198,11 +231,18 @@ export class AuditWorker implements Worker {
   // is reset when it answers or is offline.
   #countSilence(audited: readonly Audited[]): void {
     const { presence } = this.#deps
-    const answered = new Set(audited.flatMap(({ peer, verdict }) => (verdict === 'silent' ? [] : [peer])))
-    for (const peer of new Set(audited.map((one) => one.peer)))
+
+    const answered = new Set(audited.filter(({ verdict }) => verdict !== 'silent').map(({ peer }) => peer))
+    const asked = new Set(audited.map(({ peer }) => peer))
+
+    for (const peer of asked) {
       if (answered.has(peer) || !presence.seesPeer(peer)) this.#unanswered.delete(peer)
       else this.#unanswered.set(peer, (this.#unanswered.get(peer) ?? 0) + 1)
-    for (const peer of this.#unanswered.keys()) if (!presence.seesPeer(peer)) this.#unanswered.delete(peer)
+    }
+
+    for (const peer of this.#unanswered.keys()) {
+      if (!presence.seesPeer(peer)) this.#unanswered.delete(peer)
+    }
   }
 
   #judge({ peer, verdict, block, root, ...audited }: Audited): void {
@@ -211,8 +251,10 @@ export class AuditWorker implements Worker {
     const tracked = coordinator.load(audited.tracked.key) ?? audited.tracked
     const answer = tracked.answers.get(peer)
     const isUnresponsive = verdict === 'silent' && this.#isUnresponsive(peer)
+
     // Ignore the verdict if, during the audit, the holder reported its copy incomplete or the group got a new manifest.
     if (answer?.state !== 'held' || (tracked.pin.group && tracked.pin.cid !== root)) return
+
     if (verdict === 'proven') {
       this.#passed++
       const didCount = coordinator.confirms(tracked, peer)
@@ -223,10 +265,10 @@ export class AuditWorker implements Worker {
       this.#failed++
       noteAuditFailed(answer)
       if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
-      if (answer.failedAudits <= pinLimits.auditsFailedMax)
-        log.warn(
-          `${peer} ${isUnresponsive ? 'did not answer a request to prove that' : 'could not prove that'} it has block ${block} of ${tracked.pin.cid}`,
-        )
+      if (answer.failedAudits <= pinLimits.auditsFailedMax) {
+        const failure = isUnresponsive ? 'did not answer a request to prove that' : 'could not prove that'
+        log.warn(`${peer} ${failure} it has block ${block} of ${tracked.pin.cid}`)
+      }
       coordinator.recheck(tracked.key)
     }
   }
@@ -237,9 +279,7 @@ export class AuditWorker implements Worker {
  * returns to the regular schedule.
  */
 function isInDoubt({ answers }: TrackedPin): boolean {
-  for (const { failedAudits } of answers.values())
-    if (failedAudits > 0 && failedAudits < pinLimits.auditsFailedMax) return true
-  return false
+  return answers.values().some(({ failedAudits }) => failedAudits > 0 && failedAudits < pinLimits.auditsFailedMax)
 }
 
 /** Up to `most` pins of the list: those that were audited longest ago. */
@@ -257,7 +297,8 @@ export async function answerAudit(
   const hashes: (Uint8Array | undefined)[] = []
   for (const cid of blocks) {
     try {
-      hashes.push(proofOf(nonce, (await store.get(cid)).bytes))
+      const { bytes } = await store.get(cid)
+      hashes.push(proofOf(nonce, bytes))
     } catch {
       hashes.push(undefined)
     }

@@ -19,25 +19,33 @@ export interface Candidate {
  */
 export function chooseHolders(walk: readonly Candidate[], copies: number): PeerId[] {
   const left = [...walk]
-  const taken = new Map<string, number>()
   const chosen: PeerId[] = []
-  const kinds = new Set<Candidate['isStorage']>()
-  const rank = ({ zone, isStorage }: Candidate): number => 2 * (taken.get(zone) ?? 0) + Number(kinds.has(isStorage))
+  const countByZone = new Map<string, number>()
+  const chosenKinds = new Set<Candidate['isStorage']>()
+
+  // Lower is better. The zone decides, and the kind of machine breaks ties.
+  const rank = ({ zone, isStorage }: Candidate): number =>
+    2 * (countByZone.get(zone) ?? 0) + Number(chosenKinds.has(isStorage))
+
   while (chosen.length < copies && left.length > 0) {
-    let best =
-      chosen.length === 0
-        ? Math.max(
-            0,
-            left.findIndex(({ sleeps }) => !sleeps),
-          )
-        : 0
-    for (const [at, one] of left.entries()) if (rank(one) < rank(left[best]!)) best = at
+    let best = chosen.length === 0 ? firstStayingOn(left) : 0
+    for (const [at, candidate] of left.entries()) {
+      if (rank(candidate) < rank(left[best]!)) best = at
+    }
+
     const [{ peer, zone, isStorage }] = left.splice(best, 1) as [Candidate]
-    kinds.add(isStorage)
-    taken.set(zone, (taken.get(zone) ?? 0) + 1)
+    chosenKinds.add(isStorage)
+    countByZone.set(zone, (countByZone.get(zone) ?? 0) + 1)
     chosen.push(peer)
   }
+
   return chosen
+}
+
+/** The index of the first member that stays on, or 0 if there is none. */
+function firstStayingOn(walk: readonly Candidate[]): number {
+  const at = walk.findIndex(({ sleeps }) => !sleeps)
+  return Math.max(0, at)
 }
 
 /**

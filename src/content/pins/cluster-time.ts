@@ -39,9 +39,11 @@ export class ClusterTime {
     this.#readings.set(from, { aheadMs, takenMs })
     if (beforeMs === undefined || this.#medianAheadMs() - beforeMs <= toleranceMs) return
 
-    for (const [peer, reading] of this.#readings)
-      if (reading.aheadMs > beforeMs + toleranceMs && takenMs - reading.takenMs > toleranceMs)
-        this.#readings.delete(peer)
+    for (const [peer, reading] of this.#readings) {
+      const supportsJump = reading.aheadMs > beforeMs + toleranceMs
+      const isOld = takenMs - reading.takenMs > toleranceMs
+      if (supportsJump && isOld) this.#readings.delete(peer)
+    }
   }
 
   /** True if another member's clock has been read since the local clock last jumped. */

@@ -26,8 +26,10 @@ export function bitmapOf(partitions: Iterable<number>): Uint8Array {
 
 export function partitionsIn(bitmap: Uint8Array): number[] {
   const partitions: number[] = []
-  for (let partition = 0; partition < 8 * bitmap.length; partition++)
-    if (bitmap[partition >> 3]! & (1 << (partition & 7))) partitions.push(partition)
+  for (let partition = 0; partition < 8 * bitmap.length; partition++) {
+    const isSet = bitmap[partition >> 3]! & (1 << (partition & 7))
+    if (isSet) partitions.push(partition)
+  }
   return partitions
 }
 

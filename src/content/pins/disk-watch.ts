@@ -34,13 +34,19 @@ export class DiskWatch extends WakeableWorker {
 
   async step(): Promise<StepResult> {
     const freeBytes = this.#waiting.size > 0 ? await this.#room.diskFreeBytes() : 0
+
     const ready: string[] = []
     for (const [key, waiting] of this.#waiting) {
       waiting.leastBytes = Math.min(waiting.leastBytes, freeBytes)
-      if (hasSpace(waiting, freeBytes) && this.#waiting.delete(key)) ready.push(key)
+      if (!hasSpace(waiting, freeBytes)) continue
+
+      this.#waiting.delete(key)
+      ready.push(key)
     }
     if (ready.length > 0) await this.#onSpace(ready)
-    return { next: 'later', delayMs: this.#waiting.size > 0 ? times.fullDiskPollMs : times.pinsConfirmedMs }
+
+    const delayMs = this.#waiting.size > 0 ? times.fullDiskPollMs : times.pinsConfirmedMs
+    return { next: 'later', delayMs }
   }
 }
 
@@ -49,5 +55,7 @@ export class DiskWatch extends WakeableWorker {
  * writes while the disk reports free space.
  */
 function hasSpace({ needBytes, leastBytes }: { needBytes: number; leastBytes: number }, freeBytes: number): boolean {
-  return needBytes > 0 ? freeBytes >= needBytes + limits.blockBytesMax : freeBytes - leastBytes >= limits.blockBytesMax
+  if (needBytes > 0) return freeBytes >= needBytes + limits.blockBytesMax
+
+  return freeBytes - leastBytes >= limits.blockBytesMax
 }

@@ -18,17 +18,21 @@ import { infoOf } from './status.ts'
 
 /** See `Pins.findByLabel`. Pins in the trash are returned only if no other pin has the label. */
 export async function pinsWithLabel(deps: Parts, label: string, options: Abortable): Promise<Concluded<PinInfo[]>> {
-  let [kept, removed]: [Pin[], Pin[]] = [[], []]
+  let kept: Pin[] = []
+  let removed: Pin[] = []
   let gap: Error | undefined
+
   for await (const page of pagesBelow(deps.records, pinPrefix, options)) {
     if (page instanceof Inconclusive) gap = page.error
+
     const pins = pinsIn(acceptPartial(page).entries)
     const matching = pins.map(([, pin]) => pin).filter((pin) => pin.label?.name === label)
     kept = newest([...kept, ...matching.filter(isWanted)])
     removed = newest([...removed, ...matching.filter(isTrash)])
   }
 
-  const found = (kept.length > 0 ? kept : removed).map((pin) => infoOf(deps, pin, undefined))
+  const pins = kept.length > 0 ? kept : removed
+  const found = pins.map((pin) => infoOf(deps, pin, undefined))
   return gap ? new Inconclusive(found, gap) : found
 }
 
@@ -47,22 +51,31 @@ export async function previewAll(deps: Parts, change: Change, options: Abortable
   const moved = new Set<string>()
   const short = new Set<string>()
   const unreached = new Set<PeerId>()
-  for (const prefix of [pinPrefix, groupPrefix])
+
+  const count = (key: string, pin: Pin): void => {
+    const target = targetIn(view, key, pin)
+    // The groups of one pin or folder count as one pin.
+    const counted = pin.group ? setOfKey(key) : key
+    if (target.length < copiesOf(pin)) short.add(counted)
+
+    const newHolders = target.filter((peer) => !pin.holders.includes(peer))
+    for (const peer of newHolders) {
+      moved.add(counted)
+      preview.bytes += pin.sizeBytes
+      preview.byPeer[peer] = (preview.byPeer[peer] ?? 0) + pin.sizeBytes
+    }
+  }
+
+  for (const prefix of [pinPrefix, groupPrefix]) {
     for await (const read of pagesBelow(deps.records, prefix, options)) {
       const page = acceptPartial(read)
       for (const peer of page.unreached) unreached.add(peer)
-      for (const [key, pin] of pinsIn(page.entries).filter(([, pin]) => isWanted(pin) && !pin.set)) {
-        const target = targetIn(view, key, pin)
-        // The groups of one pin or folder count as one pin.
-        const counted = pin.group ? setOfKey(key) : key
-        if (target.length < copiesOf(pin)) short.add(counted)
-        for (const peer of target.filter((peer) => !pin.holders.includes(peer))) {
-          moved.add(counted)
-          preview.bytes += pin.sizeBytes
-          preview.byPeer[peer] = (preview.byPeer[peer] ?? 0) + pin.sizeBytes
-        }
+      for (const [key, pin] of pinsIn(page.entries)) {
+        if (isWanted(pin) && !pin.set) count(key, pin)
       }
     }
+  }
+
   return { pins: moved.size, ...preview, short: short.size, unreached: [...unreached] }
 }
 
@@ -75,15 +88,20 @@ function changedMembers(members: readonly RingMember[], change: Change): RingMem
 function targetIn(view: View, key: string, pin: Pin): PeerId[] {
   const except = offloadersOf(pin)
   const copies = copiesOf(pin)
+
   const ofGroup = pin.group && walkOfGroup(view, { key, group: pin.group, copies, except })
   if (ofGroup) return chooseHolders(ofGroup.walk, ofGroup.copies)
+
   const mayHold = ({ peer, capacity }: RingMember): boolean => !except.has(peer) && capacity >= pin.sizeBytes
-  return chooseHolders(walkOfPin(view, key, pin, view.members.length).filter(mayHold), copies)
+  const walk = walkOfPin(view, key, pin, view.members.length)
+  return chooseHolders(walk.filter(mayHold), copies)
 }
 
 function pinsIn(records: readonly PinRecord[]): [key: string, pin: Pin][] {
-  return records.flatMap((record): [string, Pin][] => {
+  const pins: [string, Pin][] = []
+  for (const record of records) {
     const pin = pinOf(record)
-    return pin ? [[record.key, pin]] : []
-  })
+    if (pin) pins.push([record.key, pin])
+  }
+  return pins
 }

@@ -24,26 +24,32 @@ export async function targetsHaveRoom(
 ): Promise<boolean> {
   const view = membership.view()
   const members = new Map(view.members.map((member) => [member.peer, member]))
+
   const offloaders = offloadersOf(pin)
   const walk = walkOfPin(view, key, pin, pinLimits.candidatesFirst).filter(({ peer }) => !offloaders.has(peer))
   const large = walk.filter(({ capacity }) => capacity >= pin.sizeBytes)
   const first = chooseHolders(large, copiesOf(pin))
   if (first.length < Math.min(copiesOf(pin), walk.length)) return false
-  const hasRoom = async (peer: (typeof first)[number]) => {
+
+  const hasRoom = async (peer: PeerId): Promise<boolean> => {
     if (!presence.seesPeer(peer)) return false
+
     const leftBytes = () => members.get(peer)!.capacity - (peers.usedBytes(peer) ?? Number.POSITIVE_INFINITY)
+
     // Trust the member's last report only if it left plenty of space. Otherwise ask again, since it may be old.
     if (leftBytes() >= plenty * pin.sizeBytes) return true
+
     const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
-    await withDeadline(clock, pinTimes.noRoomAnswerMs, 'asking for free space', ask, { signal }).catch(
-      (error: unknown) => {
-        signal?.throwIfAborted()
-        log.debug(`${peer} did not say how much room it has: ${sentenceOf(error)}`)
-      },
-    )
+    const asking = withDeadline(clock, pinTimes.noRoomAnswerMs, 'asking for free space', ask, { signal })
+    await asking.catch((error: unknown) => {
+      signal?.throwIfAborted()
+      log.debug(`${peer} did not say how much room it has: ${sentenceOf(error)}`)
+    })
     return leftBytes() >= pin.sizeBytes
   }
-  return !(await Promise.all(first.map(hasRoom))).includes(false)
+
+  const answers = await Promise.all(first.map(hasRoom))
+  return !answers.includes(false)
 }
 
 /** False if too few members are online for the pin's copies, in which case waiting for answers is pointless. */
@@ -52,7 +58,8 @@ export function isWaitingWorthIt(
   pin: Pin,
 ): boolean {
   const isHere = (peer: PeerId) => peer === membership.self || presence.seesPeer(peer)
-  return membership.view().members.filter(({ peer, capacity }) => capacity > 0 && isHere(peer)).length >= copiesOf(pin)
+  const online = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && isHere(peer))
+  return online.length >= copiesOf(pin)
 }
 
 /** Polls a pin's status until it shows no obstacle to the copies, or `noRoomAnswerMs` has passed. */
@@ -64,9 +71,11 @@ export async function pollInitialStatus(
   const untilMs = clock.monotonicMs() + pinTimes.noRoomAnswerMs
   for (;;) {
     const status = await readStatus()
+
     // Keep polling despite an obstacle: a member that reported no room may yet find that it stores most of the blocks.
     const isOver = !status || status.state === 'held' || status.why === undefined
     if (isOver || clock.monotonicMs() >= untilMs) return status
+
     await sleep(clock, pinTimes.noRoomAnswerMs / 10, signal)
   }
 }

@@ -53,13 +53,14 @@ export class KeptCopies extends WakeableWorker {
   doubtedLocks(): Map<string, 'checking' | 'incomplete'> {
     const { groups } = this.#deps.locks
     if (this.#isLossNew) return new Map(groups.keys().map((key) => [setOfKey(key), 'checking']))
+
     const locks = this.#doubted.values().filter(({ reason, key }) => reason === 'lock' && groups.has(key))
-    return new Map(
-      Array.from(
-        Map.groupBy(locks, ({ key }) => setOfKey(key)),
-        ([set, some]) => [set, some.some(({ hasFailed }) => hasFailed) ? 'incomplete' : 'checking'],
-      ),
-    )
+    const states = new Map<string, 'checking' | 'incomplete'>()
+    for (const [set, copies] of Map.groupBy(locks, ({ key }) => setOfKey(key))) {
+      const hasFailed = copies.some((copy) => copy.hasFailed)
+      states.set(set, hasFailed ? 'incomplete' : 'checking')
+    }
+    return states
   }
 
   noteLoss(): void {
@@ -77,6 +78,7 @@ export class KeptCopies extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, clock } = this.#deps
+
     const kept = this.#isLossNew ? await this.#afterLoss(signal) : new Map<string, KeptCopy>()
     if (kept.size > 0) {
       this.#doubted = kept
@@ -84,13 +86,14 @@ export class KeptCopies extends WakeableWorker {
       // Wait a moment, because one lost block is often followed by more.
       this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, clock.monotonicMs() + times.recheckAfterMs)
       await this.#storeDoubt()
-    } else if (this.#dueMs === undefined && !this.#isLossNew && table.get(doubtRow))
+    } else if (this.#dueMs === undefined && !this.#isLossNew && table.get(doubtRow)) {
       await table.write([{ delete: doubtRow }])
-    if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) await this.#repairAll(signal)
-    return {
-      next: 'later',
-      delayMs: this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs(),
     }
+
+    if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) await this.#repairAll(signal)
+
+    const delayMs = this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs()
+    return { next: 'later', delayMs }
   }
 
   /** Continues after a failed write: an unwritable disk must not prevent a repair onto another disk. */
@@ -112,8 +115,10 @@ export class KeptCopies extends WakeableWorker {
     if (holdings.hasDormant) await this.#storeDoubt()
 
     for (const slice of holdings.storedKeys()) {
-      for (const key of slice.filter((key) => this.#isOnlyOwn(key)))
-        if (!(await hasAllBlocks({ ...this.#deps, readable: this.#deps.store }, cidOfKey(key), pass))) keys.push(key)
+      for (const key of slice.filter((key) => this.#isOnlyOwn(key))) {
+        const isComplete = await hasAllBlocks({ ...this.#deps, readable: this.#deps.store }, cidOfKey(key), pass)
+        if (!isComplete) keys.push(key)
+      }
       await sleep(clock, 0, signal)
     }
 
@@ -128,28 +133,36 @@ export class KeptCopies extends WakeableWorker {
 
   #kept(ownKeys: readonly string[]): Map<string, KeptCopy> {
     const { locks, custody } = this.#deps
-    const pins = ownKeys.filter((key) => this.#isOnlyOwn(key))
-    const all: KeptCopy[] = [
-      ...pins.map((key) => ({ reason: 'pin', key, root: cidOfKey(key).toString() }) as const),
-      ...[...locks.groups].flatMap(([key, { kept }]) =>
-        kept.map(({ root }) => ({ reason: 'lock', key, root }) as const),
-      ),
-      ...custody.entries().map(({ key, root }) => ({ reason: 'custody', key, root }) as const),
-    ]
+
+    const all: KeptCopy[] = []
+    for (const key of ownKeys) {
+      if (this.#isOnlyOwn(key)) all.push({ reason: 'pin', key, root: cidOfKey(key).toString() })
+    }
+    for (const [key, { kept }] of locks.groups) {
+      for (const { root } of kept) all.push({ reason: 'lock', key, root })
+    }
+    for (const { key, root } of custody.entries()) all.push({ reason: 'custody', key, root })
+
     return new Map(all.map((copy) => [idOf(copy), copy]))
   }
 
   async #repairAll(signal: AbortSignal): Promise<void> {
     const { table, clock } = this.#deps
     const kept = this.#kept(Array.from(this.#doubted.values(), ({ key }) => key))
+
     // Match by key, not by root: a lock's manifest may have been extended or merged, and still lack the same blocks.
     const keys = new Set(this.#doubted.values().map(({ reason, key }) => `${reason} ${key}`))
     const open = kept.entries().filter(([, { reason, key }]) => keys.has(`${reason} ${key}`))
     this.#doubted = new Map(open.map(([id, copy]) => [id, this.#doubted.get(id) ?? copy]))
-    for (const [id, copy] of this.#doubted)
-      if (await this.#repair(copy, signal)) this.#doubted.delete(id)
+
+    for (const [id, copy] of this.#doubted) {
+      const isRepaired = await this.#repair(copy, signal)
+      if (isRepaired) this.#doubted.delete(id)
       else copy.hasFailed = true
-    const waitMs = backOffMs(++this.#passes, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
+    }
+
+    this.#passes++
+    const waitMs = backOffMs(this.#passes, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
     this.#dueMs = this.#doubted.size > 0 ? clock.monotonicMs() + waitMs : undefined
     if (this.#doubted.size === 0 && !this.#isLossNew) await table.write([{ delete: doubtRow }])
   }
@@ -158,11 +171,18 @@ export class KeptCopies extends WakeableWorker {
   async #repair(copy: KeptCopy, signal: AbortSignal): Promise<boolean> {
     const { store, fetcher, log } = this.#deps
     const root = CID.parse(copy.root)
+
     try {
       using lease = store.lease(`repair ${root}`)
       await using session = fetcher.session(root, lease, { background: true, signal })
-      const live = isGroupKey(copy.key) ? (await readManifest(session, root, { signal })).live : undefined
-      await session.fetchAll(live?.flatMap(({ cid }) => (store.has(cid) ? [] : cid)) ?? [root], { signal })
+
+      let wanted = [root]
+      if (isGroupKey(copy.key)) {
+        const { live } = await readManifest(session, root, { signal })
+        wanted = live.map(({ cid }) => cid).filter((cid) => !store.has(cid))
+      }
+
+      await session.fetchAll(wanted, { signal })
       return true
     } catch (error) {
       signal.throwIfAborted()

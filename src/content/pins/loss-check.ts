@@ -54,9 +54,10 @@ export class LossCheck implements AsyncDisposable {
 
     for (const keys of holdings.storedKeys()) {
       const unsound: string[] = []
-      for (const replica of keys.flatMap((key) => holdings.peek(key).replica ?? [])) {
+      for (const replica of this.#peekReplicas(keys)) {
         const read = await randomDescent(this.#deps, replica.cid, (cid) => store.get(cid)).catch(missingBlock)
-        if (!read || !replica.isHeld || !(await this.#isIntact(replica, pass))) unsound.push(replica.key)
+        const isSound = read && replica.isHeld && (await this.#isIntact(replica, pass))
+        if (!isSound) unsound.push(replica.key)
       }
       yield unsound
     }
@@ -70,6 +71,7 @@ export class LossCheck implements AsyncDisposable {
   async #run(): Promise<void> {
     const { holdings, clock, log } = this.#deps
     const { signal } = this.#stop
+
     // Yield once, so that all losses that are reported in the same tick cause a single check.
     await Promise.resolve()
     try {
@@ -79,10 +81,7 @@ export class LossCheck implements AsyncDisposable {
         await this.#check(holdings.all(), pass)
 
         for (const keys of holdings.storedKeys()) {
-          await this.#check(
-            keys.flatMap((key) => holdings.peek(key).replica ?? []),
-            pass,
-          )
+          await this.#check(this.#peekReplicas(keys), pass)
           await sleep(clock, 0, signal)
         }
       }
@@ -90,6 +89,10 @@ export class LossCheck implements AsyncDisposable {
       log.debug(`the copies were not checked after a loss: ${sentenceOf(error)}`)
     }
     this.#running = undefined
+  }
+
+  #peekReplicas(keys: readonly string[]): Replica[] {
+    return keys.flatMap((key) => this.#deps.holdings.peek(key).replica ?? [])
   }
 
   async #check(replicas: Iterable<Replica>, pass: Pass): Promise<void> {
@@ -103,7 +106,9 @@ export class LossCheck implements AsyncDisposable {
     }
 
     pass.signal.throwIfAborted()
-    if (holdings.openCount >= pinLimits.workingMax) for (const key of broken) holdings.noteBroken(key)
+    if (holdings.openCount >= pinLimits.workingMax) {
+      for (const key of broken) holdings.noteBroken(key)
+    }
 
     const loaded = broken.filter((key) => !holdings.isNotedBroken(key))
     await this.#withdraw(loaded.flatMap((key) => holdings.get(key) ?? []))
@@ -117,6 +122,7 @@ export class LossCheck implements AsyncDisposable {
     const { store, linksOf, clock, random } = this.#deps
     if (!pin.group) return !isHeld || (await hasAllBlocks({ readable: store, linksOf, clock, random }, cid, pass))
     if (!verified) return true
+
     const contents = await readManifest(store, verified, { signal: pass.signal }).catch(missingBlock)
     return contents?.live.every(({ cid }) => store.has(cid)) === true
   }

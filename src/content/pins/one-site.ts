@@ -16,11 +16,16 @@ export function onOneSiteHere(deps: OneSiteDeps): OnOneSite[] {
   for (const [tracked, count] of deps.coordinator.counted()) {
     const { key, pin } = tracked
     if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
+
     const cause = whyOnOneSite(evidenceOf(deps, tracked))
+    if (!cause) continue
+
     const isFolder = isFolderState(pin) || (pin.group !== undefined && !isOfPin(key))
     const set = pin.group && setOfKey(key)
-    if (cause) found.push({ cause, isFolder, count, set, name: isFolder ? pin.label?.name : undefined })
+    const name = isFolder ? pin.label?.name : undefined
+    found.push({ cause, isFolder, count, set, name })
   }
+
   return joinOnOneSite(found)
 }
 
@@ -28,23 +33,29 @@ function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, tracked:
   const { pin, answers } = tracked
   const { members } = membership.view()
   const offloaders = offloadersOf(pin)
+
   const hasIt = (peer: PeerId): boolean => {
     if (!pin.holders.includes(peer)) return false
     if (presence.seesPeer(peer)) return coordinator.confirms(tracked, peer)
     return !presence.isGone(peer) && (pin.proven?.includes(peer) === true || coordinator.confirms(tracked, peer))
   }
+
   const obstacles: SiteEvidence['obstacles'] = () => {
     const { target } = coordinator.plan(tracked)
     return (peer) => {
       const answer = answers.get(peer)
       if (!presence.seesPeer(peer)) return 'away'
       if (answer?.state === 'full') return 'room'
+
       const isFailing = answer
         ? answer.state === 'failing' || answer.failedAudits > 0
         : presence.isUnresponsive(peer, { hasCopy: false })
-      return isFailing ? 'failing' : target.includes(peer) ? 'copying' : undefined
+      if (isFailing) return 'failing'
+
+      return target.includes(peer) ? 'copying' : undefined
     }
   }
+
   return {
     copies: copiesOf(pin),
     allowed: members.filter(

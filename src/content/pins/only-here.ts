@@ -44,7 +44,10 @@ export async function countOnlyHere(parts: Parts, { patience, signal }: OnlyHere
   const audit = async (key: string, report: CoordinatorReport | undefined): Promise<void> => {
     const pin = report ? decodePinOf(key, report.pin) : localPin(key)
     const hasContent = pin !== undefined && isWanted(pin) && !pin.set && pin.group?.blocks !== 0
-    if (hasContent && isAwaitingCopy({ report }, self)) return void awaited.add(key)
+    if (hasContent && isAwaitingCopy({ report }, self)) {
+      awaited.add(key)
+      return
+    }
 
     // A failed audit is final: another sample might pass by chance.
     awaited.delete(key)
@@ -61,7 +64,9 @@ export async function countOnlyHere(parts: Parts, { patience, signal }: OnlyHere
     return awaited.size === 0
   })
 
-  return new Set([...unproven, ...awaited].map((key) => (isGroupKey(key) ? setOfKey(key) : key))).size
+  // The groups of one pin or folder count as one.
+  const counted = [...unproven, ...awaited].map((key) => (isGroupKey(key) ? setOfKey(key) : key))
+  return new Set(counted).size
 }
 
 function* keysHere(holdings: Parts['holdings'], isIncluded: (key: string) => boolean): Generator<string[]> {

@@ -6,6 +6,7 @@ import { logged } from '../../base/failures.ts'
 import type { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import type { Worker } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { Calls } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { equalRights } from '../../core/rights.ts'
@@ -66,8 +67,10 @@ export async function openParts(
   const { self } = membership
   const named = store.pins
   const onReleased = (): void => deps.onReleased()
+
   const time = new ClusterTime(clock)
   const presence = new Presence(deps, options)
+
   const custody = await Custody.open({ rights, table, named, store, clock })
   const { lockTable = prefixed(table, 'locks/') } = deps
   const lockMaxMs = options.lockMaxMs ?? times.lockForeverMs
@@ -75,12 +78,14 @@ export async function openParts(
     { table: lockTable, named, store, clock, passed: () => passed, log: deps.log },
     lockMaxMs,
   )
+
   const holdings = await Holdings.open({ table, roots, named, self, custody, locks, clock, log, rowsInMemory })
   const room = new HolderSpace(
     { store, holdings, custody, locks, diskFreeBytes, storedBytes: deps.storedBytes, onReleased },
     options,
   )
   scope.defer(store.countHeld(() => room.count()))
+
   let calls: Calls | undefined
   const peers: PinClient = new PinClient({
     self,
@@ -90,43 +95,52 @@ export async function openParts(
   })
   const upgrades = new Upgrades({ ...deps, presence, peers })
   const passed = new ProvenTime({ ...deps, time, presence, peers })
+
   // A disk that is full or failing must not keep the peer from stopping.
   scope.defer(() => passed.store().catch(logged(deps.log, 'store the elapsed time')))
   scope.defer(() => custody.journal.storePresence().catch(logged(deps.log, 'store the custody journal')))
+
   const cluster = { self, time, passed, presence, peers, upgrades, rights }
   const storage = { readable, onReleased, holdings, room, custody, locks, named, trashMs }
   const common = { ...deps, ...cluster, ...storage, copyLog: deps.copyLog ?? noLog, fullAudits: new Turns() }
+
   const dormancy = records.stored && { stored: records.stored, table, random }
   const coordinator: Coordinator = new Coordinator({ ...common, dormancy }, options)
   const holder = new Holder(
-    { ...common, sendProgress: (told) => reportToCoordinators(common, coordinator, told) },
+    { ...common, sendProgress: (progress) => reportToCoordinators(common, coordinator, progress) },
     options,
   )
+
   const groups = new Groups({ ...common, coordinator, release: (keys) => reconciler.release(keys) }, options)
   const local = await LocalGroups.open({ ...common, groups })
   scope.defer(named.guard(protectCopies([holdings, local], custody, locks)))
+
   const pinSets = new PinSets({ ...common, coordinator, groups, local })
   const reconciler: Reconciler = new Reconciler({ ...common, coordinator, holder, register, pinSets })
   const serving: ServeDeps = { ...common, coordinator, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
+
   const history = new CustodyHistory({ ...common, groups })
   const kept = new KeptCopies(common)
   const pool = new Pool({ ...common, coordinator, groups, local, holder, kept, pinSets, history })
   const audits = new AuditWorker({ ...common, coordinator })
   const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
+
   const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]
   const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper, holdings.rows]
   const parts = { ...common, coordinator, holder, kept, reconciler, groups, local, pinSets, pool, history, workers }
+
   connect(parts, scope)
   await holdings.settleInterrupted(({ key, id }) => hasRequest(coordinator.get(key)?.pin, id))
   return parts
 }
 
 function connect(parts: Parts, scope: Scope): void {
-  const { membership, records, store, holdings, coordinator, holder, kept, reconciler, upgrades, local, pinSets } =
-    parts
+  const { records, store, holdings, coordinator, holder, kept, pinSets } = parts
+
   scope.defer(() => holder.close())
   if (holdings.isRechecking) holder.recheckAll()
+
   const onLoss = (): void => {
     holder.losses.noteLoss()
     holder.recheckAllSoon()
@@ -135,28 +149,42 @@ function connect(parts: Parts, scope: Scope): void {
   // A command may have found damage while no peer was running.
   if (store.hasLosses) onLoss()
   scope.defer(store.onLost(onLoss))
-  scope.defer(store.onLost((cid) => cid ?? holder.restartFetches()))
+  scope.defer(
+    store.onLost((cid) => {
+      // Without a CID, a whole disk has gone or returned.
+      if (!cid) holder.restartFetches()
+    }),
+  )
+
   const onRecord = (record: PinRecord): void => {
     coordinator.follow(record)
     pinSets.changed(record.key)
   }
   scope.defer(records.follow(pinPrefix, onRecord, coordinator.initialKeys()))
   scope.defer(records.follow(groupPrefix, onRecord))
+
+  scope.defer(watchMembers(parts))
+}
+
+/** Tells the parts about changes of members. Returns a function that stops this. */
+function watchMembers(parts: Parts): () => void {
+  const { membership, presence, passed, coordinator, kept, reconciler, upgrades, local, pinSets } = parts
   let { members } = membership.view()
-  scope.defer(
-    membership.onChange(() => {
-      parts.presence.noteDepartures()
-      kept.retry()
-      const now = membership.view().members
-      if (now !== members && members.some(({ peer }) => !now.some((other) => other.peer === peer)))
-        reconciler.onMembersLost()
-      members = now
-      coordinator.wake()
-      upgrades.onMembersChanged()
-      parts.passed.onMembersChanged()
-      local.onMembersChanged()
-      pinSets.sweepSoon()
-      if (membership.member(membership.self)?.state === 'leaving') reconciler.wake()
-    }),
-  )
+
+  return membership.onChange(() => {
+    presence.noteDepartures()
+    kept.retry()
+
+    const current = membership.view().members
+    const isLost = (peer: PeerId): boolean => !current.some((member) => member.peer === peer)
+    if (current !== members && members.some(({ peer }) => isLost(peer))) reconciler.onMembersLost()
+    members = current
+
+    coordinator.wake()
+    upgrades.onMembersChanged()
+    passed.onMembersChanged()
+    local.onMembersChanged()
+    pinSets.sweepSoon()
+    if (membership.member(membership.self)?.state === 'leaving') reconciler.wake()
+  })
 }

@@ -35,12 +35,17 @@ export class PinClient {
     options: Abortable & { timeoutMs?: number } = {},
   ): Promise<Answer & { kind: K }> {
     const { self, calls, local, time } = this.#deps
-    const answer =
-      peer === self
-        ? await local(request, self)
-        : answers.decode(await calls().call(peer, requests.encode(request), options))
-    if (peer !== self) time.noteReading(peer, answer.nowMs)
+
+    let answer: Answer
+    if (peer === self) {
+      answer = await local(request, self)
+    } else {
+      const bytes = await calls().call(peer, requests.encode(request), options)
+      answer = answers.decode(bytes)
+      time.noteReading(peer, answer.nowMs)
+    }
     this.#usedBytes.set(peer, answer.usedBytes)
+
     if (answer.kind !== kind) throw new PinsError('PIN_INVALID', `${peer} sent an unexpected type of answer`)
     return answer as Answer & { kind: K }
   }

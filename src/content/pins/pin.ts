@@ -27,6 +27,7 @@ const peer: Shape<PeerId> = {
   read(value, refuse) {
     const known = peers.peek(value as PeerId)
     if (known) return known
+
     const peer = peerId.read(value, refuse)
     peers.set(peer, peer)
     return peer
@@ -39,6 +40,7 @@ const cid: Shape<string> = {
   read(value, refuse) {
     const text = cidText.read(value, refuse)
     if (cids.peek(text)) return text
+
     try {
       CID.parse(text)
       cids.set(text, true)
@@ -191,7 +193,9 @@ export function isClusterPin(table: Table, root: CID): boolean {
 
 /** The CID that a user pinned. Undefined for the groups of a folder, and for those of an unfinished add. */
 export function pinnedCidOf({ cid, group }: Pin): string | undefined {
-  return group ? group.set && group.subject : cid
+  if (!group) return cid
+
+  return group.set ? group.subject : undefined
 }
 
 /** Throws PIN_INVALID. */
@@ -211,8 +215,10 @@ export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   const pin = decodePin(bytes)
   if (isGroupKey(key) !== isGroup(pin)) throw invalid('the wrong kind of record')
   if (isGroup(pin)) return pin
-  if (pinPrefix + pin.cid !== key && pinKey(CID.parse(pin.cid)) !== key)
-    throw invalid('a CID that does not match its key')
+
+  const matchesKey = pinPrefix + pin.cid === key || pinKey(CID.parse(pin.cid)) === key
+  if (!matchesKey) throw invalid('a CID that does not match its key')
+
   return pin
 }
 
@@ -241,11 +247,14 @@ export function hasUnreadable({ key, siblings }: Pick<PinRecord, 'key' | 'siblin
  * request was ended twice, the later time wins.
  */
 export function mergePins(a: Pin, b: Pin): Pin {
-  const ended = newestOf(uniqueById([...a.ended, ...b.ended].sort((one, other) => one.atMs - other.atMs)))
-  const isEnded = new Set(ended.map(({ id }) => id))
+  const oldestFirst = [...a.ended, ...b.ended].sort((x, y) => x.atMs - y.atMs)
+  const ended = newestOf(uniqueById(oldestFirst))
+  const endedIds = new Set(ended.map(({ id }) => id))
+
   // Concurrent moves to the trash produce the same request ID with two expiry times. The later one wins.
-  const byEnd = [...a.pinRequests, ...b.pinRequests].sort((one, other) => (one.expiresMs ?? 0) - (other.expiresMs ?? 0))
-  const pinRequests = uniqueById(byEnd).filter(({ id }) => !isEnded.has(id))
+  const byExpiry = [...a.pinRequests, ...b.pinRequests].sort((x, y) => (x.expiresMs ?? 0) - (y.expiresMs ?? 0))
+  const pinRequests = uniqueById(byExpiry).filter(({ id }) => !endedIds.has(id))
+
   return {
     ...mergeContents(a, b),
     set: laterSet(a.set, b.set),
@@ -259,17 +268,24 @@ export function mergePins(a: Pin, b: Pin): Pin {
 }
 
 function mergeContents(a: Pin, b: Pin): Pick<Pin, 'cid' | 'sizeBytes' | 'proven' | 'group'> {
-  const proven = a.proven && b.proven ? a.proven.filter((peer) => b.proven!.includes(peer)) : (a.proven ?? b.proven)
+  const proven = commonProofs(a.proven, b.proven)
   if (!isGroup(a) || !isGroup(b))
     return { cid: mergeCids(a, b), sizeBytes: Math.max(a.sizeBytes, b.sizeBytes), proven, group: undefined }
+
   const order = compareRevisions(a, b)
   const later = order >= 0 ? a : b
+
   return {
     cid: later.cid,
     sizeBytes: later.sizeBytes,
     proven: order === 0 ? proven : later.proven,
     group: mergeGroups(a, b),
   }
+}
+
+function commonProofs(a: Pin['proven'], b: Pin['proven']): Pin['proven'] {
+  if (!a || !b) return a ?? b
+  return a.filter((peer) => b.includes(peer))
 }
 
 /** Prefers the CID of a value with requests that state no CID version, because they take theirs from it. */
@@ -285,11 +301,15 @@ function mergeCids(a: Pin, b: Pin): string {
 /** A label with a name wins over one without; otherwise the later label wins. */
 function mergeLabels(a: Label | undefined, b: Label | undefined): Label | undefined {
   if (!a || !b) return a ?? b
+
   const rank = ({ name, by, atMs }: Label) => [name === undefined ? 0 : 1, atMs, name ?? '', by] as const
   const ours = rank(a)
   const theirs = rank(b)
-  const at = ours.findIndex((value, index) => value !== theirs[index])
-  return at === -1 || ours[at]! > theirs[at]! ? a : b
+
+  const differsAt = ours.findIndex((value, index) => value !== theirs[index])
+  if (differsAt === -1) return a
+
+  return ours[differsAt]! > theirs[differsAt]! ? a : b
 }
 
 /** Merges a new label into the pin. */
@@ -299,7 +319,10 @@ export function withLabel(pin: Pin, label: Label): Pin {
 
 function mergeSeries(a: Series | undefined, b: Series | undefined): Series | undefined {
   if (!a || !b) return a ?? b
-  return { name: [a.name, b.name].sort()[0]!, others: [...new Set([...a.others, ...b.others])].sort() }
+
+  const name = [a.name, b.name].sort()[0]!
+  const others = [...new Set([...a.others, ...b.others])].sort()
+  return { name, others }
 }
 
 /** True for a pin of a folder's state, in a cluster without groups. Any other series is named by its first CID. */
@@ -309,7 +332,8 @@ export function isFolderState({ series }: Pick<Pin, 'series'>): boolean {
 
 /** The ring partition that determines a pin's holders. For a series it can differ from the record's partition. */
 export function placeOf(key: string, { series }: Pick<Pin, 'series'>): number {
-  return partitionOf(series ? pinPrefix + series.name : key)
+  const placedKey = series ? pinPrefix + series.name : key
+  return partitionOf(placedKey)
 }
 
 /**
@@ -323,17 +347,21 @@ export function withRequest(
   pinRequest: PinRequest,
   series: Series | undefined = pin?.series,
 ): Pin {
-  const before = { ...(pin ?? { cid: cid.toString(), sizeBytes, pinRequests: [], ended: [], holders: [] }), series }
+  const base = pin ?? { cid: cid.toString(), sizeBytes, pinRequests: [], ended: [], holders: [] }
+  const before = { ...base, series }
+
   // Drop the requests with the same tag and CID version that the new one covers. Otherwise adding the same content
   // every night would leave one request per night.
   const isAlike = (other: PinRequest): boolean =>
     tagOf(other) === tagOf(pinRequest) && cidVersionOf(before, other) === cidVersionOf(before, pinRequest)
   const others = before.pinRequests.filter((other) => !isAlike(other) || !covers(pinRequest, other))
+
   if (others.length >= pinLimits.requestsMax)
     throw new PinsError(
       'COPIES_INVALID',
       `${cid} has been pinned ${others.length} times, and cannot be pinned again; ${contentAdvice.removeAllPins}`,
     )
+
   return {
     ...before,
     sizeBytes: Math.max(before.sizeBytes, sizeBytes),
@@ -353,9 +381,10 @@ function covers(pinRequest: PinRequest, { by, copies, expiresMs, offload }: PinR
 
 /** Ends the requests for which `isOver` is true, leaving tombstones. */
 export function withoutRequests(pin: Pin, isOver: (pinRequest: PinRequest) => boolean, nowMs: number): Pin {
-  const over = pin.pinRequests.filter(isOver)
   const atMs = Math.max(0, Math.round(nowMs))
-  const ended = newestOf(uniqueById([...over.map(({ id, by }) => ({ id, by, atMs })), ...pin.ended]))
+  const tombstones = pin.pinRequests.filter(isOver).map(({ id, by }) => ({ id, by, atMs }))
+  const ended = newestOf(uniqueById([...tombstones, ...pin.ended]))
+
   return { ...pin, pinRequests: pin.pinRequests.filter((pinRequest) => !isOver(pinRequest)), ended }
 }
 
@@ -436,19 +465,24 @@ export function copiesOf(pin: Pick<Pin, 'pinRequests' | 'group'>): number {
 
 /** The members that are not chosen as holders, unless no other member can take over the last copy. */
 export function offloadersOf(pin: Pick<Pin, 'pinRequests' | 'series' | 'group'>): ReadonlySet<PeerId> {
-  const own = effectiveRequests(pin).flatMap(({ by, offload }) => (offload ? [by] : []))
-  return new Set([...own, ...(pin.series?.others ?? []), ...(pin.group?.placement.excluded ?? [])])
+  const offloading = effectiveRequests(pin).filter(({ offload }) => offload)
+  const seriesOthers = pin.series?.others ?? []
+  const excluded = pin.group?.placement.excluded ?? []
+
+  return new Set([...offloading.map(({ by }) => by), ...seriesOthers, ...excluded])
 }
 
 /** When the last pin request ends; undefined if never. */
 export function endOf(pin: Pick<Pin, 'pinRequests'>): number | undefined {
   const pinRequests = effectiveRequests(pin)
+  if (pinRequests.length === 0) return undefined
+
   let endMs = 0
   for (const { expiresMs } of pinRequests) {
     if (expiresMs === undefined) return undefined
     endMs = Math.max(endMs, expiresMs)
   }
-  return pinRequests.length === 0 ? undefined : endMs
+  return endMs
 }
 
 /** When the first pin request ends; infinity if none does. */
@@ -459,6 +493,7 @@ export function firstEndOf({ pinRequests }: Pick<Pin, 'pinRequests'>): number {
   )
 }
 
+/** Sorted by ID. Of several items with one ID, the last one stays. */
 function uniqueById<T extends { id: string }>(items: readonly T[]): T[] {
   const byId = new Map(items.map((item) => [item.id, item]))
   return [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1))

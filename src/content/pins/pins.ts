@@ -14,6 +14,7 @@ import { superseded } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
 import { addPin } from './adding.ts'
 import { askCoordinators, tooLarge } from './coordinator/reports.ts'
+import type { TrackedPin } from './coordinator/tracked-pin.ts'
 import type { CustodyHistory } from './custody/history.ts'
 import { restoreAsAdmin } from './custody/rescue.ts'
 import { PinsError } from './errors.ts'
@@ -71,6 +72,7 @@ export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<P
     scope: opening,
     register: (cid, signal) => pins!.register(cid, { signal }),
   })
+
   pins = new Pins(parts, opening.move())
   return pins
 }
@@ -194,11 +196,14 @@ export class Pins implements AsyncDisposable {
   async orphans(ruling: Ruled | undefined, { signal }: Abortable): Promise<Map<PeerId, readonly Orphan[]>> {
     const { peers, groups, membership } = this.#parts
     const found = new Map<PeerId, readonly Orphan[]>()
+
     const ask = async (peer: PeerId): Promise<void> => {
       found.set(peer, (await peers.ask(peer, { kind: 'orphans', ruling }, 'orphans', { signal })).orphans)
     }
+
     await Promise.allSettled([membership.self, ...groups.here()].map(ask))
     signal?.throwIfAborted()
+
     return found
   }
 
@@ -209,7 +214,7 @@ export class Pins implements AsyncDisposable {
   async pinOfSet(id: string, { signal }: Abortable): Promise<string | undefined> {
     for await (const page of pagesBelow(this.#parts.records, pinPrefix, { signal })) {
       const pins = acceptPartial(page).entries.map((entry) => pinOf(entry))
-      const pin = pins.find((one) => one?.set?.id === id)
+      const pin = pins.find((listed) => listed?.set?.id === id)
       if (pin) return pin.cid
       if (page instanceof Inconclusive) throw pinsUnreached(page.error)
     }
@@ -224,15 +229,19 @@ export class Pins implements AsyncDisposable {
     const { holdings, local } = this.#parts
     const key = pinKey(cid)
     const kept = holdings.ownPin(key)
+
     // Groups that were written here for large pins also keep blocks, so release those that their holders have proven.
     await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
     if (!kept) return true
+
     // No proof is needed if a local replica keeps the same root. A replica that was never complete does not count,
     // because the holder may still give it up.
     const reason = holdings.get(key)?.wasHeld ? superseded : await reasonToDrop(this.#parts, key, { signal })
     if (!reason) return false
+
     // The content was pinned again meanwhile, and the new request needs the copy.
     if (!holdings.isOwn(key, kept)) return false
+
     await holdings.removeOwn(key, { ...reason, isVoluntary: true })
     return true
   }
@@ -244,24 +253,31 @@ export class Pins implements AsyncDisposable {
 
   /** Asks the coordinator which members have proven a pin or group. The record gets new proofs only after a delay. */
   async provenHolders(key: string, options: Abortable): Promise<PeerId[]> {
-    return holdersOf({ report: (await askCoordinators(this.#parts, [key], options)).get(key) })
+    const reports = await askCoordinators(this.#parts, [key], options)
+    return holdersOf({ report: reports.get(key) })
   }
 
   async #inspect(cid: CID, { signal }: Abortable): Promise<Inspected | undefined> {
     const { records, pinSets, holdings } = this.#parts
     const key = pinKey(cid)
-    const told = (await askCoordinators(this.#parts, [key], { signal })).get(key)
+    const reports = await askCoordinators(this.#parts, [key], { signal })
+    const report = reports.get(key)
+    const reported = report && decodePinOf(key, report.pin)
+
     // Ignore a report that the pin is not wanted if it lacks a request from this peer. A new request may have reached a
     // quorum, but not the coordinator yet.
-    const reported = told && decodePinOf(key, told.pin)
     const isUnheard = holdings.ownPin(key)?.pinRequests.some(({ id }) => !hasRequest(reported, id))
-    const report = reported && !isWanted(reported) && isUnheard ? undefined : told
-    const read = report ? undefined : await records.get(key, { signal })
-    const record = acceptPartial(read)
+    if (reported && isWanted(reported)) return await this.#describe(reported, report, signal)
+    if (reported && !isUnheard) return undefined
+
     // If there is no record, rebuild the pin from its groups: all owners of the record may have been lost.
-    const pin = report ? reported : record?.siblings.length ? pinOf(record) : pinSets.fromGroups(cid)
+    const read = await records.get(key, { signal })
+    const record = acceptPartial(read)
+    const pin = record.siblings.length > 0 ? pinOf(record) : pinSets.fromGroups(cid)
     if (!pin && read instanceof Inconclusive) throw pinsUnreached(read.error)
-    return pin && isWanted(pin) ? await this.#describe(pin, report, signal) : undefined
+    if (!pin || !isWanted(pin)) return undefined
+
+    return await this.#describe(pin, undefined, signal)
   }
 
   async #describe(
@@ -270,12 +286,14 @@ export class Pins implements AsyncDisposable {
     signal: AbortSignal | undefined,
   ): Promise<Inspected> {
     const { coordinator, upgrades } = this.#parts
+
     // If no member has room for the whole pin and some still need an upgrade, replace the reported reason. A
     // coordinator that runs an older potluck does not know that an upgrade would help.
     const isTooLarge =
       report?.why !== undefined && pin.sizeBytes > coordinator.largestRoom && upgrades.pending().length > 0
-    const told = isTooLarge ? { ...report, ...tooLarge(pin, coordinator) } : report
-    if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, told) }
+    const corrected = isTooLarge ? { ...report, ...tooLarge(pin, coordinator) } : report
+    if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, corrected) }
+
     const states = await this.#parts.pinSets.states(pin.set, { signal })
     return { pin, states, info: infoOfSet(this.#parts, pin, states) }
   }
@@ -288,11 +306,17 @@ export class Pins implements AsyncDisposable {
     const { groups } = this.#parts
     const { pin, info, states } = (await this.#inspect(cid, options)) ?? {}
     if (!pin) return undefined
-    const sources = [pin, ...(states ?? []).flatMap(({ pin }) => pin ?? [])]
+
+    const groupPins = (states ?? []).flatMap((state) => state.pin ?? [])
+    const sources = [pin, ...groupPins]
     const peers = sources.flatMap(({ holders, pinRequests }) => [...holders, ...pinRequests.map(({ by }) => by)])
+
     if (options.isStalled) return probedLosses(groups, peers, options)
     if (states) return await lossesOf(this.#parts, states, options)
-    if (info?.held !== 0 || (info.state === 'copying' && !pin.proven?.length)) return undefined
+
+    const isNew = info?.state === 'copying' && !pin.proven?.length
+    if (info?.held !== 0 || isNew) return undefined
+
     return probedLosses(groups, peers, options)
   }
 
@@ -304,10 +328,14 @@ export class Pins implements AsyncDisposable {
     const parts = this.#parts
     const key = pinKey(cid)
     const pin = parts.holdings.ownPin(key)
+
     if (pin?.set) return await this.status(cid, { signal })
     if (!pin || (await targetsHaveRoom(parts, { pin, key }, { signal }))) return undefined
-    const look = () => this.status(cid, { signal })
-    return isWaitingWorthIt(parts, pin) ? await pollInitialStatus(parts, look, { signal }) : await look()
+
+    const status = () => this.status(cid, { signal })
+    if (!isWaitingWorthIt(parts, pin)) return await status()
+
+    return await pollInitialStatus(parts, status, { signal })
   }
 
   /** Summarizes the cluster's pins that lack copies, with a short timeout. `except`: IDs of folders to leave out. */
@@ -325,21 +353,28 @@ export class Pins implements AsyncDisposable {
   }: Abortable & { removed?: boolean | undefined } = {}): AsyncGenerator<PinInfo> {
     const { records } = this.#parts
     let gap: Error | undefined
+
     for await (const page of pagesBelow(records, pinPrefix, { signal })) {
       if (page instanceof Inconclusive) gap = page.error
+
       const { entries } = acceptPartial(page)
-      const told = await askCoordinators(
-        this.#parts,
-        entries.map(({ key }) => key),
-        { signal },
-      )
+      const keys = entries.map(({ key }) => key)
+      const reports = await askCoordinators(this.#parts, keys, { signal })
+
       for (const entry of entries) {
-        const known = told.get(entry.key)
-        const whole = known ? decodePinOf(entry.key, known.pin) : pinOf(entry)
-        const pin = whole && removed ? trashOf(whole) : whole
-        if (pin && (removed ? isTrash(pin) : isWanted(pin))) yield (await this.#describe(pin, known, signal)).info
+        const report = reports.get(entry.key)
+        const whole = report ? decodePinOf(entry.key, report.pin) : pinOf(entry)
+        if (!whole) continue
+
+        const pin = removed ? trashOf(whole) : whole
+        const isListed = removed ? isTrash(pin) : isWanted(pin)
+        if (!isListed) continue
+
+        const { info } = await this.#describe(pin, report, signal)
+        yield info
       }
     }
+
     if (gap) throw pinsUnreached(gap)
   }
 
@@ -348,36 +383,49 @@ export class Pins implements AsyncDisposable {
    */
   async wait(cid: CID, count: number, { signal, onProgress, onStalled }: WaitOptions = {}): Promise<PinInfo> {
     const { clock, records } = this.#parts
-    let recorded = Promise.withResolvers<void>()
+
     // The record changes when the copies are confirmed. Polling is still needed for progress, for groups, and in case a
     // notification is lost.
-    const onRecord = (record: PinRecord): unknown => (pinOf(record)?.proven?.length ?? 0) >= count && recorded.resolve()
+    let recorded = Promise.withResolvers<void>()
+    const onRecord = (record: PinRecord): void => {
+      const provenCount = pinOf(record)?.proven?.length ?? 0
+      if (provenCount >= count) recorded.resolve()
+    }
     using _watching = { [Symbol.dispose]: records.watchBriefly(pinKey(cid), onRecord) }
+
     let possibleAtMs = clock.monotonicMs()
-    let last = { done: -1, atMs: possibleAtMs, patienceMs: 0 }
+    let lastAdvance = { doneBytes: -1, atMs: possibleAtMs, patienceMs: 0 }
     for (;;) {
       const inspected = await this.#inspect(cid, { signal })
       if (!inspected) throw new PinsError('NOT_KEPT', `${cid} is not pinned any more`)
+
       const { pin, info } = inspected
-      const stalledMs = clock.monotonicMs() - last.atMs
-      const possible = this.#possible(inspected, stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full'])
-      if (possible >= count) possibleAtMs = clock.monotonicMs()
-      // Allow some time: a member before 0.6.0 also reports no room while it is undecided.
-      else if (clock.monotonicMs() - possibleAtMs >= pinTimes.roomCheckMs)
+      const stalledMs = clock.monotonicMs() - lastAdvance.atMs
+      const unable = stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full']
+      const possible = this.#possible(inspected, unable)
+      if (possible >= count) {
+        possibleAtMs = clock.monotonicMs()
+      } else if (clock.monotonicMs() - possibleAtMs >= pinTimes.roomCheckMs) {
+        // Allow some time: a member before 0.6.0 also reports no room while it is undecided.
         throw tooFewMembers(info, { count, possible })
-      const { held, why, bytesPerSecond } = info
-      if (held >= count) return info
-      const total = pin.sizeBytes * count
-      const most = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
-      const done = most.slice(0, pin.set ? most.length : count).reduce((sum, bytes) => sum + bytes, 0)
-      if (done > last.done) last = { done, atMs: clock.monotonicMs(), patienceMs: pinTimes.roomCheckMs }
-      else if (held === 0 && stalledMs >= last.patienceMs) {
-        last.patienceMs *= 2
+      }
+      if (info.held >= count) return info
+
+      const doneBytes = copiedBytes(inspected, count)
+      if (doneBytes > lastAdvance.doneBytes) {
+        lastAdvance = { doneBytes, atMs: clock.monotonicMs(), patienceMs: pinTimes.roomCheckMs }
+      } else if (info.held === 0 && stalledMs >= lastAdvance.patienceMs) {
+        lastAdvance.patienceMs *= 2
         await onStalled?.(info)
       }
-      const note = `${held} of ${count} copies${why ? `; ${why}` : ''}`
-      onProgress?.({ phase: 'copying', done: Math.min(done, total), total, unit: 'bytes', note })
-      const cancel = clock.timer(bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2, recorded.resolve)
+
+      const total = pin.sizeBytes * count
+      const reason = info.why ? `; ${info.why}` : ''
+      const note = `${info.held} of ${count} copies${reason}`
+      onProgress?.({ phase: 'copying', done: Math.min(doneBytes, total), total, unit: 'bytes', note })
+
+      const pollMs = info.bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2
+      const cancel = clock.timer(pollMs, recorded.resolve)
       await abortable(recorded.promise, signal).finally(cancel)
       recorded = Promise.withResolvers()
     }
@@ -390,11 +438,12 @@ export class Pins implements AsyncDisposable {
       const refusing = places.filter((place) => unable.includes(place.state) && !isUndecided(place))
       return coordinator.possibleFor(pin, new Set(refusing.map(({ peer }) => peer)))
     }
-    if (!states)
-      return possibleFor(
-        pin,
-        info.places.map(({ peerId, state, why }) => ({ peer: peerId, state, why })),
-      )
+
+    if (!states) {
+      const places = info.places.map(({ peerId, state, why }) => ({ peer: peerId, state, why }))
+      return possibleFor(pin, places)
+    }
+
     const possibleOf = ({ pin, report }: GroupState) =>
       pin ? possibleFor(pin, report?.holders ?? []) : limits.copiesMax
     return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
@@ -411,6 +460,7 @@ export class Pins implements AsyncDisposable {
     const key = pinKey(cid)
     const pin = coordinator.get(key)?.pin ?? pinOf(acceptPartial(await records.get(key, { signal })))
     if (!pin) return
+
     yield* groups.reachable([...pin.holders, ...pin.pinRequests.map(({ by }) => by)])
     if (pin.set) yield* groups.reachable(await pinSets.holders(pin.set, { signal }))
   }
@@ -451,9 +501,11 @@ export class Pins implements AsyncDisposable {
     lockMaxMs,
   }: Omit<PinsSettings, 'trashMs' | 'groupBytes' | 'rowsInMemory'>): void {
     const { coordinator, room, presence, holder, locks } = this.#parts
+
     locks.maxMs = lockMaxMs ?? locks.maxMs
     coordinator.copies = copies
     if (room.capacity !== capacity) room.capacity = capacity
+
     presence.change({ graceMs, sleepMs })
     holder.queue.slots = concurrency
     holder.wake()
@@ -474,6 +526,7 @@ export class Pins implements AsyncDisposable {
   bytesToHandOver(): number {
     const { reconciler, local } = this.#parts
     if (!this.#isLeaving) return 0
+
     return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.handover.remainingBytes())
   }
 
@@ -494,21 +547,22 @@ export class Pins implements AsyncDisposable {
 
   summary(): PinsSummary {
     const { holdings, room, coordinator } = this.#parts
-    // The groups of one pin or folder count as one. Folders report their own copies.
-    const setsIn = (groups: { key: string }[]): number => new Set(groups.map(({ key }) => setOfKey(key))).size
-    const countOf = (all: number, groups: { key: string }[]): number => all - groups.length + setsIn(groups)
+    // Folders report their own copies.
     const wanted = [...coordinator.counted()].filter(
       ([{ key, pin }]) => isWanted(pin) && !pin.set && (!pin.group || isOfPin(key)),
     )
-    const [driven = 0, underReplicated = 0] = [wanted, wanted.filter(([one]) => coordinator.isShort(one))].map((some) =>
-      countOf(
-        some.reduce((sum, [, count]) => sum + count, 0),
-        some.flatMap(([one]) => (one.pin.group ? one : [])),
-      ),
-    )
+    const short = wanted.filter(([tracked]) => coordinator.isShort(tracked))
+
     const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room
-    const pins = countOf(holdings.size, [...holdings.groups()])
-    return { pins, heldBytes, reservedBytes, capacity, driven, underReplicated }
+    const pins = withSetsAsOne(holdings.size, [...holdings.groups()])
+    return {
+      pins,
+      heldBytes,
+      reservedBytes,
+      capacity,
+      driven: countTracked(wanted),
+      underReplicated: countTracked(short),
+    }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -523,21 +577,42 @@ export class Pins implements AsyncDisposable {
   // The status of a pin that was just written; a new one has no holders to report on yet. The request is durable by
   // now, so a failed query must not throw.
   async #statusAfter(pin: Pin, signal: AbortSignal | undefined): Promise<PinInfo> {
-    if (pin.set)
-      return (
-        // Fall back to what the record itself says.
-        (await this.#describe(pin, undefined, signal).catch(() => undefined))?.info ??
-        infoOf(this.#parts, pin, undefined)
-      )
+    if (pin.set) {
+      // After a failure, fall back to what the record itself says.
+      const described = await this.#describe(pin, undefined, signal).catch(() => undefined)
+      return described?.info ?? infoOf(this.#parts, pin, undefined)
+    }
     if (pin.holders.length === 0) return { ...infoOf(this.#parts, pin, undefined), why: undefined }
+
     const key = pinKey(CID.parse(pin.cid))
     try {
-      const told = (await askCoordinators(this.#parts, [key], { signal })).get(key)
-      return infoOf(this.#parts, told ? mergePins(decodePinOf(key, told.pin), pin) : pin, told)
+      const reports = await askCoordinators(this.#parts, [key], { signal })
+      const report = reports.get(key)
+      const newest = report ? mergePins(decodePinOf(key, report.pin), pin) : pin
+      return infoOf(this.#parts, newest, report)
     } catch {
       return infoOf(this.#parts, pin, undefined)
     }
   }
+}
+
+/** The bytes that have arrived toward `count` copies. All members count for a pin whose groups are spread. */
+function copiedBytes({ pin, info }: Inspected, count: number): number {
+  const largestFirst = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
+  const counted = pin.set ? largestFirst : largestFirst.slice(0, count)
+  return counted.reduce((sum, bytes) => sum + bytes, 0)
+}
+
+/** Corrects a `total` that includes these groups, so that the groups of one pin or folder count as one. */
+function withSetsAsOne(total: number, groups: readonly { key: string }[]): number {
+  const sets = new Set(groups.map(({ key }) => setOfKey(key)))
+  return total - groups.length + sets.size
+}
+
+function countTracked(all: readonly [TrackedPin, count: number][]): number {
+  const total = all.reduce((sum, [, count]) => sum + count, 0)
+  const groups = all.map(([tracked]) => tracked).filter(({ pin }) => pin.group)
+  return withSetsAsOne(total, groups)
 }
 
 function pinsUnreached(cause: Error): PinsError {
@@ -546,9 +621,12 @@ function pinsUnreached(cause: Error): PinsError {
 
 function tooFewMembers({ cid, why }: PinInfo, { count, possible }: { count: number; possible: number }): PinsError {
   const members = possible === 1 ? '1 member' : `${possible} members`
+  const copies = count === 1 ? '1 copy' : `${count} copies`
+  const reason = why === undefined ? '' : ` (${why})`
+
   return new PinsError(
     'COPIES_UNAVAILABLE',
-    `${cid} needs ${count === 1 ? '1 copy' : `${count} copies`}, but only ${members} can hold it${why === undefined ? '' : ` (${why})`}; it is pinned, and gets as many copies as possible`,
+    `${cid} needs ${copies}, but only ${members} can hold it${reason}; it is pinned, and gets as many copies as possible`,
     { retryable: true },
   )
 }

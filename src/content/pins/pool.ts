@@ -9,7 +9,7 @@ import { type Block, keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Table } from '../../core/ports.ts'
+import type { BlockReader, Table } from '../../core/ports.ts'
 import type { Reason } from '../../core/roots.ts'
 import { keyIdIn } from '../../core/sealed.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
@@ -84,10 +84,8 @@ export class Pool {
   }
 
   sealedIndex(set: string, folder: Pick<SealedIndexDeps, 'store' | 'table' | 'plainOf'>): SealedIndex {
-    return new SealedIndex(
-      { ...folder, groups: this.#deps.groups, random: this.#deps.random, log: this.#deps.log },
-      set,
-    )
+    const { groups, random, log } = this.#deps
+    return new SealedIndex({ ...folder, groups, random, log }, set)
   }
 
   /** Repairs a private folder's index after a loss of blocks. Returns false if it is still damaged. */
@@ -114,8 +112,12 @@ export class Pool {
   /** Moves the groups of a folder to the trash, or ends them. */
   async remove(set: string, { skipsTrash, ...options }: Abortable & { skipsTrash?: boolean }): Promise<void> {
     const { time, trashMs } = this.#deps
-    const change = (pin: GroupPin): Pin => removed(pin, time.nowMs(), skipsTrash ? 0 : trashMs)
-    await this.#change(set, (pin) => (skipsTrash || isWanted(pin) ? change(pin) : pin), options)
+    const change = (pin: GroupPin): Pin => {
+      if (skipsTrash) return removed(pin, time.nowMs(), 0)
+      return isWanted(pin) ? removed(pin, time.nowMs(), trashMs) : pin
+    }
+
+    await this.#change(set, change, options)
   }
 
   async hasGroups(set: string, options: Abortable): Promise<boolean> {
@@ -128,11 +130,14 @@ export class Pool {
    * to the group.
    */
   coordinatedFolders(): { id: string; name: string; by: PeerId }[] {
-    return [...this.#deps.coordinator.coordinated()].flatMap(({ key, pin: { group, label, pinRequests } }) =>
-      group?.kind === 'index' && label?.name && !isOfPin(key) && isWanted({ pinRequests })
-        ? { id: setOfKey(key), name: label.name, by: label.by }
-        : [],
-    )
+    const folders: { id: string; name: string; by: PeerId }[] = []
+    for (const { key, pin } of this.#deps.coordinator.coordinated()) {
+      const { group, label } = pin
+      const isIndexOfFolder = group?.kind === 'index' && !isOfPin(key)
+      if (isIndexOfFolder && label?.name && isWanted(pin))
+        folders.push({ id: setOfKey(key), name: label.name, by: label.by })
+    }
+    return folders
   }
 
   /** True if the groups announce a lock. Throws QUORUM_UNAVAILABLE. */
@@ -142,16 +147,15 @@ export class Pool {
   }
 
   async restore(set: string, options: Abortable): Promise<void> {
-    await this.#change(set, (pin) => (isTrash(pin) ? restored(pin, this.#deps.time.nowMs()) : pin), options)
+    const change = (pin: GroupPin): Pin => (isTrash(pin) ? restored(pin, this.#deps.time.nowMs()) : pin)
+    await this.#change(set, change, options)
   }
 
   /** Call when this machine has closed the folder: it stops being a preferred or excluded holder. */
   async resign(set: string, options: Abortable): Promise<void> {
-    await this.#change(
-      set,
-      (pin) => withPlacement(pin, roleChange(pin.group.placement, this.#deps.self, 'ordinary')),
-      options,
-    )
+    const change = (pin: GroupPin): Pin =>
+      withPlacement(pin, roleChange(pin.group.placement, this.#deps.self, 'ordinary'))
+    await this.#change(set, change, options)
   }
 
   /** Drops the manifests of a folder, and what was kept with them. */
@@ -182,19 +186,30 @@ export class Pool {
     hasGaps: boolean
   }> {
     const { groups, readable } = this.#deps
-    const found = [] as { manifest: string; isHeld: boolean }[]
+    const listed = acceptPartial(await groups.list(id, options))
+    const all = [...listed.values()]
+
+    const found: { manifest: string; isHeld: boolean }[] = []
     const keyIds = new Set<string>()
-    const all = [...acceptPartial(await groups.list(id, options)).values()]
     let hasGaps = false
     for (const pin of all.filter(isWanted)) {
       const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(missingBlock)
       options.signal?.throwIfAborted()
-      await confirm?.(contents?.live.map(({ cid }) => cid) ?? [])
-      for (const { label } of contents?.live ?? []) keyIds.add((label && keyIdIn(label)) ?? '')
-      hasGaps ||= contents?.missing.some(({ cid }) => !readable.has(cid)) ?? false
-      found.push({ manifest: pin.cid, isHeld: contents?.live.every(({ cid }) => readable.has(cid)) ?? false })
+
+      const { live = [], missing = [] } = contents ?? {}
+      await confirm?.(live.map(({ cid }) => cid))
+
+      for (const { label } of live) {
+        const keyId = label && keyIdIn(label)
+        if (keyId) keyIds.add(keyId)
+      }
+
+      hasGaps ||= missing.some(({ cid }) => !readable.has(cid))
+      const isHeld = contents !== undefined && live.every(({ cid }) => readable.has(cid))
+      found.push({ manifest: pin.cid, isHeld })
     }
-    return { groups: found, keyIds: [...keyIds].filter(Boolean), hasTrash: all.some(isTrash), hasGaps }
+
+    return { groups: found, keyIds: [...keyIds], hasTrash: all.some(isTrash), hasGaps }
   }
 
   /**
@@ -207,44 +222,53 @@ export class Pool {
     take: (bytes: Uint8Array, isLast: boolean, lockedMs?: number) => Promise<void>,
     { staged = [], ...options }: Abortable & { staged?: readonly CID[] | undefined },
   ): Promise<number> {
-    const { groups, named, readable, fetcher, random } = this.#deps
+    const { groups, named, fetcher, random } = this.#deps
+
     // Also read the manifests that are held here: a record may name a newer one that no surviving machine has.
-    const recorded = Array.from(acceptPartial(await groups.list(id, options)).values(), ({ cid }) => cid)
+    const listed = acceptPartial(await groups.list(id, options))
+    const recorded = Array.from(listed.values(), ({ cid }) => cid)
     const held = named.names(prefixOfSet(id)).map((name) => String(named.kept(name)))
+    const distinct = new Set([...recorded, ...held, ...staged.map(String)])
+    const manifests = Array.from(distinct, (text) => CID.parse(text))
+
     const sent = new BlockIndex(random)
     let absentCount = 0
-    for (const root of Array.from(new Set([...recorded, ...held, ...staged.map(String)]), (text) => CID.parse(text))) {
+    for (const root of manifests) {
       await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
-      // Read locally first, which reveals corruption. Probe before fetching, or the session would wait for a lost
-      // block.
-      const get = (cid: CID) =>
-        readable.get(cid).catch(async (error: unknown) => {
-          if ((await groups.probe([cid], options)).absent.length > 0) throw error
-          return await session.get(cid, options)
-        })
+      const get = (cid: CID) => this.#readOrFetch(cid, session, options)
       const contents = await readManifest({ get }, root, options).catch(
         loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal),
       )
-      const last = staged.some((one) => one.equals(root)) ? undefined : contents?.live.at(-1)?.cid
-      const all = [...(contents?.live ?? []), ...(contents?.retired ?? [])].map(({ cid }) => cid)
-      const blocks = all.filter((cid) => !sent.has(cid) || cid === last)
-      const absent = new Set((await groups.probe(blocks, options)).absent)
-      for (const some of chunksOf(
-        blocks.filter((cid) => !absent.has(cid)),
-        groupLimits.blocksReadAtOnce,
-      )) {
-        const fetched = await Promise.all(some.map((cid) => get(cid).catch(() => void absent.add(cid))))
+
+      const { live = [], retired = [] } = contents ?? {}
+      const isStaged = staged.some((manifest) => manifest.equals(root))
+      const last = isStaged ? undefined : live.at(-1)?.cid
+      const blocks = [...live, ...retired].map(({ cid }) => cid).filter((cid) => !sent.has(cid) || cid === last)
+
+      const probed = await groups.probe(blocks, options)
+      const absent = new Set(probed.absent)
+      const available = blocks.filter((cid) => !absent.has(cid))
+      const getOrNoteAbsent = (cid: CID) =>
+        get(cid).catch(() => {
+          absent.add(cid)
+        })
+
+      for (const batch of chunksOf(available, groupLimits.blocksReadAtOnce)) {
+        const fetched = await Promise.all(batch.map(getOrNoteAbsent))
         options.signal?.throwIfAborted()
+
         for (const [at, block] of fetched.entries()) {
           if (!block) continue
           sent.set(block.cid)
-          await take(block.bytes, some[at] === last)
+          await take(block.bytes, batch[at] === last)
         }
       }
+
       // Count only live blocks as absent, since holders need not keep retired ones. An unreadable manifest counts as
       // one.
-      absentCount += contents ? contents.live.filter(({ cid }) => absent.has(cid)).length : 1
+      absentCount += contents ? live.filter(({ cid }) => absent.has(cid)).length : 1
     }
+
     await this.readLocked(id, take, options, sent)
     return absentCount
   }
@@ -263,14 +287,33 @@ export class Pool {
       sent.set(cid)
       if (block) await take(block.bytes, false, lockedMs)
     }
-    for await (const entries of this.locks.entries(id))
-      for (const { cid } of entries) if (!sent.has(cid)) await pass(cid)
+
+    for await (const entries of this.locks.entries(id)) {
+      for (const { cid } of entries) {
+        if (!sent.has(cid)) await pass(cid)
+      }
+    }
+
     for (const { subject, seenMs } of this.locks.states(id)) await pass(subject, seenMs)
+  }
+
+  /** Reads locally first, which reveals corruption. Probes before fetching, or the session would wait for a lost block. */
+  #readOrFetch(cid: CID, session: BlockReader, options: Abortable): Promise<Block> {
+    const { readable, groups } = this.#deps
+
+    return readable.get(cid).catch(async (error: unknown) => {
+      const { absent } = await groups.probe([cid], options)
+      if (absent.length > 0) throw error
+
+      return await session.get(cid, options)
+    })
   }
 
   async #change(set: string, change: (pin: GroupPin) => Pin, options: Abortable): Promise<void> {
     const all = requireConclusive(await this.#deps.groups.list(set, options))
-    const keys = [...all].flatMap(([key, pin]) => (pin.pinRequests.length === 0 || change(pin) === pin ? [] : [key]))
+    const changing = [...all].filter(([, pin]) => pin.pinRequests.length > 0 && change(pin) !== pin)
+    const keys = changing.map(([key]) => key)
+
     await this.#deps.groups.updateAll(keys, change, options)
   }
 }

@@ -24,6 +24,8 @@ interface Count {
   readonly seen: number
 }
 
+const hasMajority = ({ joined, seen }: Count): boolean => 2 * seen > joined
+
 export class Presence {
   readonly #membership: Membership
   readonly #table: Table
@@ -51,6 +53,7 @@ export class Presence {
     this.#standby = standby
     this.#graces = graces
     this.#openedAtMs = clock.monotonicMs()
+
     for (const [row, bytes] of table.range({ from: prefix, to: prefixEnd }))
       this.#awaySince.set(row.slice(prefix.length) as PeerId, Number(decode(bytes)))
   }
@@ -59,6 +62,7 @@ export class Presence {
   noteDepartures(): void {
     for (const member of this.#membership.members()) {
       if (this.isHere(member) || this.#awaySince.has(member.peer)) continue
+
       this.#awaySince.set(member.peer, Math.max(0, Math.round(this.#clock.nowMs())))
       this.#unstored.add(member.peer)
     }
@@ -69,26 +73,40 @@ export class Presence {
     const joined = this.#membership.members().filter(({ state }) => state === 'joined')
     this.#counted = this.#count(joined)
     this.#votes = this.#count(this.#voters())
+
     const hasCompany = joined.some((member) => member.peer !== this.#membership.self && this.#isSeen(member))
-    this.#companySinceMs = hasCompany ? (this.#companySinceMs ?? this.#clock.monotonicMs()) : undefined
+    if (hasCompany) this.#companySinceMs ??= this.#clock.monotonicMs()
+    else this.#companySinceMs = undefined
+
     const here = this.#membership.members().filter((member) => this.isHere(member))
     this.#hereSince = new Map(here.map(({ peer }) => [peer, this.#hereSince.get(peer) ?? this.#clock.monotonicMs()]))
+
     const nowMs = Math.max(0, Math.round(this.#clock.nowMs()))
     for (const member of this.#membership.members()) {
       const { peer } = member
-      // An offline member is not expected to answer, so an absence ends its run of unanswered requests.
-      if (!this.isHere(member)) this.#unresponsive.delete(peer)
       const sinceMs = this.#awaySince.get(peer)
       if (this.isHere(member)) {
         if (sinceMs !== undefined) await this.#forget(peer)
-      } else if (this.#unstored.delete(peer) || sinceMs === undefined || sinceMs > nowMs) {
+        continue
+      }
+
+      // An offline member is not expected to answer, so an absence ends its run of unanswered requests.
+      this.#unresponsive.delete(peer)
+
+      const wasUnstored = this.#unstored.delete(peer)
+      if (wasUnstored || sinceMs === undefined || sinceMs > nowMs) {
         const leftMs = Math.min(sinceMs ?? nowMs, nowMs)
         this.#awaySince.set(peer, leftMs)
         await this.#table.write([{ put: prefix + peer, value: encode(leftMs) }])
       }
     }
-    for (const peer of this.#awaySince.keys()) if (!this.#membership.member(peer)) await this.#forget(peer)
-    for (const peer of this.#unresponsive.keys()) if (!this.#membership.member(peer)) this.#unresponsive.delete(peer)
+
+    for (const peer of this.#awaySince.keys()) {
+      if (!this.#membership.member(peer)) await this.#forget(peer)
+    }
+    for (const peer of this.#unresponsive.keys()) {
+      if (!this.#membership.member(peer)) this.#unresponsive.delete(peer)
+    }
   }
 
   change(graces: Graces): void {
@@ -126,6 +144,7 @@ export class Presence {
   isGone(peer: PeerId): boolean {
     if (this.hasLeft(peer)) return true
     if (this.seesPeer(peer)) return false
+
     const sinceMs = this.#awaySince.get(peer)
     return sinceMs !== undefined && this.#clock.nowMs() - sinceMs > this.graceOf(peer)
   }
@@ -133,8 +152,13 @@ export class Presence {
   /** Records whether a member answered a request about pins. */
   noteAsked(peer: PeerId, { answered }: { answered: boolean }): void {
     const nowMs = this.#clock.monotonicMs()
-    if (answered) this.#unresponsive.delete(peer)
-    else this.#unresponsive.set(peer, { sinceMs: this.#unresponsive.get(peer)?.sinceMs ?? nowMs, lastMs: nowMs })
+    if (answered) {
+      this.#unresponsive.delete(peer)
+      return
+    }
+
+    const sinceMs = this.#unresponsive.get(peer)?.sinceMs ?? nowMs
+    this.#unresponsive.set(peer, { sinceMs, lastMs: nowMs })
   }
 
   /**
@@ -144,7 +168,9 @@ export class Presence {
   isUnresponsive(peer: PeerId, { hasCopy }: { hasCopy: boolean }): boolean {
     const silence = this.#unresponsive.get(peer)
     if (!silence || this.#clock.monotonicMs() - silence.lastMs > pinTimes.holderRetryMs) return false
-    return silence.lastMs - silence.sinceMs > (hasCopy ? this.#graces.graceMs : pinTimes.unresponsiveMs)
+
+    const toleratedMs = hasCopy ? this.#graces.graceMs : pinTimes.unresponsiveMs
+    return silence.lastMs - silence.sinceMs > toleratedMs
   }
 
   /** True for a member that has been away for longer than a restart takes. New copies do not wait for it. */
@@ -157,7 +183,10 @@ export class Presence {
   awayMs(peer: PeerId): number {
     if (this.hasLeft(peer)) return Number.POSITIVE_INFINITY
     if (this.seesPeer(peer)) return 0
-    return Math.max(1, this.#clock.nowMs() - (this.#awaySince.get(peer) ?? this.#clock.nowMs()))
+
+    const nowMs = this.#clock.nowMs()
+    const sinceMs = this.#awaySince.get(peer) ?? this.#clock.nowMs()
+    return Math.max(1, nowMs - sinceMs)
   }
 
   /** Milliseconds until an absent member's grace period ends; undefined if it is online. */
@@ -181,8 +210,7 @@ export class Presence {
 
   /** True while more than half of the voters are seen. A peer that sees fewer may itself be cut off. */
   get seesMajority(): boolean {
-    const { joined, seen } = this.#votes
-    return 2 * seen > joined
+    return hasMajority(this.#votes)
   }
 
   /**
@@ -192,11 +220,11 @@ export class Presence {
    */
   get mayAdd(): boolean {
     if (this.seesMajority || sleepersOf(this.#membership.view()).size === 0) return false
+
     const companyMs = this.#clock.monotonicMs() - (this.#companySinceMs ?? Number.POSITIVE_INFINITY)
-    return (
-      companyMs >= pinTimes.membersSeenMs &&
-      this.#voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
-    )
+    if (companyMs < pinTimes.membersSeenMs) return false
+
+    return this.#voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
   }
 
   /** Call after this machine has slept: it cannot know whether other members were online meanwhile. */
@@ -216,10 +244,14 @@ export class Presence {
   }
 
   #count(joined: Member[]): Count {
-    const among = (some: Member[]) => ({ joined: some.length, seen: some.filter((one) => this.#isSeen(one)).length })
+    const among = (members: Member[]): Count => ({
+      joined: members.length,
+      seen: members.filter((member) => this.#isSeen(member)).length,
+    })
+
     const all = among(joined)
     const standby = among(joined.filter(({ peer }) => this.#standby(peer)))
-    return 2 * all.seen <= all.joined && 2 * standby.seen > standby.joined ? standby : all
+    return !hasMajority(all) && hasMajority(standby) ? standby : all
   }
 
   // Suspected members do not count, because suspicion is the first sign of being cut off. A peer that has just started

@@ -57,8 +57,10 @@ export async function holdersProve(
 ): Promise<boolean> {
   const root = CID.parse(pin.cid)
   const others = holders.filter((peer) => peer !== deps.self)
-  if (!(await allProve(deps, root, others, { pick: pickOf(pin, deps.random), signal }))) return false
+  const passSample = await allProve(deps, root, others, { pick: pickOf(pin, deps.random), signal })
+  if (!passSample) return false
   if (holders.length > 1) return true
+
   return await deps.fullAudits.run(async () => {
     const listed = pin.group && (await liveBlocks(deps, root, others, signal))
     return await allProve(deps, root, others, { whole: true, listed, signal })
@@ -75,8 +77,10 @@ function liveBlocks(
   const hints = holders.flatMap((peer) => membership.member(peer) ?? [])
   const read = async (signal: AbortSignal): Promise<CID[]> => {
     await using session = fetcher.session(root, undefined, { hints, signal })
-    return (await readManifest(session, root, { signal })).live.map(({ cid }) => cid)
+    const { live } = await readManifest(session, root, { signal })
+    return live.map(({ cid }) => cid)
   }
+
   return withDeadline(clock, pinTimes.auditBlockMs, `getting the manifest ${root}`, read, { signal })
 }
 
@@ -97,6 +101,7 @@ export async function allProve(
   }: Abortable & { whole?: boolean; listed?: CID[] | undefined; pick?: PickBlock | undefined },
 ): Promise<boolean> {
   if (members.length === 0) return false
+
   const eachProves = async (samples: readonly Sample[]) => {
     const verdicts = await Promise.all(members.map((peer) => askForProof(deps, peer, samples, signal)))
     const failed = members.filter((_, index) => verdicts[index] === 'failed')
@@ -104,9 +109,18 @@ export async function allProve(
       deps.log.warn(`${root} is kept on this machine, because ${failed.join(', ')} failed to prove a copy`)
     return verdicts.every((verdict) => verdict === 'proven')
   }
-  if (pick) return await eachProves(await randomSamples(deps, root, members, signal, pick))
+
+  if (pick) {
+    const samples = await randomSamples(deps, root, members, signal, pick)
+    return await eachProves(samples)
+  }
+
   for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
-    if (blocks.length === 0 && !whole) return await eachProves(await randomSamples(deps, root, members, signal))
+    if (blocks.length === 0 && !whole) {
+      const samples = await randomSamples(deps, root, members, signal)
+      return await eachProves(samples)
+    }
+
     if (!(await eachProves(blocks))) return false
     if (!whole) break
   }
@@ -124,11 +138,13 @@ export async function askForProof(
   try {
     const request = { kind: 'audit', blocks: samples.map(({ cid }) => cid), nonce } as const
     const { hashes } = await peers.ask(peer, request, 'hashes', { signal })
+
     const lacks = samples.find(({ bytes }, index) => {
       const hash = hashes[index]
       return hash === undefined || (bytes && !equals(hash, proofOf(nonce, bytes)))
     })
     if (lacks) return 'failed'
+
     return samples.every(({ bytes }) => bytes) ? 'proven' : 'unchecked'
   } catch (error) {
     signal?.throwIfAborted()
@@ -148,9 +164,11 @@ export async function randomSamples(
 ): Promise<Sample[]> {
   const hints = [...members].flatMap((peer) => membership.member(peer) ?? [])
   const sought = { cid: root }
+
   // A long chain on another machine may take longer than the deadline, so the descent ends well before it.
   const endMs = clock.monotonicMs() + pinTimes.auditBlockMs / 4
   const isLate = (): boolean => clock.monotonicMs() > endMs
+
   const walk = async (each: AbortSignal): Promise<Block[]> => {
     await using session = fetcher.session(root, undefined, { hints, signal: each })
     const read = (cid: CID) => {
@@ -159,6 +177,7 @@ export async function randomSamples(
     }
     return pick ? [await pick(read)] : await randomDescent({ linksOf, random }, root, read, isLate)
   }
+
   try {
     return await withDeadline(clock, pinTimes.auditBlockMs, `getting a block of ${root}`, walk, { signal })
   } catch (error) {
@@ -185,8 +204,8 @@ export async function randomDescent(
   for (let depth = 1; ; depth++) {
     const links = linksIn(block, linksOf)
     const isDeep = depth > pinLimits.descentDepth
-    if (links.length === 0 || (isDeep && (isLate() || random.unit() < 1 / (2 * depth))))
-      return onTheWay === block ? [block] : [block, onTheWay]
+    const isEnd = links.length === 0 || (isDeep && (isLate() || random.unit() < 1 / (2 * depth)))
+    if (isEnd) return onTheWay === block ? [block] : [block, onTheWay]
 
     // One draw chooses the link, and its fraction whether this block replaces the one from further up.
     const draw = random.unit() * links.length
@@ -213,23 +232,31 @@ async function* blocksHere(
   let blocks: Block[] = []
   const found = new Set<string>()
   const open = [from].flat()
+
   while (open.length > 0) {
+    // Take a random element, and fill its place with the last one.
     const at = Math.floor(random.unit() * open.length)
     const cid = open[at]!
     open[at] = open.at(-1)!
     open.pop()
+
     const block = await store.get(cid, { signal }).catch(missingBlock)
     signal?.throwIfAborted()
     if (!block) continue
     blocks.push(block)
-    for (const link of cid.code === codecs.raw || Array.isArray(from) ? [] : linksOf(block)) {
+
+    const followsLinks = cid.code !== codecs.raw && !Array.isArray(from)
+    const links = followsLinks ? linksOf(block) : []
+    for (const link of links) {
       if (found.has(link.toString())) continue
       found.add(link.toString())
       open.push(link)
     }
+
     if (blocks.length < pinLimits.audited) continue
     yield blocks
     blocks = []
   }
+
   yield blocks
 }

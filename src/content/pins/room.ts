@@ -72,11 +72,13 @@ export class HolderSpace {
   constructor(deps: RoomDeps, { capacity }: { capacity: number }) {
     this.#deps = deps
     this.#capacity = capacity
+
     const { store, holdings } = deps
     const countedBytes = store.heldBytes ?? 0
     // The previous process's losses are unknown. Assume the most that can be missing, as if pins shared no blocks.
     const { heldBytes, brokenBytes, isRechecking } = holdings
     const mostBytes = isRechecking ? Math.max(0, heldBytes + brokenBytes - countedBytes) : brokenBytes
+
     this.#checkedBytes = store.lostBytes
     this.#settledBytes = store.lostBytes - mostBytes
   }
@@ -95,9 +97,11 @@ export class HolderSpace {
   get usedBytes(): number {
     const { store, holdings } = this.#deps
     if (store.heldBytes === undefined) return holdings.heldBytes + holdings.brokenBytes
+
     // Cap at the capacity: a lost block that returned another way, such as by a user's read, still counts as missing.
     const leftBytes = Math.max(0, this.capacity - store.heldBytes)
-    return store.heldBytes + Math.min(leftBytes, Math.max(0, this.#missingBytes - this.#goneBytes))
+    const awaitedBytes = Math.max(0, this.#missingBytes - this.#goneBytes)
+    return store.heldBytes + Math.min(leftBytes, awaitedBytes)
   }
 
   /** Bytes that were lost and have not come back. */
@@ -132,7 +136,9 @@ export class HolderSpace {
   /** The smaller of the unused capacity and the free disk space. */
   async freeBytes(): Promise<number> {
     const { comingBytes } = this
-    return Math.max(0, Math.min(this.capacity - this.usedBytes, await this.diskFreeBytes()) - comingBytes)
+    const unusedBytes = this.capacity - this.usedBytes
+    const freeBytes = Math.min(unusedBytes, await this.diskFreeBytes())
+    return Math.max(0, freeBytes - comingBytes)
   }
 
   get storedBytes(): number | undefined {
@@ -146,11 +152,14 @@ export class HolderSpace {
 
   verdict(needBytes: number): Verdict {
     const { capacity, usedBytes } = this
+
     // Count reservations in full, because `usedBytes` may not include the received blocks yet.
     let comingBytes = 0
     for (const reservation of this.#reservations) comingBytes += reservation.needBytes
+
     const isExact = this.#releases === this.#collected && this.#deps.store.heldBytes !== undefined
     const verdict = verdictOn({ needBytes, capacity, usedBytes, comingBytes, isExact })
+
     if (verdict === 'later' && !isExact) this.collect()
     return verdict
   }
@@ -169,6 +178,7 @@ export class HolderSpace {
     const reservation = { lease, needBytes, leftBytes: needBytes }
     let isKept = false
     this.#reservations.add(reservation)
+
     return {
       keep: () => {
         isKept = true
@@ -183,6 +193,7 @@ export class HolderSpace {
         if (needBytes > 0) this.changes++
         // The blocks of an unfinished fetch are garbage.
         if (!isKept && needBytes > 0) this.noteReleased()
+
         this.#settledBytes = Math.min(this.#deps.store.lostBytes, this.#settledBytes + repairedBytes(reservation))
         this.#changed()
       },
@@ -202,14 +213,18 @@ export class HolderSpace {
   /** Call when a garbage collection begins. The result tells it which roots count against the capacity. */
   count(): HeldCount {
     const releases = this.#releases
+
     // Collect the roots of replicas, custody and locks; running fetches count through their leases instead. Leave out
     // own copies, since this peer may have refused to hold the same content for the cluster.
     const held = new Set<string>()
     const { holdings } = this.#deps
-    for (const one of holdings.all())
-      if (!one.isPreferred) for (const root of holdings.rootsOf(one)) held.add(nameOf(root))
+    for (const replica of holdings.all()) {
+      if (replica.isPreferred) continue
+      for (const root of holdings.rootsOf(replica)) held.add(nameOf(root))
+    }
     for (const root of this.#deps.custody?.heldRoots() ?? []) held.add(nameOf(root))
     for (const root of this.#deps.locks?.heldRoots() ?? []) held.add(nameOf(root))
+
     return {
       isHeld: (root) => held.has(nameOf(root)) || holdings.isDormantReplica(root),
       done: () => {

@@ -17,17 +17,19 @@ export async function seriesFor(
   options: PinOptions & { copies: number },
 ): Promise<Series | undefined> {
   const { base, replaced, sizeBytes, blocks = 0, streamed, signal } = options
-  if (streamed || !(base ?? replaced) || !parts.upgrades.haveSeries) return undefined
+  const earlierRoots = [base, replaced].filter((root) => root !== undefined)
+  if (streamed || earlierRoots.length === 0 || !parts.upgrades.haveSeries) return undefined
 
   const exceedsGroup = sizeBytes > parts.groups.bytesMax || blocks > groupLimits.blocksMax
   if (exceedsGroup && !(base && fitsWhole(parts, options))) return undefined
 
-  const keys = [base, replaced].flatMap((earlier) => (earlier ? pinKey(earlier) : []))
-  for (const key of keys.filter((key) => key !== pinKey(cid))) {
+  const keys = earlierRoots.map((root) => pinKey(root)).filter((key) => key !== pinKey(cid))
+  for (const key of keys) {
     const earlier = await pinUnder(parts, key, signal)
-    const name = earlier?.series?.name ?? key.slice(pinPrefix.length)
-    if (earlier && !isFolderState(earlier) && name.length <= limits.folderWriterCharactersMax)
-      return { name, others: [] }
+    if (!earlier || isFolderState(earlier)) continue
+
+    const name = earlier.series?.name ?? key.slice(pinPrefix.length)
+    if (name.length <= limits.folderWriterCharactersMax) return { name, others: [] }
   }
   return undefined
 }

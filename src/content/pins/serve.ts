@@ -30,12 +30,15 @@ export type ServeDeps = Context & { coordinator: Coordinator; holder: Holder; re
 
 export function answerCalls(deps: ServeDeps): AnswerCall {
   return async (bytes, from) => {
-    if (!deps.membership.proven(from))
+    if (!deps.membership.proven(from)) {
       throw new PinsError(
         'NOT_MEMBER',
         'the contacted peer has no proof that this machine is a member of its cluster; try again, or join the cluster first',
       )
-    return answers.encode(await handleRequest(deps, requests.decode(bytes), from))
+    }
+
+    const answer = await handleRequest(deps, requests.decode(bytes), from)
+    return answers.encode(answer)
   }
 }
 
@@ -52,21 +55,26 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       storedBytes: undefined,
       isDamaged: holder.losses.isRunning,
     }) as const
+
   switch (request.kind) {
     case 'hold': {
       // Concurrently, so that the writes share a database transaction.
       const progress = await Promise.all(request.pins.map((wanted) => holder.hold(wanted)))
       return { ...head(), kind: 'progress', progress }
     }
+
     case 'release':
       reconciler.release(request.keys)
       return noted()
+
     case 'report':
       coordinator.reported(from, request.progress)
       return noted()
+
     case 'tell':
       for (const key of request.keys) coordinator.askedAbout(key)
       return { ...head(), kind: 'told', reports: reportsFor(deps, request) }
+
     case 'audit': {
       const hashes = await answerAudit(store, request.blocks, request.nonce)
       // One missing block usually means more, so check all replicas. The auditor probably has the block to repair with.
@@ -76,30 +84,38 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       }
       return { ...head(), kind: 'hashes', hashes }
     }
+
     case 'used':
       return { ...noted(), level: poolLevel, freeBytes: await room.freeBytes(), storedBytes: room.storedBytes }
+
     case 'has':
       return {
         ...head(),
         kind: 'has',
         present: Uint8Array.from(request.blocks, (cid) => Number(deps.readable.has(cid))),
       }
+
     case 'snapshots':
       requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'snapshots', ...snapshotsAt(deps.custody, request) }
+
     case 'custody':
       requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
+
     case 'orphans':
       requireRight(deps.rights, from, 'manageOrphans')
       if (request.ruling) await reconciler.rule(request.ruling.id, request.ruling.action, {})
       return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, pinLimits.perMessage) }
+
     case 'revision':
       return { ...head(), kind: 'revision', revision: deps.holdings.lastComplete(request.key) }
+
     case 'digests': {
       const digests = digestsFor(deps, request, from)
       return { ...head(), kind: 'digests', digests: digests && !request.isDetailed ? combined(digests) : digests }
     }
+
     case 'waiting': {
       deps.pinSets.retrySoon()
       const doubt = doubtOf(deps, request.away)
@@ -114,11 +130,13 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
 function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>): ReturnType<typeof reportOn>[] {
   let roomBytes = pinLimits.bytesPerMessage
   return request.keys.map((key) => {
-    const one = roomBytes > 0 ? reportOn(deps, key) : undefined
-    roomBytes -= one ? one.pin.byteLength + one.holders.length * bytesOfPlace : 0
-    return one && !request.isDetailed
-      ? { ...one, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
-      : one
+    const report = roomBytes > 0 ? reportOn(deps, key) : undefined
+    if (!report) return undefined
+
+    roomBytes -= report.pin.byteLength + report.holders.length * bytesOfPlace
+    if (request.isDetailed) return report
+
+    return { ...report, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
   })
 }
 

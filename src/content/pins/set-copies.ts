@@ -38,6 +38,7 @@ export async function setCopies(
 ): Promise<number | undefined> {
   const { records, time, rights, self } = parts
   const { record, pin } = await recordOf(parts, cid, { signal })
+
   // An outdated value could bring back a removed pin.
   if (record.stale) {
     const why = `too few machines answered to change the copies of ${cid}; try again when more are online`
@@ -84,7 +85,7 @@ function withCopies(pin: Pin, copies: number, nowMs: number): Pin {
 
 /** True if a value of the record has ended a predecessor of the request, and left no active successor. */
 function hasRemoved(other: Pin, request: PinRequest): boolean {
-  const isRelated = (one: { id: string }): boolean => stemOf(one) === stemOf(request)
+  const isRelated = (candidate: { id: string }): boolean => stemOf(candidate) === stemOf(request)
 
   return other.ended.some(isRelated) && !activeIn(other).some(isRelated)
 }
@@ -99,7 +100,8 @@ async function withdraw(
   const { record, pin } = await recordOf(parts, cid, { signal })
   if (!pin) return undefined
 
-  const after = withoutRequests(pin, ({ id }) => revived.some((one) => one.id === id), parts.time.nowMs())
+  const isRevived = ({ id }: PinRequest): boolean => revived.some((request) => request.id === id)
+  const after = withoutRequests(pin, isRevived, parts.time.nowMs())
   await parts.records.put(record.key, encodePin(after), { context: record.context, signal })
 
   return after

@@ -29,23 +29,34 @@ export function waitingHere(
     const set = deps.coordinator.get(key)?.pin.set
     if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
   }
+
   // In a cluster with fewer members than `copies` every pin has too few copies. Pins that are on all possible members
   // are sampled separately, so that they do not hide the endangered ones.
   const sampled = { onAll: 0, others: 0 }
   let isCopying = false
+
   for (const [tracked, count] of deps.coordinator.counted()) {
     const { key, pin } = tracked
     if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(tracked)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
+
     const held = pin.holders.filter((peer) => deps.coordinator.confirms(tracked, peer) && deps.presence.seesPeer(peer))
     const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
-    if (count === 1 && sampled[isOnAll ? 'onAll' : 'others']++ >= pinLimits.sampledForReasons) continue
+    if (count === 1) {
+      const sample = isOnAll ? 'onAll' : 'others'
+      if (sampled[sample] >= pinLimits.sampledForReasons) continue
+      sampled[sample]++
+    }
+
     const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
     isCopying ||= why === undefined && !isOnAll
     if (why === undefined) continue
+
     const down = holders.some(({ state }) => state === 'held') ? [] : [key]
-    found.push({ why, cause, copies, down, pins: pin.group ? 0 : count, sets: pin.group ? [setOfKey(key)] : [] })
+    if (pin.group) found.push({ why, cause, copies, down, pins: 0, sets: [setOfKey(key)] })
+    else found.push({ why, cause, copies, down, pins: count, sets: [] })
   }
+
   return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
 }
 
@@ -67,9 +78,10 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
   }
 
   let bytesToReceive = 0
-  for (const replica of holdings.open())
-    if (!replica.wasHeld && isWanted(replica.pin) && !holder.stateOf(replica).isFull)
-      bytesToReceive += replica.sizeBytes
+  for (const replica of holdings.open()) {
+    const isComing = !replica.wasHeld && isWanted(replica.pin) && !holder.stateOf(replica).isFull
+    if (isComing) bytesToReceive += replica.sizeBytes
+  }
 
   const membersToCompare = records.membersToCompare?.() ?? 0
   if (shortPins + sets.size + bytesToReceive + membersToCompare === 0) return undefined
@@ -85,17 +97,20 @@ export async function waitingAnywhere(
   const { membership, presence, peers, clock, log } = deps
   const members = membership.members().filter(({ state }) => state !== 'left')
   const absent = members.filter((member) => !presence.isHere(member)).map(({ peer }) => peer)
+
   const unreached: PeerId[] = []
   const found: Reason[] = []
   const onOneSite: OnOneSite[] = []
   const unasked: PeerId[] = []
   let pins = 0
   const progress: Pick<Shortage, 'isCopying' | 'doubt' | 'backlogs'> = {}
+
   const ask = async (peer: PeerId): Promise<void> => {
     const question = (signal: AbortSignal) =>
       peers.ask(peer, { kind: 'waiting', except, away: absent, hasSites }, 'waiting', { signal })
     try {
       const waiting = await withDeadline(clock, pinTimes.waitingAskedMs, 'asking for its pins', question, { signal })
+
       pins += waiting.pins
       found.push(...waiting.reasons)
       if (waiting.onOneSite) onOneSite.push(...waiting.onOneSite)
@@ -111,31 +126,20 @@ export async function waitingAnywhere(
       if (!deps.upgrades.isOutdated(peer)) progress.doubt ??= 'silence'
     }
   }
+
   await Promise.all(members.filter((member) => presence.isHere(member)).map(({ peer }) => ask(peer)))
+
   const combined = await withCauses(deps, combine(found), signal)
-  const counted = new Set<string>()
-  const reasons = combined.map(({ why, cause, copies, pins, sets = [] }) => {
-    const before = counted.size
-    for (const set of sets) counted.add(set)
-    return { why, cause, copies, pins: pins + counted.size - before }
-  })
-  const down = await namesOf(
-    deps,
-    combined.flatMap(({ down = [] }) => down),
-    signal,
-  )
-  // Each set was counted only under its worst reason. Drop the reasons that have nothing left to count.
-  const distinct = reasons.filter(({ pins }) => pins > 0)
-  const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
-  const away = owners.filter(({ peer }) => !presence.seesPeer(peer)).length
-  // Every record has an owner among the voters, so a record can lack an online owner only if a voter is offline.
-  const isVoterAway = votersOf(owners).some(({ peer }) => !presence.seesPeer(peer))
-  const isPartial = isVoterAway && away >= Math.min(deps.coordinator.copies, owners.length)
-  const folders = [...counted].filter((set) => !set.startsWith(pinSetPrefix)).length
+  const { reasons, sets } = countSetsOnce(combined)
+  const downKeys = combined.flatMap(({ down = [] }) => down)
+  const down = await namesOf(deps, downKeys, signal)
+
+  const isPartial = mayMissRecords(deps)
+  const folders = [...sets].filter((set) => !set.startsWith(pinSetPrefix)).length
   return {
-    pins: pins + counted.size,
+    pins: pins + sets.size,
     ...(folders > 0 && { folders }),
-    reasons: distinct,
+    reasons,
     unreached,
     ...progress,
     ...(isPartial && { isPartial }),
@@ -144,30 +148,56 @@ export async function waitingAnywhere(
   }
 }
 
+/** Counts each set as one pin, under the first reason that names it. Drops the reasons that have nothing left to count. */
+function countSetsOnce(worstFirst: readonly Reason[]): { reasons: Shortage['reasons']; sets: Set<string> } {
+  const counted = new Set<string>()
+  const reasons = worstFirst.map(({ why, cause, copies, pins, sets = [] }) => {
+    const before = counted.size
+    for (const set of sets) counted.add(set)
+    return { why, cause, copies, pins: pins + counted.size - before }
+  })
+
+  return { reasons: reasons.filter(({ pins }) => pins > 0), sets: counted }
+}
+
+/** True if all owners of some record may be offline. */
+function mayMissRecords({ membership, presence, coordinator }: ShortageDeps): boolean {
+  const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
+  const away = owners.filter(({ peer }) => !presence.seesPeer(peer)).length
+
+  // Every record has an owner among the voters, so a record can lack an online owner only if a voter is offline.
+  const isVoterAway = votersOf(owners).some(({ peer }) => !presence.seesPeer(peer))
+  return isVoterAway && away >= Math.min(coordinator.copies, owners.length)
+}
+
 /**
  * Adds up equal reasons. Those with the fewest copies come first, so that truncating the list never hides the worst.
  */
 function combine(reasons: readonly Reason[]): Reason[] {
-  const combined = Array.from(
-    Map.groupBy(reasons, ({ why }) => why),
-    ([why, same]): Reason => {
-      const copies = same.flatMap(({ copies }) => copies ?? [])
-      const distinct = (name: 'sets' | 'down', most: number): string[] =>
-        [...new Set(same.flatMap((one) => one[name] ?? []))].slice(0, most)
-      return {
-        why,
-        pins: same.reduce((sum, { pins }) => sum + pins, 0),
-        cause: same.find(({ cause }) => cause)?.cause,
-        copies: copies.length > 0 ? Math.min(...copies) : undefined,
-        sets: distinct('sets', pinLimits.perMessage),
-        down: distinct('down', pinLimits.namedDown),
-      }
-    },
-  )
+  const byText = Map.groupBy(reasons, ({ why }) => why)
+  const combined = Array.from(byText, ([why, same]) => sumOf(why, same))
+
   const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
-  const danger = ({ copies = 2, cause }: Reason): number =>
+  const safety = ({ copies = 2, cause }: Reason): number =>
     2 * Math.min(copies, 2) + Number(cause === 'members' || cause === 'away')
-  return combined.sort((a, b) => danger(a) - danger(b) || weight(b) - weight(a)).slice(0, pinLimits.reasonsListed)
+  combined.sort((a, b) => safety(a) - safety(b) || weight(b) - weight(a))
+
+  return combined.slice(0, pinLimits.reasonsListed)
+}
+
+function sumOf(why: string, same: readonly Reason[]): Reason {
+  const copies = same.flatMap(({ copies }) => copies ?? [])
+  const sets = new Set(same.flatMap(({ sets }) => sets ?? []))
+  const down = new Set(same.flatMap(({ down }) => down ?? []))
+
+  return {
+    why,
+    pins: same.reduce((sum, { pins }) => sum + pins, 0),
+    cause: same.find(({ cause }) => cause)?.cause,
+    copies: copies.length > 0 ? Math.min(...copies) : undefined,
+    sets: [...sets].slice(0, pinLimits.perMessage),
+    down: [...down].slice(0, pinLimits.namedDown),
+  }
 }
 
 /** Fills in `cause` and `copies`, which older versions do not send, from the status of a pin with the same reason. */
@@ -176,16 +206,21 @@ async function withCauses(
   reasons: Reason[],
   signal: AbortSignal | undefined,
 ): Promise<Reason[]> {
-  const open = new Map(reasons.flatMap((reason, at) => (reason.cause ? [] : [[reason.why, at] as const])))
+  const open = new Map<string, number>()
+  for (const [at, { why, cause }] of reasons.entries()) {
+    if (!cause) open.set(why, at)
+  }
+  if (open.size === 0) return reasons
+
   try {
-    if (open.size > 0)
-      for await (const pin of list()) {
-        const at = open.get(pin.why ?? '')
-        if (at === undefined) continue
-        open.delete(pin.why!)
-        reasons[at] = { ...reasons[at]!, ...causeOf(pin, coordinator.largestRoom) }
-        if (open.size === 0) break
-      }
+    for await (const pin of list()) {
+      const at = open.get(pin.why ?? '')
+      if (at === undefined) continue
+
+      open.delete(pin.why!)
+      reasons[at] = { ...reasons[at]!, ...causeOf(pin, coordinator.largestRoom) }
+      if (open.size === 0) break
+    }
   } catch {
     signal?.throwIfAborted()
   }
@@ -194,12 +229,16 @@ async function withCauses(
 
 async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | undefined): Promise<Shortage['down']> {
   if (keys.length === 0) return undefined
+
   const pins = new Set<string>()
   const folders = new Set<string>()
+
   for (const [key, report] of await askCoordinators(deps, keys, { signal })) {
     const { cid, group, series, label } = decodePinOf(key, report.pin)
-    if (isFolderState({ series }) || (group && !isOfPin(key))) folders.add(label?.name ?? cid)
+    const isOfFolder = isFolderState({ series }) || (group && !isOfPin(key))
+    if (isOfFolder) folders.add(label?.name ?? cid)
     else if (!group || group.subject) pins.add(group?.subject ?? cid)
   }
+
   return { pins: [...pins].slice(0, pinLimits.namedDown), folders: [...folders] }
 }

@@ -17,15 +17,22 @@ export function infoOf(
 ): PinInfo {
   const copies = copiesOf(pin)
   const zoneOf = zonesIn(membership)
+
   const asked = (peer: PeerId): ReportedHolder => ({ peer, state: 'asked', doneBytes: 0, why: undefined })
   const members = report?.holders ?? pin.holders.map(asked)
   const places = members.map(({ peer, state, doneBytes: bytes, why }) => {
     return { peerId: peer, zone: zoneOf(peer), state, bytes, ...(why !== undefined && { why }) }
   })
+
   const holders = holdersOf({ report })
-  const fetched = places.reduce((sum, { state, bytes }) => sum + (state === 'fetching' ? bytes : 0), 0)
+  const fetching = places.filter(({ state }) => state === 'fetching')
+  const fetchedBytes = fetching.reduce((sum, { bytes }) => sum + bytes, 0)
+  const lackingBytes = Math.max(0, copies - holders.length) * pin.sizeBytes
+
+  const unfinishedState = !report || isMoving({ report }) ? 'copying' : 'waiting'
   const why = report ? report.why : 'the machine that keeps track of the copies does not answer'
   const endMs = endOf(pin)
+
   return {
     ...cidsOf(pin),
     copies,
@@ -33,12 +40,12 @@ export function infoOf(
     holders,
     ...toleratedBy([{ report }], zoneOf),
     ...(pin.series && isFolderState(pin) && { open: pin.series.others.length }),
-    state: holders.length >= copies ? 'held' : !report || isMoving({ report }) ? 'copying' : 'waiting',
+    state: holders.length >= copies ? 'held' : unfinishedState,
     ...(why !== undefined && { why }),
     ...(report?.cause && { cause: report.cause }),
     size: pin.sizeBytes,
     places,
-    bytesToGo: Math.max(0, Math.max(0, copies - holders.length) * pin.sizeBytes - fetched),
+    bytesToGo: Math.max(0, lackingBytes - fetchedBytes),
     bytesPerSecond: report?.bytesPerSecond ?? 0,
     ...(endMs !== undefined && { expires: timeOf(endMs) }),
     ...(pin.label?.name !== undefined && { label: pin.label.name }),

@@ -57,7 +57,8 @@ export const requestedBy = (peer: PeerId): string => `by ${peer}`
 
 /** The kinds whose records list a proven copy on this member. */
 export function provenOn(tally: Tally, peer: PeerId): string[] {
-  return kindsIn(tally).flatMap(({ name, proven }) => (proven.includes(peer) ? name : []))
+  const kinds = kindsIn(tally).filter(({ proven }) => proven.includes(peer))
+  return kinds.map(({ name }) => name)
 }
 
 /** Includes the requests, so that a holder which has missed a change of them is noticed. */
@@ -74,8 +75,10 @@ export function mayBeDormant(pin: Pin): boolean {
 
 /** The cluster time at which a request expires, or the record of an ended pin may be deleted. */
 export function dueMsOf(pin: Pin): number | undefined {
-  if (pin.pinRequests.length === 0)
-    return pin.ended.reduce((latest, { atMs }) => Math.max(latest, atMs), 0) + times.removalsKeptMs + 1
+  if (pin.pinRequests.length === 0) {
+    const endedMs = pin.ended.reduce((latest, { atMs }) => Math.max(latest, atMs), 0)
+    return endedMs + times.removalsKeptMs + 1
+  }
 
   const endMs = firstEndOf(pin)
   return Number.isFinite(endMs) ? Math.max(endMs, atStartMs + 1) : undefined
@@ -87,7 +90,8 @@ function factsOf(record: Pick<PinRecord, 'key' | 'siblings'>): RowFacts {
   if (!pin) return { shares: [] }
 
   const shares: Share[] = [{ kind: kindOf(pin), ...(isWanted(pin) && { digest: replicaDigest(key, pin) }) }]
-  const requesters = new Set(pin.pinRequests.flatMap(({ by, offload }) => (offload ? [] : by)))
+  const keeping = pin.pinRequests.filter(({ offload }) => !offload)
+  const requesters = new Set(keeping.map(({ by }) => by))
   for (const peer of requesters) shares.push({ kind: requestedBy(peer), digest: ownDigest(key) })
 
   return { shares, dueMs: siblings.length === 1 && mayBeDormant(pin) ? dueMsOf(pin) : atStartMs }

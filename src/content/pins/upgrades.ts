@@ -122,6 +122,7 @@ export class Upgrades extends WakeableWorker {
   async longNamesRefusal({ signal }: Abortable = {}): Promise<Error | undefined> {
     const present = this.#unanswered().filter(({ peer }) => this.#deps.presence.seesPeer(peer))
     await Promise.all(present.map((member) => this.#askPatiently(member, signal)))
+
     const pending = this.#withoutForm4()
     if (pending.length === 0) return undefined
     return new PinsError('UPGRADE_NEEDED', upgradeText(`a name of more than ${limits.nameBytesMax} bytes`, pending))
@@ -136,9 +137,10 @@ export class Upgrades extends WakeableWorker {
   /** Members not known to support form 4. Storage machines are left out, because they never read a folder's map. */
   #withoutForm4(): PeerId[] {
     const { rights, readableTable } = this.#deps
-    return this.#pendingMembers(levels.form4)
-      .map(({ peer }) => peer)
-      .filter((peer) => rights?.roleOf(peer) !== 'storage' && levelOf(readableTable?.get(prefix + peer)) < levels.form4)
+    const readsMaps = (peer: PeerId): boolean => rights?.roleOf(peer) !== 'storage'
+
+    const pending = this.#pendingMembers(levels.form4).map(({ peer }) => peer)
+    return pending.filter((peer) => readsMaps(peer) && levelOf(readableTable?.get(prefix + peer)) < levels.form4)
   }
 
   /** Members that may have been upgraded since they were last asked. */
@@ -168,6 +170,7 @@ export class Upgrades extends WakeableWorker {
 
   async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
     await Promise.all(this.#pendingMembers(level).map((member) => this.#askPatiently(member, signal)))
+
     const pending = this.#pendingMembers(level)
       .map(({ peer }) => peer)
       .filter((peer) => levelOf(this.#deps.readableTable?.get(prefix + peer)) < level)
@@ -188,6 +191,7 @@ export class Upgrades extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { records, membership, table } = this.#deps
     const due = new Map([...this.#pendingMembers(), ...this.#unanswered()].map((member) => [member.peer, member]))
+
     // While the members of a large cluster change, an online one that does not answer is probably still connecting.
     // Reading its record would ask the owners in every earlier ring.
     const awaitsOnline = this.#attempts === 0 && this.restMs() > 0
@@ -201,29 +205,36 @@ export class Upgrades extends WakeableWorker {
     if (isDue && hasOwners) {
       const { siblings, context } = acceptPartial(await abortable(records.get(key, { signal }), signal))
       const level = Uint8Array.of(poolLevel)
-      if (!siblings.some(({ value }) => levelOf(value) >= poolLevel)) await records.put(key, level, { context, signal })
+      const isRecorded = siblings.some(({ value }) => levelOf(value) >= poolLevel)
+      if (!isRecorded) await records.put(key, level, { context, signal })
       await table.write([{ put: key, value: level }])
     }
+
     const waits = { firstMs: groupTimes.upgradesFirstMs, mostMs: groupTimes.upgradesMostMs }
     const isWaiting = this.pending().length > 0 || (isDue && !hasOwners)
-    return { next: 'later', delayMs: isWaiting ? backOffMs(++this.#attempts, waits) : waits.mostMs }
+    if (!isWaiting) return { next: 'later', delayMs: waits.mostMs }
+
+    this.#attempts++
+    return { next: 'later', delayMs: backOffMs(this.#attempts, waits) }
   }
 
   #pendingMembers(level = levels.groups): Member[] {
     const { membership, table } = this.#deps
-    return membership
-      .members()
-      .filter(
-        ({ peer, state }) => state !== 'left' && peer !== membership.self && levelOf(table.get(prefix + peer)) < level,
-      )
+    const others = membership.members().filter(({ peer, state }) => state !== 'left' && peer !== membership.self)
+    return others.filter(({ peer }) => levelOf(table.get(prefix + peer)) < level)
   }
 
   /** Repeats `#ask` briefly, because a member that has just connected refuses requests until its handshake ends. */
   async #askPatiently(member: Member, signal: AbortSignal | undefined): Promise<void> {
     const { presence, clock } = this.#deps
     const untilMs = clock.monotonicMs() + groupTimes.handshakeMs
-    while (!(await this.#ask(member, signal)) && presence.seesPeer(member.peer) && clock.monotonicMs() < untilMs)
+
+    for (;;) {
+      const hasResult = await this.#ask(member, signal)
+      if (hasResult || !presence.seesPeer(member.peer) || clock.monotonicMs() >= untilMs) return
+
       await sleep(clock, groupTimes.handshakeMs / 20, signal)
+    }
   }
 
   /** Asks a member for its level, or reads its record. Returns false if neither gave a result. */
@@ -237,19 +248,25 @@ export class Upgrades extends WakeableWorker {
       withDeadline(clock, groupTimes.probeMs, `asking which version of potluck ${peer} runs`, work, { signal }).catch(
         logged(this.#deps.log, 'ask a member for its version', signal),
       )
+
     const answer = presence.seesPeer(peer)
       ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
       : undefined
     if (!answer && awaitsOnline && presence.seesPeer(peer)) return false
 
     const record = answer ? undefined : acceptPartial(await within((signal) => records.get(prefix + peer, { signal })))
-    const level = Math.max(answer?.level ?? 0, ...(record?.siblings ?? []).map(({ value }) => levelOf(value)))
+    const recordedLevels = record?.siblings.map(({ value }) => levelOf(value)) ?? []
+    const level = Math.max(answer?.level ?? 0, ...recordedLevels)
     signal?.throwIfAborted()
+
     if (level > 0) {
       this.#outdated.delete(peer)
       if (level !== levelOf(table.get(prefix + peer)))
         await table.write([{ put: prefix + peer, value: Uint8Array.of(level) }])
-    } else if (answer) this.#outdated.set(peer, incarnation)
+    } else if (answer) {
+      this.#outdated.set(peer, incarnation)
+    }
+
     if (answer) this.#answered.set(peer, incarnation)
     return level > 0 || answer !== undefined
   }

@@ -21,7 +21,8 @@ export interface GroupState {
 }
 
 export function holdersOf({ report }: Pick<GroupState, 'report'>): PeerId[] {
-  return report?.holders.flatMap(({ peer, state }) => (state === 'held' ? [peer] : [])) ?? []
+  const held = report?.holders.filter(({ state }) => state === 'held') ?? []
+  return held.map(({ peer }) => peer)
 }
 
 /** The members that have proven any of the parts. */
@@ -82,8 +83,12 @@ export function isUndecided({ state, why }: Pick<PlaceInfo, 'state' | 'why'>): b
 export function isAwaitingCopy(state: Pick<GroupState, 'report' | 'isBehind'>, self: PeerId): boolean {
   if (holdersOf(state).some((peer) => peer !== self)) return false
 
-  const isPlaced = Boolean(state.report?.holders.length || state.report?.cause)
-  return !isPlaced || isMoving(state)
+  return !isPlaced(state) || isMoving(state)
+}
+
+/** True once the coordinator has chosen holders, or knows why it cannot. */
+function isPlaced({ report }: Pick<GroupState, 'report'>): boolean {
+  return Boolean(report?.holders.length || report?.cause)
 }
 
 /** True if all copies of the group are in one zone, and a copy in another zone is being made. */
@@ -98,26 +103,33 @@ function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
 export function isDown(state: GroupState): boolean {
   const { pin, report, isBehind } = state
   if (isBehind || holdersOf(state).length > 0 || pin?.group.blocks === 0) return false
-  if (!report || pin?.proven?.length || (report.cause === 'room' && report.holders.length === 0)) return true
-  return report.holders.some(({ state }) => state === 'failing') || (!isMoving(state) && report.holders.length > 0)
+  if (!report || pin?.proven?.length) return true
+  if (report.holders.length === 0) return report.cause === 'room'
+
+  return report.holders.some(({ state }) => state === 'failing') || !isMoving(state)
 }
 
 export function summarize(all: readonly GroupState[], wanted: number, zoneOf: ZoneOf = () => ''): Replication {
   const states = all.filter(({ pin }) => pin?.group.blocks !== 0)
   const [first = [], ...others] = states.map(holdersOf)
   const copies = spreadOf([first, ...others])
+
   const counted = states.map(({ report }) => report?.copiesWithAway ?? 0)
   const copiesWithAway = counted.reduce((least, count) => Math.min(least, count), counted[0] ?? 0)
-  const holders = first.filter((peer) => others.every((some) => some.includes(peer))).sort()
+  const holders = first.filter((peer) => others.every((peers) => peers.includes(peer))).sort()
   const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
+
   if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
+
   // A single copy is safe only if just one is wanted. That holds even if no member could store a second.
   const short = states.filter(
     (state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted) || awaitsZone(state, zoneOf),
   )
   if (short.length === 0 && states.length > 0) return { ...counts, state: 'safe' }
+
   const [blocked] = short.filter((state) => !isMoving(state)).sort((a, b) => holdersOf(a).length - holdersOf(b).length)
   if (!blocked) return { ...counts, state: 'copying' }
+
   const { why, cause } = blocked.report ?? {}
   const kept = cause === 'away' ? keptText(copiesWithAway) : ''
   return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
@@ -143,11 +155,9 @@ export interface Scans {
 export function whileScanning(verdict: Replication, { isHere, isElsewhere, failure }: Scans): Replication {
   if (verdict.state !== 'safe' || !(isHere || isElsewhere)) return verdict
   if (isHere && failure !== undefined) return { ...verdict, state: 'waiting', cause: 'failing', why: failure }
-  return {
-    ...verdict,
-    state: 'copying',
-    why: `its directory ${isHere ? '' : 'on another machine '}is still being read`,
-  }
+
+  const where = isHere ? '' : 'on another machine '
+  return { ...verdict, state: 'copying', why: `its directory ${where}is still being read` }
 }
 
 /**
@@ -155,15 +165,16 @@ export function whileScanning(verdict: Replication, { isHere, isElsewhere, failu
  * that a coordinator reports as failing or away. The verdict's state does not change.
  */
 export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
-  const doubted = new Set(placesOf(states).flatMap(({ peerId, state }) => (isHopeful(state) ? [] : [peerId])))
-  const isPlaced = ({ report }: GroupState): boolean => Boolean(report?.holders.length || report?.cause)
+  const doubtedPlaces = placesOf(states).filter(({ state }) => state === 'failing' || state === 'away')
+  const doubted = new Set(doubtedPlaces.map(({ peerId }) => peerId))
+  const trusted = recent.map((peers) => peers.filter((peer) => !doubted.has(peer)))
+
   const settled = states.filter((state) => state.pin?.group.blocks !== 0 && !isMoving(state) && isPlaced(state))
-  const parts = [...recent.map((some) => some.filter((peer) => !doubted.has(peer))), ...settled.map(holdersOf)]
+  const parts = [...trusted, ...settled.map(holdersOf)]
+
   const copies = Math.max(verdict.copies, spreadOf(parts))
   return { ...verdict, copies, copiesWithAway: Math.max(verdict.copiesWithAway, copies) }
 }
-
-const isHopeful = (state: ReportedHolder['state']): boolean => state !== 'failing' && state !== 'away'
 
 export function keptText(copiesWithAway: number): string {
   return copiesWithAway >= 2 ? `; ${copiesWithAway} machines have it, counting those that are offline` : ''
@@ -174,14 +185,17 @@ const worstFirst: readonly ReportedHolder['state'][] = ['away', 'failing', 'fetc
 /** For each member, its bytes summed over all groups, and its worst state in any group, by `worstFirst`. */
 export function placesOf(states: readonly GroupState[]): Omit<PlaceInfo, 'zone'>[] {
   const reported = states.flatMap(({ report }) => report?.holders ?? [])
-  return Array.from(
-    Map.groupBy(reported, ({ peer }) => peer),
-    ([peerId, parts]) => {
-      const { state, why } = parts.reduce((a, b) => (worstFirst.indexOf(b.state) < worstFirst.indexOf(a.state) ? b : a))
-      const bytes = parts.reduce((sum, { doneBytes }) => sum + doneBytes, 0)
-      return { peerId, state, bytes, ...(why !== undefined && { why }) }
-    },
-  )
+  const byPeer = Map.groupBy(reported, ({ peer }) => peer)
+
+  return Array.from(byPeer, ([peerId, parts]) => {
+    const { state, why } = parts.reduce(worseOf)
+    const bytes = parts.reduce((sum, { doneBytes }) => sum + doneBytes, 0)
+    return { peerId, state, bytes, ...(why !== undefined && { why }) }
+  })
+}
+
+function worseOf(a: ReportedHolder, b: ReportedHolder): ReportedHolder {
+  return worstFirst.indexOf(b.state) < worstFirst.indexOf(a.state) ? b : a
 }
 
 /** Infers the cause from a pin's status, for a coordinator that did not report one. */
@@ -190,9 +204,14 @@ export function causeOf(
   largestRoom = Number.POSITIVE_INFINITY,
 ): Pick<Reason, 'cause' | 'copies'> {
   const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
+  const online = held + open
+  const copies = online === 0 ? 0 : online + count('away')
+
+  if (count('failing') > 0) return { cause: 'failing', copies }
+  if (count('away') > 0) return { cause: 'away', copies }
+
   const isCramped = count('full') > 0 || (size ?? 0) > largestRoom
-  const cause = count('failing') > 0 ? 'failing' : count('away') > 0 ? 'away' : isCramped ? 'room' : 'members'
-  return { cause, copies: held + open === 0 ? 0 : held + open + count('away') }
+  return { cause: isCramped ? 'room' : 'members', copies }
 }
 
 /**
@@ -201,15 +220,22 @@ export function causeOf(
  */
 export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
   const urgency = ({ cause }: OnOneSite): number => siteCauses.indexOf(cause)
+
   const sets = new Map<string, OnOneSite>()
-  for (const one of all) {
-    const known = one.set === undefined ? undefined : sets.get(one.set)
-    if (one.set !== undefined && (!known || urgency(one) > urgency(known))) sets.set(one.set, one)
+  for (const report of all) {
+    if (report.set === undefined) continue
+
+    const known = sets.get(report.set)
+    if (!known || urgency(report) > urgency(known)) sets.set(report.set, report)
   }
+
+  // Leave room for the counts: one for each cause, for pins and for folders.
   const ordered = [...sets.values()].sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || urgency(b) - urgency(a))
   const listed = ordered.splice(0, limits.oneSiteListed - 2 * siteCauses.length)
+
   const rest = [...ordered, ...all.filter(({ set }) => set === undefined)]
-  const counted = Array.from(Map.groupBy(rest, ({ cause, isFolder }) => `${cause} ${isFolder}`).values(), (same) => ({
+  const byKind = Map.groupBy(rest, ({ cause, isFolder }) => `${cause} ${isFolder}`)
+  const counted = Array.from(byKind.values(), (same) => ({
     ...same[0]!,
     count: same.reduce((sum, { count }) => sum + count, 0),
     set: undefined,

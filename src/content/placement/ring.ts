@@ -24,11 +24,13 @@ export function viewOf(members: Iterable<RingMember>): View {
     Object.freeze({ peer, zone, capacity, ...(sleeps && { sleeps }), ...(isStorage && { isStorage }) }),
   )
   sorted.sort((a, b) => (a.peer < b.peer ? -1 : 1))
+
   for (const [index, { peer, capacity }] of sorted.entries()) {
     if (peer === sorted[index - 1]?.peer) throw new Error(`${peer} is in the view twice`)
     if (!Number.isSafeInteger(capacity) || capacity < 0) throw new Error(`${peer} has a capacity of ${capacity} bytes`)
   }
   if (sorted.length > limits.membersMax) throw new Error(`a view of ${sorted.length} members is too large`)
+
   return Object.freeze({ epoch: epochOf(sorted), members: Object.freeze(sorted) })
 }
 
@@ -62,26 +64,33 @@ export class Ring {
 
   constructor(view: View) {
     const holders = view.members.filter(({ capacity }) => capacity > 0)
-    const zoneIndices = new Map([...new Set(holders.map(({ zone }) => zone))].map((zone, index) => [zone, index]))
+    const zones = [...new Set(holders.map(({ zone }) => zone))]
+    const zoneIndices = new Map(zones.map((zone, index) => [zone, index]))
+
     this.#peers = holders.map(({ peer }) => peer)
     this.#tokenOrder = orderTokens(
       Uint16Array.from(holders, ({ zone }) => zoneIndices.get(zone)!),
       holders.map(tokensOf),
     )
-    const staying = votersOf(holders)
-    if (staying.length === holders.length) return
-    const indices = staying.map((member) => holders.indexOf(member))
-    const among = orderTokens(new Uint16Array(staying.length), staying.map(tokensOf))
-    this.#anchors = ownerRows(among, 1).map((at) => indices[at]!)
+
+    const voters = votersOf(holders)
+    if (voters.length === holders.length) return
+
+    // The anchors come from a second ring, which has only the voters, all in one zone.
+    const indices = voters.map((member) => holders.indexOf(member))
+    const voterOrder = orderTokens(new Uint16Array(voters.length), voters.map(tokensOf))
+    this.#anchors = ownerRows(voterOrder, 1).map((at) => indices[at]!)
   }
 
   /** The owners of a partition, primary first: n distinct members, or all members with capacity if there are fewer. */
   owners(partition: number, n: number): readonly PeerId[] {
     if (!Number.isInteger(partition) || partition < 0 || partition >= partitionCount)
       throw new RangeError(`there is no partition ${partition}`)
+
     const count = Math.min(n, this.#peers.length)
     this.#widen(count)
     const from = partition * this.#width
+
     // A plain loop for speed: finding the partitions that two peers share calls this for every partition.
     const owners: PeerId[] = []
     for (let at = from; at < from + count; at++) owners.push(this.#peers[this.#rows[at]!]!)
@@ -96,16 +105,19 @@ export class Ring {
 
   #countPrimaries(): Map<PeerId, number> {
     const counts = new Map<PeerId, number>()
-    for (let partition = 0; partition < partitionCount; partition++)
+    for (let partition = 0; partition < partitionCount; partition++) {
       for (const peer of this.owners(partition, 1)) counts.set(peer, (counts.get(peer) ?? 0) + 1)
+    }
     return counts
   }
 
   // The width grows in powers of two, so the rows are recomputed only a few times, whatever counts are requested.
   #widen(count: number): void {
     if (count <= this.#width) return
+
     this.#width = Math.min(2 ** Math.ceil(Math.log2(count)), this.#peers.length)
     this.#rows = ownerRows(this.#tokenOrder, this.#width)
+
     for (const [partition, anchor] of this.#anchors?.entries() ?? []) {
       const from = partition * this.#width
       putFirst(this.#rows.subarray(from, from + this.#width), anchor, this.#tokenOrder.zones)
@@ -117,14 +129,17 @@ export class Ring {
 export function movesBetween(from: View, to: View, n: number): Move[] {
   const moves: Move[] = []
   if (from.epoch === to.epoch) return moves
+
   const before = ringOf(from)
   const after = ringOf(to)
+
   for (let partition = 0; partition < partitionCount; partition++) {
-    const old = before.owners(partition, n)
-    const now = after.owners(partition, n)
-    const gained = now.filter((peer) => !old.includes(peer))
-    const lost = old.filter((peer) => !now.includes(peer))
+    const oldOwners = before.owners(partition, n)
+    const newOwners = after.owners(partition, n)
+    const gained = newOwners.filter((peer) => !oldOwners.includes(peer))
+    const lost = oldOwners.filter((peer) => !newOwners.includes(peer))
     if (gained.length > 0 || lost.length > 0) moves.push({ partition, gained, lost })
   }
+
   return moves
 }

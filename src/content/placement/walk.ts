@@ -22,17 +22,30 @@ const partitionBits = BigInt(Math.log2(partitionCount))
 /** Sorts the members' tokens by ring position. Ties are broken by member index. */
 export function orderTokens(zones: Uint16Array, tokens: readonly BigUint64Array[]): TokenOrder {
   const partition = (token: bigint) => Number(token >> (64n - partitionBits))
+
+  // A counting sort by partition: count the tokens of each, and add up the counts.
   const starts = new Uint32Array(partitionCount + 1)
-  for (const list of tokens) for (const token of list) starts[partition(token) + 1]!++
+  for (const list of tokens) {
+    for (const token of list) starts[partition(token) + 1]!++
+  }
   for (let index = 1; index <= partitionCount; index++) starts[index]! += starts[index - 1]!
 
   // The tokens of a partition share their leading bits. The sort key shifts those out and appends the member's index.
   const keys = new BigUint64Array(starts[partitionCount]!)
   const ends = starts.slice()
-  for (const [member, list] of tokens.entries())
-    for (const token of list) keys[ends[partition(token)]!++] = (token << partitionBits) | BigInt(member)
-  for (let index = 0; index < partitionCount; index++)
-    if (starts[index + 1]! - starts[index]! > 1) keys.subarray(starts[index], starts[index + 1]).sort()
+  for (const [member, list] of tokens.entries()) {
+    for (const token of list) {
+      const index = partition(token)
+      keys[ends[index]!] = (token << partitionBits) | BigInt(member)
+      ends[index]!++
+    }
+  }
+
+  for (let index = 0; index < partitionCount; index++) {
+    const start = starts[index]!
+    const end = starts[index + 1]!
+    if (end - start > 1) keys.subarray(start, end).sort()
+  }
 
   const ring = Uint16Array.from(keys, (key) => Number(BigInt.asUintN(Number(partitionBits), key)))
   return { zones, zoneCount: new Set(zones).size, ring, starts }
@@ -46,8 +59,9 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
   const zoneOrder = new Order(zoneCount + 1)
   const memberOrder = new Order(zones.length + zoneCount)
   const headOf = (zone: number) => zones.length + zone
+
   // The step at which each member was last passed. A higher step means nearer to the current position.
-  const met = new Uint32Array(zones.length)
+  const passedAt = new Uint32Array(zones.length)
   let steps = 0
 
   const pass = (partition: number) => {
@@ -56,31 +70,57 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
       const zone = zones[member]!
       zoneOrder.toFront(zone, zoneCount)
       memberOrder.toFront(member, headOf(zone))
-      met[member] = ++steps
+      steps++
+      passedAt[member] = steps
     }
   }
 
   // The next member of each zone, nearest first. The buffer is reused for all of the thousands of rows.
   const round = new Uint16Array(zoneCount)
-  const fillRow = (partition: number) => {
+
+  /** Fills `round` with the nearest member of each zone, and returns their number. */
+  const firstRound = (): number => {
     let size = 0
-    for (let zone = zoneOrder.next[zoneCount]!; zone !== zoneCount && size < width; zone = zoneOrder.next[zone]!)
-      round[size++] = memberOrder.next[headOf(zone)]!
+    let zone = zoneOrder.next[zoneCount]!
+    while (zone !== zoneCount && size < width) {
+      round[size] = memberOrder.next[headOf(zone)]!
+      size++
+      zone = zoneOrder.next[zone]!
+    }
+    return size
+  }
+
+  /** Fills `round` with the zones' successors of the members in `rows[from]` to `rows[to - 1]`, and returns their number. */
+  const nextRound = (from: number, to: number): number => {
+    let size = 0
+    for (let index = from; index < to; index++) {
+      const member = memberOrder.next[rows[index]!]!
+      const isZoneUsedUp = member >= zones.length
+      if (isZoneUsedUp) continue
+
+      // Sorted by insertion: rounds are short, and nearly in order already.
+      let place = size
+      while (place > 0 && passedAt[round[place - 1]!]! < passedAt[member]!) {
+        round[place] = round[place - 1]!
+        place--
+      }
+      round[place] = member
+      size++
+    }
+    return size
+  }
+
+  const fillRow = (partition: number) => {
     let at = partition * width
     const end = at + width
+
+    let size = firstRound()
     while (at < end) {
-      const given = Math.min(size, end - at)
-      const from = at
-      for (let index = 0; index < given; index++) rows[at++] = round[index]!
-      size = 0
-      for (let index = from; index < at; index++) {
-        const member = memberOrder.next[rows[index]!]!
-        if (member >= zones.length) continue
-        // Sorted by insertion: rounds are short, and nearly in order already.
-        let place = size++
-        for (; place > 0 && met[round[place - 1]!]! < met[member]!; place--) round[place] = round[place - 1]!
-        round[place] = member
-      }
+      const taken = Math.min(size, end - at)
+      for (let index = 0; index < taken; index++) rows[at + index] = round[index]!
+
+      size = nextRound(at, at + taken)
+      at += taken
     }
   }
 
@@ -90,6 +130,7 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
     pass(partition)
     fillRow(partition)
   }
+
   return rows
 }
 
@@ -103,10 +144,12 @@ export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): 
   for (let at = 0; at < row.length; at++) {
     const owner = row[at]!
     if (zones[owner] !== zones[member]) continue
+
     row[at] = displaced
     displaced = owner
     if (owner === member) break
   }
+
   const place = row.indexOf(member)
   row.copyWithin(1, 0, place === -1 ? row.length - 1 : place)
   row[0] = member
@@ -125,8 +168,10 @@ class Order {
   toFront(item: number, head: number): void {
     const { next } = this
     const previous = this.#previous
+
     next[previous[item]!] = next[item]!
     previous[next[item]!] = previous[item]!
+
     next[item] = next[head]!
     previous[item] = head
     previous[next[head]!] = item

@@ -28,8 +28,10 @@ export function whyOnOneSite({ copies, allowed, proven, obstacles }: SiteEvidenc
   if (held.size > 1) return undefined
   if (copies < 2) return 'single'
   if (sitesOf(allowed).union(held).size < 2) return 'members'
+
   const obstacleOf = obstacles()
   const elsewhere = allowed.filter((member) => siteOf(member) !== undefined && !held.has(siteOf(member)!))
   const found = elsewhere.map(({ peer }) => obstacleOf(peer))
+
   return (['copying', 'away', 'failing', 'room'] as const).find((cause) => found.includes(cause)) ?? 'zones'
 }

@@ -70,18 +70,23 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     const { clock, membership } = this.#deps
     const witnesses = this.#witnesses()
     const isAlone = membership.members().every(({ peer, state }) => peer === membership.self || state === 'left')
+
     if (this.#isComparisonDue(witnesses)) {
-      const offsets = (await abortable(Promise.all(witnesses.map((peer) => this.#read(peer, signal))), signal)).flat()
+      const answers = await abortable(Promise.all(witnesses.map((peer) => this.#read(peer, signal))), signal)
+      const offsets = answers.filter((answer) => answer !== undefined)
+
       const before = this.#advance()
       const wallMs = clock.nowMs()
       const nowMs = clock.monotonicMs()
       if (offsets.length > 0 || isAlone) {
-        const readings = offsets.map(([peer, offsetMs]) => [peer, nowMs + offsetMs] as const)
+        const readings = offsets.map(({ peer, offsetMs }) => [peer, nowMs + offsetMs] as const)
         this.#reckoning = compared(before, wallMs, readings)
         this.#comparedAtMs = nowMs
       }
     }
+
     if (isWorthStoring(this.#advance(), this.#stored)) await this.store()
+
     const isWaiting = witnesses.length > 0 && this.#isComparisonDue(witnesses)
     return isWaiting ? { next: 'later', delayMs: pinTimes.clockAskAgainMs } : whileActive(pinTimes.clockDriftMs)
   }
@@ -105,6 +110,7 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   #witnesses(): PeerId[] {
     const { membership, presence } = this.#deps
     const known = new Set(this.#reckoning.members.map(([peer]) => peer))
+
     const here = membership.members().filter((member) => member.peer !== membership.self && presence.isHere(member))
     const peers = here.map(({ peer }) => peer).sort((a, b) => Number(known.has(b)) - Number(known.has(a)))
     return peers.slice(0, pinLimits.clocksAsked)
@@ -115,26 +121,31 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     const reckoning = this.#advance()
     if (unprovenMs(reckoning, clock.nowMs()) > 0) return true
     if (clock.monotonicMs() - this.#comparedAtMs >= pinTimes.clockStoredEveryMs) return true
+
     return witnesses.some((peer) => !reckoning.members.some(([known]) => known === peer))
   }
 
-  /** How far a member's wall clock is ahead of the local monotonic clock. Empty if the member does not answer. */
-  async #read(peer: PeerId, signal: AbortSignal): Promise<[PeerId, number][]> {
+  /** How far a member's wall clock is ahead of the local monotonic clock. Undefined if the member does not answer. */
+  async #read(peer: PeerId, signal: AbortSignal): Promise<{ peer: PeerId; offsetMs: number } | undefined> {
     const { peers, clock } = this.#deps
     const answer = await peers
       .ask(peer, { kind: 'used' }, 'noted', { signal })
       .catch(logged(this.#deps.log, 'ask a member for its time', signal))
-    return answer ? [[peer, answer.nowMs - clock.monotonicMs()]] : []
+    if (!answer) return undefined
+
+    return { peer, offsetMs: answer.nowMs - clock.monotonicMs() }
   }
 }
 
-function isWorthStoring(now: Reckoning, stored: Reckoning | undefined): boolean {
-  if (!stored || now.elapsedMs - stored.elapsedMs >= pinTimes.clockStoredEveryMs) return true
-  const outline = ({ zeroMs, members, lows }: Reckoning): string =>
-    [
-      zeroMs,
-      ...members.map(([peer]) => peer).sort(),
-      ...lows.map(([, low]) => Math.round(low / pinTimes.clocksAgreeMs)),
-    ].join()
-  return outline(now) !== outline(stored)
+function isWorthStoring(current: Reckoning, stored: Reckoning | undefined): boolean {
+  if (!stored || current.elapsedMs - stored.elapsedMs >= pinTimes.clockStoredEveryMs) return true
+
+  return outlineOf(current) !== outlineOf(stored)
+}
+
+/** A text that stays the same while a reckoning only advances. */
+function outlineOf({ zeroMs, members, lows }: Reckoning): string {
+  const peers = members.map(([peer]) => peer).sort()
+  const roundedLows = lows.map(([, low]) => Math.round(low / pinTimes.clocksAgreeMs))
+  return [zeroMs, ...peers, ...roundedLows].join()
 }
