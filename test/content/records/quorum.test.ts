@@ -1,7 +1,15 @@
 // Quorum decisions, tested for every way in which small groups of owners and stand-ins can answer, fail or stay silent.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { countOf, decide, majorityOf, needOf, type Plan, type Tally } from '../../../src/content/records/quorum.ts'
+import {
+  countOf,
+  decide,
+  isEnough,
+  majorityOf,
+  needOf,
+  type Plan,
+  type Tally,
+} from '../../../src/content/records/quorum.ts'
 import type { Liveness } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 
@@ -104,4 +112,32 @@ test('each level requires the right number of answers', () => {
   )
   assert.equal(needOf(4, 3), undefined)
   assert.equal(needOf(0, 3), undefined)
+})
+
+const ownersAbc = { owners: peers('abc'), need: 2 }
+const writePlan: Plan = {
+  groups: [ownersAbc],
+  standIns: peers('xy'),
+  asksAll: true,
+  isPatient: false,
+  livenessOf: () => 'alive',
+}
+
+test('stand-ins never count for more than the owners that have not answered', () => {
+  assert.equal(countOf(ownersAbc, writePlan, new Set(peers('abxy'))), 3)
+})
+
+test('answers are enough only if every group has its quorum', () => {
+  const handOff = { ...writePlan, groups: [ownersAbc, { owners: peers('cde'), need: 2 }] }
+
+  assert.ok(isEnough(handOff, new Set(peers('acd'))))
+  assert.ok(!isEnough(handOff, new Set(peers('abc'))))
+})
+
+test('a write goes to one stand-in for each owner that is dead, and to none otherwise', () => {
+  const tally: Tally = { asked: new Set(), answered: new Set(), failed: new Set(), isLate: false }
+  const withDeadOwner: Plan = { ...writePlan, livenessOf: (peer) => (peer === 'c' ? 'dead' : 'alive') }
+
+  assert.deepEqual(decide(writePlan, tally).ask, peers('abc'))
+  assert.deepEqual(decide(withDeadOwner, tally).ask, peers('abx'))
 })

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { listOperations } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { actions, may, permissions, type Role, requireRight, roles } from '../../../src/core/rights.ts'
+import { actions, equalRights, may, permissions, type Role, requireRight, roles } from '../../../src/core/rights.ts'
 import { permitsReadable, permitsSealed } from '../../../src/network/rights/permits.ts'
 
 const self = 'self' as PeerId
@@ -65,4 +65,10 @@ test('receivers accept a record only from the roles that may write it', () => {
     )
     assert.deepEqual(accepted, [readable, sealed], key)
   }
+})
+
+test('a cluster without roles restricts nobody, and accepts folder records in the vault from everybody', () => {
+  assert.deepEqual([equalRights.hasRoles, equalRights.isRestricted], [false, false])
+  assert.ok(equalRights.wasAdmin(self, 0))
+  assert.ok(permitsSealed(equalRights, { key: 'folder-ended/diary', value: undefined, author: self, atMs: 0 }))
 })
