@@ -40,16 +40,18 @@ export interface PendingChange {
 
 export async function decideAll(batch: readonly PendingChange[], base: State, era: number): Promise<DraftPut[]> {
   const puts: DraftPut[] = []
-  for (const one of batch) {
-    Object.assign(one, { refusal: undefined, isIdle: true })
-    const { forwarded } = one.change
+  for (const pending of batch) {
+    pending.refusal = undefined
+    pending.isIdle = true
+
+    const { forwarded } = pending.change
     try {
       if (forwarded && forwarded.era !== era) throw new DeclinedWrite()
-      const own = await one.change.decide(base)
+      const own = await pending.change.decide(base)
       puts.push(...own)
-      one.isIdle = own.length === 0
+      pending.isIdle = own.length === 0
     } catch (error) {
-      one.refusal = { error: forwarded ? new DeclinedWrite() : error }
+      pending.refusal = { error: forwarded ? new DeclinedWrite() : error }
     }
   }
   return puts
@@ -65,11 +67,14 @@ export async function answerAll(
   state: State,
   erase: () => Promise<void>,
 ): Promise<void> {
-  for (const { refusal, isOutvoted, done } of batch)
+  for (const { refusal, isOutvoted, done } of batch) {
     if (!refusal) done.resolve(state)
     else if (!isOutvoted) done.reject(refusal.error)
+  }
+
   const doubtful = batch.filter(({ refusal, isOutvoted }) => refusal && isOutvoted)
   if (doubtful.length === 0) return
+
   const failure = await erase().catch((cause: unknown) => {
     const why = `this write raced with another, and not all voting members have confirmed the result; try again (${sentenceOf(cause)})`
     return new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })

@@ -96,11 +96,13 @@ export class Committer {
       const blocks = await this.#folder.replication.set.blocksOf([content.cid], { signal })
       staged = await this.#stage(blocks, spaceNeedOf([change]), signal)
     }
+
     const done = Promise.withResolvers<State>()
     this.#waiting.push({ change, staged, signal, done })
     this.#running ??= this.#runAll()
     // Not abortable: the caller's lease must outlast the commit.
     const state = await done.promise
+
     const { wanted, staging } = this.#majority()
     if (staging < wanted) await this.#untilProven(state, signal)
     return state
@@ -151,14 +153,20 @@ export class Committer {
   /** Removes manifests from the register once the groups have their blocks. Returns true if it must be called again. */
   async settle(signal: AbortSignal): Promise<boolean> {
     const last = this.#last
-    const register = this.#isBusy() && last ? last : (await this.view.sync(signal)).register
+    const isLastUsable = this.#isBusy() && last !== undefined
+    const { register } = isLastUsable ? { register: last } : await this.view.sync(signal)
     // Update `#last`, unless it has changed meanwhile. Another member may have settled this machine's commits, and
     // `#untilProven` learns of that only through `#last`.
     if (this.#last === last) this.#last = register
-    const listed = new Set(register.writers.flatMap((one) => one.staged.map((staged) => stagedId(one, staged))))
+
+    const listed = new Set(
+      register.writers.flatMap((writer) => writer.staged.map((staged) => stagedId(writer, staged))),
+    )
     for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
     if (listed.size === 0) return this.#running !== undefined
+
     for (const id of await this.#settledIn(register, signal)) this.#settled.add(id)
+
     // While commits keep coming, skip the separate write: the next commit removes the settled manifests.
     if (this.#isBusy() || this.#settled.size === 0) return true
     await this.#turns.run(async () => {
@@ -183,6 +191,7 @@ export class Committer {
     const written = this.#written
     const key = registerPrefix + this.view.id
     if (!written || clock.monotonicMs() - written.atMs > commitTimes.knownMs) return undefined
+
     // Any other version in the local replica suggests a later write. `written.before` is accepted because the replica
     // may be one commit behind.
     const isLatest = ['none', written.before, written.version].includes(records.votes.readAlone(key).context)
@@ -201,7 +210,8 @@ export class Committer {
         this.#written = undefined
         // If no batch was formed, fail all waiting changes: they need the same majority, and each would take as long to
         // fail.
-        for (const { done } of batch.length > 0 ? batch : this.#waiting.splice(0)) done.reject(error)
+        const failed = batch.length > 0 ? batch : this.#waiting.splice(0)
+        for (const { done } of failed) done.reject(error)
       }
     }
     this.#running = undefined
@@ -211,6 +221,7 @@ export class Committer {
     const { clock, random, records } = this.#deps
     using lease = this.#folder.store.lease('a commit')
     await using writer = this.#folder.store.writer(lease)
+
     for (let attempt = 0; ; attempt++) {
       // Right after a commit, use the cached register instead of reading it. If it is outdated, the compare-and-set
       // fails.
@@ -218,14 +229,18 @@ export class Committer {
       this.#written = undefined
       const read = known ?? (await this.#withRoom(signal))
       if (attempt === 0) batch.push(...this.#nextBatch())
+
       this.#folder.requireRunning()
       const draft = await this.#draft(batch, read.register, writer, signal)
       const accepted = batch.filter(({ refusal }) => !refusal)
+
       // A refused or empty change has no compare-and-set to confirm the cached register, so retry with a fresh read.
-      if (known && (draft.state === draft.base || batch.some(({ isIdle }) => isIdle))) {
+      const isEmpty = draft.state === draft.base
+      if (known && (isEmpty || batch.some(({ isIdle }) => isIdle))) {
         await draft.store()
         continue
       }
+
       const explain = async (error: unknown): Promise<never> => {
         // The real cause may be a full disk here or a missing majority. Check both, so that their error is thrown
         // instead.
@@ -233,11 +248,14 @@ export class Committer {
         if (known && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
         throw error
       }
-      if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal).catch(explain)))
-        return await answerAll(batch, draft.state, () =>
-          records.votes.eraseOutvoted(registerPrefix + this.view.id, { signal }),
-        )
-      await sleep(clock, random.unit() * commitTimes.contentionMs * Math.min(attempt + 1, 30), signal)
+      const isDecided = isEmpty || (await this.#commit(draft, accepted, read, signal).catch(explain))
+      if (isDecided) {
+        const erase = (): Promise<void> => records.votes.eraseOutvoted(registerPrefix + this.view.id, { signal })
+        return await answerAll(batch, draft.state, erase)
+      }
+
+      const backoffMs = random.unit() * commitTimes.contentionMs * Math.min(attempt + 1, 30)
+      await sleep(clock, backoffMs, signal)
     }
   }
 
@@ -254,12 +272,15 @@ export class Committer {
     const { state, replication } = this.#folder
     const made = Promise.withResolvers<Draft>()
     const released = Promise.withResolvers<void>()
+
     const decide = async (base: State): Promise<DraftPut[]> => {
       const puts = await decideAll(batch, base, era)
-      for (const { change, refusal } of batch)
+      for (const { change, refusal } of batch) {
         if (change.content?.block && !refusal) await unflushed.put(change.content.block)
+      }
       return puts
     }
+
     const stored = state.draft(decide, { signal, unflushed }, (draft) => {
       made.resolve(draft)
       return released.promise
@@ -268,40 +289,57 @@ export class Committer {
       released.resolve()
       return stored
     }
-    return { ...(await (replication.set.isSealed ? store() : Promise.race([made.promise, stored]))), unflushed, store }
+
+    const ready = replication.set.isSealed ? store() : Promise.race([made.promise, stored])
+    return { ...(await ready), unflushed, store }
   }
 
   /** Takes the next batch from the queue: at most one change of each key, the oldest first. */
   #nextBatch(): PendingChange[] {
     const batch = new Map<string, PendingChange>()
+    const left: PendingChange[] = []
     let manifests = 1
-    this.#waiting = this.#waiting.filter((one) => {
-      if (one.signal.aborted) return void one.done.reject(one.signal.reason)
-      const isFull =
-        batch.size >= commitLimits.changesMax || (batch.size > 0 && manifests >= commitLimits.stagedMax / 4)
-      if (isFull || batch.has(one.change.key)) return true
-      manifests += one.staged?.manifests.length ?? 0
-      return void batch.set(one.change.key, one)
-    })
+
+    for (const pending of this.#waiting) {
+      if (pending.signal.aborted) {
+        pending.done.reject(pending.signal.reason)
+        continue
+      }
+
+      const hasManyManifests = batch.size > 0 && manifests >= commitLimits.stagedMax / 4
+      const isFull = batch.size >= commitLimits.changesMax || hasManyManifests
+      if (isFull || batch.has(pending.change.key)) {
+        left.push(pending)
+        continue
+      }
+
+      manifests += pending.staged?.manifests.length ?? 0
+      batch.set(pending.change.key, pending)
+    }
+
+    this.#waiting = left
     return [...batch.values()]
   }
 
   /** Waits until the register has room for more manifests, and returns it. Throws COPIES_UNAVAILABLE on timeout. */
   async #withRoom(signal: AbortSignal): Promise<Read> {
     const { clock, onStaged } = this.#deps
-    for (const sinceMs = clock.monotonicMs(); clock.monotonicMs() - sinceMs < commitTimes.deadlineMs; ) {
+    const sinceMs = clock.monotonicMs()
+    while (clock.monotonicMs() - sinceMs < commitTimes.deadlineMs) {
       const read = await this.view.sync(signal)
       if (this.#hasRoom(read)) return read
+
       this.#last = read.register
       onStaged()
       await sleep(clock, commitTimes.settleMs / 5, signal)
     }
+
     const why = `this write timed out waiting for earlier writes to the folder to get enough copies; ${folderAdvice.seeStatus}`
     throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
   }
 
   #hasRoom({ register }: Read): boolean {
-    const fits = (one: Register): boolean => manifestsIn(one).length < commitLimits.stagedMax
+    const fits = (candidate: Register): boolean => manifestsIn(candidate).length < commitLimits.stagedMax
     return fits(register) || fits(withoutSettled(register, this.#settled))
   }
 
@@ -312,29 +350,33 @@ export class Committer {
   async #commit(draft: Drafted, changes: readonly PendingChange[], read: Read, signal: AbortSignal): Promise<boolean> {
     const { state, replication } = this.#folder
     const small = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
-    const contents = small.flatMap(({ cid, block }) => (block ? [] : [cid]))
+    const contents = small.filter(({ block }) => !block).map(({ cid }) => cid)
+
     // Finding the durable state queries other members. Store the draft first, so that edits need not wait for them.
     if (!this.#durable) await draft.store()
     const durable = await this.#durableState(signal)
-    const nodes = (
-      await Promise.all(trees.map((tree) => nodesSince(state.nodes, draft.state[tree], durable?.[tree])))
-    ).flat()
+    const nodesByTree = await Promise.all(
+      trees.map((tree) => nodesSince(state.nodes, draft.state[tree], durable?.[tree])),
+    )
+    const nodes = nodesByTree.flat()
+
     // A first commit lists the whole map, which may not fit into memory. So if there are many nodes, store them first
     // and pass only their CIDs.
     const areFew = nodes.length <= commitLimits.nodesInMemoryMax
     if (!areFew) await draft.store()
-    const blocks = [
-      ...(await replication.set.blocksOf(contents, { signal })),
-      ...small.flatMap(({ block }) => block ?? []),
-      ...(areFew ? await Promise.all(nodes.map((cid) => state.nodes.getLocal(cid))) : nodes),
-      draft.block,
-    ]
-    const need = spaceNeedOf(changes.flatMap(({ change, staged }) => (staged ? [] : [change])))
+    const contentBlocks = await replication.set.blocksOf(contents, { signal })
+    const inlineBlocks = small.flatMap(({ block }) => block ?? [])
+    const mapBlocks = areFew ? await Promise.all(nodes.map((cid) => state.nodes.getLocal(cid))) : nodes
+    const blocks = [...contentBlocks, ...inlineBlocks, ...mapBlocks, draft.block]
+
+    const unstaged = changes.filter(({ staged }) => !staged).map(({ change }) => change)
+    const need = spaceNeedOf(unstaged)
     const [own] = await Promise.all([
       this.#stage(blocks, need, signal, draft),
       this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
     ])
-    const staged = [...changes.flatMap((one) => one.staged ?? []), own]
+
+    const staged = [...changes.flatMap((pending) => pending.staged ?? []), own]
     const commit: Commit = {
       writer: draft.writer,
       count: draft.state.vector.get(draft.writer)!,
@@ -345,30 +387,41 @@ export class Committer {
       manifests: staged.flatMap(({ manifests }) => manifests),
       tickets: changes.flatMap(({ change, isIdle }) => (change.forwarded && !isIdle ? [change.forwarded.ticket] : [])),
     }
+
     const adopt = lazy(async () => {
       this.#durable = draft.state
-      const stagers = staged.map((one) => one.stagers)
+      const stagers = staged.map((part) => part.stagers)
       if (state.state === draft.base) replication.set.noteStaged(draft.state, stagers)
       await state.adopt(draft, { isUrgent: this.#countUngrouped() })
     })
-    const committing = this.#turns.run(async () => {
-      // Adopt the draft as soon as the value is chosen, so that it shares a transaction with the register's local
-      // replica.
-      let early: Promise<void> | undefined
-      const onChosen = (): void => {
-        // `adopt` is called again below, and its error then reaches the caller.
-        early = adopt().catch(() => {})
-      }
-      const onOutvoted = (): void => {
-        for (const one of changes) one.isOutvoted = true
-      }
-      const options = { signal, onChosen, onOutvoted, mayReturnChosen: true }
-      const isEntered = await this.#append(commit, read, options).finally(() => early)
-      if (isEntered) await adopt()
-      return isEntered
-    })
+
+    const committing = this.#turns.run(() => this.#appendAndAdopt(commit, read, { changes, adopt, signal }))
+
     this.view.committing = committing.catch(handledElsewhere)
     return await committing.catch(unavailable)
+  }
+
+  /** Enters a commit in the register, and then makes its draft the folder's state. False if it cannot be entered. */
+  async #appendAndAdopt(
+    commit: Commit,
+    read: Read,
+    { changes, adopt, signal }: { changes: readonly PendingChange[]; adopt: () => Promise<void>; signal: AbortSignal },
+  ): Promise<boolean> {
+    // Adopt the draft as soon as the value is chosen, so that it shares a transaction with the register's local
+    // replica.
+    let early: Promise<void> | undefined
+    const onChosen = (): void => {
+      // `adopt` is called again below, and its error then reaches the caller.
+      early = adopt().catch(handledElsewhere)
+    }
+    const onOutvoted = (): void => {
+      for (const pending of changes) pending.isOutvoted = true
+    }
+
+    const options = { signal, onChosen, onOutvoted, mayReturnChosen: true }
+    const isEntered = await this.#append(commit, read, options).finally(() => early)
+    if (isEntered) await adopt()
+    return isEntered
   }
 
   /**
@@ -378,22 +431,26 @@ export class Committer {
   #countUngrouped(): boolean {
     const { covered } = this.#folder.replication.set
     const since = covered?.toString()
-    this.#ungrouped = { since, commits: since === this.#ungrouped.since ? this.#ungrouped.commits + 1 : 1 }
+    const earlier = since === this.#ungrouped.since ? this.#ungrouped.commits : 0
+    this.#ungrouped = { since, commits: earlier + 1 }
     return this.#ungrouped.commits % commitLimits.ungroupedMax === 0
   }
 
   async #append(commit: Commit, first: Read, options: WriteOptions): Promise<boolean> {
     const { id, name } = this.#folder.options
-    for (let read = first; mayFollow(read.register, commit); ) {
+    let read = first
+    while (mayFollow(read.register, commit)) {
       const register = withCommit(withoutSettled(read.register, this.#settled), commit)
       const preferred = this.preference.next(read.register, commit.tickets)
       const named = { ...register, preferred, name: isPrivateId(id) ? undefined : name }
       const written = await this.#write({ ...read, register: named }, options)
-      this.#written =
-        written && read === first
-          ? { ...written, before: read.version, atMs: this.#deps.clock.monotonicMs() }
-          : undefined
-      if (written) return true
+
+      this.#written = undefined
+      if (written) {
+        if (read === first) this.#written = { ...written, before: read.version, atMs: this.#deps.clock.monotonicMs() }
+        return true
+      }
+
       read = this.view.withoutLost(await readRegister(this.#deps, this.view.id, options))
     }
     return false
@@ -405,6 +462,7 @@ export class Committer {
       if (codeOf(error) !== 'VERSION_MISMATCH') throw error
     })
     if (!written) return undefined
+
     this.#last = next.register
     this.preference.register = next.register
     this.#deps.staging.noteListed(next.register)
@@ -422,10 +480,12 @@ export class Committer {
     using lease = this.#folder.store.lease('staging')
     await using own = draft ? undefined : this.#folder.store.writer(lease)
     const writer = draft?.unflushed ?? own!
+
     const inlineMax = { bytes: commitLimits.pushedBytesMax, blocks: commitLimits.pushedBlocksMax / 2 }
     const listed = await set.list(blocks, inlineMax, { signal })
     if (!listed) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
     for (const block of listed.nodes) await writer.put(block)
+
     const store = (): Promise<unknown> => Promise.all([draft?.store(), writer.flush()])
     const { staging: count, voters } = this.#majority()
     const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), writer, store, signal }
@@ -444,6 +504,7 @@ export class Committer {
     const { store, replication } = this.#folder
     const { covered } = replication.set
     const { wanted, voters } = this.#majority()
+
     const state = covered && (await readState(store, covered, { signal }).catch(missingBlock))
     const proven = state && (await replication.set.provenBy(wanted, state, { voters, signal }))
     return proven && { ...proven, state }
@@ -453,11 +514,12 @@ export class Committer {
   async #settledIn({ writers }: Register, signal: AbortSignal): Promise<string[]> {
     const proven = await this.#proven(signal)
     const settled: string[] = []
-    for (const position of writers)
+    for (const position of writers) {
       for (const staged of position.staged) {
         if (!proven || !hasSeen(proven.state.vector, { writer: position.writer, count: staged.count })) break
         if (await proven.replaces(staged.manifest)) settled.push(stagedId(position, staged))
       }
+    }
     return settled
   }
 
@@ -477,9 +539,8 @@ export class Committer {
     const wait = async (signal: AbortSignal): Promise<void> => {
       while (this.#last && isStaged()) await sleep(clock, commitTimes.settleMs / 10, signal)
     }
-    await abortable(
-      withDeadline(clock, 15 * commitTimes.deadlineMs, 'waiting for copies', wait, { signal }),
-      signal,
-    ).catch(unavailable)
+
+    const proven = withDeadline(clock, 15 * commitTimes.deadlineMs, 'waiting for copies', wait, { signal })
+    await abortable(proven, signal).catch(unavailable)
   }
 }

@@ -19,6 +19,7 @@ export async function lackingNodes(
     lacking.push(...absent)
     if (lacking.length === 0) await state.fetchAll(nodes, { linksOf: () => [], signal })
   }
+
   const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
   const deps = { clock, random, readable: store, linksOf: currentLinksOf(root, mapLinksOf) }
   await walkBlocks(deps, root, () => undefined, { base: state.cid, fetch, signal })

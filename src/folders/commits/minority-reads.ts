@@ -33,13 +33,16 @@ export class MinorityReads {
     const isDoubtful = !this.#deps.records.votes.hasMajority(registerPrefix + this.#view.id)
     const early = isDoubtful ? await this.#withoutMajority(signal) : undefined
     if (early) return early
+
     try {
       await this.#view.sync(signal)
       return 'linearizable'
     } catch (error) {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+
       const late = isDoubtful ? undefined : await this.#withoutMajority(signal)
       if (late) return late
+
       const why = `${sentenceOf(error)}. ${quorumAdvice.allowMinorityReads(this.#folder.options.name)}`
       throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
     }
@@ -48,9 +51,11 @@ export class MinorityReads {
   async #withoutMajority(signal: AbortSignal): Promise<Consistency | undefined> {
     const found = this.#deps.records.votes.readAlone(registerPrefix + this.#view.id)
     const isMerged = (): Promise<boolean> => abortable(this.#merge(found), signal)
+
     const isComplete = found.hasAllAcknowledged && (await isMerged())
     if (!isComplete && (await readPolicyOf(this.#folder, { signal })) === 'strict') return undefined
     if (!isComplete) await isMerged()
+
     await this.#deps.requireCurrent(this.#folder, signal).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
     })
@@ -62,8 +67,10 @@ export class MinorityReads {
     const version = found.context
     const nowMs = clock.monotonicMs()
     const register = registerIn(this.#deps, found)
+
     if (this.#view.includes(register)) return Promise.resolve(true)
     if (this.#attempt?.version === version && nowMs < this.#attempt.untilMs) return this.#attempt.isMerged
+
     const merge = (signal: AbortSignal): Promise<void> => this.#view.catchUp(register, signal)
     const isMerged = withDeadline(clock, commitTimes.minorityMergeMs, 'merging', merge, { signal: stopped }).then(
       () => true,
@@ -74,6 +81,7 @@ export class MinorityReads {
         return false
       },
     )
+
     this.#attempt = { version, untilMs: nowMs + commitTimes.minorityRetryMs, isMerged }
     return isMerged
   }

@@ -80,6 +80,7 @@ export class OrderedView {
       readRegister(this.#deps, this.id, { signal }),
       this.#deps.requireCurrent(this.#folder, signal),
     ])
+
     this.#onRead(read.register)
     await this.catchUp(read.register, signal)
     return this.withoutLost(read)
@@ -88,9 +89,11 @@ export class OrderedView {
   /** Merges the commits of a register, which must be a value that consensus has chosen. */
   async catchUp(register: Register, signal: AbortSignal): Promise<void> {
     if (!this.includes(register)) await this.committing
+
     // Merge the latest commit first, since it usually includes the others.
-    for (const position of register.writers.toReversed())
+    for (const position of register.writers.toReversed()) {
       if (!this.#hasSeen(position)) await this.#merge(register, position, signal)
+    }
   }
 
   includes({ writers }: Register): boolean {
@@ -100,10 +103,13 @@ export class OrderedView {
   /** Drops lost commits from the register: they would never be settled, and would block later commits of their keys. */
   withoutLost(read: Read): Read {
     if (this.#lost.size === 0) return read
+
     const { vector } = this.#folder.state.state
-    const writers = read.register.writers.flatMap((one) =>
-      hasSeen(vector, one) || !this.#lost.has(`${one.state}`) ? one : (this.#lost.get(`${one.state}`) ?? []),
-    )
+    const writers = read.register.writers.flatMap((position) => {
+      const key = position.state.toString()
+      if (hasSeen(vector, position) || !this.#lost.has(key)) return [position]
+      return this.#lost.get(key) ?? []
+    })
     return { ...read, register: { ...read.register, writers } }
   }
 
@@ -115,16 +121,19 @@ export class OrderedView {
     const { state, replication, options } = this.#folder
     const { set } = replication
     if (options.isPaused) this.#folder.requireRunning()
+
     // If the commit is no longer staged, try the published heads first. Its own state may have been compacted away, and
     // searching for it would take long.
     const isStaged = position.staged.length > 0
     if (!isStaged) await this.#folder.mergeHeads(signal)
     if (this.#hasSeen(position)) return
+
     const holders = this.#deps.holders(this.#folder)
     // If a member was forgotten, it may have been the only one that staged this commit. In that case, check that the
     // commit's blocks still exist before merging it.
     const hasLostMembers = holders.claims().length !== holders.members().length
     const isIntact = isStaged && !set.isSealed && !hasLostMembers
+
     let probed = isIntact ? undefined : await set.probe([position.state], { signal })
     if (!probed?.absent.length) {
       const root = await set.stateOf(position.state, manifestsIn(register), { signal })
@@ -132,6 +141,7 @@ export class OrderedView {
       probed = lacking.length > 0 ? await set.probe(lacking, { signal }) : undefined
       if (!probed?.absent.length) return await state.join(root, { signal })
     }
+
     const away = holders.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'alive')
     if (!probed.isComplete || away.length > 0) {
       const advice = this.#deps.records.votes.advise([...away.map(({ peer }) => peer), ...probed.silent])
@@ -139,6 +149,7 @@ export class OrderedView {
         retryable: true,
       })
     }
+
     this.#deps.log.warn(
       `no member has the last commit of ${position.writer} in the folder '${options.name}'; that commit is lost`,
     )
@@ -150,17 +161,21 @@ export class OrderedView {
     const { state, replication } = this.#folder
     const { set } = replication
     let last: Position | undefined
+
     for (const { count, manifest } of earlierCommits(lost)) {
       const subject = await set.stateIn(manifest, { signal })
       if (!subject && !hasSeen(state.state.vector, { writer: lost.writer, count })) break
-      const staged = lost.staged.filter((one) => one.count <= count)
+      const staged = lost.staged.filter((commit) => commit.count <= count)
       if (subject) last = { writer: lost.writer, count, state: subject, recent: [], staged }
     }
+
     if (!last || this.#hasSeen(last)) return last
+
     const root = await set.stateOf(last.state, manifestsIn(register), { signal })
     // This commit may build on another writer's lost commit. If nodes of its map are missing, try an earlier commit.
-    if ((await lackingNodes(this.#deps, this.#folder, root, signal)).length > 0)
-      return await this.#mergeEarlier(register, last, signal)
+    const lacking = await lackingNodes(this.#deps, this.#folder, root, signal)
+    if (lacking.length > 0) return await this.#mergeEarlier(register, last, signal)
+
     await state.join(root, { signal })
     return last
   }

@@ -26,12 +26,14 @@ export interface RegisterDeps {
 /** A linearizable read. Throws QUORUM_UNAVAILABLE. */
 export async function readRegister(deps: RegisterDeps, id: string, { signal }: Abortable): Promise<Read> {
   const found = acceptPartial(await deps.records.get(registerPrefix + id, { strict: true, signal }))
-  if (found.stale)
-    throw new RecordsError(
-      'QUORUM_UNAVAILABLE',
-      `the folder's latest state cannot be confirmed: ${found.refusal ?? deps.records.votes.advise(deps.records.votes.status().absent)}`,
-      { retryable: true },
-    )
+  if (found.stale) {
+    const { votes } = deps.records
+    const reason = found.refusal ?? votes.advise(votes.status().absent)
+    throw new RecordsError('QUORUM_UNAVAILABLE', `the folder's latest state cannot be confirmed: ${reason}`, {
+      retryable: true,
+    })
+  }
+
   return { register: registerIn(deps, found), version: found.context }
 }
 
@@ -61,12 +63,17 @@ export function mentions(
  * not be able to block the folder that way.
  */
 export function registerIn({ isAuthor }: Pick<RegisterDeps, 'isAuthor'>, { key, winner, siblings }: Found): Register {
-  const values = (winner ? siblings : []).flatMap(({ value, author }) => {
+  if (!winner) return emptyRegister
+
+  const id = key.slice(registerPrefix.length)
+  const values: Register[] = []
+  for (const { value, author } of siblings) {
     try {
-      return value && isAuthor(key.slice(registerPrefix.length), author) ? [registers.decode(value)] : []
+      if (value && isAuthor(id, author)) values.push(registers.decode(value))
     } catch {
-      return []
+      // A malformed value is ignored.
     }
-  })
+  }
+
   return values.length > 0 ? values.reduce(joinRegisters) : emptyRegister
 }

@@ -8,6 +8,9 @@ export interface SpaceNeed {
   mayUseReserve: boolean
 }
 
+const uncountedBytesIn = (directory: string | undefined): number =>
+  directory === 'locks' ? commitLimits.lockBytesMax : 0
+
 /**
  * The space that a batch of changes needs. Small lock files are not counted, so that they can be written even when pins
  * and other folders have used up the reserve.
@@ -15,7 +18,8 @@ export interface SpaceNeed {
 export function spaceNeedOf(changes: readonly Pick<Change, 'key' | 'content'>[]): SpaceNeed {
   const counted = changes
     .map(({ key, content }) => ({ directory: key.split('/').at(-2), bytes: content?.sizeBytes ?? 0 }))
-    .filter(({ directory, bytes }) => bytes > (directory === 'locks' ? commitLimits.lockBytesMax : 0))
+    .filter(({ directory, bytes }) => bytes > uncountedBytesIn(directory))
+
   return {
     contentBytes: counted.reduce((sum, { bytes }) => sum + bytes, 0),
     mayUseReserve: counted.every(({ directory }) => directory === 'index'),

@@ -42,18 +42,26 @@ export async function nodesSince(
   const visit = async (cid: CID, old: CID | undefined, at: string, oldRoot: CID | undefined): Promise<void> => {
     if (old?.equals(cid)) return
     found.push(cid)
+
     const { rows = [], parts = [] } = await nodes.node(cid, at)
+    const comparesParts = old !== undefined && parts.length > 0
     // Garbage collection may have deleted nodes of the earlier map. Everything below such a node then counts as new.
-    const oldParts = old && parts.length > 0 ? (await nodes.node(old, at).catch(() => undefined))?.parts : undefined
-    for (const [digit, part] of parts.entries())
-      if (part) await visit(part.cid, oldParts?.[digit]?.cid, below(at, digit), oldRoot)
-    const directories = new Map(rows.flatMap(([name, row]) => (row.below ? [[name, row.below.names]] : [])))
+    const oldNode = comparesParts ? await nodes.node(old, at).catch(() => undefined) : undefined
+    for (const [digit, part] of parts.entries()) {
+      if (part) await visit(part.cid, oldNode?.parts?.[digit]?.cid, below(at, digit), oldRoot)
+    }
+
+    const directories = new Map<string, CID>()
+    for (const [name, row] of rows) {
+      if (row.below) directories.set(name, row.below.names)
+    }
     const oldRows = await nodes.rowsOf(oldRoot, directories.keys()).catch(useFallback)
     for (const [name, names] of directories) {
       const oldNames = oldRows?.get(name)?.below?.names
       await visit(names, oldNames, '', oldNames)
     }
   }
+
   if (now) await visit(now.names, before?.names, '', before?.names)
   return found
 }
@@ -79,13 +87,14 @@ interface Wanted extends Abortable {
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, staging, copies } = deps
   const isAlone = wanted.count === 1 && wanted.voters?.has(membership.self) && copies() > 1
+  const stagesItself = giversIn(membership).includes(membership.self) && wanted.voters?.has(membership.self) !== false
+
   const [staged, second] = await Promise.all([
     stageOnVoters(deps, request, wanted),
     isAlone ? stageSecondCopy(deps, request, wanted) : [],
-    giversIn(membership).includes(membership.self) && wanted.voters?.has(membership.self) !== false
-      ? undefined
-      : wanted.store(),
+    stagesItself ? undefined : wanted.store(),
   ])
+
   await wanted.store()
   if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
   return [...staged, ...second]
@@ -102,16 +111,18 @@ async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted:
   const awake = giversIn(membership)
     .filter(isReady)
     .sort((a, b) => Number(holders.has(b)) - Number(holders.has(a)))
+
   const { leastMs, mostMs } = commitTimes.secondCopy
   const untilMs = clock.monotonicMs() + Math.min(mostMs, leastMs + sizeBytes / commitLimits.bytesPerMsExpected)
   for (const peer of awake) {
     const timeoutMs = untilMs - clock.monotonicMs()
     if (timeoutMs <= 0 || signal?.aborted) break
+
     const stage = (signal: AbortSignal): Promise<string | undefined> =>
       stageAt(deps, peer, request, { writer, store, signal, timeoutMs: 2 * mostMs })
     try {
-      if ((await withDeadline(clock, timeoutMs, 'staging a second copy', stage, { signal })) === undefined)
-        return [peer]
+      const noRoom = await withDeadline(clock, timeoutMs, 'staging a second copy', stage, { signal })
+      if (noRoom === undefined) return [peer]
     } catch (error) {
       if (codeOf(error) === 'TIMED_OUT') slowUntilMs.set(peer, clock.monotonicMs() + commitTimes.slowMs)
     }
@@ -119,25 +130,36 @@ async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted:
   return []
 }
 
+/** The members that offer storage. */
 function giversIn(membership: Membership): PeerId[] {
-  return membership.view().members.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
+  const { members } = membership.view()
+  return members.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer)
+}
+
+/** Lower ranks are asked first: this machine, then online members, then the rest. Holders lead in each class. */
+function rankOf(peer: PeerId, membership: Membership, holders: ReadonlySet<PeerId>): number {
+  if (peer === membership.self) return 0
+
+  const rank = membership.member(peer)?.liveness === 'alive' ? 1 : 3
+  return holders.has(peer) ? rank : rank + 1
 }
 
 async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, records, clock } = deps
   const { count, voters, sizeBytes, holders, writer, store, signal } = wanted
-  const rank = (peer: PeerId): number =>
-    peer === membership.self ? 0 : (membership.member(peer)?.liveness === 'alive' ? 1 : 3) + Number(!holders.has(peer))
+  const isDead = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'dead'
+  const rank = (peer: PeerId): number => rankOf(peer, membership, holders)
   const givers = giversIn(membership).filter((peer) => voters?.has(peer) ?? true)
-  const waiting = givers
-    .filter((peer) => membership.member(peer)?.liveness !== 'dead')
-    .sort((a, b) => rank(a) - rank(b))
-  const [refusals, failures]: [string[], string[]] = [[], []]
+  const waiting = givers.filter((peer) => !isDead(peer)).sort((a, b) => rank(a) - rank(b))
+
   const staged: PeerId[] = []
+  const refusals: string[] = []
+  const failures: string[] = []
   const failed = new Set<PeerId>()
   let running = 0
   let progress = Promise.withResolvers<void>()
   const timeoutMs = commitTimes.deadlineMs + sizeBytes / commitLimits.bytesPerMsMin
+
   const ask = async (peer: PeerId): Promise<void> => {
     running++
     try {
@@ -151,13 +173,18 @@ async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: W
     running--
     progress.resolve()
   }
-  for (let spare = 0; staged.length < count; ) {
+
+  // Whenever an answer takes too long, one more member than needed is asked.
+  let spare = 0
+  while (staged.length < count) {
     while (staged.length + running < count + spare && waiting.length > 0) void ask(waiting.shift()!)
+
     signal?.throwIfAborted()
     if (staged.length + running < count) {
-      const absent = givers.filter((peer) => failed.has(peer) || membership.member(peer)?.liveness === 'dead')
+      const absent = givers.filter((peer) => failed.has(peer) || isDead(peer))
       throw shortage({ count, refusals, failures }, records.votes.advise(absent))
     }
+
     const cancel = clock.timer(commitTimes.hedgeMs + sizeBytes / commitLimits.bytesPerMsExpected, () => {
       spare++
       progress.resolve()
@@ -176,9 +203,12 @@ async function stageAt(
   { writer, store, ...options }: Pick<Wanted, 'writer' | 'store' | 'signal'> & { timeoutMs: number },
 ): Promise<string | undefined> {
   if (peer === membership.self) return await staging.stage(request, peer, { ...options, writer }).finally(store)
+
   const blocks = unlimited.has(peer) && !isUploadLimited() ? request.blocks : []
   if (blocks.length === 0) await store()
-  const answer = stageAnswers.decode(await calls.call(peer, stageRequests.encode({ ...request, blocks }), options))
+  const encoded = stageRequests.encode({ ...request, blocks })
+  const answer = stageAnswers.decode(await calls.call(peer, encoded, options))
+
   if (answer.takesBlocks) unlimited.add(peer)
   else unlimited.delete(peer)
   return answer.noRoom
@@ -188,9 +218,12 @@ function shortage(
   { count, refusals, failures }: { count: number; refusals: string[]; failures: string[] },
   absenceAdvice: string,
 ): Error {
-  const needs = `a write must be stored on ${count} ${count === 1 ? 'machine' : 'machines'}`
+  const machines = count === 1 ? 'machine' : 'machines'
+  const needs = `a write must be stored on ${count} ${machines}`
   if (refusals[0])
     return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${historyAdvice.purgeBucket}`)
-  const why = `${needs}, and too few machines that offer storage can be reached${failures[0] ? `: ${failures[0]}` : ''}; ${absenceAdvice}`
+
+  const detail = failures[0] ? `: ${failures[0]}` : ''
+  const why = `${needs}, and too few machines that offer storage can be reached${detail}; ${absenceAdvice}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
 }

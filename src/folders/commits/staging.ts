@@ -103,6 +103,7 @@ export class Staging extends WakeableWorker implements Disposable {
   constructor(deps: StagingDeps) {
     super()
     this.#deps = deps
+
     for (const name of deps.store.pins.names(prefix)) {
       const [atMs, contentBytes, manifest = '', ...id] = name.slice(prefix.length).split('/')
       this.#staged.add({
@@ -154,11 +155,13 @@ export class Staging extends WakeableWorker implements Disposable {
   ): Promise<string | undefined> {
     const { store, fetcher, membership } = this.#deps
     const { manifests, contentBytes } = asked
+
     const roomBytes = contentBytes > 0 ? await this.#roomFor(asked) : 0
     const reserveBytes = asked.mayUseReserve ? 0 : reservedOf((store.heldBytes ?? 0) + roomBytes, reserves.bucket)
     const leftBytes = Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
     if (contentBytes > leftBytes)
       return `the write needs ${formatSize(contentBytes - leftBytes)} more space than one machine has available for this folder`
+
     this.#comingBytes += contentBytes
     try {
       using lease = store.lease('staging')
@@ -176,7 +179,7 @@ export class Staging extends WakeableWorker implements Disposable {
   }
 
   #takenBytes(): number {
-    return this.#staged.values().reduce((sum, one) => sum + one.contentBytes, this.#comingBytes)
+    return this.#staged.values().reduce((sum, staged) => sum + staged.contentBytes, this.#comingBytes)
   }
 
   /** The free space for a folder. It is cached briefly, because querying the disk would delay every commit. */
@@ -185,6 +188,7 @@ export class Staging extends WakeableWorker implements Disposable {
     const nowMs = this.#deps.clock.monotonicMs()
     const isRecent = last?.id === id && nowMs < last.untilMs
     if (isRecent && last.bytes - this.#takenBytes() - contentBytes >= commitLimits.plentyBytes) return last.bytes
+
     const bytes = await this.#deps.freeBytes(id)
     this.#room = { id, bytes, untilMs: nowMs + commitTimes.roomMs }
     return bytes
@@ -194,11 +198,14 @@ export class Staging extends WakeableWorker implements Disposable {
   async #take(asked: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
     const { manifests, blocks } = asked
     if (blocks.length === 0) return false
+
     await using writer = this.#deps.store.writer(lease)
     const given = new Map(blocks.map(({ cid, bytes }) => [keyOfBlock(cid), Block.verify(cid, bytes)]))
     for (const block of given.values()) await writer.put(block, options)
+
     const isComplete = manifests.length === 1 && (await hasAllListed(manifests[0]!, given))
-    await (isComplete ? this.keep(asked, writer) : writer.flush(options))
+    if (isComplete) await this.keep(asked, writer)
+    else await writer.flush(options)
     return isComplete
   }
 
@@ -207,18 +214,21 @@ export class Staging extends WakeableWorker implements Disposable {
     const { store, clock } = this.#deps
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     const sinceMs = clock.monotonicMs()
+
     const keepOne = async (root: CID, at: number): Promise<void> => {
       const staged = { id, manifest: root, atMs, sinceMs, contentBytes: at === 0 ? contentBytes : 0 }
       await store.pins.keep(nameOf(staged), root, { writer })
       this.#watch(id)
-      if (this.#staged.add(staged).size === 1) this.wake()
+      this.#staged.add(staged)
+      if (this.#staged.size === 1) this.wake()
     }
+
     await Promise.all(manifests.map(keepOne))
   }
 
   noteListed(register: Register): void {
     const listed = manifestsIn(register).reverse()
-    this.#noteCommitted((manifest) => listed.some((one) => sameBytes(one.bytes, manifest.bytes)))
+    this.#noteCommitted((manifest) => listed.some((other) => sameBytes(other.bytes, manifest.bytes)))
   }
 
   #noteCommitted(isListed: (manifest: CID) => boolean): void {
@@ -233,36 +243,47 @@ export class Staging extends WakeableWorker implements Disposable {
     const { firstMs, mostMs } = commitTimes.sweep
     const ageOf = ({ atMs }: Staged): number => Math.abs(clock.nowMs() - atMs)
     const due = [...this.#staged].filter((staged) => ageOf(staged) >= firstMs / 2)
-    for (const [id, some] of Map.groupBy(due, ({ id }) => id))
-      await this.#sweep(id, some, ageOf, signal).catch((error: unknown) => {
+    for (const [id, ofFolder] of Map.groupBy(due, ({ id }) => id)) {
+      await this.#sweep(id, ofFolder, ageOf, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`the recent commits of ${id} cannot be released yet: ${sentenceOf(error)}`)
       })
-    const delayMs = this.#staged.values().reduce<number>((least, one) => Math.min(least, ageOf(one) / 4), mostMs)
+    }
+
+    let delayMs: number = mostMs
+    for (const staged of this.#staged) delayMs = Math.min(delayMs, ageOf(staged) / 4)
     return { next: 'later', delayMs: Math.max(firstMs, delayMs) }
   }
 
-  async #sweep(id: string, some: Staged[], ageOf: (staged: Staged) => number, signal: AbortSignal): Promise<void> {
+  async #sweep(id: string, due: Staged[], ageOf: (staged: Staged) => number, signal: AbortSignal): Promise<void> {
     const { store, adopt, onReleased } = this.#deps
     // Collect these before the read: a manifest that is committed during the read may be missing from its result.
-    const committed = new Set(some.filter(({ isCommitted }) => isCommitted))
+    const committed = new Set(due.filter(({ isCommitted }) => isCommitted))
     const { register } = await readRegister(this.#deps, id, { signal })
     this.noteListed(register)
+
     const listed = new Set(manifestsIn(register).map(String))
-    const isOrphaned = some.some((one) => listed.has(one.manifest.toString()) && ageOf(one) >= commitTimes.orphanMs)
+    const isListed = ({ manifest }: Staged): boolean => listed.has(manifest.toString())
+    const isOrphaned = due.some((staged) => isListed(staged) && ageOf(staged) >= commitTimes.orphanMs)
     const isRemoved = isOrphaned && !(await adopt(id, register, signal))
-    const slowestMs = Math.max(...some.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
+
+    const slowestMs = Math.max(...due.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
     const reasonFor = (staged: Staged): Reason['kind'] | 'stays' => {
-      const isListed = listed.has(staged.manifest.toString())
-      if (isListed ? isRemoved : committed.has(staged)) return isListed ? 'ended' : 'grouped'
-      if (isListed && register.name !== undefined) return 'stays'
-      const periodMs = isListed ? commitTimes.abandonedMs : commitTimes.uncommittedMs + slowestMs
-      return this.#hasExpired(staged, periodMs) ? 'expired' : 'stays'
+      if (isListed(staged)) {
+        if (isRemoved) return 'ended'
+        if (register.name !== undefined) return 'stays'
+        return this.#hasExpired(staged, commitTimes.abandonedMs) ? 'expired' : 'stays'
+      }
+
+      if (committed.has(staged)) return 'grouped'
+      return this.#hasExpired(staged, commitTimes.uncommittedMs + slowestMs) ? 'expired' : 'stays'
     }
-    const { ended = [], grouped = [], expired = [] } = Object.groupBy(some, reasonFor)
+
+    const { ended = [], grouped = [], expired = [] } = Object.groupBy(due, reasonFor)
     await store.pins.release(ended.map(nameOf), { kind: 'ended' })
     await store.pins.release(grouped.map(nameOf), { kind: 'grouped' })
     await store.pins.release(expired.map(nameOf), { kind: 'expired' })
+
     const over = [...ended, ...grouped, ...expired]
     for (const staged of over) this.#staged.delete(staged)
     if (over.some((staged) => !committed.has(staged))) onReleased()

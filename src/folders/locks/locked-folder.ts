@@ -35,6 +35,13 @@ export interface Seen {
   seenMs: number
 }
 
+/** The time of a state's latest change, by its writer's clock. */
+const changedMsOf = ({ state }: Seen): number => state.top?.latestMs ?? 0
+
+/** True if `later` has all writes of `earlier`, and more. */
+const supersedes = (later: Seen, earlier: Seen): boolean =>
+  includes(later.state, earlier.state) && !includes(earlier.state, later.state)
+
 export const labelOfState = ({ subject }: LockedState): string => `@${subject.toString().slice(-12)}`
 
 export class LockedFolder implements BlockReader {
@@ -49,25 +56,38 @@ export class LockedFolder implements BlockReader {
    * store.
    */
   readonly #made = new Map<string, Block>()
-  readonly #names = lazy(() => this.#readNames())
+  readonly #sealedCids = lazy(() => this.#readSealedCids())
 
   constructor(deps: LockedFolderDeps, id: string, options: Abortable) {
     this.#deps = deps
     this.#options = options
     this.id = id
     this.states = deps.pool.locks.states(id)
-    const put = async (block: Block): Promise<void> => void this.#made.set(keyOfBlock(block.cid), block)
+
+    const put = async (block: Block): Promise<void> => {
+      this.#made.set(keyOfBlock(block.cid), block)
+    }
     this.nodes = new Nodes({ reader: this, writer: { put } }, options)
   }
 
   /** Throws VERSION_UNAVAILABLE. */
   async get(cid: CID): Promise<Block> {
-    const known = impliedBytes(cid) ?? this.#made.get(keyOfBlock(cid))?.bytes
+    const key = keyOfBlock(cid)
+    const known = impliedBytes(cid) ?? this.#made.get(key)?.bytes
     if (known) return Block.known(cid, known)
-    for (const name of isPrivateId(this.id) ? ((await this.#names()).get(keyOfBlock(cid)) ?? []) : [cid]) {
-      const block = await this.#open(name, cid.code)
-      if (block && keyOfBlock(block.cid) === keyOfBlock(cid)) return Block.known(cid, block.bytes)
+
+    // A private folder's block is stored under the CID of a sealed block. There may be several, or none.
+    let storedCids = [cid]
+    if (isPrivateId(this.id)) {
+      const sealedCids = await this.#sealedCids()
+      storedCids = sealedCids.get(key) ?? []
     }
+
+    for (const storedCid of storedCids) {
+      const block = await this.#open(storedCid, cid.code)
+      if (block && keyOfBlock(block.cid) === key) return Block.known(cid, block.bytes)
+    }
+
     const why =
       'this machine has only part of that locked state of the folder; try a later time, or another machine that stores the folder'
     throw new FoldersError('VERSION_UNAVAILABLE', why)
@@ -86,9 +106,14 @@ export class LockedFolder implements BlockReader {
   /** The locked snapshots in any of `states`. */
   async snapshots(): Promise<Listed[]> {
     const found = new Map<string, Snapshot>()
-    for (const one of this.states)
-      for (const snapshot of snapshotsOf((await this.read(one))?.state ?? {}))
+    for (const locked of this.states) {
+      const seen = await this.read(locked)
+      if (!seen) continue
+
+      for (const snapshot of snapshotsOf(seen.state)) {
         if (lockOf(snapshot)) found.set(idOf(snapshot), snapshot)
+      }
+    }
     return listed([...found.values()])
   }
 
@@ -97,26 +122,38 @@ export class LockedFolder implements BlockReader {
    * whatever dates they claim.
    */
   async at(atMs: number): Promise<Seen | undefined> {
-    const lagMs = folderLimits.lockedStateLagMs
-    const cutMs = Math.max(atMs, (await this.#firstReadable(this.states))?.seenMs ?? 0)
+    const first = await this.#firstReadable(this.states)
+    const cutMs = Math.max(atMs, first?.seenMs ?? 0)
+
+    // For each key, take the newest readable state that had arrived by `cutMs`.
     const found: Seen[] = []
-    for (const some of Map.groupBy(this.states, ({ key }) => key).values()) {
-      const newest = await this.#firstReadable(some.filter(({ seenMs }) => seenMs <= cutMs).reverse())
+    for (const ofKey of Map.groupBy(this.states, ({ key }) => key).values()) {
+      const newestFirst = ofKey.filter(({ seenMs }) => seenMs <= cutMs).reverse()
+      const newest = await this.#firstReadable(newestFirst)
       if (newest) found.push(newest)
     }
+
     // Also consider states that arrived shortly after `cutMs`, since they may contain the last writes from before it.
-    const changedMs = ({ state }: Seen): number => state.top?.latestMs ?? 0
-    for (const one of this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= cutMs + lagMs)) {
-      const next = await this.read(one)
-      if (next && changedMs(next) > cutMs && found.length > 0) break
-      if (next && found.every((earlier) => changedMs(earlier) < changedMs(next))) found.push(next)
+    const lagEndMs = cutMs + folderLimits.lockedStateLagMs
+    const lagging = this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= lagEndMs)
+    for (const locked of lagging) {
+      const next = await this.read(locked)
+      if (!next) continue
+
+      const changedMs = changedMsOf(next)
+      if (changedMs > cutMs && found.length > 0) break
+      if (found.every((earlier) => changedMsOf(earlier) < changedMs)) found.push(next)
     }
-    const latest = found.filter(
-      (one) => !found.some(({ state }) => includes(state, one.state) && !includes(one.state, state)),
-    )
-    let [joined, ...others] = latest.sort((a, b) => a.seenMs - b.seenMs)
-    for (const { state, seenMs } of others)
-      if (!includes(joined!.state, state)) joined = { state: await joinStates(this, joined!.state, state), seenMs }
+
+    // Merge the concurrent states, in the order of their arrival.
+    const latest = found.filter((seen) => !found.some((other) => supersedes(other, seen)))
+    const [oldest, ...others] = latest.sort((a, b) => a.seenMs - b.seenMs)
+    if (!oldest) return undefined
+
+    let joined = oldest
+    for (const { state, seenMs } of others) {
+      if (!includes(joined.state, state)) joined = { state: await joinStates(this, joined.state, state), seenMs }
+    }
     return joined
   }
 
@@ -130,45 +167,61 @@ export class LockedFolder implements BlockReader {
     // `latestMs`, although the bucket tree still has the deleted version.
     const isUnchanged = !state.bucket && (state.top?.latestMs ?? 0) <= how.atMs
     if (seenMs <= how.atMs || isUnchanged) return state.top
+
     const restoring = { ...how, omitsUnknown: true, nowMs: seenMs, writer: 'locked' }
-    return (await restoreState(this, state, names, restoring)).state.top
+    const restored = await restoreState(this, state, names, restoring)
+    return restored.state.top
   }
 
-  async #firstReadable(some: readonly LockedState[]): Promise<Seen | undefined> {
-    for (const one of some) {
-      const seen = await this.read(one)
+  async #firstReadable(states: readonly LockedState[]): Promise<Seen | undefined> {
+    for (const locked of states) {
+      const seen = await this.read(locked)
       if (seen) return seen
     }
     return undefined
   }
 
   /** The plaintext of a block that this machine or another member has. */
-  async #open(name: CID, code: number): Promise<Block | undefined> {
+  async #open(cid: CID, code: number): Promise<Block | undefined> {
     const { readable, keys } = this.#deps
-    const block = await readable.get(name, this.#options).catch(() => this.#fetch(name))
-    if (!block || !isSealed(name)) return block
+    const block = await readable.get(cid, this.#options).catch(() => this.#fetch(cid))
+    if (!block || !isSealed(cid)) return block
+
     const opened = keys.keyFor(this.id, block.bytes)?.open(block.bytes)
     return opened && Block.known(plainCid(opened.digest, code), opened.plain)
   }
 
-  async #fetch(name: CID): Promise<Block | undefined> {
+  /** Undefined if no member delivers the block. Throws only if aborted, or if the probe fails. */
+  async #fetch(cid: CID): Promise<Block | undefined> {
     const { pool, fetcher } = this.#deps
     const options = this.#options
     options.signal?.throwIfAborted()
-    if ((await pool.groups.probe([name], options)).absent.length > 0) return undefined
-    await using session = fetcher.session(name, undefined, { ...options, hints: pool.groups.reachable() })
-    return await session.get(name, options).catch(() => void options.signal?.throwIfAborted())
+
+    const { absent } = await pool.groups.probe([cid], options)
+    if (absent.length > 0) return undefined
+
+    await using session = fetcher.session(cid, undefined, { ...options, hints: pool.groups.reachable() })
+    return await session.get(cid, options).catch(() => {
+      options.signal?.throwIfAborted()
+      return undefined
+    })
   }
 
   /** Maps each plaintext block to the sealed blocks that the kept manifests list for it. */
-  async #readNames(): Promise<Map<string, CID[]>> {
-    const names = new Map<string, CID[]>()
-    for await (const entries of this.#deps.pool.locks.entries(this.id))
+  async #readSealedCids(): Promise<Map<string, CID[]>> {
+    const { pool, keys } = this.#deps
+    const sealedCids = new Map<string, CID[]>()
+
+    for await (const entries of pool.locks.entries(this.id)) {
       for (const { cid, label } of entries) {
-        const digest = label && this.#deps.keys.keyFor(this.id, label)?.digestIn(label)
-        const key = digest && keyOfBlock(plainCid(digest))
-        if (key && !names.get(key)?.some((known) => known.equals(cid))) names.set(key, [...(names.get(key) ?? []), cid])
+        const digest = label && keys.keyFor(this.id, label)?.digestIn(label)
+        if (!digest) continue
+
+        const key = keyOfBlock(plainCid(digest))
+        const known = sealedCids.get(key) ?? []
+        if (!known.some((other) => other.equals(cid))) sealedCids.set(key, [...known, cid])
       }
-    return names
+    }
+    return sealedCids
   }
 }

@@ -23,10 +23,13 @@ export function mayHaveLocks(state: State): boolean {
 /** The locks that are in `now` but not in `before`, including expired ones. */
 export async function* stateLocksSince(nodes: Nodes, before: State | undefined, now: State): AsyncGenerator<StateLock> {
   const known = new Set(before?.snapshots?.map(idOf))
-  yield* snapshotsOf(now).flatMap((one) => (known.has(idOf(one)) ? [] : (lockOf(one) ?? [])))
+  const added = snapshotsOf(now).filter((snapshot) => !known.has(idOf(snapshot)))
+  yield* added.flatMap((snapshot) => lockOf(snapshot) ?? [])
+
   for await (const { retention, isHeld, sizeBytes } of locksSince(nodes, before?.bucket, now.bucket)) {
     if (isHeld) yield { mode: 'hold', forMs: times.lockForeverMs, untilMs: 0, sizeBytes }
     if (!retention) continue
+
     const mode = retention.mode === 'COMPLIANCE' ? 'compliance' : 'governance'
     yield { mode, forMs: Math.max(0, retention.untilMs - retention.sinceMs), untilMs: retention.untilMs, sizeBytes }
   }
@@ -37,14 +40,19 @@ export async function* stateLocksSince(nodes: Nodes, before: State | undefined, 
  * `lock.max` is 0, no lock applies.
  */
 export function isInForce({ mode, forMs, untilMs }: Term, { wallMs, maxMs }: Pick<Now, 'wallMs' | 'maxMs'>): boolean {
-  return maxMs > 0 && (mode === 'hold' || wallMs < untilMs - Math.max(0, forMs - maxMs))
+  const excessMs = Math.max(0, forMs - maxMs)
+  return maxMs > 0 && (mode === 'hold' || wallMs < untilMs - excessMs)
 }
 
 /** True if `now` lacks a compliance lock in force that `before` had. No honest machine removes or shortens one. */
 export async function hasBrokenLock(nodes: Nodes, before: State, now: State, when: Now): Promise<boolean> {
-  const extended = Map.groupBy(await Array.fromAsync(stateLocksSince(nodes, before, now)), ({ sizeBytes }) => sizeBytes)
+  const added = await Array.fromAsync(stateLocksSince(nodes, before, now))
+  const extended = Map.groupBy(added, ({ sizeBytes }) => sizeBytes)
+
+  // Each lock that is gone must be matched by a new one for the same size that lasts at least as long.
   for await (const lock of stateLocksSince(nodes, now, before)) {
     if (lock.mode !== 'compliance' || !isInForce(lock, when)) continue
+
     const others = extended.get(lock.sizeBytes) ?? []
     const at = others.findIndex(({ mode, untilMs }) => mode === lock.mode && untilMs >= lock.untilMs)
     if (at < 0) return true

@@ -26,27 +26,38 @@ export interface Pair {
 /** Yields the differing files in unsorted batches. Throws if a node cannot be read. */
 export async function* differingFiles(nodes: Nodes, pair: Pair, above = ''): AsyncGenerator<Differing[]> {
   if (pair.before?.unixfsRoot.equals(pair.now?.unixfsRoot)) return
-  for await (const some of nodes.differences(pair.before?.names, pair.now?.names)) {
-    const all = some.map(([name, before, now]) => {
+
+  for await (const rows of nodes.differences(pair.before?.names, pair.now?.names)) {
+    const all = rows.map(([name, before, now]) => {
       return { path: above + name, before, now, gone: onlyIn(before, now), come: onlyIn(now, before) }
     })
     yield all.filter(({ gone, come }) => gone.length + come.length > 0)
-    for (const [name, { below: before } = noRow, { below: now } = noRow] of some)
-      if ((before ?? now) && pair.enters?.(name, before, now) !== false)
-        yield* differingFiles(nodes, { ...pair, before, now }, `${above}${name}/`)
+
+    for (const [name, rowBefore, rowNow] of rows) {
+      const before = rowBefore?.below
+      const now = rowNow?.below
+      if (!before && !now) continue
+      if (pair.enters?.(name, before, now) === false) continue
+      yield* differingFiles(nodes, { ...pair, before, now }, `${above}${name}/`)
+    }
   }
 }
-
-const noRow: Pick<Row, 'below'> = { below: undefined }
 
 export function filesOf(row: Row | undefined): FileEntry[] {
   return (row?.live ?? []).filter((entry): entry is FileEntry => entry.item.type !== 'folder')
 }
 
+/** The files of `row` whose content `other` lacks, one for each content. */
 function onlyIn(row: Row | undefined, other: Row | undefined): FileEntry[] {
-  return filesOf(row).filter(
-    ({ item }, at, all) => ![...all.slice(0, at), ...filesOf(other)].some((entry) => isSameContent(entry.item, item)),
-  )
+  return filesOf(row).filter(({ item }, at, all) => {
+    const known = [...all.slice(0, at), ...filesOf(other)]
+    return !known.some((entry) => isSameContent(entry.item, item))
+  })
+}
+
+function kindOfChange(before: Row | undefined, now: Row | undefined): 'added' | 'deleted' | 'changed' {
+  if (filesOf(before).length === 0) return 'added'
+  return filesOf(now).length === 0 ? 'deleted' : 'changed'
 }
 
 /**
@@ -59,25 +70,33 @@ export async function changedSinceSnapshot(
   now: Directory | undefined,
 ): Promise<Change[]> {
   const changes: Change[] = []
-  for await (const some of differingFiles(nodes, { before: top, now }))
-    for (const { path, before, now } of some) {
-      const what = filesOf(before).length === 0 ? 'added' : filesOf(now).length === 0 ? 'deleted' : 'changed'
-      const known = newestFirst(now ? changesOf(path, now) : [])
+  for await (const files of differingFiles(nodes, { before: top, now })) {
+    for (const { path, before, now } of files) {
+      const what = kindOfChange(before, now)
+      const known = now ? newestFirst(changesOf(path, now)) : []
       const last = known.find((change) => (change.what === 'deleted') === (what === 'deleted'))
       changes.push({ path, atMs, machine: '', cid: undefined, sizeBytes: 0, ...last, what })
     }
+  }
+
   return changes.sort((a, b) => compareTexts(a.path, b.path))
 }
 
 /** True if `before` has content at or below a path that `now` does not have there. */
 export async function hasOtherContent(nodes: Nodes, { before, now }: Pair, names: readonly string[]): Promise<boolean> {
   for (const [level, name] of names.entries()) {
-    const was = await nodes.row(before?.names, name)
-    const is = await nodes.row(now?.names, name)
-    if (level === names.length - 1 && onlyIn(was, is).length > 0) return true
-    ;[before, now] = [was?.below, is?.below]
+    const rowBefore = await nodes.row(before?.names, name)
+    const rowNow = await nodes.row(now?.names, name)
+    const isLast = level === names.length - 1
+    if (isLast && onlyIn(rowBefore, rowNow).length > 0) return true
+
+    before = rowBefore?.below
+    now = rowNow?.below
   }
-  for await (const some of differingFiles(nodes, { before, now, enters: (_, before) => before !== undefined }))
-    if (some.some(({ gone }) => gone.length > 0)) return true
+
+  const enters: Pair['enters'] = (_, before) => before !== undefined
+  for await (const files of differingFiles(nodes, { before, now, enters })) {
+    if (files.some(({ gone }) => gone.length > 0)) return true
+  }
   return false
 }

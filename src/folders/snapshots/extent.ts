@@ -37,11 +37,11 @@ export function firstExtent({ label, atMs, loss }: Pick<MassSnapshot, 'label' | 
 
 /** The extent after files were lost at these times. Pure. */
 export function extended({ endMs, pauseMs }: Extent, lostAtMs: readonly number[]): Extent {
-  const inOrder = lostAtMs.toSorted((a, b) => a - b)
-  return {
-    pauseMs,
-    endMs: inOrder.reduce((last, atMs) => (atMs - last <= pauseMs ? Math.max(last, atMs) : last), endMs),
+  let lastMs = endMs
+  for (const atMs of lostAtMs.toSorted((a, b) => a - b)) {
+    if (atMs - lastMs <= pauseMs) lastMs = Math.max(lastMs, atMs)
   }
+  return { pauseMs, endMs: lastMs }
 }
 
 /**
@@ -55,23 +55,32 @@ export function belongsTo(extent: Extent, version: Version | undefined): boolean
 /** The current extent of a mass change. It comes from the history, so restoring some files does not change it. */
 export async function extentOf(nodes: Nodes, snapshot: MassSnapshot, top: Directory | undefined): Promise<Extent> {
   const first = firstExtent(snapshot)
-  const losses = [] as Version[]
+  const losses: Version[] = []
   const undos = new Set<string>()
   const isLater = ({ latestMs }: Summary): boolean => latestMs > first.endMs
+
+  const collect = (row: Row): void => {
+    const lost = row.past.filter(({ atMs, untilMs }) => atMs < snapshot.atMs && untilMs > first.endMs)
+    losses.push(...lost.filter((version) => !isReturn(row, successorOf(row, version))))
+
+    for (const entry of [...row.live, ...row.past]) {
+      const isLaterUndo = entry.atMs > first.endMs && isRestore(entry.dot) && isReturn(row, entry)
+      if (isLaterUndo) undos.add(keyOfWrite(entry.dot, entry.atMs))
+    }
+  }
+
   const visit = async (directory: Directory | undefined): Promise<void> => {
     if (!directory || directory.oldestMs === undefined || !isLater(directory)) return
-    for await (const rows of nodes.groupsWhere(directory.names, isLater))
+    for await (const rows of nodes.groupsWhere(directory.names, isLater)) {
       for (const [, row] of rows) {
-        const lost = row.past.filter(({ atMs, untilMs }) => atMs < snapshot.atMs && untilMs > first.endMs)
-        losses.push(...lost.filter((version) => !isReturn(row, successorOf(row, version))))
-        for (const entry of [...row.live, ...row.past])
-          if (entry.atMs > first.endMs && isRestore(entry.dot) && isReturn(row, entry))
-            undos.add(keyOfWrite(entry.dot, entry.atMs))
+        collect(row)
         await visit(row.below)
       }
+    }
   }
   await visit(top)
-  const lostAtMs = losses.flatMap(({ by, untilMs }) => (isUndo({ undos }, by, untilMs) ? [] : untilMs))
+
+  const lostAtMs = losses.filter(({ by, untilMs }) => !isUndo({ undos }, by, untilMs)).map(({ untilMs }) => untilMs)
   return { ...extended(first, lostAtMs), undos }
 }
 

@@ -34,7 +34,9 @@ export function parseLabel(typed: unknown): string {
 export function automaticLabel(kind: Exclude<Snapshot['kind'], 'named'>, nowMs: number): string {
   const [day = '', time = ''] = new Date(nowMs).toISOString().replace(/^\+0*/, '').split('T')
   if (kind === 'massChange') return `mass-change-${day}-${time.slice(0, 8).replaceAll(':', '')}`
-  return `${kind}-${day.slice(0, kind === 'monthly' ? -3 : -6)}`
+
+  const omitted = kind === 'monthly' ? '-DD' : '-MM-DD'
+  return `${kind}-${day.slice(0, -omitted.length)}`
 }
 
 /** The end of the second in which a mass change was noticed. That time is stored only in its snapshot's label. */
@@ -43,21 +45,26 @@ export function noticedMsOf(label: string): number | undefined {
   return Number.isNaN(atMs) ? undefined : atMs
 }
 
+/** Snapshots with the same key are listed as one. */
+function duplicateKeyOf({ kind, label, atMs, top, lockedUntilMs }: Snapshot): string {
+  const occasion = kind === 'massChange' ? atMs : label
+  return `${top.unixfsRoot} ${lockedUntilMs} ${occasion}`
+}
+
+const withSuffix = (label: string, id: string): string => `${label}@${id.slice(0, shownDigits)}`
+
 /** Names snapshots uniquely, oldest first. Of automatic snapshots with one label, the oldest gets no suffix. */
 export function listed(snapshots: readonly Snapshot[]): Listed[] {
   const inOrder = snapshots.toSorted((a, b) => a.atMs - b.atMs || compareTexts(idOf(a), idOf(b)))
-  const same = Map.groupBy(
-    inOrder,
-    ({ kind, label, atMs, top, lockedUntilMs }) =>
-      `${top.unixfsRoot} ${lockedUntilMs} ${kind === 'massChange' ? atMs : label}`,
-  )
-  const all = Array.from(same.values(), (some) => ({ snapshot: some[0]!, ids: some.map(idOf) }))
+  const duplicates = Map.groupBy(inOrder, duplicateKeyOf)
+  const all = Array.from(duplicates.values(), (group) => ({ snapshot: group[0]!, ids: group.map(idOf) }))
+
   const byLabel = Map.groupBy(all, ({ snapshot }) => snapshot.label)
-  return all.map((one) => {
-    const { label, kind } = one.snapshot
+  return all.map((entry) => {
+    const { label, kind } = entry.snapshot
     const rivals = byLabel.get(label)!
-    const isPlain = rivals.length === 1 || (kind !== 'named' && rivals[0] === one)
-    return { ...one, name: isPlain ? label : `${label}@${one.ids[0]!.slice(0, shownDigits)}` }
+    const isPlain = rivals.length === 1 || (kind !== 'named' && rivals[0] === entry)
+    return { ...entry, name: isPlain ? label : withSuffix(label, entry.ids[0]!) }
   })
 }
 
@@ -65,10 +72,11 @@ export function listed(snapshots: readonly Snapshot[]): Listed[] {
 export function findListed<T extends Listed>(all: readonly T[], typed: string): T {
   const name = String(typed).normalize('NFC')
   const found = all.find(
-    (one) => one.name === name || one.ids.some((id) => `${one.snapshot.label}@${id.slice(0, shownDigits)}` === name),
+    (entry) => entry.name === name || entry.ids.some((id) => withSuffix(entry.snapshot.label, id) === name),
   )
   if (found) return found
-  const rivals = all.filter(({ snapshot }) => snapshot.label === name).map((one) => one.name)
+
+  const rivals = all.filter(({ snapshot }) => snapshot.label === name).map((entry) => entry.name)
   if (rivals.length > 0)
     throw new FoldersError(
       'SNAPSHOT_INVALID',

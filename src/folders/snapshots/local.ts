@@ -43,7 +43,8 @@ export class LocalRoots {
 
   async snapshots(): Promise<Snapshot[]> {
     const cid = this.root
-    return cid ? await readState(this.#store, cid).then(snapshotsOf, (error: unknown) => ifLost(error) ?? []) : []
+    if (!cid) return []
+    return await readState(this.#store, cid).then(snapshotsOf, (error: unknown) => ifLost(error) ?? [])
   }
 
   /** Replaces the local snapshots. Their blocks must be written with `writer`, or be kept already. */
@@ -53,6 +54,7 @@ export class LocalRoots {
     scope: { metadataOnly: boolean },
   ): Promise<void> {
     if (snapshots.length === 0) return await this.#store.pins.release([this.#snapshotsName], superseded)
+
     const block = Block.of(codecs.dagCbor, encodeState(withEntries({ ...emptyState, form: 3 }, snapshots)))
     await writer.put(block)
     await writer.flush()
@@ -67,6 +69,7 @@ export class LocalRoots {
       const state = await readState(this.#store, cid).catch(ifLost)
       if (state) found.push({ cid, state })
     }
+
     const writesIn = ({ state }: Stored): number => state.vector.values().reduce((sum, count) => sum + count, 0)
     return found.sort((a, b) => writesIn(a) - writesIn(b))
   }
@@ -76,10 +79,10 @@ export class LocalRoots {
     const { pins } = this.#store
     const wanted = new Map(cids.map((cid) => [this.#checkpointsPrefix + cid, cid]))
     const present = new Set(pins.names(this.#checkpointsPrefix))
-    const edits = [
-      ...[...wanted].flatMap(([name, root]) => (present.has(name) ? [] : { name, root, metadataOnly: true })),
-      ...releasesOf([...present.difference(wanted)]),
-    ]
+
+    const missing = [...wanted].filter(([name]) => !present.has(name))
+    const additions = missing.map(([name, root]) => ({ name, root, metadataOnly: true }))
+    const edits = [...additions, ...releasesOf([...present.difference(wanted)])]
     if (edits.length > 0) await pins.change({ edits, reason: superseded, isDeferred })
   }
 

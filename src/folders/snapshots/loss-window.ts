@@ -36,6 +36,7 @@ export class LossWindow {
       // checkpoint does not have them, so it could not count their loss.
       lost.filter((dot) => !hasSeen(last.state.vector, dot)).length < massLimits.buildingFiles
     if (!continues) this.checkpoints.push({ ...before, firstMs: nowMs, lastMs: nowMs, lost: [] })
+
     const newest = this.checkpoints.at(-1)!
     extend(newest, { lastMs: nowMs, lost: lost.filter((dot) => hasSeen(newest.state.vector, dot)) })
     if (this.checkpoints.length > massLimits.checkpointsMax) this.#thin()
@@ -64,10 +65,12 @@ export class LossWindow {
     const scores = this.#scores
     const best = Math.max(...scores)
     const pauses = all.map((_, at) => this.#pauseBefore(at))
-    const isStart = (one: Checkpoint, at: number): boolean => {
-      const isApart = pauses[at]! > Math.max(massLimits.pauseMs, ...pauses.slice(at + 1).map((ms) => 4 * ms))
+
+    const isStart = (checkpoint: Checkpoint, at: number): boolean => {
+      const longestLaterMs = Math.max(...pauses.slice(at + 1))
+      const isApart = pauses[at]! > Math.max(massLimits.pauseMs, 4 * longestLaterMs)
       const leastScore = isApart ? best - Math.max(2, best / 10) : best
-      return scores[at]! >= Math.max(leastScore, massThreshold(filesIn(one)))
+      return scores[at]! >= Math.max(leastScore, massThreshold(filesIn(checkpoint)))
     }
     return all.findLast(isStart)
   }
@@ -81,9 +84,10 @@ export class LossWindow {
   /** How many of its files each checkpoint has lost. */
   get #scores(): number[] {
     const all = this.checkpoints
-    return all.map(({ state }, at) =>
-      all.slice(at).reduce((sum, { lost }) => sum + lost.filter((dot) => hasSeen(state.vector, dot)).length, 0),
-    )
+    return all.map(({ state }, at) => {
+      const countKnown = (lost: Dot[]): number => lost.filter((dot) => hasSeen(state.vector, dot)).length
+      return all.slice(at).reduce((sum, { lost }) => sum + countKnown(lost), 0)
+    })
   }
 
   #pauseBefore(at: number): number {
@@ -96,16 +100,27 @@ export class LossWindow {
    */
   #thin(): void {
     const all = this.checkpoints
+
     const weightOf = (at: number): number => {
       const before = all[at - 1]!
-      const one = all[at]!
-      if (one.lastMs - before.firstMs > massLimits.windowMs / 4) return Number.POSITIVE_INFINITY
-      return this.#pauseBefore(at) + massLimits.checkpointMs * Math.max(0, filesIn(one) - filesIn(before))
+      const checkpoint = all[at]!
+      if (checkpoint.lastMs - before.firstMs > massLimits.windowMs / 4) return Number.POSITIVE_INFINITY
+
+      const addedFiles = Math.max(0, filesIn(checkpoint) - filesIn(before))
+      return this.#pauseBefore(at) + massLimits.checkpointMs * addedFiles
     }
+
+    // The first and the last checkpoint are not candidates.
     const weights = all.slice(1, -1).map((_, at) => weightOf(at + 1))
-    const at = weights.indexOf(Math.min(...weights)) + 1
-    if (Number.isFinite(weights[at - 1])) extend(all[at - 1]!, all.splice(at, 1)[0]!)
-    else all.shift()
+    const lightest = Math.min(...weights)
+    if (!Number.isFinite(lightest)) {
+      all.shift()
+      return
+    }
+
+    const at = weights.indexOf(lightest) + 1
+    const [dropped] = all.splice(at, 1)
+    extend(all[at - 1]!, dropped!)
   }
 }
 

@@ -1,5 +1,6 @@
 // Counts the files that were deleted or rewritten between two states. Content that has only moved is no loss.
 
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -63,11 +64,12 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
   const mayHaveEnded: Pair['enters'] = (name, before, now) =>
     isWatched(name) && !!before?.files && now?.oldestMs !== undefined
   const collect = async (pair: Pair): Promise<void> => {
-    for await (const some of differingFiles(nodes, pair)) {
+    for await (const files of differingFiles(nodes, pair)) {
       if (ended.length >= massLimits.lossesMax) break
-      for (const { gone, now } of some) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
+      for (const { gone, now } of files) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
     }
   }
+
   // Leave out a moved directory only if it is large enough for a mass change. The files of smaller ones are still
   // reported, since they may be deleted next, a few at a time.
   const filesLeast = massThreshold(before?.files ?? 0)
@@ -78,6 +80,7 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
     if (isEmptied) emptied.push({ before, now, enters: mayHaveEnded })
     return !isEmptied
   }
+
   if (enters('', before, now)) await collect({ before, now, enters })
   for (const pair of await withoutMoved(nodes, emptied, { before, now })) await collect(pair)
   return ended
@@ -89,13 +92,17 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
  */
 async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise<Pair[]> {
   if (emptied.length === 0) return emptied
+
   const byContent = Map.groupBy(emptied, ({ before }) => `${before!.unixfsRoot}`)
   const enters: Pair['enters'] = (name, before, now) => {
     if (!isWatched(name) || !now?.files) return false
     const source = before?.files ? undefined : byContent.get(`${now.unixfsRoot}`)?.pop()
     return source === undefined
   }
-  for await (const _ of differingFiles(nodes, { ...whole, enters }));
+
+  for await (const _ of differingFiles(nodes, { ...whole, enters })) {
+    // The walk is needed only for its calls of `enters`.
+  }
   return [...byContent.values()].flat()
 }
 
@@ -106,15 +113,19 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
   const pair = { before, now, enters: isWatched }
   const gained = new BlockIndex(random)
   const found = { deleted: 0, rewritten: 0, added: 0, moved: 0, restored: 0, firstMs: undefined as number | undefined }
-  for await (const some of differingFiles(nodes, pair)) {
+
+  // Count the content that has appeared, by CID. It accounts for files that were moved.
+  for await (const files of differingFiles(nodes, pair)) {
     await breaks.due(how)
-    for (const { come, before } of some)
+    for (const { come, before } of files) {
       for (const { item, dot } of come) {
-        gained.set(item.cid, (gained.get(item.cid) ?? 0) + 1)
-        found.added += Number(filesOf(before).length === 0)
-        found.restored += Number(isRestore(dot) && !!before?.past.some((version) => isSameContent(version.item, item)))
+        increment(gained, item.cid)
+        if (filesOf(before).length === 0) found.added++
+        if (isRestore(dot) && before?.past.some((version) => isSameContent(version.item, item))) found.restored++
       }
+    }
   }
+
   const deleted = new BlockIndex(random)
   let copies: BlockIndex | undefined
   // Count the copies only on first use: that may read the whole map, and a plain move does not need it.
@@ -122,27 +133,41 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
     copies ??= await countWritten(deps, now, how)
     return deleted.get(item.cid)! <= (copies.get(item.cid) ?? 0)
   }
+
   const writers = new Map<string, number>()
-  for await (const some of differingFiles(nodes, pair)) {
+  const noteLoss = (kind: 'deleted' | 'rewritten', version: Version | undefined): void => {
+    found[kind]++
+    if (!version?.by) return
+    found.firstMs = Math.min(found.firstMs ?? version.untilMs, version.untilMs)
+    writers.set(version.by.writer, (writers.get(version.by.writer) ?? 0) + 1)
+  }
+
+  // Classify the content that is gone as moved or lost.
+  for await (const files of differingFiles(nodes, pair)) {
     await breaks.due(how)
-    for (const file of some)
+    for (const file of files) {
       for (const entry of file.gone) {
         const version = versionOf(entry, file.now)
         const isDeleted = filesOf(file.now).length === 0
-        if (isDeleted) deleted.set(entry.item.cid, (deleted.get(entry.item.cid) ?? 0) + 1)
-        if (take(gained, entry) || (isDeleted && (await isCopied(entry)))) found.moved++
-        else if (how.counts?.(version, file) !== false) {
-          found[isDeleted ? 'deleted' : 'rewritten']++
-          if (!version?.by) continue
-          found.firstMs = Math.min(found.firstMs ?? version.untilMs, version.untilMs)
-          writers.set(version.by.writer, (writers.get(version.by.writer) ?? 0) + 1)
-        }
+        if (isDeleted) increment(deleted, entry.item.cid)
+
+        const isMoved = take(gained, entry) || (isDeleted && (await isCopied(entry)))
+        if (isMoved) found.moved++
+        else if (how.counts?.(version, file) !== false) noteLoss(isDeleted ? 'deleted' : 'rewritten', version)
       }
+    }
   }
-  const [writer = ''] = [...writers].sort(([, a], [, b]) => b - a)[0] ?? []
+
+  const mostLossesFirst = [...writers].sort(([, a], [, b]) => b - a)
+  const [writer = ''] = mostLossesFirst[0] ?? []
   return { ...found, added: Math.max(0, found.added - found.moved), writer, machine: machineOf({ writer }) }
 }
 
+function increment(counts: BlockIndex, cid: CID): void {
+  counts.set(cid, (counts.get(cid) ?? 0) + 1)
+}
+
+/** Decrements the count of an entry's content. False if none was left. */
 function take(counts: BlockIndex, { item }: FileEntry): boolean {
   const left = counts.get(item.cid) ?? 0
   if (left > 0) counts.set(item.cid, left - 1)
@@ -158,17 +183,20 @@ async function countWritten(
   const counts = new BlockIndex(random)
   const breaks = new Breaks(clock)
   const isRecent = ({ latestMs }: Summary): boolean => latestMs >= sinceMs
+
   const visit = async (directory: Directory | undefined): Promise<void> => {
     if (!directory?.files || !isRecent(directory)) return
     for await (const rows of nodes.groupsWhere(directory.names, isRecent)) {
       await breaks.due({ signal })
       for (const [, row] of rows) {
-        for (const { item, atMs } of filesOf(row))
-          if (atMs >= sinceMs) counts.set(item.cid, (counts.get(item.cid) ?? 0) + 1)
+        for (const { item, atMs } of filesOf(row)) {
+          if (atMs >= sinceMs) increment(counts, item.cid)
+        }
         await visit(row.below)
       }
     }
   }
+
   await visit(top)
   return counts
 }

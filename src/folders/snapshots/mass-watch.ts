@@ -8,7 +8,7 @@ import { hasSeen, keyOfDot } from '../map/entries.ts'
 import { includes } from '../map/join.ts'
 import type { Put } from '../map/put.ts'
 import { idOf, snapshotsOf } from '../map/snapshots.ts'
-import type { State, Vector, Version } from '../map/types.ts'
+import type { Dot, State, Vector, Version } from '../map/types.ts'
 import { isOwnWriter } from '../state/writers.ts'
 import { type Differing, filesOf } from './compare.ts'
 import { belongsTo, type Extent, extended, firstExtent, type MassSnapshot } from './extent.ts'
@@ -21,7 +21,16 @@ import type { FolderSnapshots } from './snapshots.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
 const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
-const massSnapshots = (state: State): MassSnapshot[] => snapshotsOf(state).filter((one) => one.kind === 'massChange')
+const massSnapshots = (state: State): MassSnapshot[] =>
+  snapshotsOf(state).filter((snapshot) => snapshot.kind === 'massChange')
+
+/** A measurement of losses that may still turn out to be a move. `atMs` is monotonic. */
+interface Suspicion {
+  atMs: number
+  moved: number
+  /** This machine caused most of the losses. */
+  isOwn: boolean
+}
 
 export class MassWatch extends WakeableWorker implements AsyncDisposable {
   readonly name: string
@@ -38,8 +47,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
    * The reported mass change, which may be continuing. `vector` covers the writes in its snapshot. Times are monotonic.
    */
   #reported: { vector: Vector; extent: Extent; sinceMs: number; lastMs: number } | undefined
-  /** The last measurement of losses that may still turn out to be a move. */
-  #suspicion: { atMs: number; moved: number; isOwn: boolean } | undefined
+  #suspicion: Suspicion | undefined
   #hasNewLosses = false
   /**
    * The state in which a mass change was found to be undone. Only losses after it count, because the undo rewrites many
@@ -62,6 +70,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#folder = folder
     this.#snapshots = parts.snapshots
     this.#reports = parts.reports
+
     const { cid, state } = folder.state
     this.#states = cid ? [{ cid, state }] : []
     if (!folder.options.isView && !folder.options.isPaused) folder.state.onChange(() => this.#noteChange())
@@ -81,9 +90,11 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const pauseMs = this.#examinedMs + massLimits.examineMs - clock.monotonicMs()
     this.#isWaiting = pauseMs > 0
     if (this.#isWaiting) return { next: 'later', delayMs: pauseMs }
+
     const isResting = clock.monotonicMs() - this.#changedMs >= massLimits.pauseMs
     if (isResting) await this.#reports.current({ signal })
     await this.check(signal)
+
     const isBusy = this.#suspicion || (!isResting && !this.#snapshots.isEmpty)
     const idleMs = this.#window.checkpoints.length > 0 ? massLimits.windowMs / 4 : massLimits.continuesMs
     return { next: 'later', delayMs: isBusy ? massLimits.pauseMs : idleMs }
@@ -107,6 +118,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     await this.check(signal)
     const nowMs = this.#deps.clock.monotonicMs()
     const isOpen = this.#suspicion !== undefined || this.#window.isBuilding(nowMs)
+
     const sinceMs = this.#delaysSinceMs ?? nowMs
     const delays = isOpen && nowMs - sinceMs < massLimits.delayMs
     this.#delaysSinceMs = delays ? sinceMs : undefined
@@ -115,9 +127,10 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
   /** Examines the remaining states, so that the next process can resume from the checkpoints. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#turns
-      .run(async () => (this.#isLoaded ? await this.#examine() : undefined))
-      .catch(logged(this.#deps.log, 'look for mass changes'))
+    const examine = async (): Promise<void> => {
+      if (this.#isLoaded) await this.#examine()
+    }
+    await this.#turns.run(examine).catch(logged(this.#deps.log, 'look for mass changes'))
   }
 
   /** Queues the new state. Of the queued states, only the latest and those that end a run of additions are kept. */
@@ -125,10 +138,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const { cid, state } = this.#folder.state
     const now = { cid: cid!, state }
     const states = this.#states
+
     const [before, last] = states.slice(-2)
     const isPeak = last && filesIn(last) > filesIn(before!) && filesIn(now) <= filesIn(last)
     if (last && (!isPeak || states.length > massLimits.checkpointsMax)) states.pop()
     states.push(now)
+
     this.#changedMs = this.#deps.clock.monotonicMs()
     if (!this.#isWaiting) this.wake()
   }
@@ -143,15 +158,21 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   async #examine(): Promise<void> {
     const { clock } = this.#deps
     const undone = this.#undone
-    const states = undone
-      ? [undone, ...this.#states.filter(({ state }) => includes(state, undone.state))]
-      : this.#states
-    if (undone) [this.#window.checkpoints, this.#undone] = [[], undefined]
+    let states = this.#states
+    if (undone) {
+      states = [undone, ...states.filter(({ state }) => includes(state, undone.state))]
+      this.#window.checkpoints = []
+      this.#undone = undefined
+    }
     this.#states = states.slice(-1)
     if (states.length > 1) this.#examinedMs = clock.monotonicMs()
+
     this.#window.expire(clock.monotonicMs())
-    if (this.#reported && !(this.#continues(this.#reported) && (await this.#reports.hasOpen())))
-      this.#reported = undefined
+    if (this.#reported) {
+      const isOngoing = this.#continues(this.#reported) && (await this.#reports.hasOpen())
+      if (!isOngoing) this.#reported = undefined
+    }
+
     for (const [at, now] of states.slice(1).entries()) await this.#compare(states[at]!, now.state)
     await this.#keepCheckpoints()
   }
@@ -159,66 +180,84 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   async #compare(before: Stored, now: State): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
     const known = massSnapshots(before.state).map(idOf)
-    const noticed = massSnapshots(now).findLast((one) => !known.includes(idOf(one)))
+    const noticed = massSnapshots(now).findLast((snapshot) => !known.includes(idOf(snapshot)))
     if (noticed) this.#noteReported(before.state.vector, firstExtent(noticed))
     if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
+
     // Treat a failure as no losses: garbage collection may have deleted the earlier state.
     const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
       (error: unknown) => logged(this.#deps.log, 'look for mass changes')(error) ?? [],
     )
+
     if (this.#reported) {
       const { vector, extent } = this.#reported
-      const lostAtMs = ended.flatMap(({ dot, untilMs }) => (hasSeen(vector, dot) ? untilMs : []))
+      const lostAtMs = ended.filter(({ dot }) => hasSeen(vector, dot)).map(({ untilMs }) => untilMs)
       this.#reported.extent = extended(extent, lostAtMs)
+      if (ended.some((version) => this.#isReported(version))) this.#reported.lastMs = nowMs
     }
-    if (this.#reported && ended.some((version) => this.#isReported(version))) this.#reported.lastMs = nowMs
+
     const lost = ended.filter((version) => this.#counts(version)).map(({ dot }) => dot)
     if (lost.length === 0) return
     this.#window.add(before, lost, nowMs)
     this.#hasNewLosses = true
   }
 
+  /** Measures the recent losses if they may be a mass change, and keeps the state before them if they are one. */
   async #judge(signal: AbortSignal, isComplete: boolean): Promise<void> {
     if (this.#hasNewLosses && this.#window.start) await this.#reports.current({ signal })
     if (this.#undone) await this.#examine()
-    const start = this.#hasNewLosses || this.#suspicion ? this.#window.start : undefined
+
+    const isWorthMeasuring = this.#hasNewLosses || this.#suspicion !== undefined
+    const start = isWorthMeasuring ? this.#window.start : undefined
     if (!start) this.#suspicion = undefined
     this.#hasNewLosses = false
+
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (!start) return
+
+    // After a first measurement, wait until the next is due or the change has ended.
     const last = this.#suspicion
     const isOver = (isOwn: boolean): boolean => (isComplete && isOwn) || this.#isAtRest(isOwn)
-    const nowMs = this.#deps.clock.monotonicMs()
     const isLate = last !== undefined && nowMs - last.atMs >= massLimits.measureMs
-    if (!start || (last && !isLate && !isOver(last.isOwn))) return
+    if (last && !isLate && !isOver(last.isOwn)) return
+
     // Record the suspicion before measuring, so that a failed measurement is retried.
     this.#suspicion = last ?? { atMs: nowMs, moved: 0, isOwn: true }
     if (!last)
       await this.#snapshots.removals
         .refresh({ signal })
         .catch(loggedUnlessAborted(this.#deps.log, 'read the removals of snapshots', signal))
+
     const { loss, purged, lost } = await this.#measure(start, signal)
     const threshold = massThreshold(filesIn(start))
     if (lostOf(loss) - loss.restored < threshold) {
-      this.#window.retain(
-        (dot) => !hasSeen(start.state.vector, dot) || (loss.restored === 0 && lost.has(keyOfDot(dot))),
-      )
+      // Too few files are really lost. Forget those of the checkpoint's files that were only moved or restored.
+      const isStillLost = (dot: Dot): boolean => loss.restored === 0 && lost.has(keyOfDot(dot))
+      this.#window.retain((dot) => !hasSeen(start.state.vector, dot) || isStillLost(dot))
       this.#suspicion = undefined
       return
     }
+
     const isOwn = isOwnWriter(this.#folder.options, loss.writer)
     const isNoMove = loss.rewritten + Math.min(loss.deleted, loss.added) >= threshold
     const hasStalled = isLate && loss.moved <= last.moved && !(isOwn && this.#isDiskBusy)
     this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
+
     // Report the change once it is clearly no move, has ended or has stalled. Another machine's ongoing change waits
     // for a second measurement, so that its author reports it first and it usually gets only one snapshot.
-    if (!((isNoMove && (isOwn || last)) || isOver(isOwn) || hasStalled)) return
+    const isConfirmed = isNoMove && (isOwn || last !== undefined)
+    if (!isConfirmed && !isOver(isOwn) && !hasStalled) return
+
     const { deleted, rewritten, added, machine, firstMs = 0 } = loss
     const facts = { loss: { deleted, rewritten, added, machine }, atMs: firstMs, purged }
     await this.#snapshots.keepBefore(start.state, facts, { signal })
+
     const label = automaticLabel('massChange', this.#deps.clock.nowMs())
     this.#noteReported(start.state.vector, firstExtent({ ...facts, label }))
     this.#deps.log.warn(
       `${lostOf(loss)} files of the folder '${this.#folder.options.name}' were deleted or rewritten; ${historyAdvice.undoMassChange}`,
     )
+
     await this.#examine()
     this.#noteReported(start.state.vector, this.#reported!.extent)
   }
@@ -228,14 +267,16 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<{ loss: Measured; purged: Put[]; lost: Set<string> }> {
     const { nodes, state } = this.#folder.state
-    const purged = [] as Put[]
+    const purged: Put[] = []
     const lost = new Set<string>()
+
     const counts = (version: Version | undefined, { path, now }: Differing): boolean => {
       if (!version && now?.purged.length) purged.push({ names: path.split('/'), item: filesOf(now)[0]?.item })
       const isCounted = version !== undefined && this.#counts(version)
       if (isCounted && lost.size < massLimits.lossesMax) lost.add(keyOfDot(version.dot))
       return isCounted
     }
+
     const how = { counts, signal, copiedSinceMs: this.#deps.clock.nowMs() - massLimits.copiedMs }
     const loss = await measureLoss({ ...this.#deps, nodes }, { before: start.state.top, now: state.top }, how)
     return { loss, purged, lost }
@@ -249,10 +290,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const { by, untilMs } = version
     if (!by || this.#isReported(version)) return false
     if (isOwnWriter(this.#folder.options, by.writer)) return true
+
     const nowMs = this.#deps.clock.nowMs()
     const { dismissedMs } = this.#snapshots.removals
     const isNear = (atMs: number): boolean => Math.abs(nowMs - atMs) < massLimits.windowMs
-    return isNear(untilMs) && !(isNear(dismissedMs) && untilMs <= dismissedMs)
+    const isDismissed = isNear(dismissedMs) && untilMs <= dismissedMs
+    return isNear(untilMs) && !isDismissed
   }
 
   #isReported(version: Version): boolean {
@@ -286,10 +329,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const { checkpoints } = this.#window
     // Defer the write after a single save: losing that checkpoint in a crash is acceptable.
     const isDeferred = (checkpoints.at(-1)?.lost.length ?? 0) <= 1
-    return this.#snapshots.local.keepCheckpoints(
-      checkpoints.map(({ cid }) => cid),
-      { isDeferred },
-    )
+    const cids = checkpoints.map(({ cid }) => cid)
+    return this.#snapshots.local.keepCheckpoints(cids, { isDeferred })
   }
 }
 
@@ -299,8 +340,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
  */
 function isPurge(before: State, now: State): boolean {
   const isSameOtherwise = before.form === now.form && before.forgottenMs === now.forgottenMs && includes(before, now)
-  return (
-    isSameOtherwise &&
-    (!before.top?.names.equals(now.top?.names) || before.bucket?.names.equals(now.bucket?.names) === false)
-  )
+  if (!isSameOtherwise) return false
+
+  const hasOtherMap = !before.top?.names.equals(now.top?.names)
+  return hasOtherMap || before.bucket?.names.equals(now.bucket?.names) === false
 }

@@ -31,6 +31,7 @@ export class SnapshotParts implements AsyncDisposable {
   admit(other: State): State {
     const { state } = this.#folder.state
     const lacks = withoutEntries(state, new Set(other.snapshots?.map(idOf))).snapshots
+
     // The other state has all our writes but lacks a snapshot. This machine may have missed the notification of a
     // removal, so have the removals read again.
     if (lacks && includes(other, state)) this.upkeep.wake()

@@ -91,6 +91,7 @@ export class Removals {
       const hasChanged =
         stored.some(({ dismissedMs }) => dismissedMs > this.dismissedMs) || !published.isSubsetOf(this.#removed)
       if (hasChanged) await this.#save(merged([this.#row, ...stored]))
+
       const isLacking = published.size < snapshotLimits.removalsMax && !this.#removed.isSubsetOf(published)
       if (repairs && isLacking && this.mayRemove) await this.#publish(this.#row, options)
     })
@@ -102,7 +103,8 @@ export class Removals {
     { dismissedMs, ...options }: Abortable & { dismissedMs?: number | undefined },
   ): Promise<void> {
     return this.#turns.run(async () => {
-      const all = merged([this.#row, ...(await this.#read(options)), { removed: ids, dismissedMs: 0 }])
+      const stored = await this.#read(options)
+      const all = merged([this.#row, ...stored, { removed: ids, dismissedMs: 0 }])
       const next = { ...all, dismissedMs: dismissedMs ?? all.dismissedMs }
       await this.#publish(next, options)
       await this.#save(next)
@@ -120,15 +122,17 @@ export class Removals {
   async #read(options: Abortable): Promise<Removal[]> {
     const { records, rights = equalRights } = this.#deps
     const found = await Promise.all(this.#folder.ids.map((id) => records.access.get(recordPrefix + id, options)))
-    return found
-      .flatMap((read) => acceptPartial(read).siblings)
-      .flatMap(({ value, author }) => {
-        try {
-          return value && may(rights, author, 'removeSnapshot') ? [values.decode(value)] : []
-        } catch {
-          return []
-        }
-      })
+    const siblings = found.flatMap((read) => acceptPartial(read).siblings)
+
+    const removals: Removal[] = []
+    for (const { value, author } of siblings) {
+      try {
+        if (value && may(rights, author, 'removeSnapshot')) removals.push(values.decode(value))
+      } catch {
+        // A malformed value is ignored.
+      }
+    }
+    return removals
   }
 
   async #publish(removal: Removal, options: Abortable): Promise<void> {

@@ -20,6 +20,14 @@ export interface Report {
   isDeletion: boolean
 }
 
+/** Handles a failed measurement: its result is unknown, unless the caller has aborted. */
+function unmeasured({ signal }: Abortable): () => undefined {
+  return () => {
+    signal?.throwIfAborted()
+    return undefined
+  }
+}
+
 export class MassReports {
   readonly #deps: SnapshotsDeps
   readonly #folder: SnapshotsFolder
@@ -47,18 +55,24 @@ export class MassReports {
    */
   current(options: Abortable & { isFresh?: boolean } = {}): Promise<Report[]> {
     return this.#turns.run(async () => {
-      const open = this.#snapshots.isEmpty ? [] : (await this.#snapshots.list()).filter((one) => this.#isOpen(one))
-      for (const id of this.#measured.keys()) if (!open.some(({ ids }) => ids[0] === id)) this.#measured.delete(id)
+      const all = this.#snapshots.isEmpty ? [] : await this.#snapshots.list()
+      const open = all.filter((kept) => this.#isOpen(kept))
+      for (const id of this.#measured.keys()) {
+        if (!open.some(({ ids }) => ids[0] === id)) this.#measured.delete(id)
+      }
+
       const reports: Report[] = []
-      for (const [at, kept] of open.entries())
+      for (const [at, kept] of open.entries()) {
         if (await this.#isSuperseded(kept, open.slice(at + 1), options)) await this.#markUndone(kept)
         else reports.push(...(await this.#report(kept, options)))
+      }
       return reports
     })
   }
 
   async hasOpen(): Promise<boolean> {
-    return (await this.#snapshots.list()).some((one) => this.#isOpen(one))
+    const all = await this.#snapshots.list()
+    return all.some((kept) => this.#isOpen(kept))
   }
 
   /**
@@ -69,10 +83,12 @@ export class MassReports {
     const { nodes, state } = this.#folder.state
     const within = names.map((name) => `${name}/`).join('')
     const purged: Kept[] = []
-    for (const kept of (await this.#snapshots.list()).filter(isMassChange)) {
+
+    const all = await this.#snapshots.list()
+    for (const kept of all.filter(isMassChange)) {
       let inside = 0
       const counts = (_: unknown, { path }: { path: string }): boolean => {
-        inside += Number(`${path}/`.startsWith(within))
+        if (`${path}/`.startsWith(within)) inside++
         return true
       }
       const loss = await this.#snapshots
@@ -80,9 +96,10 @@ export class MassReports {
         .then(({ top }) =>
           measureLoss({ ...this.#deps, nodes }, { before: top, now: state.top }, { ...options, counts }),
         )
-        .catch(() => void options.signal?.throwIfAborted())
+        .catch(unmeasured(options))
       if (loss && inside > 0 && inside === lostOf(loss)) purged.push(kept)
     }
+
     await this.#snapshots.remove(purged, options)
   }
 
@@ -102,8 +119,9 @@ export class MassReports {
     for (const other of later) {
       const key = `${ids[0]} ${other.ids[0]}`
       if (this.#distinct.has(key)) continue
+
       const pair = { before: snapshot.top, now: other.snapshot.top }
-      const loss = await measureLoss(deps, pair, options).catch(() => void options.signal?.throwIfAborted())
+      const loss = await measureLoss(deps, pair, options).catch(unmeasured(options))
       if (loss && lostOf(loss) === 0) return true
       if (loss) this.#distinct.add(key)
     }
@@ -114,7 +132,7 @@ export class MassReports {
     const sinceMs = Math.ceil(this.#deps.pins.passed.elapsedAtMostMs)
     return this.#snapshots.removals.observe((observed) => [
       ...observed.filter(({ id }) => !ids.includes(id)),
-      ...ids.map((id) => ({ id, sinceMs, ...observed.find((one) => one.id === id), isUndone: true })),
+      ...ids.map((id) => ({ id, sinceMs, ...observed.find((earlier) => earlier.id === id), isUndone: true })),
     ])
   }
 
@@ -122,13 +140,15 @@ export class MassReports {
     const { snapshot } = kept
     const { cid, state } = this.#folder.state
     if (snapshot.kind !== 'massChange') return []
+
     const threshold = massThreshold(snapshot.top.files)
-    const now = await this.#measure({ ...kept, snapshot }, options).catch(() => void options.signal?.throwIfAborted())
+    const now = await this.#measure({ ...kept, snapshot }, options).catch(unmeasured(options))
     if (now && lostOf(now) < threshold / 2) {
       await this.#markUndone(kept)
       this.onUndone({ cid: cid!, state })
       return []
     }
+
     const first = snapshot.loss
     const loss = { ...(now ?? first), machine: first.machine }
     const isDeletion = first.rewritten + first.added === 0 && loss.rewritten < threshold
@@ -144,8 +164,11 @@ export class MassReports {
     const last = this.#measured.get(ids[0]!)
     const unixfsRoot = `${state.top?.unixfsRoot}`
     const isRestored = snapshot.top.unixfsRoot.equals(state.top?.unixfsRoot)
-    if (last && (last.unixfsRoot === unixfsRoot || (!isFresh && !isRestored && clock.monotonicMs() < last.nextMs)))
-      return last.loss
+    if (last?.unixfsRoot === unixfsRoot) return last.loss
+
+    const mayBeOld = !isFresh && !isRestored
+    if (last && mayBeOld && clock.monotonicMs() < last.nextMs) return last.loss
+
     // Only a view (a folder opened just for reading) fetches the snapshot's map here. Others do so in the background.
     if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
     const extent = await extentOf(nodes, snapshot, state.top)
@@ -154,8 +177,10 @@ export class MassReports {
       compared++
       return belongsTo(extent, version) && !isRolledBack(snapshot, extent, now)
     }
+
     const pair = { before: snapshot.top, now: state.top }
     const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts, signal })
+
     const files = compared + loss.moved + loss.added
     const nextMs = clock.monotonicMs() + Math.max(0, files - massLimits.cheapFiles) * massLimits.msPerFile
     this.#measured.set(ids[0]!, { loss, unixfsRoot, nextMs })

@@ -54,12 +54,10 @@ export class FolderSnapshots {
 
   /** The state without its removed snapshots. A locked snapshot stays until its lock has ended. */
   withoutRemoved(state: State): State {
-    const locked = new Set(
-      snapshotsOf(state)
-        .filter((one) => this.isLocked(one))
-        .map(idOf),
-    )
-    return withoutEntries(state, locked.size > 0 ? this.removals.removed.difference(locked) : this.removals.removed)
+    const { removed } = this.removals
+    const locked = snapshotsOf(state).filter((snapshot) => this.isLocked(snapshot))
+    if (locked.length === 0) return withoutEntries(state, removed)
+    return withoutEntries(state, removed.difference(new Set(locked.map(idOf))))
   }
 
   isLocked(snapshot: Snapshot): boolean {
@@ -71,7 +69,8 @@ export class FolderSnapshots {
   async list(): Promise<Kept[]> {
     const local = await this.local.snapshots()
     const all = listed([...snapshotsOf(this.#current), ...local])
-    return all.map((one) => ({ ...one, isLocal: one.ids.every((id) => local.some((own) => idOf(own) === id)) }))
+    const isLocalId = (id: string): boolean => local.some((own) => idOf(own) === id)
+    return all.map((entry) => ({ ...entry, isLocal: entry.ids.every(isLocalId) }))
   }
 
   /** Finds a snapshot and fetches its map. Throws SNAPSHOT_UNKNOWN, SNAPSHOT_INVALID and fetch errors. */
@@ -95,25 +94,15 @@ export class FolderSnapshots {
   async take(typed: string, { lockedUntilMs, ...options }: Signaled & Pick<Snapshot, 'lockedUntilMs'>): Promise<Kept> {
     const label = parseLabel(typed)
     if (lockedUntilMs !== undefined) this.#requireLockable(lockedUntilMs)
-    const check = (state: State): void => {
-      const named = listed(snapshotsOf(state)).filter(({ snapshot }) => snapshot.kind === 'named')
-      if (named.some(({ snapshot }) => snapshot.label === label))
-        throw new FoldersError('SNAPSHOT_EXISTS', `there is a snapshot '${label}' already; choose another label`)
-      if (named.length >= snapshotLimits.namedMax)
-        throw new FoldersError(
-          'SNAPSHOT_INVALID',
-          `a folder can have at most ${snapshotLimits.namedMax} named snapshots; remove one first`,
-        )
-      if (!state.top?.files)
-        throw new FoldersError('SNAPSHOT_INVALID', 'no snapshot was taken, because the folder has no files to keep')
-    }
+
     await this.refresh(options)
-    check(this.#current)
+    requireTakeable(this.#current, label)
     await this.#folder.state.requireForm3('taking a snapshot', options)
     await this.#folder.replication.secureContent(options.signal)
     await this.#requireRestorable(options)
+
     await this.#folder.state.update(async ({ nodes }, state, author) => {
-      check(state)
+      requireTakeable(state, label)
       const top = (await withoutVersions({ nodes, form: state.form }, state.top))!
       return addSnapshotEntry(state, author, (dot) => ({
         kind: 'named',
@@ -124,6 +113,7 @@ export class FolderSnapshots {
         lockedUntilMs,
       }))
     }, options)
+
     // Copy unproven content into the store again, since a file may have been saved after the first pass.
     await this.#secureIfPossible(options)
     return findListed(await this.list(), label)
@@ -138,17 +128,20 @@ export class FolderSnapshots {
   /** Takes the snapshots that the schedule wants for this month and year. */
   async takeDue(options: Signaled): Promise<void> {
     if (!this.isDue) return
+
     await this.#folder.state.update(async ({ nodes }, state, author) => {
       const due = duePeriods(listed(snapshotsOf(state)), scheduleOf(state), author.nowMs)
       if (due.length === 0 || !state.top?.files) return state
+
       const atMs = author.nowMs
       const top = (await withoutVersions({ nodes, form: state.form }, state.top))!
-      return due.reduce(
-        (state, kind) =>
-          addSnapshotEntry(state, author, (dot) => ({ kind, dot, label: automaticLabel(kind, atMs), atMs, top })),
-        state,
-      )
+      let next = state
+      for (const kind of due) {
+        next = addSnapshotEntry(next, author, (dot) => ({ kind, dot, label: automaticLabel(kind, atMs), atMs, top }))
+      }
+      return next
     }, options)
+
     await this.#secureIfPossible(options)
   }
 
@@ -164,40 +157,50 @@ export class FolderSnapshots {
     const { state: shared } = this.#folder
     const isFull = listed(snapshotsOf(this.#current)).filter(isMassChange).length >= massLimits.keptMax
     const isShared = !isFull && this.#folder.access === 'write' && (await this.#upgrade(options))
+
     await shared.update(async (deps, state, author) => {
       const upgraded = await upgradeState(deps, before, state.form)
       const left = await putState(deps, upgraded, facts.purged, author)
       const top = await withoutVersions({ ...deps, form: left.form }, left.top)
       if (!top) return state
+
       const { loss, atMs } = facts
       const label = automaticLabel('massChange', author.nowMs)
       const make = (dot: Dot): Snapshot => ({ kind: 'massChange', dot, label, atMs, top, loss })
       if (isShared) return addSnapshotEntry(state, author, make)
+
       // At the limit, replace the newest local snapshot, so that repeated damage cannot displace the last good state.
-      const others = (await this.local.snapshots()).sort((a, b) => a.dot.count - b.dot.count)
+      const local = await this.local.snapshots()
+      const others = local.sort((a, b) => a.dot.count - b.dot.count)
       const dot = { writer: author.writer, count: (others.at(-1)?.dot.count ?? 0) + 1 }
-      await this.local.keepSnapshots([...others.slice(0, massLimits.keptMax - 1), make(dot)], deps.writer, this.#scope)
+      const kept = [...others.slice(0, massLimits.keptMax - 1), make(dot)]
+      await this.local.keepSnapshots(kept, deps.writer, this.#scope)
       return state
     }, options)
   }
 
   /** Removes snapshots. For shared snapshots it can throw ROLE_REFUSED, LOCKED and the errors of writing a record. */
-  async remove(some: readonly Listed[], options: Abortable): Promise<void> {
+  async remove(entries: readonly Listed[], options: Abortable): Promise<void> {
     const local = await this.local.snapshots()
-    const ids = new Set(some.flatMap(({ ids }) => ids))
+    const ids = new Set(entries.flatMap(({ ids }) => ids))
     const shared = [...ids.difference(new Set(local.map(idOf)))]
+
     if (shared.length > 0) {
       this.#requireRight('removeSnapshot')
-      for (const { name, snapshot } of some)
+      for (const { name, snapshot } of entries) {
         if (this.isLocked(snapshot))
           throw new FoldersError('LOCKED', `the snapshot '${name}' is locked ${untilText(lockOf(snapshot)!)}`)
-      const dismissedMs = some.some(isMassChange) ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
+      }
+
+      const dismissedMs = entries.some(isMassChange) ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
       await this.removals.add(shared, { ...options, dismissedMs })
       await this.#applyRemovals(options)
     }
+
     if (shared.length === ids.size) return
     await this.#folder.state.update(async ({ writer }, state) => {
-      const left = (await this.local.snapshots()).filter((one) => !ids.has(idOf(one)))
+      const current = await this.local.snapshots()
+      const left = current.filter((snapshot) => !ids.has(idOf(snapshot)))
       await this.local.keepSnapshots(left, writer, this.#scope)
       return state
     }, options)
@@ -212,15 +215,18 @@ export class FolderSnapshots {
     const present = this.schedule ?? { monthly: 0, yearly: 0 }
     const replaced = schedulesOf(this.#current)
     const next = { monthly: wanted.monthly ?? present.monthly, yearly: wanted.yearly ?? present.yearly }
+
     const isLower = periods.some((period) => next[period] < present[period])
     if (isLower) this.#requireRight('lowerSchedule')
     else if (periods.every((period) => next[period] === present[period])) return
+
     await this.#folder.state.requireForm3('a schedule of snapshots', options)
     await this.#folder.state.update(
       async (_, state, author) => addSnapshotEntry(state, author, (dot) => ({ kind: 'schedule', dot, ...next })),
       options,
     )
     if (!isLower) return
+
     // Publish the new schedule first. A machine that saw only the removal would fall back to any lower entry that it
     // has.
     await publish()
@@ -268,6 +274,7 @@ export class FolderSnapshots {
   async #requireRestorable(options: Abortable): Promise<void> {
     const { lost } = await this.#folder.replication.status(options)
     if (!lost?.files || lost.away.length > 0) return
+
     const why = `no snapshot was taken, because no machine has the content of ${counted(lost.files, 'file')}, such as ${JSON.stringify(lost.paths[0])}; add them again from a backup, or delete them`
     throw new FoldersError('VERSION_UNAVAILABLE', why)
   }
@@ -283,6 +290,7 @@ export class FolderSnapshots {
   #requireLockable(untilMs: number): void {
     const forMs = untilMs - this.#deps.clock.nowMs()
     const { maxMs } = this.#deps.pins.pool.locks
+
     if (!Number.isSafeInteger(untilMs) || forMs <= 0)
       throw new FoldersError('LOCK_INVALID', 'a lock must end at a time in the future')
     if (forMs > maxMs)
@@ -295,6 +303,22 @@ export class FolderSnapshots {
   #requireRight(action: 'removeSnapshot' | 'lowerSchedule'): void {
     requireRight(this.#deps.rights ?? equalRights, this.#deps.membership.self, action)
   }
+}
+
+/** Checks that a named snapshot of `state` can be taken. Throws SNAPSHOT_EXISTS and SNAPSHOT_INVALID. */
+function requireTakeable(state: State, label: string): void {
+  const named = listed(snapshotsOf(state)).filter(({ snapshot }) => snapshot.kind === 'named')
+  if (named.some(({ snapshot }) => snapshot.label === label))
+    throw new FoldersError('SNAPSHOT_EXISTS', `there is a snapshot '${label}' already; choose another label`)
+
+  if (named.length >= snapshotLimits.namedMax)
+    throw new FoldersError(
+      'SNAPSHOT_INVALID',
+      `a folder can have at most ${snapshotLimits.namedMax} named snapshots; remove one first`,
+    )
+
+  if (!state.top?.files)
+    throw new FoldersError('SNAPSHOT_INVALID', 'no snapshot was taken, because the folder has no files to keep')
 }
 
 export const isMassChange = ({ snapshot }: Listed): boolean => snapshot.kind === 'massChange'

@@ -27,6 +27,7 @@ export class SnapshotUpkeep extends WakeableWorker {
     this.#deps = deps
     this.#folder = folder
     this.#snapshots = snapshots
+
     folder.state.onChange(() => {
       const { snapshots: entries, top } = folder.state.state
       const mark = entries ? `${entries.map(idOf)} ${Boolean(top?.files)}` : ''
@@ -42,19 +43,22 @@ export class SnapshotUpkeep extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const snapshots = this.#snapshots
     if (snapshots.isEmpty) return whileActive(snapshotLimits.upkeepMs)
+
     await snapshots.refresh({ signal, repairs: this.#folder.access === 'write' })
     const waitMs = await this.#takeDue(signal)
     await this.expire(signal)
+
     // Poll sooner while the states differ: this machine may have missed the notification of a removal.
     const { others, state } = this.#folder
     const differs = others.some(({ root }) => !root.equals(state.cid))
-    return whileActive(waitMs ?? (differs ? folderLimits.headsEveryMs : snapshotLimits.upkeepMs), {
-      unless: waitMs !== undefined,
-    })
+    const pollMs = differs ? folderLimits.headsEveryMs : snapshotLimits.upkeepMs
+    return whileActive(waitMs ?? pollMs, { unless: waitMs !== undefined })
   }
 
   async expire(signal: AbortSignal): Promise<void> {
-    if ((await this.#expired()).length === 0) return
+    const due = await this.#expired()
+    if (due.length === 0) return
+
     // Merge the other machines' states first, and remove nothing unless all were merged. The schedule's counts may have
     // been raised while this machine was offline.
     const { unreached, unmerged } = await this.#folder.mergeHeads(signal)
@@ -66,21 +70,31 @@ export class SnapshotUpkeep extends WakeableWorker {
     const { clock, membership, log } = this.#deps
     const { access, others, disk } = this.#folder
     const isDue = access === 'write' && this.#snapshots.isDue
-    this.#dueSinceMs = isDue ? (this.#dueSinceMs ?? clock.monotonicMs()) : undefined
-    if (this.#dueSinceMs === undefined) return undefined
+    if (!isDue) {
+      this.#dueSinceMs = undefined
+      return undefined
+    }
+    this.#dueSinceMs ??= clock.monotonicMs()
+
+    // The machines take turns in the order of their IDs.
     const rank = others.filter(({ peer }) => peer < membership.self).length
     const waitMs = this.#dueSinceMs + (rank + 1) * snapshotLimits.turnMs - clock.monotonicMs()
     if (waitMs > 0) return waitMs
+
     const { scanning } = await this.#folder.mergeHeads(signal)
     const isImporting = scanning.length > 0 || disk.status().state === 'scanning'
-    if (isImporting && -waitMs < times.folderForgetEveryMs) return folderLimits.headsEveryMs
+    const overdueMs = -waitMs
+    if (isImporting && overdueMs < times.folderForgetEveryMs) return folderLimits.headsEveryMs
+
     // Take the snapshot even if the scan fails, or a persistent failure would leave the period without one.
     const unshared = await this.#folder
       .beforeSnapshot(signal)
       .catch((error: unknown) => [{ message: sentenceOf(error) }])
     signal.throwIfAborted()
-    for (const { message } of this.#snapshots.isDue ? unshared : [])
-      log.warn(`a scheduled snapshot lacks some changes: ${message}`)
+    if (this.#snapshots.isDue) {
+      for (const { message } of unshared) log.warn(`a scheduled snapshot lacks some changes: ${message}`)
+    }
+
     await this.#snapshots.takeDue({ signal })
     this.#dueSinceMs = undefined
     return undefined
@@ -93,20 +107,27 @@ export class SnapshotUpkeep extends WakeableWorker {
     const { elapsedMs: passedMs, elapsedAtMostMs } = this.#deps.pins.passed
     const stampMs = Math.ceil(elapsedAtMostMs)
     const ids = all.flatMap(({ ids }) => ids)
+
     await removals.observe((observed) => {
-      const known = new Map(observed.map((one) => [one.id, one]))
+      const known = new Map(observed.map((observation) => [observation.id, observation]))
       // `sinceMs` is when this machine first saw the snapshot. A value ahead of the elapsed time was recorded during a
       // clock jump that no other machine has confirmed, and is replaced.
       const isStamped = (id: string): boolean => known.has(id) && known.get(id)!.sinceMs <= stampMs
       if (known.size === ids.length && ids.every(isStamped)) return observed
-      return ids.map((id) =>
-        isStamped(id) ? known.get(id)! : { id, sinceMs: stampMs, isUndone: known.get(id)?.isUndone ?? false },
-      )
+
+      return ids.map((id) => {
+        if (isStamped(id)) return known.get(id)!
+        return { id, sinceMs: stampMs, isUndone: known.get(id)?.isUndone ?? false }
+      })
     })
+
     const since = new Map(removals.observed.map(({ id, sinceMs }) => [id, sinceMs]))
-    const ageMs = ({ ids }: Listed): number =>
-      Math.max(0, passedMs - Math.max(...ids.map((id) => since.get(id) ?? passedMs)))
+    const ageMs = ({ ids }: Listed): number => {
+      const seenMs = Math.max(...ids.map((id) => since.get(id) ?? passedMs))
+      return Math.max(0, passedMs - seenMs)
+    }
+
     const mayRemove = removals.mayRemove && this.#folder.access === 'write'
-    return expired(all, schedule, ageMs).filter((one) => mayRemove || (one as Kept).isLocal)
+    return expired(all, schedule, ageMs).filter((entry) => mayRemove || (entry as Kept).isLocal)
   }
 }

@@ -67,17 +67,20 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
     if (this.#offeredMs > state.state.forgottenMs && this.accepts(this.#offeredMs))
       await state.forget(this.#offeredMs, { signal })
+
     // Read the retention period again before removing versions: it may have been extended while this machine was
     // offline.
     if ((await this.#expiredBeforeMs()) !== undefined) {
       const isCertain = await this.#folder.refresh(signal)
       if (isCertain) await state.forget(() => this.#expiredBeforeMs(), { signal })
     }
+
     if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
     if (this.#deps.rights?.hasRoles) await this.#announceRetention(signal)
-    return whileActive(folderLimits.headsEveryMs, {
-      unless: this.#folder.retention.enforcedMs(this.#deps.clock.nowMs()) !== this.#folder.retention.keepMs,
-    })
+
+    const { retention } = this.#folder
+    const isPeriodPending = retention.enforcedMs(this.#deps.clock.nowMs()) !== retention.keepMs
+    return whileActive(folderLimits.headsEveryMs, { unless: isPeriodPending })
   }
 
   accepts(forgottenMs: number): boolean {
@@ -95,8 +98,13 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     const nowMs = clock.nowMs()
     const futureMs = nowMs + times.folderForgetEveryMs
     const stored = table.get(key)
-    if (trees.every((tree) => (state.state[tree]?.latestMs ?? 0) <= futureMs))
-      return stored && (await table.write([{ delete: key }]))
+
+    const hasMisdated = trees.some((tree) => (state.state[tree]?.latestMs ?? 0) > futureMs)
+    if (!hasMisdated) {
+      if (stored) await table.write([{ delete: key }])
+      return
+    }
+
     const [atMs, seen] = stored ? decode<Misdated>(stored) : []
     const { elapsedMs, elapsedAtMostMs } = pins.passed
     const hasPassed = (): boolean =>
@@ -105,10 +113,12 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
       if (!hasPassed()) return
       const isCertain = await this.#folder.refresh(signal)
       if (!isCertain || !hasPassed()) return
+
       const vector = new Map(seen)
       const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
       await state.purge([], { only, signal })
     }
+
     await table.write([{ put: key, value: encode([elapsedAtMostMs, [...state.state.vector]] satisfies Misdated) }])
   }
 
@@ -117,6 +127,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     const keepMs = retention.enforcedMs(this.#deps.clock.nowMs())
     if (this.#intent.awaitedKeepMs === keepMs && (await this.#expiredBeforeMs()) === undefined)
       await this.#intent.setDue({ isExpiry: true })
+
     if (keepMs === this.#claimedMs || !Number.isFinite(keepMs)) return
     for (const id of ids) await this.#deps.pins.history.claimPeriod(id, keepMs, { signal })
     this.#claimedMs = keepMs
@@ -138,8 +149,10 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     const { clock, pins } = this.#deps
     const keepMs = retention.enforcedMs(clock.nowMs())
     if (this.#isLeftToAdmin || !Number.isFinite(keepMs)) return undefined
+
     const arrivedMs = await this.#lateVersions.earliestEndMs(keepMs)
-    return forgettable(state.state, Math.min(pins.passed.expiredBeforeMs(keepMs) - times.folderClockSlackMs, arrivedMs))
+    const expiredMs = pins.passed.expiredBeforeMs(keepMs) - times.folderClockSlackMs
+    return forgettable(state.state, Math.min(expiredMs, arrivedMs))
   }
 }
 
@@ -153,5 +166,7 @@ export function forgettable(state: State, expiredMs: number): number | undefined
 
 /** True if another machine's `forgottenMs` removes nothing here, or only what has expired by this clock too. Pure. */
 export function isPlausible(forgottenMs: number, state: State, nowMs: number, keepMs: number): boolean {
-  return forgottenMs <= Math.max(nowMs - keepMs, Math.min(nowMs, oldestEndMs(state)))
+  const expiredMs = nowMs - keepMs
+  const harmlessMs = Math.min(nowMs, oldestEndMs(state))
+  return forgottenMs <= Math.max(expiredMs, harmlessMs)
 }

@@ -57,10 +57,14 @@ export class FolderHistory {
     const { pins, records } = this.#deps
     this.#folders.guard.requireRight('removeFolder')
     if (pins.pool.locks.maxMs === 0) return
+
     const open = this.#folders.get(name)
-    const ids = open?.ids ?? (await records.get(name, { signal }))?.ids ?? []
+    const known = open ?? (await records.get(name, { signal }))
+    const ids = known?.ids ?? []
     const announced = await Promise.all(ids.map((id) => pins.pool.hasNotices(id, { signal })))
-    if (!announced.includes(true) && !(open && mayHaveLocks(open.state.state))) return
+    const mayBeLocked = announced.includes(true) || (open !== undefined && mayHaveLocks(open.state.state))
+    if (!mayBeLocked) return
+
     using handle = await this.#folders.read(name, signal, { isKnown: async ({ options }) => options.isPaused === true })
     const { nodes, state } = handle.folder.state
     const { now } = pins.pool.locks
@@ -73,18 +77,24 @@ export class FolderHistory {
           `the folder '${name}' has data that is locked ${untilText(lock)}; ${historyAdvice.seeLocks}`,
         )
     }
-    if (mayRelease) for (const id of ids) await pins.history.releaseAllLocks(id, { signal })
+
+    if (!mayRelease) return
+    for (const id of ids) await pins.history.releaseAllLocks(id, { signal })
   }
 
   /** What the holders saw of a folder at a time. Undefined unless this is an admin, and some holder has a snapshot. */
   async evidence(folder: OpenFolder, atMs: number, options: Abortable = {}): Promise<Evidence | undefined> {
     const { guard } = this.#folders
     if (!guard.hasRoles || !guard.may('readCustody')) return undefined
+
     const found: Found[] = []
     for (const id of folder.ids) {
       const { bySource, manifests } = await this.#deps.pins.history.snapshots(id, atMs, options)
-      for (const source of sources) for (const one of bySource[source]) found.push({ ...one, id, source, manifests })
+      for (const source of sources) {
+        for (const snapshot of bySource[source]) found.push({ ...snapshot, id, source, manifests })
+      }
     }
+
     const { before = [], after = [] } = Object.groupBy(found, ({ sinceMs }) => (sinceMs <= atMs ? 'before' : 'after'))
     return (await this.#before(folder, before, atMs, options)) ?? (await this.#after(folder, after, atMs, options))
   }
@@ -100,22 +110,29 @@ export class FolderHistory {
     { signal }: Abortable,
   ): Promise<Evidence | undefined> {
     const holdsAll = folder.state.roots.keeps === 'all' && !folder.options.isPaused
-    const [states, keys]: [State[], Set<string>] = [[], new Set()]
+    const states: State[] = []
+    const keys = new Set<string>()
     const readable = new Map<string, boolean>()
     let knownMs = Number.NEGATIVE_INFINITY
+
     for (const source of sources) {
       const isCurrent = knownMs >= atMs - folderLimits.snapshotLagMs
       if (isCurrent && (holdsAll || source === 'member')) break
-      const usable = found.filter((one) => one.source === source && !(isCurrent && keys.has(one.key)))
+
+      const usable = found.filter((snapshot) => snapshot.source === source && !(isCurrent && keys.has(snapshot.key)))
+      const latest = usable.sort((a, b) => b.sinceMs - a.sinceMs).slice(0, folderLimits.snapshotsRead)
       let newest: string | undefined
-      for (const one of usable.sort((a, b) => b.sinceMs - a.sinceMs).slice(0, folderLimits.snapshotsRead)) {
-        keys.add(one.key)
-        if (!readable.has(one.subject)) readable.set(one.subject, await this.#add(folder, one, states, signal))
-        if (!readable.get(one.subject)) continue
-        newest ??= one.subject
-        if (one.subject === newest) knownMs = Math.max(knownMs, one.knownMs)
+      for (const snapshot of latest) {
+        const { key, subject } = snapshot
+        keys.add(key)
+        if (!readable.has(subject)) readable.set(subject, await this.#add(folder, snapshot, states, signal))
+        if (!readable.get(subject)) continue
+
+        newest ??= subject
+        if (subject === newest) knownMs = Math.max(knownMs, snapshot.knownMs)
       }
     }
+
     return states.length > 0 ? { states, completeMs: knownMs - folderLimits.snapshotLagMs } : undefined
   }
 
@@ -133,8 +150,11 @@ export class FolderHistory {
     const inOrder = found.toSorted(
       (a, b) => sources.indexOf(a.source) - sources.indexOf(b.source) || a.sinceMs - b.sinceMs,
     )
-    for (const one of inOrder.slice(0, folderLimits.snapshotsRead))
-      if (await this.#add(folder, one, states, signal)) return { states, completeMs: atMs - folderLimits.snapshotLagMs }
+
+    for (const snapshot of inOrder.slice(0, folderLimits.snapshotsRead)) {
+      const isReadable = await this.#add(folder, snapshot, states, signal)
+      if (isReadable) return { states, completeMs: atMs - folderLimits.snapshotLagMs }
+    }
     return undefined
   }
 
@@ -148,12 +168,19 @@ export class FolderHistory {
     const { pins, store, log } = this.#deps
     const { state: shared, options } = folder
     const cid = parseCid(subject)
+
     try {
+      if (!cid) return false
+
       // Probe first, because fetching an absent block would search for half a minute.
-      if (!cid || (await pins.pool.groups.probe([cid], { signal })).absent.length > 0) return false
+      const { absent } = await pins.pool.groups.probe([cid], { signal })
+      if (absent.length > 0) return false
+
       using set = pins.pool.open(id)
-      const state = await readState(shared.reader, await set.stateOf(cid, manifests, { signal }), { signal })
+      const root = await set.stateOf(cid, manifests, { signal })
+      const state = await readState(shared.reader, root, { signal })
       if (states.some((other) => includes(other, state))) return true
+
       await fetchMap({ reader: shared, store, nodes: shared.nodes }, state.top, { signal })
       states.push(state)
       return true

@@ -23,8 +23,12 @@ export function withArrival(
 ): LateArrival[] {
   const stepOf = (ms: number): number => Math.floor(ms / Math.max(1, periodMs * resolution))
   const lower = before.filter(([, otherMs]) => otherMs < endMs)
-  const same = lower.findIndex(([otherMs]) => stepOf(otherMs) >= stepOf(atMs))
-  return same < 0 ? [...lower, [atMs, endMs]] : [...lower.slice(0, same), [atMs, lower[same]![1]]]
+
+  const sameStep = lower.findIndex(([otherMs]) => stepOf(otherMs) >= stepOf(atMs))
+  if (sameStep < 0) return [...lower, [atMs, endMs]]
+
+  const [, earliestEndMs] = lower[sameStep]!
+  return [...lower.slice(0, sameStep), [atMs, earliestEndMs]]
 }
 
 export class LateVersions {
@@ -45,17 +49,20 @@ export class LateVersions {
   /** The earliest end of a version that arrived within the period. */
   async earliestEndMs(periodMs: number): Promise<number> {
     const recent = this.#recent(periodMs)
+
     // Cap arrival times that were recorded during a clock jump that no other machine has confirmed.
     const mostMs = this.#time.elapsedAtMostMs
     if (recent.some(([atMs]) => atMs > mostMs))
       await this.#write(recent.map(([atMs, endMs]) => [Math.min(atMs, mostMs), endMs]))
+
     return recent[0]?.[1] ?? Number.POSITIVE_INFINITY
   }
 
   #recent(periodMs: number): LateArrival[] {
     const bytes = this.#table.get(this.#key)
+    const arrivals = bytes ? decode<LateArrival[]>(bytes) : []
     const sinceMs = this.#time.elapsedMs - periodMs
-    return (bytes ? decode<LateArrival[]>(bytes) : []).filter(([atMs]) => atMs > sinceMs)
+    return arrivals.filter(([atMs]) => atMs > sinceMs)
   }
 
   #write(arrivals: readonly LateArrival[]): Promise<void> {

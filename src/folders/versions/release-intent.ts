@@ -23,8 +23,10 @@ export class ReleaseIntent {
   readonly #waitingKey: string
 
   constructor(deps: { table: Table; clock: Clock }, id: string) {
+    const [dueKey, waitingKey] = releaseIntentKeys(id)
     this.#deps = deps
-    ;[this.#dueKey, this.#waitingKey] = releaseIntentKeys(id)
+    this.#dueKey = dueKey
+    this.#waitingKey = waitingKey
   }
 
   /**

@@ -7,8 +7,13 @@ import { acceptPartial } from '../../core/inconclusive.ts'
 import type { Table } from '../../core/ports.ts'
 import { equalRights, may, type Rights } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
-import type { AuthoredRetention } from '../registry/records.ts'
-import { type FolderRecords, type Head, type RetentionSetting, retentionSettings } from '../registry/records.ts'
+import {
+  type AuthoredRetention,
+  type FolderRecords,
+  type Head,
+  type RetentionSetting,
+  retentionSettings,
+} from '../registry/records.ts'
 
 export interface RetentionDeps {
   records: FolderRecords
@@ -34,14 +39,17 @@ export function chooseRetention(
   presentMs: number,
   rights: Pick<Rights, 'isRestricted' | 'roleOf'>,
 ): RetentionSetting | undefined {
-  const counts = ({ author, keepMs }: AuthoredRetention): boolean =>
-    !rights.isRestricted || keepMs >= presentMs || may(rights, author, 'shortenRetention')
-  const counting = settings.filter(counts).sort((a, b) => b.keepMs - a.keepMs)
-  const budgets = counting.map(({ author, historyMaxBytes = Number.POSITIVE_INFINITY }) =>
-    !rights.isRestricted || may(rights, author, 'shortenRetention') ? historyMaxBytes : Number.POSITIVE_INFINITY,
-  )
-  const budget = Math.max(...budgets)
-  return counting[0] && { ...counting[0], historyMaxBytes: Number.isFinite(budget) ? budget : undefined }
+  const mayShorten = ({ author }: AuthoredRetention): boolean =>
+    !rights.isRestricted || may(rights, author, 'shortenRetention')
+  const counting = settings.filter((setting) => setting.keepMs >= presentMs || mayShorten(setting))
+  const [longest] = counting.sort((a, b) => b.keepMs - a.keepMs)
+  if (!longest) return undefined
+
+  const unlimited = Number.POSITIVE_INFINITY
+  const budgetOf = (setting: AuthoredRetention): number =>
+    mayShorten(setting) ? (setting.historyMaxBytes ?? unlimited) : unlimited
+  const budget = Math.max(...counting.map(budgetOf))
+  return { ...longest, historyMaxBytes: Number.isFinite(budget) ? budget : undefined }
 }
 
 export class Retention {
@@ -92,9 +100,11 @@ export class Retention {
   refresh(ids: Iterable<string>, options: Abortable = {}): Promise<void> {
     return this.#turns.run(async () => {
       const { records, rights = equalRights } = this.#deps
-      const setting = chooseRetention(acceptPartial(await records.retention(ids, options)), this.keepMs, rights)
+      const settings = acceptPartial(await records.retention(ids, options))
+      const setting = chooseRetention(settings, this.keepMs, rights)
       const fields = ['keepMs', 'atMs', 'historyMaxBytes'] as const
       if (!setting || fields.every((name) => setting[name] === this.#setting?.[name])) return
+
       await this.#deps.table.write([{ put: this.#key, value: retentionSettings.encode(setting) }])
       this.#setting = setting
       this.onChange()
