@@ -22,7 +22,11 @@ export interface Dependant {
  * store has all its changes. Any other machine's changes may exist only in the groups.
  */
 export function awaitedMachines(heads: readonly Dependant[], unreached: readonly PeerId[], members: number): PeerId[] {
-  const depending = heads.filter(({ keeps = 'all', isAway, isExcluded }) => !isExcluded && (keeps !== 'all' || !isAway))
+  const depending = heads.filter(({ keeps = 'all', isAway, isExcluded }) => {
+    const isOfflineWithAll = keeps === 'all' && isAway
+    return !isExcluded && !isOfflineWithAll
+  })
+
   // The other side of a partition may have heads and groups that nobody here has seen.
   const unknown = 2 * unreached.length >= members ? unreached : []
   return [...new Set([...depending.map(({ peer }) => peer), ...unknown])].sort()

@@ -34,6 +34,10 @@ interface Running {
 
 const isMoved = ({ stage }: Job): boolean => stage !== 'preparing' && stage !== 'moving'
 
+function unsubscribe({ stops }: Running): void {
+  for (const stop of stops.splice(0)) stop()
+}
+
 export class Conversions extends WakeableWorker implements AsyncDisposable {
   readonly name = 'conversions of folders'
   readonly #deps: ConversionDeps
@@ -48,6 +52,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     super()
     this.#deps = deps
     for (const job of storedJobs(deps.table)) this.#add(job, { isStored: true })
+
     deps.plain.names.onConverted = (known) => this.#heard(known)
     this.#scope.defer(() => {
       for (const stop of [...this.#all.values()].flatMap(({ stops }) => stops)) stop()
@@ -85,9 +90,13 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
    */
   async replaced({ signal }: Abortable): Promise<string[]> {
     if (this.#deps.private.deps.ledger.state.folders.size === 0) return []
-    const listed = await this.#deps.records.converted({ signal }).catch(() => void signal?.throwIfAborted())
-    const own = this.#pending.flatMap(({ job }) => (isMoved(job) ? job.ids : []))
-    return [...new Set([...own, ...(listed ?? [])])].filter((id) => !openPlain(this.#deps, { ids: [id] }))
+
+    const listed = await this.#deps.records.converted({ signal }).catch(() => {
+      signal?.throwIfAborted()
+      return []
+    })
+    const own = this.#pending.filter(({ job }) => isMoved(job)).flatMap(({ job }) => job.ids)
+    return [...new Set([...own, ...listed])].filter((id) => !openPlain(this.#deps, { ids: [id] }))
   }
 
   /** True for a private folder whose plain predecessor is still open here and is shown in its place. */
@@ -105,17 +114,21 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     const { plain, records, table } = this.#deps
     return this.#starting.run(async () => {
       plain.guard.requireRight('makePrivate')
+
       const known = await records.get(name, options)
       if (known) this.#heard(known)
-      const running = this.#of(plain.get(name)?.options.id ?? known?.ids[0] ?? '')
+      const plainId = plain.get(name)?.options.id ?? known?.ids[0] ?? ''
+      const running = this.#of(plainId)
       if (running && running.job.stage !== 'done') return running.job.to
       if (!known || known.isEnded) throw unknownFolder(name)
+
       const folder = await plain.attach(name, options.signal)
       folder.requireRunning()
       if (known.rivals.length > 0 || !known.ids.includes(folder.options.id))
         throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {
           retryable: true,
         })
+
       await folder.mergeHeads(options.signal)
       let to = ''
       await copyFirst(this.#deps, folder, {
@@ -143,8 +156,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   async needsStaged(id: string, name: string, options: Abortable): Promise<boolean | undefined> {
     const known = this.#of(id) ? undefined : await this.#deps.records.get(name, options)
     if (known) this.#heard(known, id)
+
     const stage = this.#of(id)?.job.stage
-    return stage === undefined || stage === 'preparing' ? undefined : stage !== 'done'
+    if (stage === undefined || stage === 'preparing') return undefined
+    return stage !== 'done'
   }
 
   /**
@@ -154,6 +169,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   async move(id: string, signal: AbortSignal): Promise<Obstacle | undefined> {
     const running = this.#of(id)
     if (!running || isMoved(running.job)) return undefined
+
     await this.#advance(running, signal, isMoved)
     return this.#of(id) !== running || isMoved(running.job) ? undefined : running.obstacle
   }
@@ -174,18 +190,24 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { plain, records, table } = this.#deps
+
     // On the first step, read the records of all open and closed folders. A conversion may have been announced before
     // this worker subscribed, and nothing else reads a closed folder's record.
-    for (const { name } of this.#hasLooked
-      ? []
-      : [...plain.all().map(({ options }) => options), ...closedRows(table)]) {
-      const known = await records.get(name, { signal })
-      if (known) this.#heard(known)
+    if (!this.#hasLooked) {
+      const open = plain.all().map(({ options }) => options)
+      for (const { name } of [...open, ...closedRows(table)]) {
+        const known = await records.get(name, { signal })
+        if (known) this.#heard(known)
+      }
+      this.#hasLooked = true
     }
-    this.#hasLooked = true
+
     for (const { job } of this.#pending) await this.finish(job.to, signal)
+
     const { retry, search } = conversionLimits
-    return { next: 'later', delayMs: this.#pending.length > 0 ? backOffMs(++this.#attempts, retry) : search.mostMs }
+    if (this.#pending.length === 0) return { next: 'later', delayMs: search.mostMs }
+    this.#attempts++
+    return { next: 'later', delayMs: backOffMs(this.#attempts, retry) }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -219,9 +241,12 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     for (const { ids, to } of converted) {
       const isOpen = openPlain(this.#deps, { ids }) !== undefined
       const isKept = !isOpen && ids.some((id) => keptState(this.#deps.store.pins, id))
+      const isAsked = to === asked || ids.includes(asked)
+      if (!isAsked && !isOpen && !isKept) continue
+      if (ids.some((id) => this.#of(id))) continue
+
       const wasClosed = isKept && !this.#deps.private.all().some(({ id, folders }) => id === to && folders.get(name))
-      if (([to, ...ids].includes(asked) || isOpen || isKept) && !ids.some((id) => this.#of(id)))
-        this.#add({ name, ids, to, stage: 'moving', wasClosed }, { isStored: false })
+      this.#add({ name, ids, to, stage: 'moving', wasClosed }, { isStored: false })
     }
   }
 
@@ -232,8 +257,12 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
         while (!isEnough(running.job) && this.#all.get(running.job.to) === running) {
           signal.throwIfAborted()
           const next = await this.#attempt(running, signal)
-          running.obstacle = typeof next === 'object' ? next : { waitingFor: next === 'moving' ? 'move' : 'copies' }
-          if (typeof next === 'object') return
+          if (typeof next === 'object') {
+            running.obstacle = next
+            return
+          }
+
+          running.obstacle = { waitingFor: next === 'moving' ? 'move' : 'copies' }
           await this.#store(running, next)
         }
       } catch (error) {
@@ -245,35 +274,48 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
   async #store(running: Running, stage: Job['stage']): Promise<void> {
     await storeJob(this.#deps.table, { ...running.job, stage })
-    Object.assign(running, { job: { ...running.job, stage }, isStored: true })
-    if (stage === 'done') for (const stop of running.stops.splice(0)) stop()
+    running.job = { ...running.job, stage }
+    running.isStored = true
+    if (stage === 'done') unsubscribe(running)
   }
 
   /** Runs the current stage. Returns the next stage if it has completed, otherwise the obstacle. */
   async #attempt(running: Running, signal: AbortSignal): Promise<Job['stage'] | Obstacle> {
     const { job, copies } = running
     const { plain, membership, private: folders } = this.#deps
-    const target = (await folders.current()).find(({ id }) => id === job.to)
+    const current = await folders.current()
+    const target = current.find(({ id }) => id === job.to)
+
     const { state } = folders.deps.ledger
-    if (levelIn(state, job.to, membership.self) === 'none' && state.folders.get(job.to)?.readers.has(membership.self)) {
+    const wasReader = state.folders.get(job.to)?.readers.has(membership.self)
+    if (wasReader && levelIn(state, job.to, membership.self) === 'none') {
       // This machine's access was revoked while it was offline. Its files and its plain state stay.
       const open = job.stage === 'preparing' ? undefined : openPlain(this.#deps, job)
       if (open) await plain.close(open.options.name)
       return 'done'
     }
     if (!target || target.access === 'none') return { waitingFor: 'access' }
+
     const successor = new Successor(this.#deps, target, signal)
     if (job.stage === 'preparing') return await this.#prepare(running, successor, signal)
-    if ((await target.records.get(target.name, { signal }))?.isEnded) return await this.#end(job, successor)
+
+    const definition = await target.records.get(target.name, { signal })
+    if (definition?.isEnded) return await this.#end(job, successor)
+
     if (job.stage === 'moving') return await moveOver(this.#deps, job, successor).then(() => 'proving' as const)
     if (job.stage === 'proving') return (await copies.releaseOwn(successor, signal)) ?? 'releasing'
+
     const obstacle = await copies.releaseGroups(successor, signal)
     if (obstacle) return obstacle
-    const open = target.folders.get(target.name)
+
     // If the user had closed the folder, close it again, but only once its copies are proven. It has no directory, so
     // closing it earlier would lose the writes that are not in a proven group.
-    if (job.wasClosed && open && open.options.path === undefined && !(await successor.unproven()))
-      await target.folders.close(target.name)
+    const open = target.folders.get(target.name)
+    if (job.wasClosed && open && open.options.path === undefined) {
+      const unproven = await successor.unproven()
+      if (!unproven) await target.folders.close(target.name)
+    }
+
     // Empty the cache of recently read blocks, where mounts may have left plain blocks of the folder.
     this.#deps.store.cache.recent.shrinkTo(0)
     this.#deps.headroom?.collect()
@@ -287,17 +329,23 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     const known = await records.find(job.name, { signal })
     if (known === 'unreached') return { waitingFor: 'move' }
     if (known?.converted.some(({ to }) => to === job.to)) return 'moving'
-    if (known?.ids.join() === job.ids.join() && plain.guard.may('makePrivate'))
-      return (await announce(this.#deps, successor, { job, known, signal })) ?? 'moving'
+
+    const isUnchanged = known?.ids.join() === job.ids.join()
+    if (isUnchanged && plain.guard.may('makePrivate')) {
+      const obstacle = await announce(this.#deps, successor, { job, known, signal })
+      return obstacle ?? 'moving'
+    }
+
     // Abandon the conversion: the plain folder was removed, merged or converted by somebody else, or this machine is no
     // longer an admin.
-    if (target.folders.get(target.name))
-      await (plain.guard.may('removeFolder')
-        ? target.folders.end(target.name, { signal })
-        : target.folders.close(target.name))
+    if (target.folders.get(target.name)) {
+      if (plain.guard.may('removeFolder')) await target.folders.end(target.name, { signal })
+      else await target.folders.close(target.name)
+    }
+
     await successor.dropRoots()
     await deleteJob(table, job)
-    for (const stop of running.stops.splice(0)) stop()
+    unsubscribe(running)
     this.#all.delete(job.to)
     if (known) this.#heard(known)
     return { waitingFor: 'move' }

@@ -30,9 +30,11 @@ export async function copyNeeded(
   root: CID,
   { lease, signal, onProgress }: CopyOptions,
 ): Promise<void> {
-  const { groups } = (await deps.private.deps.openVault()).pins.pool.sealed(target.sealing)
+  const vault = await deps.private.deps.openVault()
+  const { groups } = vault.pins.pool.sealed(target.sealing)
   await using writer = target.store.writer(lease)
   await using session = deps.fetcher.session(root, undefined, { signal, hints: deps.pins.pool.groups.reachable() })
+
   const copier = new Copier(deps, target, { writer, session, signal, onProgress })
   await copier.walk(root, async (nodes, leaves) => {
     const { absent } = await groups.probe(copier.lacking(leaves), { signal })
@@ -52,6 +54,7 @@ export async function copyStored(
 ): Promise<void> {
   await using writer = target.store.writer(lease)
   const copier = new Copier(deps, target, { writer, signal })
+
   try {
     using _spare = await claimRoom(deps, reserves.optionalCopyBytes)
     await copier.walk(root, async (nodes, leaves) => {
@@ -96,18 +99,24 @@ class Copier {
     const hidden = this.#target.store
     const plain = this.#deps.store.readable
     const { signal } = this.#parts
+
     const fetch = (nodes: CID[]): Promise<void> => this.copy(nodes)
     const get = async (cid: CID): Promise<Block> => {
-      const here = await (hidden.has(cid) ? hidden : plain).get(cid, { signal }).catch(missingBlock)
+      const store = hidden.has(cid) ? hidden : plain
+      const here = await store.get(cid, { signal }).catch(missingBlock)
       return here ?? (await fetch([cid]).then(() => hidden.get(cid, { signal })))
     }
     const readable = { has: (cid: CID) => hidden.has(cid) || plain.has(cid), get }
-    const [nodes, leaves]: [CID[], CID[]] = [[], []]
+
+    const nodes: CID[] = []
+    const leaves: CID[] = []
     const flush = (): Promise<void> => take(nodes.splice(0), leaves.splice(0))
     const visit = (cid: CID, kind: string): Promise<void> | undefined => {
-      ;(kind === 'data' ? leaves : nodes).push(cid)
+      if (kind === 'data') leaves.push(cid)
+      else nodes.push(cid)
       return nodes.length + leaves.length >= conversionLimits.blocksProbed ? flush() : undefined
     }
+
     const { linksOf } = this.#deps.private.deps
     await walkBlocks({ ...this.#deps, readable, linksOf }, root, visit, { fetch, signal })
     await flush()
@@ -129,12 +138,15 @@ class Copier {
       if (block) await this.#put(block)
       else elsewhere.push(cid)
     })
+
     if (session && elsewhere.length > 0) {
       // Probe first: fetching a block that no member has would search for half a minute.
-      const absent = new Set((await pins.pool.groups.probe(elsewhere, { signal })).absent)
+      const probed = await pins.pool.groups.probe(elsewhere, { signal })
+      const absent = new Set(probed.absent)
       const present = elsewhere.filter((cid) => !absent.has(cid))
       await eachOf(present, conversionLimits.blocksAtOnce, async (cid) => this.#put(await session.get(cid, { signal })))
     }
+
     await writer.flush({ signal })
   }
 

@@ -37,8 +37,8 @@ export function storedJobs(table: Table): Job[] {
   return Array.from(table.range({ from: prefix, to: 'conversion0' }), ([, value]) => rows.decode(value))
 }
 
-export function storeJob(table: Table, one: Job): Promise<void> {
-  return table.write([{ put: prefix + one.to, value: rows.encode(one) }])
+export function storeJob(table: Table, job: Job): Promise<void> {
+  return table.write([{ put: prefix + job.to, value: rows.encode(job) }])
 }
 
 export function deleteJob(table: Table, { to }: Job): Promise<void> {

@@ -27,35 +27,45 @@ export function openPlain({ plain }: Pick<ConversionDeps, 'plain'>, { ids }: Pic
 /** Moves this machine's state, snapshots and directory. Idempotent. Throws DISK_FULL and errors of opening a folder. */
 export async function moveOver(deps: ConversionDeps, job: Job, successor: Successor): Promise<void> {
   const { table, store } = deps
+
   const folder = openPlain(deps, job)
   if (folder) {
     // Copy and merge the state first, while the plain folder still serves its users, since this takes longest.
     await folder.state.storeRoot()
     const isWhole = folder.state.roots.keeps === 'all'
     if (folder.state.cid) await successor.mergePlain(folder.state.cid, { isWhole })
+
     await successor.open()
     await deps.plain.handOver(folder.options.name, (options) => {
       const { put, value } = putOpenRow(options)
-      return options.path === undefined && !options.only ? [] : [{ put: movingPrefix(job) + put, value }]
+      const hasDirectoryOrSelection = options.path !== undefined || options.only
+      return hasDirectoryOrSelection ? [{ put: movingPrefix(job) + put, value }] : []
     })
   }
   if (openRows(table).some(({ id }) => job.ids.includes(id)))
     throw new Error('the folder could not be opened when this peer started; see the log for the reason')
+
+  // Take over what this machine keeps of the closed plain folder.
   for (const id of job.ids) {
     const root = keptState(store.pins, id)
     if (root) await successor.mergePlain(root)
     await successor.takeLocalSnapshots(id)
+
     const closed = prefixed(table, `disk/closed.${id}/`)
     await copyRows(closed, prefixed(privateTable(table, job.to), `disk/closed.${job.to}/`))
     await deleteRows(closed)
   }
+
+  // Give the private folder the directory, or the selection, that the plain folder had.
   const moving = prefixed(table, movingPrefix(job))
   for (const options of openRows(moving)) {
     // Skip this if the user has opened the private folder in a directory meanwhile.
-    if ((await successor.open()).options.path === undefined) {
+    const open = await successor.open()
+    if (open.options.path === undefined) {
       if (options.path !== undefined) await attachDirectory(deps, successor, options)
       else await successor.target.folders.configure(successor.target.name, { only: options.only })
     }
+
     await deleteRows(moving)
     await deleteRows(indexOf(table, options))
     await table.write([{ delete: pendingKey(options.writer) }, setRelocation(options.writer, undefined)])
@@ -66,21 +76,25 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
   const { table, store } = deps
   const { target } = successor
   const { writer } = options
+
   const open = await successor.open()
-  const others = [deps.plain, ...deps.private.all().map(({ folders }) => folders)].flatMap((one) => one.all())
-  for (const other of others) if (other !== open) requireApart(options, other.options)
+  const sets = [deps.plain, ...deps.private.all().map(({ folders }) => folders)]
+  for (const other of sets.flatMap((folders) => folders.all())) {
+    if (other !== open) requireApart(options, other.options)
+  }
+
   const into = privateTable(table, target.id)
   await copyRows(indexOf(table, options), indexOf(into, options))
   const pending = table.get(pendingKey(writer))
-  await into.write([
-    ...(pending ? [{ put: pendingKey(writer), value: pending }] : []),
-    setRelocation(writer, relocationOf(table, writer)),
-  ])
+  const pendingPuts = pending ? [{ put: pendingKey(writer), value: pending }] : []
+  await into.write([...pendingPuts, setRelocation(writer, relocationOf(table, writer))])
+
   // Drop the locations of plain blocks in these files. The private folder records them again under its own local names
   // for the blocks.
-  for (const some of chunksOf(new FileIndex(table, writer).all(), folderLimits.editsAtOnce))
-    await store.references.forget(some.map(({ path }) => join(options.path!, path)))
+  for (const files of chunksOf(new FileIndex(table, writer).all(), folderLimits.editsAtOnce))
+    await store.references.forget(files.map(({ path }) => join(options.path!, path)))
   await moveProgress(deps, successor, options)
+
   // Use a new writer ID: a home directory that is rolled back to before the conversion would keep using the old one.
   const author = newWriter(deps.machine(), deps.random)
   await target.folders.adopt({ ...options, name: target.name, id: target.id, author })
@@ -97,9 +111,13 @@ async function moveProgress(
 ): Promise<void> {
   const roots = new StateRoots(target.store.pins, { id: target.id, writer: options.writer, keeps: keepsOf(options) })
   const { done } = roots
+  if (!done) return await roots.leaveDisk()
+
+  const source = target.store.has(done) ? target.store : store
   // Garbage collection may have deleted that state, which must not block the conversion.
-  const block = done && (await (target.store.has(done) ? target.store : store).get(done).catch(() => undefined))
+  const block = await source.get(done).catch(() => undefined)
   if (!block) return await roots.leaveDisk()
+
   using lease = target.store.lease('making a folder private')
   await using writer = target.store.writer(lease)
   await writer.put(block)
@@ -112,12 +130,12 @@ function indexOf(table: Table, { writer }: OpenFolderOptions): Table {
 }
 
 async function copyRows(from: Table, to: Table): Promise<void> {
-  for (let after = ''; ; ) {
-    const rows = Array.from(from.range({ from: after, limit: limits.tableBatchMax }), ([put, value]) => ({
-      put,
-      value: new Uint8Array(value),
-    }))
+  let after = ''
+  for (;;) {
+    const batch = from.range({ from: after, limit: limits.tableBatchMax })
+    const rows = Array.from(batch, ([put, value]) => ({ put, value: new Uint8Array(value) }))
     if (rows.length === 0) return
+
     await to.write(rows)
     after = `${rows.at(-1)!.put}\u0001`
   }

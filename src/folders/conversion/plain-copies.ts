@@ -33,9 +33,11 @@ export class PlainCopies {
   async releaseOwn(successor: Successor, signal: AbortSignal): Promise<Obstacle | undefined> {
     const { store, records, membership } = this.#deps
     const { ids } = this.#job
+
     const own = ids.flatMap((id) => keptState(store.pins, id) ?? [])
     const obstacle = own.length > 0 ? await this.#secure(successor, own, signal) : undefined
     if (obstacle) return obstacle
+
     for (const id of ids) {
       await records.removeHead(id, membership.self, { signal })
       await forgetFolder(this.#deps, id, { kind: 'ended' })
@@ -47,17 +49,27 @@ export class PlainCopies {
   async releaseGroups(successor: Successor, signal: AbortSignal): Promise<Obstacle | undefined> {
     const { records, pins } = this.#deps
     const { ids } = this.#job
+
     const peers = await this.#awaited(signal)
     if (peers.length > 0) return { waitingFor: 'machines', peers }
+
     const roots = await this.#roots(successor, signal)
     const obstacle = roots.length > 0 ? await this.#secure(successor, roots, signal) : undefined
     if (obstacle) return obstacle
+
     // Check again before releasing, since a machine that did not know of the conversion may have written meanwhile.
     const secured = new Set(roots.map(String))
-    const isSame = (await this.#roots(successor, signal)).every((root) => secured.has(`${root}`))
-    if (!isSame || (await this.#awaited(signal)).length > 0) return { waitingFor: 'copies' }
-    const unproven = roots.length === 0 && (await this.#hasGroups(signal)) && (await successor.unproven())
-    if (unproven) return unproven
+    const rootsNow = await this.#roots(successor, signal)
+    if (!rootsNow.every((root) => secured.has(`${root}`))) return { waitingFor: 'copies' }
+    const awaitedNow = await this.#awaited(signal)
+    if (awaitedNow.length > 0) return { waitingFor: 'copies' }
+
+    // Groups without a known state were not covered by `#secure`, so check the private folder's copies here.
+    if (roots.length === 0 && (await this.#hasGroups(signal))) {
+      const unproven = await successor.unproven()
+      if (unproven) return unproven
+    }
+
     for (const id of ids) {
       const pinned = requireConclusive(await records.pinned(id, { signal }))
       for (const cid of pinned) await pins.unpin(CID.parse(cid), { signal, isAutomatic: true })
@@ -65,6 +77,7 @@ export class PlainCopies {
       await pins.pool.remove(id, { signal, skipsTrash: true })
       await pins.history.releaseEarlier(id, new Map(), { signal })
     }
+
     await successor.dropRoots()
     return undefined
   }
@@ -79,8 +92,13 @@ export class PlainCopies {
       if (Array.isArray(state)) {
         // Wait for absent members. If all are online and none has the state, it is lost, and waiting does not help.
         if (state.length > 0) return { waitingFor: 'machines', peers: state }
-      } else if (!includes((await successor.open()).state.state, state)) await successor.mergePlain(root)
+        continue
+      }
+
+      const open = await successor.open()
+      if (!includes(open.state.state, state)) await successor.mergePlain(root)
     }
+
     const obstacle = await successor.unproven()
     if (obstacle?.waitingFor === 'lost' && clock.monotonicMs() >= this.#search.dueMs) {
       const attempts = this.#search.attempts + 1
@@ -96,9 +114,16 @@ export class PlainCopies {
     const { groups } = pins.pool
     const here = await readState(store, root, { signal }).catch(missingBlock)
     if (here) return here
+
     const { absent, silent } = await groups.probe([root], { signal })
-    const others = membership.members().flatMap(({ peer }) => (peer === membership.self ? [] : [peer]))
-    if (absent.length > 0) return others.filter((peer) => silent.includes(peer) || groups.isAway(peer))
+    if (absent.length > 0) {
+      const others = membership
+        .members()
+        .map(({ peer }) => peer)
+        .filter((peer) => peer !== membership.self)
+      return others.filter((peer) => silent.includes(peer) || groups.isAway(peer))
+    }
+
     await using session = fetcher.session(root, undefined, { signal, hints: groups.reachable() })
     return await readState(session, root, { signal })
   }
@@ -112,16 +137,20 @@ export class PlainCopies {
     const roots = requireConclusive(await records.kept(this.#job.ids, { signal }))
     for (const id of this.#job.ids) {
       const found = requireConclusive(await records.access.get(registerPrefix + id, { signal }))
-      for (const position of registerIn({ isAuthor: () => true }, found).writers)
-        if (position.staged.length > 0 && !hasSeen((await successor.open()).state.state.vector, position))
-          roots.push(position.state)
+      for (const position of registerIn({ isAuthor: () => true }, found).writers) {
+        if (position.staged.length === 0) continue
+        const open = await successor.open()
+        if (!hasSeen(open.state.state.vector, position)) roots.push(position.state)
+      }
     }
     return roots
   }
 
   /** True if plain groups remain, including those with no known state because their index is on offline members. */
   async #hasGroups(signal: AbortSignal): Promise<boolean> {
-    for (const id of this.#job.ids) if (await this.#deps.pins.pool.hasGroups(id, { signal })) return true
+    for (const id of this.#job.ids) {
+      if (await this.#deps.pins.pool.hasGroups(id, { signal })) return true
+    }
     return false
   }
 
@@ -129,10 +158,14 @@ export class PlainCopies {
     const { records, membership, pins } = this.#deps
     const readers = this.#deps.private.deps.ledger.state.folders.get(this.#job.to)?.readers
     const unreached = new Set<PeerId>()
-    const heads = joinReads(await Promise.all(this.#job.ids.map((id) => records.heads(id, { signal, unreached }))))
+    const reads = await Promise.all(this.#job.ids.map((id) => records.heads(id, { signal, unreached })))
+    const heads = joinReads(reads)
     if (heads instanceof Inconclusive) return [...unreached].sort()
 
-    const members = membership.members().flatMap(({ peer, state }) => (state === 'left' ? [] : [peer]))
+    const members = membership
+      .members()
+      .filter(({ state }) => state !== 'left')
+      .map(({ peer }) => peer)
     const others = heads
       .filter(({ peer }) => peer !== membership.self)
       .map(({ peer, keeps }) => ({

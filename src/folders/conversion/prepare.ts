@@ -20,7 +20,8 @@ import type { Successor } from './successor.ts'
 export function futureReaders({ membership, private: { deps } }: ConversionDeps): PeerId[] {
   return membership
     .members()
-    .flatMap(({ peer, state }) => (state !== 'left' && may(deps.ledger, peer, 'writeRecords') ? [peer] : []))
+    .filter(({ peer, state }) => state !== 'left' && may(deps.ledger, peer, 'writeRecords'))
+    .map(({ peer }) => peer)
 }
 
 /**
@@ -37,10 +38,14 @@ export async function copyFirst(
   let target = await unusedFolder(deps, name, options)
   if (!target) {
     // Check for room first: the ledger keeps a folder forever, so none is created for an attempt that cannot succeed.
-    ;(await claimRoom(deps, folder.state.state.top?.bytes ?? 0))?.[Symbol.dispose]()
+    const room = await claimRoom(deps, folder.state.state.top?.bytes ?? 0)
+    room?.[Symbol.dispose]()
+
     const id = await deps.private.deps.keys.create(name)
-    target = (await deps.private.current()).find((one) => one.id === id)!
+    const current = await deps.private.current()
+    target = current.find((created) => created.id === id)!
   }
+
   using lease = target.store.lease('making a folder private')
   if (folder.state.cid) await copyNeeded(deps, target, folder.state.cid, { ...options, lease })
   await commit(target)
@@ -53,9 +58,12 @@ async function unusedFolder(
   options: Abortable,
 ): Promise<PrivateFolder | undefined> {
   const { state } = deps.private.deps.ledger
-  for (const one of await deps.private.current()) {
-    const isOwn = one.name === name && one.access === 'write' && readersIn(state, one.id).length === 1
-    if (isOwn && !keptState(one.store.pins, one.id) && !(await one.records.get(name, options))) return one
+  for (const folder of await deps.private.current()) {
+    const isOwn = folder.name === name && folder.access === 'write' && readersIn(state, folder.id).length === 1
+    if (!isOwn || keptState(folder.store.pins, folder.id)) continue
+
+    const definition = await folder.records.get(name, options)
+    if (!definition) return folder
   }
   return undefined
 }
@@ -72,24 +80,36 @@ export async function announce(
   const { name } = job
   const { target } = successor
   const plain = await deps.plain.attach(name, signal)
-  if (!(await target.records.get(name, { signal })))
+
+  const definition = await target.records.get(name, { signal })
+  if (!definition)
     await target.folders.share({ name, id: target.id, path: undefined, mode: 'both', keepMs: known.keepMs, signal })
   await copySettings(plain, await successor.open(), target, signal)
+
   // Merge the plain state only once, or a busy folder might never finish. Later edits follow when the directory moves.
-  if (plain.state.cid && !(await successor.open()).state.cid) await successor.mergePlain(plain.state.cid)
+  if (plain.state.cid) {
+    const { state } = await successor.open()
+    if (!state.cid) await successor.mergePlain(plain.state.cid)
+  }
+
   const open = await successor.open()
-  if (!(await open.takeOver(signal))) {
+  const isTakenOver = await open.takeOver(signal)
+  if (!isTakenOver) {
     const { cause, why } = await open.replication.status({ signal })
     if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `the folder's blocks cannot be encrypted: ${why}`)
     return { waitingFor: 'move' }
   }
+
   // Publish the head before announcing. If this machine is then lost, the head is how other readers find the state.
   await open.publishNow(signal)
+
   deps.plain.guard.requireRight('makePrivate')
   const rights = deps.private.deps
-  for (const peer of futureReaders(deps))
-    if (!rights.ledger.state.folders.get(target.id)?.readers.has(peer))
-      await setAccess(rights, target, { peer, level: 'write', signal })
+  for (const peer of futureReaders(deps)) {
+    const isListed = rights.ledger.state.folders.get(target.id)?.readers.has(peer)
+    if (!isListed) await setAccess(rights, target, { peer, level: 'write', signal })
+  }
+
   const converted = { ids: job.ids, to: target.id }
   await deps.records.set(name, { id: job.ids[0]!, keepMs: known.keepMs, converted }, known.version, { signal })
   return undefined
@@ -105,8 +125,10 @@ async function copySettings(
   const { keepMs, historyMaxBytes } = plain.retention
   if (keepMs !== open.retention.keepMs || historyMaxBytes !== open.retention.historyMaxBytes)
     await folders.setRetention(name, { keepMs, historyMaxBytes: historyMaxBytes ?? 0 }, { signal })
+
   const reads = await readPolicyOf(plain, { signal })
   if (reads !== (await readPolicyOf(open, { signal }))) await setReadPolicy(open, reads, { signal })
+
   // Copy the list of removed snapshots, or the state of an offline machine would bring them back.
   await plain.kept.snapshots.removals.refresh({ signal })
   const { removed, dismissedMs } = plain.kept.snapshots.removals

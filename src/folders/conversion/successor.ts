@@ -40,6 +40,7 @@ export class Successor {
   /** Copies a plain state and merges it into the private folder. Throws DISK_FULL, and the errors of merging. */
   async mergePlain(root: CID, options?: { isWhole: boolean }): Promise<void> {
     if (!this.target.store.pins.kept(this.#prefix + root)) await this.copy(root, options)
+
     const folder = await this.open()
     await folder.state.join(root, { signal: this.#signal }).catch(async (error: unknown) => {
       // The first copy may have missed map nodes on an offline machine. Copy again for the next attempt.
@@ -52,11 +53,13 @@ export class Successor {
   async takeLocalSnapshots(plainId: string): Promise<void> {
     const plain = new LocalRoots(this.#deps.store, plainId)
     if (!plain.root) return
+
     await this.copy(plain.root)
     const { state, kept } = await this.open()
     const { local } = kept.snapshots
     await state.update(async ({ writer }, unchanged) => {
-      const all = new Map([...(await plain.snapshots()), ...(await local.snapshots())].map((one) => [idOf(one), one]))
+      const snapshots = [...(await plain.snapshots()), ...(await local.snapshots())]
+      const all = new Map(snapshots.map((snapshot) => [idOf(snapshot), snapshot]))
       await local.keepSnapshots([...all.values()], writer, { metadataOnly: false })
       return unchanged
     })
@@ -69,10 +72,13 @@ export class Successor {
   async unproven(): Promise<Obstacle | undefined> {
     const { state, replication } = await this.open()
     if (!state.cid) return undefined
+
     const options = { signal: this.#signal }
     const { states, isComplete } = await replication.set.survey(options)
     if (states.some(({ pin }) => pin?.group.missing)) return { waitingFor: 'lost' }
-    return isComplete && (await replication.set.makesRedundant(options)) ? undefined : { waitingFor: 'copies' }
+
+    const isProven = isComplete && (await replication.set.makesRedundant(options))
+    return isProven ? undefined : { waitingFor: 'copies' }
   }
 
   async dropRoots(): Promise<void> {

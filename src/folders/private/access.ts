@@ -21,8 +21,10 @@ export interface Reader {
 }
 
 export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, folder: string): Reader[] {
-  const sponsors = [...state.kits.values()].flatMap((kit) => (kit.isRevoked ? [] : kit.sponsors))
+  const validKits = [...state.kits.values()].filter((kit) => !kit.isRevoked)
+  const sponsors = validKits.flatMap((kit) => kit.sponsors)
   const owners = new Set([...(state.folders.get(folder)?.recovery.values() ?? []), ...sponsors])
+
   return readersIn(state, folder).map((peer) => ({
     peer,
     access: levelIn(state, folder, peer) === 'write' ? 'write' : 'read',
@@ -38,11 +40,15 @@ export async function setAccess(
 ): Promise<boolean> {
   const { id, name } = folder
   const before = ledger.state.folders.get(id)?.readers.get(peer)
-  if ((before?.level ?? 'none') === level && (level === 'none' || !before?.isLost)) return false
+  const hasLevel = (before?.level ?? 'none') === level
+  if (hasLevel && (level === 'none' || !before?.isLost)) return false
+
   const content = { kind: 'access', folder: id, peer, level } as const
   ledger.requireValid(content)
-  if (level !== 'write' && before?.level === 'write' && peer !== folder.self)
-    await takeOverState(folder, name, signal ?? new AbortController().signal)
+
+  const losesWrite = before?.level === 'write' && level !== 'write'
+  if (losesWrite && peer !== folder.self) await takeOverState(folder, name, signal ?? new AbortController().signal)
+
   await ledger.record(() => content, { isPushed: false })
   if (folder.access !== 'none') {
     await keys.handOut(id)

@@ -99,8 +99,13 @@ class DecryptingSession implements FetchSession {
     this.#permission = permission
     this.#signal = options.signal
     this.#store = sealing.store.readable
+
     const writer = lease ? this.#store.writer(lease) : discardingWriter(this.#store)
-    this.#writer = { ...writer, flush: async (more) => void (await Promise.all([writer.flush(more), sealing.flush()])) }
+    const flush: BlockWriter['flush'] = async (flushOptions) => {
+      await Promise.all([writer.flush(flushOptions), sealing.flush()])
+    }
+    this.#writer = { ...writer, flush }
+
     // The session waits for `put`, so a slow disk slows the network down.
     const opening: BlockWriter = {
       ...discardingWriter(this.#store),
@@ -108,6 +113,7 @@ class DecryptingSession implements FetchSession {
       put: (block) => this.#take(block),
       flush: () => this.#writer.flush(),
     }
+
     const hints = options.hints?.length ? options.hints : groups.reachable()
     this.#inner = exchange.sessionInto(opening, sealedCid(new Uint8Array(32)), { ...options, hints })
     permission.sessions.add(this)
@@ -138,8 +144,10 @@ class DecryptingSession implements FetchSession {
     const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
     signal?.throwIfAborted()
+
     const here = await readLocalBlock({ store: this.#store, writer: this.#writer }, cid, signal, { isKept })
     if (here) return await work(here)
+
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const onLacking = skipsLacking ? (): void => reject(unavailable(cid)) : undefined
     let isOver = false
@@ -148,6 +156,7 @@ class DecryptingSession implements FetchSession {
       block.memory?.hold()
       resolve(work(block).finally(() => block.memory?.release()))
     }
+
     this.#want(cid, begin, { isKept, onLacking }, reject)
     await this.#inner.until(promise, signal).finally(() => {
       isOver = true
@@ -160,10 +169,13 @@ class DecryptingSession implements FetchSession {
 
   async fetchAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
     const failed = new AbortController()
-    const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
-    const fail = (error: unknown): void => void (options.skipsLacking || failed.abort(error))
+    const signal = AbortSignal.any(options.signal ? [failed.signal, options.signal] : [failed.signal])
+    const fail = (error: unknown): void => {
+      if (!options.skipsLacking) failed.abort(error)
+    }
     const want = (cid: CID, listener: Listener, how: Awaiting): void => this.#want(cid, listener, how, fail)
     const until = (promise: Promise<void>): Promise<void> => this.#inner.until(promise, signal)
+
     const parts = { store: this.#store, writer: this.#writer, linksOf: this.#deps.linksOf, tally: new FetchTally() }
     await fetchDags({ ...parts, want, until }, roots, options)
   }
@@ -178,12 +190,19 @@ class DecryptingSession implements FetchSession {
   #want(cid: CID, listener: Listener, how: Awaiting, fail: (error: unknown) => void): void {
     this.#arrivals.add(cid, listener, how)
     const known = this.#wanted.get(keyOfBlock(cid))
-    if (known) return void known.fail.push(fail)
+    if (known) {
+      known.fail.push(fail)
+      return
+    }
+
     const wanted = { cid, others: [], fail: [fail] }
     this.#wanted.set(keyOfBlock(cid), wanted)
 
     const { refusal } = this.#permission
-    if (refusal) return void this.#giveUp(wanted, refusal)
+    if (refusal) {
+      this.#giveUp(wanted, refusal)
+      return
+    }
 
     this.#unnamed.push(wanted)
     this.#naming ??= this.#nameAll()
@@ -193,60 +212,71 @@ class DecryptingSession implements FetchSession {
   async #nameAll(): Promise<void> {
     await Promise.resolve()
     while (this.#unnamed.length > 0 && !this.#isClosed) {
-      const some = this.#unnamed
+      const batch = this.#unnamed
       this.#unnamed = []
-      await this.#name(some).catch((error: unknown) => {
-        for (const wanted of some) this.#giveUp(wanted, error)
+      await this.#name(batch).catch((error: unknown) => {
+        for (const wanted of batch) this.#giveUp(wanted, error)
       })
     }
     this.#naming = undefined
   }
 
-  async #name(some: readonly Wanted[]): Promise<void> {
+  async #name(batch: readonly Wanted[]): Promise<void> {
     const { sealing, groups, held } = this.#deps
     const options = { signal: this.#signal }
-    const names = await abortable(
-      sealing.namesOf(
-        some.map(({ cid }) => cid),
-        options,
-      ),
-      this.#signal,
-    )
+    const cids = batch.map(({ cid }) => cid)
+    const names = await abortable(sealing.namesOf(cids, options), this.#signal)
+
     // If a block has several sealed names, first try the names whose blocks some member stores: a block sealed under an
     // earlier key may have been released.
     const ambiguous = names.filter(({ length }) => length > 1).flat()
-    const absent = new Set(ambiguous.length > 0 ? (await groups.probe(ambiguous, options)).absent : [])
+    const probed = ambiguous.length > 0 ? await groups.probe(ambiguous, options) : undefined
+    const absent = new Set(probed?.absent)
     if (this.#isClosed) return
 
     const local: Wanted[] = []
-    for (const [at, wanted] of some.entries()) {
+    for (const [at, wanted] of batch.entries()) {
       wanted.others = names[at]!.toSorted((a, b) => Number(absent.has(a)) - Number(absent.has(b)))
       if (wanted.others[0] && held.has(wanted.others[0])) local.push(wanted)
       else this.#ask(wanted, unavailable)
     }
+
     await eachOf(local, privateLimits.blocksAtOnce, async (wanted) => {
       const sealed = await held.get(wanted.others[0]!, options).catch(missingBlock)
       if (this.#isClosed) return
-      if (!sealed || !(await this.#deliver(wanted, sealed))) this.#ask(wanted, unavailable)
+      const isDelivered = sealed !== undefined && (await this.#deliver(wanted, sealed))
+      if (!isDelivered) this.#ask(wanted, unavailable)
     })
   }
 
   #ask(wanted: Wanted, errorOf: (cid: CID) => Error): void {
     const name = wanted.others.shift()
-    if (!name) return void this.#giveUp(wanted, errorOf(wanted.cid))
-    this.#awaited.set(keyOfBlock(name), [...(this.#awaited.get(keyOfBlock(name)) ?? []), wanted])
+    if (!name) {
+      this.#giveUp(wanted, errorOf(wanted.cid))
+      return
+    }
+
+    const key = keyOfBlock(name)
+    const waiting = this.#awaited.get(key) ?? []
+    this.#awaited.set(key, [...waiting, wanted])
     this.#inner.want(name, () => {}, { onLacking: () => this.#arrivals.lacking(wanted.cid) })
   }
 
   async #take(sealed: Block): Promise<void> {
-    const all = this.#awaited.get(keyOfBlock(sealed.cid)) ?? []
-    this.#awaited.delete(keyOfBlock(sealed.cid))
-    for (const wanted of all) if (!(await this.#deliver(wanted, sealed))) this.#ask(wanted, undecryptable)
+    const key = keyOfBlock(sealed.cid)
+    const waiting = this.#awaited.get(key) ?? []
+    this.#awaited.delete(key)
+
+    for (const wanted of waiting) {
+      const isDelivered = await this.#deliver(wanted, sealed)
+      if (!isDelivered) this.#ask(wanted, undecryptable)
+    }
   }
 
   async #deliver({ cid }: Wanted, sealed: Block): Promise<boolean> {
     const block = this.#deps.sealing.open(sealed, cid, this.#writer)
     if (!block) return false
+
     using _held = { [Symbol.dispose]: () => block.memory?.release() }
     if (this.#arrivals.isKept(cid)) await this.#writer.put(block)
     this.#wanted.delete(keyOfBlock(cid))
@@ -256,6 +286,7 @@ class DecryptingSession implements FetchSession {
 
   #giveUp(wanted: Wanted, error: unknown): void {
     if (this.#wanted.get(keyOfBlock(wanted.cid)) !== wanted) return
+
     this.#wanted.delete(keyOfBlock(wanted.cid))
     this.#arrivals.lacking(wanted.cid)
     for (const fail of wanted.fail) fail(error)

@@ -38,7 +38,11 @@ export class FolderSealing implements Sealing, Disposable {
     this.#deps = deps
     this.#id = id
     this.store = deps.store
-    this.index = deps.pool.sealedIndex(id, { ...deps, plainOf: (entry) => this.plainOf(entry) })
+    this.index = deps.pool.sealedIndex(id, {
+      store: deps.store,
+      table: deps.table,
+      plainOf: (entry) => this.plainOf(entry),
+    })
   }
 
   [Symbol.dispose](): void {
@@ -48,11 +52,13 @@ export class FolderSealing implements Sealing, Disposable {
   async seal(entries: readonly Entry[], { signal }: Abortable): Promise<Entry[]> {
     const { keys, aliases, store } = this.#deps
     const sealed: (Entry | undefined)[] = []
+
     await eachOf(entries.entries(), privateLimits.blocksAtOnce, async ([at, { cid }]) => {
       const plain = await store.readable.get(cid, { signal, isPassing: true }).catch(missingBlock)
       try {
         signal?.throwIfAborted()
         if (!plain) return
+
         const key = await keys.current(this.#id)
         const { cid: name, label } = key.nameOf(plain.bytes, cid.multihash.digest)
         aliases.add(name, { hidden: store.hide(cid), keyId: key.id })
@@ -61,6 +67,7 @@ export class FolderSealing implements Sealing, Disposable {
         plain?.memory?.release()
       }
     })
+
     await aliases.flush()
     return sealed.filter((entry) => entry !== undefined)
   }
@@ -68,7 +75,8 @@ export class FolderSealing implements Sealing, Disposable {
   async placeholders(entries: readonly Entry[]): Promise<Entry[]> {
     const key = await this.#deps.keys.current(this.#id)
     return entries.map(({ cid: { multihash } }) => {
-      const label = key.labelOf(multihash.code === sha256Code ? multihash.digest : sha256(multihash.bytes))
+      const digest = multihash.code === sha256Code ? multihash.digest : sha256(multihash.bytes)
+      const label = key.labelOf(digest)
       return { cid: sealedCid(sha256(label)), sizeBytes: 0, label }
     })
   }
@@ -91,10 +99,13 @@ export class FolderSealing implements Sealing, Disposable {
     const key = keys.keyFor(this.#id, sealed.bytes)
     const opened = key?.open(sealed.bytes)
     if (!key || !opened || !plainCid(opened.digest, cid.code).equals(cid.toV1())) return undefined
+
     aliases.add(sealed.cid, { hidden: store.hide(plainCid(opened.digest)), keyId: key.id })
+
     // Memory from the store's writer is aligned, and so can be written to disk directly.
     const memory = cid.code === codecs.raw ? lender?.lend?.(opened.plain.byteLength) : undefined
     if (!memory) return Block.known(cid, opened.plain)
+
     memory.bytes.set(opened.plain)
     free(opened.plain)
     return Block.known(cid, memory.bytes, memory)
@@ -105,7 +116,8 @@ export class FolderSealing implements Sealing, Disposable {
   }
 
   async sealBytes(plain: Uint8Array): Promise<Uint8Array> {
-    return (await this.#deps.keys.current(this.#id)).seal(plain)
+    const key = await this.#deps.keys.current(this.#id)
+    return key.seal(plain)
   }
 
   openBytes(sealed: Uint8Array): Uint8Array | undefined {
@@ -116,11 +128,14 @@ export class FolderSealing implements Sealing, Disposable {
     const { fetcher, pool } = this.#deps
     await using session = fetcher.session(subject, undefined, { ...options, hints: pool.groups.reachable() })
     const { absent } = await pool.groups.probe([subject, ...earlier], options)
-    for (const root of earlier)
-      if (!absent.includes(root))
-        await this.index
-          .addManifest(session, root, options)
-          .catch(loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal))
+
+    for (const root of earlier) {
+      if (absent.includes(root)) continue
+      await this.index
+        .addManifest(session, root, options)
+        .catch(loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal))
+    }
+
     const block = absent.includes(subject) ? undefined : await session.get(subject, options)
     const plain = block && this.plainOf({ label: block.bytes })
     if (!plain) throw invalid('a state that cannot be read')

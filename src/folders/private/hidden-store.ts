@@ -55,6 +55,7 @@ class HiddenBlocks implements BlockStore {
     const writer = this.#store.writer(lease)
     const hidden = ({ cid, bytes, memory }: Block): Block => Block.known(this.hide(cid), bytes, memory)
     const { lend, clone, putCloned, putLocation } = writer
+
     return {
       put: (block, options) => writer.put(hidden(block), options),
       putReference: (block, reference, options) => writer.putReference(hidden(block), reference, options),
@@ -103,11 +104,10 @@ export class HiddenStore extends HiddenBlocks {
     this.#secret = secret
     this.readable = new HiddenBlocks(store.readable, sealed.readable, secret)
     this.pins = new RootsView(pins, { stored: (cid) => this.hide(cid), shown: reveal })
+
+    const hideBlock = <T extends { cid: CID }>(block: T): T => ({ ...block, cid: this.hide(block.cid) })
     this.references = {
-      add: (files) =>
-        references.add(
-          files.map((file) => ({ ...file, blocks: file.blocks.map((one) => ({ ...one, cid: this.hide(one.cid) })) })),
-        ),
+      add: (files) => references.add(files.map((file) => ({ ...file, blocks: file.blocks.map(hideBlock) }))),
       move: (from, to) => references.move(from, to),
       forget: (paths) => references.forget(paths),
       hasFile: (path) => references.hasFile(path),
@@ -127,8 +127,10 @@ export class HiddenStore extends HiddenBlocks {
   onLost(listener: (cid?: CID) => void): () => void {
     return this.#store.onLost((cid) => {
       if (!cid) return listener()
+
       const secret = secretIn(cid)
-      if (secret ? sameBytes(secret, this.#secret) : isSealed(cid)) listener(reveal(cid))
+      const mayBeOwn = secret ? sameBytes(secret, this.#secret) : isSealed(cid)
+      if (mayBeOwn) listener(reveal(cid))
     })
   }
 }

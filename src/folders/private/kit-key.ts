@@ -38,6 +38,7 @@ function partOf(pieces: readonly Uint8Array[]): string {
 function bodyOf(part: string): Uint8Array | undefined {
   const letters = lettersOf(part)
   if (!/^(?:[a-z2-7]{8})+$/.test(letters)) return undefined
+
   const bytes = base32.baseDecode(letters)
   const body = bytes.subarray(0, -groupBytes)
   return sameBytes(checksumOf(body), bytes.subarray(-groupBytes)) ? body : undefined
@@ -47,6 +48,7 @@ export function formatKitKey({ secret, id, addresses }: KitKey): string {
   const first = prefix + partOf([secret, base32.baseDecode(id)])
   const pieces = addresses.flatMap((address) => [Uint8Array.of(address.byteLength), address])
   const key = addresses.length > 0 ? `${first}.${partOf(pieces)}` : first
+
   const isFramed = addresses.every(({ byteLength }) => byteLength > 0 && byteLength <= addressBytesMax)
   if (!isFramed || key.length > charactersMax)
     throw new FoldersError('RECOVERY_KEY_INVALID', 'these addresses do not fit into the key of a kit')
@@ -63,11 +65,14 @@ export function parseKitKey(typed: string): KitKey {
     throw invalid(`this is the recovery key of one folder; ${recoveryAdvice.useFolderKey}`)
   if (first === undefined)
     throw invalid(`this is not the key of a kit: such a key starts with '${prefix}', and ${recoveryAdvice.printKitKey}`)
+
   // The first part has a fixed length, so the dot may be left out.
-  const [own, others] =
-    second === '' ? [first.slice(0, firstCharacters), first.slice(firstCharacters)] : [first, second]
-  const body = bodyOf(own)
-  const rest = others === '' ? new Uint8Array(0) : bodyOf(others)
+  const hasDot = second !== ''
+  const secretPart = hasDot ? first : first.slice(0, firstCharacters)
+  const addressPart = hasDot ? second : first.slice(firstCharacters)
+
+  const body = bodyOf(secretPart)
+  const rest = addressPart === '' ? new Uint8Array(0) : bodyOf(addressPart)
   if (body?.byteLength !== secretBytes + kitIdBytes)
     throw invalid(
       'this key is mistyped or incomplete before its dot; that part has seven groups of eight characters after its prefix',
@@ -76,7 +81,19 @@ export function parseKitKey(typed: string): KitKey {
     throw invalid(
       'this key is mistyped or incomplete after its dot, where the addresses are; correct that part, or leave it out and give --from',
     )
+
+  const id = base32.baseEncode(body.subarray(secretBytes))
+  return { secret: body.slice(0, secretBytes), id, addresses: addressesIn(rest) }
+}
+
+/** Each address follows a byte with its length. A length of 0 starts the padding. */
+function addressesIn(bytes: Uint8Array): Uint8Array[] {
   const addresses: Uint8Array[] = []
-  for (let at = 0; rest[at]; at += 1 + rest[at]!) addresses.push(rest.slice(at + 1, at + 1 + rest[at]!))
-  return { secret: body.slice(0, secretBytes), id: base32.baseEncode(body.subarray(secretBytes)), addresses }
+  let at = 0
+  while (bytes[at]) {
+    const end = at + 1 + bytes[at]!
+    addresses.push(bytes.slice(at + 1, end))
+    at = end
+  }
+  return addresses
 }

@@ -86,20 +86,27 @@ export class PrivateFolder implements Space, AsyncDisposable {
   #holdRefusal: Disposable | undefined
 
   private constructor(deps: PrivateFolderDeps, { id, name }: { id: string; name: string }, table: Table) {
-    const { store, exchange, pins, membership } = deps
+    const { store, exchange, pins, membership, keys, records, ledger, linksOf, clock, log } = deps
     this.id = id
     this.name = name
     this.#deps = deps
     this.#table = table
-    this.store = new HiddenStore(store, deps.sealed, table.get(secretRow)!)
+
     const { pool } = pins
-    const parts = { ...deps, store: this.store, aliases: store.aliases, pool, groups: pool.groups, fetcher: exchange }
-    this.sealing = this.#scope.use(new FolderSealing({ ...parts, table: prefixed(table, 'names/') }, id))
-    this.fetcher = new DecryptingFetcher({ ...parts, sealing: this.sealing, held: store })
+    const { aliases } = store
+    const hidden = new HiddenStore(store, deps.sealed, table.get(secretRow)!)
+    const names = prefixed(table, 'names/')
+    const sealing = new FolderSealing({ store: hidden, table: names, fetcher: exchange, aliases, pool, keys, log }, id)
+    this.store = hidden
+    this.sealing = this.#scope.use(sealing)
+    this.fetcher = new DecryptingFetcher({ exchange, sealing, held: store, groups: pool.groups, linksOf })
+
+    const heads = prefixed(table, 'heads/')
     this.records = new PrivateRecords(
-      { ...deps, self: membership.self, table: prefixed(table, 'heads/') },
+      { records, ledger, keys, clock, log, self: membership.self, table: heads },
       { id, name },
     )
+
     runWorkers(this.#scope, deps, [this.#sweeper()])
     this.#scope.defer(() => this.#holdRefusal?.[Symbol.dispose]())
     this.#scope.defer(() => this.#opened?.folders[Symbol.asyncDispose]())
@@ -108,6 +115,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
   static async open(deps: PrivateFolderDeps, folder: { id: string; name: string }): Promise<PrivateFolder> {
     const table = privateTable(deps.table, folder.id)
     if (!table.get(secretRow)) await table.write([{ put: secretRow, value: deps.random.bytes(secretBytes) }])
+
     await using scope = new Scope()
     const opened = scope.use(new PrivateFolder(deps, folder, table))
     await opened.follow()
@@ -153,6 +161,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
       openDisk: (state, options) => openDisk({ store, table }, state, options),
     })
     this.#opened = { folders, access }
+
     // After losing access, this machine stops being a preferred holder, and holds groups within its capacity like any
     // other.
     if (access === 'none')
@@ -180,7 +189,11 @@ export class PrivateFolder implements Space, AsyncDisposable {
   async #requireContent(puts: readonly Put[], options: Abortable): Promise<void> {
     const contents = puts.flatMap(({ item }) => (item && item.type !== 'folder' ? [item.cid] : []))
     const plain = contents.filter((cid) => this.#deps.store.has(cid) && !this.store.readable.has(cid))
-    if (plain.length === 0 || (await this.sealing.namesOf(plain, options)).every(({ length }) => length > 0)) return
+    if (plain.length === 0) return
+
+    const sealedNames = await this.sealing.namesOf(plain, options)
+    if (sealedNames.every(({ length }) => length > 0)) return
+
     const why = `the folder '${this.name}' was made private during this write; try again`
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
   }

@@ -45,6 +45,7 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     await folders
       .current()
       .catch((error: unknown) => log.warn(`a private folder could not be opened: ${sentenceOf(error)}`))
+
     runWorkers(folders.#scope, deps, [folders, folders.#aliasSweeper()])
     folders.#scope.defer(ledger.onChange(() => folders.wake()))
 
@@ -76,13 +77,19 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
   async current(): Promise<PrivateFolder[]> {
     const { ledger, keys, openVault } = this.deps
     if (ledger.state.folders.size === 0) return this.all()
+
     await this.#turns.run(async () => {
-      for (const id of this.#isClosed ? [] : ledger.state.folders.keys()) {
+      if (this.#isClosed) return
+
+      for (const id of ledger.state.folders.keys()) {
         const known = this.#open.get(id)
         const name = keys.nameOf(id)
-        if (known) await known.follow()
-        else if (name)
-          this.#open.set(id, await PrivateFolder.open({ ...this.deps, ...(await openVault()) }, { id, name }))
+        if (known) {
+          await known.follow()
+        } else if (name) {
+          const { records, pins } = await openVault()
+          this.#open.set(id, await PrivateFolder.open({ ...this.deps, records, pins }, { id, name }))
+        }
       }
     })
     return this.all()
@@ -96,13 +103,17 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     const { ledger, membership, isForgotten } = this.deps
     // Record forgotten readers in the ledger, which alone decides who gets keys. In a cluster without roles, forgetting
     // a machine does not update the ledger.
-    for (const { id: folder, access } of await this.current())
-      for (const peer of access === 'write' && !isForgotten(membership.self) ? readersIn(ledger.state, folder) : [])
-        await ledger.record(() =>
-          isForgotten(peer) && levelIn(ledger.state, folder, peer) !== 'none'
-            ? { kind: 'access', folder, peer, level: 'lost' }
-            : undefined,
-        )
+    for (const { id: folder, access } of await this.current()) {
+      if (access !== 'write' || isForgotten(membership.self)) continue
+
+      for (const peer of readersIn(ledger.state, folder)) {
+        await ledger.record(() => {
+          const isLost = isForgotten(peer) && levelIn(ledger.state, folder, peer) !== 'none'
+          return isLost ? { kind: 'access', folder, peer, level: 'lost' } : undefined
+        })
+      }
+    }
+
     return { next: 'later', delayMs: privateLimits.sweepMs }
   }
 
@@ -116,8 +127,9 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     const step = chore({ firstMs: privateLimits.sweepMs / 24, everyMs: privateLimits.sweepMs }, async (signal) => {
       const found = await store.aliases.where(isUseless, { signal })
       if (found.length > 0) await sleep(clock, privateLimits.aliasGraceMs, signal)
-      for (const some of chunksOf(found, limits.tableBatchMax)) await store.aliases.remove(some.filter(isUseless))
+      for (const batch of chunksOf(found, limits.tableBatchMax)) await store.aliases.remove(batch.filter(isUseless))
     })
+
     return {
       name: 'aliases of private blocks',
       status: () => 'forgets the encrypted CIDs of deleted plaintext blocks',

@@ -60,6 +60,7 @@ export class PrivateRecords extends FolderRecords {
     const read = await super.heads(id, options)
     const listed = new Map(acceptPartial(read).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)
+
     const isSetBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(before.get(peer))
     const own = this.#newest.get(self)
     if (own && isSetBack(self) && this.#counts(self)) await this.publishHead(id, own, options)
@@ -99,12 +100,14 @@ export class PrivateRecords extends FolderRecords {
     const published = { ...head, grouped: head.grouped ?? last?.grouped, sequence }
     const replaced = await super.publishHead(id, published, options)
     const highest = Math.max(0, ...replaced.map(sequenceOf))
+
     // After a restore from a backup, a wrong clock can still give too low a number. Readers would ignore that head, so
     // publish it again with a number above the heads that it replaced.
     if (highest > sequence) {
       published.sequence = highest + 1
       await super.publishHead(id, published, options)
     }
+
     await this.#remember(published)
     return replaced
   }
@@ -137,12 +140,9 @@ export class PrivateRecords extends FolderRecords {
    */
   override get trustsGroups(): boolean {
     const { state } = this.#deps.ledger
-    return (
-      state.folders
-        .get(this.#id)
-        ?.readers.keys()
-        .every((peer) => isAuthorIn(state, this.#id, peer)) === true
-    )
+    const folder = state.folders.get(this.#id)
+    if (!folder) return false
+    return folder.readers.keys().every((peer) => isAuthorIn(state, this.#id, peer))
   }
 
   #counts(peer: PeerId): boolean {
@@ -171,28 +171,36 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
   const stored = `folder/${id}`
   const keyOf = (key: string): string => (key.startsWith('folder/') ? stored : key)
   const prefixOf = (prefix: string): string => (/^folder(-ended)?\/$/.test(prefix) ? prefix + id : prefix)
+
   const opened = <T extends Found>(found: T): T => {
     const siblings = found.siblings.flatMap((sibling) => {
       // Accept former readers too, so that a revoked writer's definition stays valid. Heads are authorized separately.
       if (!ledger.state.folders.get(id)?.readers.has(sibling.author)) return []
       const value = sibling.value && keys.open(id, sibling.value)
-      return sibling.value && !value ? [] : [{ ...sibling, value }]
+      const isUndecryptable = sibling.value && !value
+      return isUndecryptable ? [] : [{ ...sibling, value }]
     })
+
     return { ...found, key: found.key === stored ? shown : found.key, siblings, winner: undefined }
   }
+
   return {
     async get(key, options) {
       const isOtherFolder = key.startsWith('folder/') && key !== shown
       const read = await records.get(keyOf(key), options)
       return mapRead(read, (found) => (isOtherFolder ? { ...opened(found), key, siblings: [] } : opened(found)))
     },
-    put: async (key, value, options) => await records.put(keyOf(key), (await keys.current(id)).seal(value), options),
+    async put(key, value, options) {
+      const folderKey = await keys.current(id)
+      return await records.put(keyOf(key), folderKey.seal(value), options)
+    },
     remove: (key, options) => records.remove(keyOf(key), options),
     async list(prefix, options) {
       const read = await records.list(prefixOf(prefix), options)
       // The list of this folder's definition or removal has one record at most.
       const isWhole = prefixOf(prefix) !== prefix && acceptPartial(read).entries.length > 0
-      return mapRead(isWhole ? acceptPartial(read) : read, (page) => ({ ...page, entries: page.entries.map(opened) }))
+      const concluded = isWhole ? acceptPartial(read) : read
+      return mapRead(concluded, (page) => ({ ...page, entries: page.entries.map(opened) }))
     },
     isOwner: (key) => records.isOwner(keyOf(key)),
     beforeListing: (prefix, prepare) => records.beforeListing(prefixOf(prefix), prepare),

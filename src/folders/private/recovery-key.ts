@@ -36,9 +36,11 @@ export function seedOf({ secret }: Pick<RecoveryKey, 'secret'>): Uint8Array {
   return hashOf('seed', secret)
 }
 
+const checksumOf = (body: Uint8Array): Uint8Array => hashOf('checksum', body).subarray(0, checksumBytes)
+
 export function formatRecoveryKey({ secret, folder }: RecoveryKey): string {
   const body = Buffer.concat([secret, folder])
-  return prefix + groupsOf(Buffer.concat([body, hashOf('checksum', body).subarray(0, checksumBytes)]))
+  return prefix + groupsOf(Buffer.concat([body, checksumOf(body)]))
 }
 
 /** Base32 in groups of eight characters, which are five bytes. */
@@ -67,12 +69,14 @@ export function parseRecoveryKey(typed: string): RecoveryKey {
     throw invalid(
       `this is not a recovery key: a recovery key starts with '${prefix}', and ${recoveryAdvice.printFolderKey}`,
     )
+
   const letters = lettersOf(text)
   const bytes = /^[a-z2-7]{64}$/.test(letters) ? base32.baseDecode(letters) : new Uint8Array(0)
   const body = bytes.subarray(0, -checksumBytes)
-  if (!sameBytes(hashOf('checksum', body).subarray(0, checksumBytes), bytes.subarray(-checksumBytes)))
+  if (!sameBytes(checksumOf(body), bytes.subarray(-checksumBytes)))
     throw invalid(
       'this recovery key is mistyped or incomplete; it has eight groups of eight characters after its prefix',
     )
+
   return { secret: body.slice(0, secretBytes), folder: body.slice(secretBytes) }
 }

@@ -59,7 +59,9 @@ export class RecoveredRecords {
     const budgets = this.#retentions
       .flatMap((value) => decoded(retentionSettings, value))
       .map(({ historyMaxBytes }) => historyMaxBytes ?? Number.POSITIVE_INFINITY)
-    const [budget, reads = []] = [Math.max(...budgets), this.#reads]
+    const budget = Math.max(...budgets)
+    const reads = this.#reads ?? []
+
     return {
       keepMs: keepMsIn(this.#definitions, this.#retentions) ?? times.folderKeepMs,
       historyMaxBytes: Number.isFinite(budget) ? budget : undefined,
@@ -71,14 +73,17 @@ export class RecoveredRecords {
   take(frame: RecoveryFrame): void {
     if (frame.kind === 'head') this.#takeHead(frame.head)
     if (frame.kind !== 'records') return
+
     const open = (values: readonly Uint8Array[]): Uint8Array[] => {
       const opened = values.map(this.#open).filter((value) => value !== undefined)
       this.hasLockedSettings ||= opened.length < values.length
       return opened
     }
+
     if (frame.ungrouped) this.#ungrouped.set(frame.ungrouped.peer, frame.ungrouped.labels)
     this.isDefined ||= frame.definitions.length > 0
     this.isRemoved ||= frame.isRemoved
+
     if (this.#definitions.length === 0) this.#definitions = open(frame.definitions)
     const retentions = open(frame.retentions)
     if (changedMs(retentions) > changedMs(this.#retentions)) this.#retentions = retentions
@@ -89,6 +94,7 @@ export class RecoveredRecords {
     const bytes = this.#open(sealed)
     this.hasLockedHead ||= !bytes
     if (!bytes) return
+
     const head = decodeHead(peer, bytes)
     const { grouped, sequence = 0 } = head
     if (grouped && !this.states.some((state) => state.equals(grouped))) this.states.push(grouped)

@@ -50,7 +50,8 @@ function servingBy(deps: RecoveryServerDeps, find: (ledger: Ledger) => unknown):
 }
 
 function lockedIn({ pins, ledger }: RecoveryServerDeps): string[] {
-  return pins.pool.locks.sets().flatMap(({ set }) => (ledger.state.folders.has(set) ? set : []))
+  const ids = pins.pool.locks.sets().map(({ set }) => set)
+  return ids.filter((id) => ledger.state.folders.has(id))
 }
 
 function servedBy(deps: RecoveryServerDeps): string[] {
@@ -73,9 +74,12 @@ export async function serveRecovery(all: RecoveryServerDeps, channel: Channel, a
   const deps = servingBy(all, folderIn)
   const [id, folder] = folderIn(deps.ledger) ?? []
   if (!id || !folder || !servedBy(deps).includes(id)) return await send(channel, { kind: 'refused', isRevoked: false })
+
   // Refuse the key of a revoked machine. The key of a lost machine stays valid, since it exists for that case.
-  if (folder.readers.get(folder.recovery.get(channel.peer)!)?.level === 'none' && !rescuedBy(deps).includes(id))
-    return await send(channel, { kind: 'refused', isRevoked: true })
+  const owner = folder.recovery.get(channel.peer)!
+  const isRevoked = folder.readers.get(owner)?.level === 'none'
+  if (isRevoked && !rescuedBy(deps).includes(id)) return await send(channel, { kind: 'refused', isRevoked: true })
+
   accept()
   await sendFolder(deps, channel, id)
 }
@@ -85,40 +89,55 @@ export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept
   const options = { signal: channel.gone }
   const request = await new ByteReader((options) => channel.read(options)).frame(kitRequestBytesMax, options)
   const { kit: kitId, folder, isDrill } = kitRequests.decode(request ?? new Uint8Array(0))
+
   // Match the kit's ID too: another member could name the same key in a kit of its own, and revoke that kit.
   const kitIn = ({ state }: Ledger) =>
     state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId)?.[1]
   const deps = servingBy(all, kitIn)
   const { ledger, pins, isMember } = deps
   const kit = kitIn(ledger)
-  const ids = kit?.isRevoked ? rescuedBy(deps) : servedBy(deps)
-  if (!kit || ((kit.isRevoked || !isMember) && ids.length === 0))
-    return await send(channel, { kind: 'refused', isRevoked: kit?.isRevoked === true })
+  const isRevoked = kit?.isRevoked === true
+  const ids = isRevoked ? rescuedBy(deps) : servedBy(deps)
+  const servesOnlyLocked = isRevoked || !isMember
+  if (!kit || (servesOnlyLocked && ids.length === 0)) return await send(channel, { kind: 'refused', isRevoked })
+
   const statements = [...ledger.all()]
   const opened = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
   if (folder !== undefined && !opened.has(folder)) return await send(channel, { kind: 'refused', isRevoked: false })
+
   accept()
   if (folder !== undefined) return await sendFolder(deps, channel, folder)
+
+  // The rest is a survey: the ledger, and then what this machine holds of each folder.
   for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
+
   const confirm = async (blocks: readonly CID[]): Promise<void> => {
-    for (const some of chunksOf(blocks, privateLimits.drillBlocks)) {
-      await deps.folders?.deps.store.confirm(some, options)
+    for (const batch of chunksOf(blocks, privateLimits.drillBlocks)) {
+      await deps.folders?.deps.store.confirm(batch, options)
       // Send a statement again as a keep-alive, so that the visitor does not time out. The repetition changes nothing.
       await send(channel, { kind: 'statement', statement: statements[0]!.bytes })
     }
   }
+
   for (const id of ids) {
     const ungrouped = opened.has(id) ? await sendRecords(deps, channel, id, options) : undefined
     if (ungrouped) await sendLabels(deps, channel, await ungrouped.labels(ungrouped.state, options))
+
+    const surveying = { ...options, confirm: isDrill && opened.has(id) ? confirm : undefined }
     const held = isMember
-      ? await pins.pool.survey(id, { ...options, confirm: isDrill && opened.has(id) ? confirm : undefined })
+      ? await pins.pool.survey(id, surveying)
       : { groups: [], keyIds: [], hasTrash: false, hasGaps: false }
-    if (deps.isLettingGo) for (const group of held.groups) group.isHeld = false
+    if (deps.isLettingGo) {
+      for (const group of held.groups) group.isHeld = false
+    }
     await send(channel, { kind: 'holding', folder: id, hasLocks: lockedIn(deps).includes(id), ...held })
   }
+
   // Computing the labels may have created a folder key, so send the statements that were added meanwhile.
   const known = new Set(statements)
-  for (const one of ledger.all()) if (!known.has(one)) await send(channel, { kind: 'statement', statement: one.bytes })
+  for (const statement of ledger.all()) {
+    if (!known.has(statement)) await send(channel, { kind: 'statement', statement: statement.bytes })
+  }
   await send(channel, { kind: 'end', absent: 0 })
 }
 
@@ -142,32 +161,46 @@ function sendLabels({ folders }: RecoveryServerDeps, channel: Channel, labels: U
 async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string): Promise<void> {
   const options = { signal: channel.gone }
   const keyIds = new Set<string | undefined>()
-  const share = deps.ledger.all().find((one) => one.content.kind === 'share' && folderIdOf(one) === id)!
+
+  const share = deps.ledger
+    .all()
+    .find((statement) => statement.content.kind === 'share' && folderIdOf(statement) === id)!
   await send(channel, { kind: 'folder', statement: share.bytes })
   await sendKeys(deps, channel, id, keyIds)
   const ungrouped = await sendRecords(deps, channel, id, options)
+
   // If the visitor cannot decrypt a block, send only its label (its header), to show that something is missing.
   const sendBlock = (bytes: Uint8Array, isLast = false, lockedMs?: number): Promise<void> => {
     ungrouped?.noteSent(bytes)
     const sealed = keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes)
     return send(channel, { kind: 'block', sealed, isLast, lockedMs })
   }
+
   const { pool } = deps.pins
-  if (ungrouped) {
-    const absent = await pool.readAll(id, sendBlock, { ...options, staged: ungrouped.manifests })
-    const { state } = ungrouped
-    const labels = await ungrouped.labels(state, options)
-    if (state) {
-      // Send the keys again: after a revocation, computing the labels may have created a new folder key.
-      await sendKeys(deps, channel, id, keyIds)
-      await ungrouped.sendRest(state, sendBlock, options)
-    }
-    await sendLabels(deps, channel, labels)
-    return await send(channel, { kind: 'end', absent })
+  if (!ungrouped) {
+    await pool.readLocked(id, sendBlock, options)
+    // Report a missing block, so that the visitor does not mistake the locked data for the complete folder.
+    return await send(channel, { kind: 'end', absent: 1 })
   }
-  await pool.readLocked(id, sendBlock, options)
-  // Report a missing block, so that the visitor does not mistake the locked data for the complete folder.
-  await send(channel, { kind: 'end', absent: 1 })
+
+  const absent = await pool.readAll(id, sendBlock, { ...options, staged: ungrouped.manifests })
+
+  const { state } = ungrouped
+  const labels = await ungrouped.labels(state, options)
+  if (state) {
+    // Send the keys again: after a revocation, computing the labels may have created a new folder key.
+    await sendKeys(deps, channel, id, keyIds)
+    await ungrouped.sendRest(state, sendBlock, options)
+  }
+
+  await sendLabels(deps, channel, labels)
+  await send(channel, { kind: 'end', absent })
+}
+
+/** The values of a record, or only those that `author` wrote. */
+function valuesOf({ siblings }: Found, author?: PeerId): Uint8Array[] {
+  const wanted = siblings.filter((sibling) => author === undefined || sibling.author === author)
+  return wanted.map(({ value }) => value).filter((value) => value !== undefined)
 }
 
 /**
@@ -176,12 +209,15 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
  */
 async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
   const { records, ledger, isMember, folders } = deps
-  if (!isMember || !folders) return void (await send(channel, { ...noRecords, ungrouped: undefined }))
-  const valuesOf = ({ siblings }: Found, author?: PeerId): Uint8Array[] =>
-    siblings.flatMap((one) => (one.value && one.author === (author ?? one.author) ? [one.value] : []))
+  if (!isMember || !folders) {
+    await send(channel, { ...noRecords, ungrouped: undefined })
+    return undefined
+  }
+
   // The other members may be lost for good. The restoring machine combines all answers, and reports what they lack.
   const find = async (key: string): Promise<Found> => acceptPartial(await records.get(key, options))
   const read = async (key: string): Promise<Uint8Array[]> => valuesOf(await find(key))
+
   const definition = await find(`folder/${id}`)
   await send(channel, {
     kind: 'records',
@@ -191,13 +227,16 @@ async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: strin
     isRemoved: definition.siblings.length > 0 && valuesOf(definition).length === 0,
     ungrouped: undefined,
   })
+
   // Listing the heads makes the writers add their latest small edits to the groups and publish them.
   await records.list(`folder-head/${id}/`, options).catch(() => options.signal?.throwIfAborted())
   const heads: { peer: PeerId; sealed: Uint8Array }[] = []
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {
     if (!isAuthorIn(ledger.state, id, peer)) continue
-    for (const sealed of valuesOf(await find(`folder-head/${id}/${peer}`), peer)) heads.push({ peer, sealed })
+    const found = await find(`folder-head/${id}/${peer}`)
+    for (const sealed of valuesOf(found, peer)) heads.push({ peer, sealed })
   }
   for (const head of heads) await send(channel, { kind: 'head', head })
+
   return new Ungrouped({ ...deps, folders }, id, heads)
 }

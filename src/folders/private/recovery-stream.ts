@@ -96,9 +96,11 @@ export function framesOf(
   const reader = new ByteReader(() =>
     withDeadline(clock, privateLimits.holderSilenceMs, "the holder's answer", read, { signal }),
   )
+
   return async () => {
     const bytes = await reader.frame(frameBytesMax, { signal })
     if (!bytes) throw invalid('a stream that ends too early')
+
     readBytes += bytes.byteLength
     if (readBytes > bytesMax) throw invalid('too long a stream')
     return recoveryFrames.decode(bytes)

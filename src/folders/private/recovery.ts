@@ -70,15 +70,22 @@ export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing)
       : 'that machine holds no folder for this recovery key; try the address of another machine that stores the folder'
     throw new FoldersError('RECOVERY_REFUSED', why)
   }
+
   const statement = first.kind === 'folder' ? decodeStatement(first.statement) : undefined
   const id = statement ? folderIdOf(statement) : ''
   if (!statement || !sameBytes(folderHashOf(id), key.folder))
     throw invalid('a folder that does not belong to this recovery key')
   ring.read([statement])
+
   let frame = await next()
-  for (; frame.kind === 'envelope'; frame = await next()) ring.take(id, frame.sealed)
+  while (frame.kind === 'envelope') {
+    ring.take(id, frame.sealed)
+    frame = await next()
+  }
+
   const name = ring.nameOf(id)
   if (name === undefined) throw invalid('missing or altered keys')
+
   const records = new RecoveredRecords(ring, id)
   records.take(frame)
   return { id, name, ring, records, holders: [(receive) => receive(next)] }
@@ -86,9 +93,9 @@ export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing)
 
 /** The private folder at `path` that an earlier recovery of the folder `id` has created, if any. */
 export function recoveredAt(folders: AllFolders, id: string, path: string): PrivateFolder | undefined {
-  return folders.private.all().find((one) => {
-    const source = privateTable(folders.private.deps.table, one.id).get(sourceRow)
-    const isOpenThere = one.access === 'write' && one.folders.get(one.name)?.options.path === path
+  return folders.private.all().find((folder) => {
+    const source = privateTable(folders.private.deps.table, folder.id).get(sourceRow)
+    const isOpenThere = folder.access === 'write' && folder.folders.get(folder.name)?.options.path === path
     return isOpenThere && source !== undefined && Buffer.from(source).toString() === id
   })
 }
@@ -107,14 +114,19 @@ export async function recoverFolder(
   const fill = async (target: PrivateFolder): Promise<Recovered> => {
     using lease = target.store.lease('recover a folder')
     const { roots, ungrouped, ...outcome } = await new Download(folders, source, target).run(lease)
+
     const open = target.folders.get(target.name)
     const folder = open ?? (await begin(folders, source, target, roots[0], chosen))
-    for (const root of [...roots.slice(open ? 0 : 1), ...ungrouped]) await folder.state.join(root, { signal })
+    // A new folder begins with the first root. The others are merged into it.
+    const unmerged = open ? roots : roots.slice(1)
+    for (const root of [...unmerged, ...ungrouped]) await folder.state.join(root, { signal })
+
     const { table, clock } = folders.private.deps
     const given = await joinOf(target.store, lease, [...roots, ...ungrouped], { signal })
     const substituted = await substituteEarlier({ folder, table: privateTable(table, target.id), clock, signal }, given)
     return { folder, substituted, ...outcome }
   }
+
   const earlier = recoveredAt(folders, source.id, request.path)
   return await (earlier ? fill(earlier) : folders.createPrivate(chosen, fill))
 }
@@ -127,7 +139,10 @@ async function joinOf(
 ): Promise<State> {
   await using writer = store.writer(lease)
   const nodes = new Nodes({ reader: store, writer }, options)
-  let [joined = emptyState, ...others] = await Promise.all(roots.map((root) => readState(store, root)))
+
+  const states = await Promise.all(roots.map((root) => readState(store, root)))
+  const [first = emptyState, ...others] = states
+  let joined = first
   for (const other of others) joined = await joinStates({ nodes }, joined, other)
   await writer.flush(options)
   return joined
@@ -144,12 +159,15 @@ async function begin(
   const { table, clock } = folders.private.deps
   const options = { signal: request.signal }
   const { keepMs, historyMaxBytes, readsAvailable } = records.settings
+
   const kept = { next: undefined, written: undefined, isOwn: false }
   if (root) await new StateRoots(target.store.pins, { id, writer: '' }).keepState(root, kept)
   await privateTable(table, id).write([{ put: sourceRow, value: Buffer.from(sourceId) }])
+
   const atMs = Math.max(0, Math.round(clock.nowMs()))
   if (historyMaxBytes) await target.records.setRetention([id], { keepMs, historyMaxBytes, atMs }, options)
   if (readsAvailable) await setReadPolicy({ ids: [id], records: target.records.access }, 'available', options)
+
   await target.records.set(name, { id, keepMs }, undefined, options)
   const folder = await target.folders.join({ ...request, name })
   await folder.retention.refresh([id], options)
@@ -158,6 +176,15 @@ async function begin(
 
 type Lease = Parameters<PrivateFolder['store']['writer']>[0]
 type Found = { root: CID; state: State }
+
+/** What the holders have delivered so far. `found` includes `ungrouped`. */
+interface Delivered {
+  found: Found[]
+  ungrouped: Found[]
+  behind: string[]
+}
+
+type Downloaded = Omit<Recovered, 'folder' | 'substituted'> & { roots: CID[]; ungrouped: CID[] }
 
 class Download {
   readonly #deps: AllFolders['private']['deps']
@@ -183,10 +210,11 @@ class Download {
    * first. The `ungrouped` states can only be merged into the folder, not be its first state, since the state of a
    * commit lacks its UnixFS directories.
    */
-  async run(lease: Lease): Promise<Omit<Recovered, 'folder' | 'substituted'> & { roots: CID[]; ungrouped: CID[] }> {
+  async run(lease: Lease): Promise<Downloaded> {
     const { holders, records, signal } = this.#source
-    let result: { found: Found[]; ungrouped: Found[]; behind: string[] } | undefined
+    let result: Delivered | undefined
     let failure: unknown
+
     for (const holder of holders) {
       const alteredBefore = this.#altered
       try {
@@ -196,19 +224,32 @@ class Download {
         failure ??= error
         continue
       }
+
       if (this.#source.atMs !== undefined) {
-        const roots = (await this.#statesAt(this.#source.atMs)).map(({ root }) => root)
+        const locked = await this.#statesAt(this.#source.atMs)
+        const roots = locked.map(({ root }) => root)
         if (roots.length > 0) return { roots, ungrouped: [], behind: [], altered: this.#altered, isLocked: false }
         failure = this.#nothingLocked()
         continue
       }
+
       const ungrouped = await this.#complete(records.ungrouped.flatMap(({ root }) => root ?? []))
       const found = [...(await this.#states()), ...ungrouped]
       result = { found, ungrouped, behind: await this.#behind(found) }
-      if (found.length > 0 && result.behind.length + this.#absent === 0 && this.#altered === alteredBefore) break
+
+      const lacksNothing = result.behind.length + this.#absent === 0 && this.#altered === alteredBefore
+      if (found.length > 0 && lacksNothing) break
     }
+
     if (!result) throw failure
+    return this.#conclude(result)
+  }
+
+  /** Throws if no state has arrived, unless the folder is known to be empty. */
+  #conclude(result: Delivered): Downloaded {
+    const { records } = this.#source
     if (result.found.length === 0 && this.#lockedStates.length > 0) throw this.#nothingLocked()
+
     // Heads are republished even without changes, so an undecryptable head alone does not prove that data is missing.
     const isLocked =
       this.#locked > 0 ||
@@ -216,28 +257,33 @@ class Download {
       records.hasLockedSettings ||
       (records.hasLockedHead && this.#absent > 0)
     const isEmpty = records.isDefined && !records.hasFiles && this.#doneBytes + this.#absent + this.#altered === 0
+
     if (result.found.length === 0 && isLocked)
       throw new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${lockedText}`)
     if (result.found.length === 0 && !isEmpty)
       throw invalid('no complete list of files; try the address of another machine that stores the folder')
+
     const ungrouped = result.ungrouped.map(({ root }) => root)
-    const roots = result.found.flatMap(({ root }) => (ungrouped.includes(root) ? [] : root))
+    const roots = result.found.map(({ root }) => root).filter((root) => !ungrouped.includes(root))
     return { roots, ungrouped, behind: result.behind, altered: this.#altered, isLocked }
   }
 
   async #receive(next: NextFrame, lease: Lease): Promise<void> {
     const { id, name, ring, records, rejected, signal, onProgress } = this.#source
     await using writer = this.#store.writer(lease)
-    for (let frame = await next(); ; frame = await next()) {
+    for (;;) {
+      const frame = await next()
       if (frame.kind === 'refused')
         throw new FoldersError('RECOVERY_REFUSED', 'the machine that stores the folder no longer accepts this key')
       if (frame.kind === 'end') {
         this.#absent = frame.absent
         return await writer.flush({ signal })
       }
+
       if (frame.kind === 'envelope') ring.take(id, frame.sealed)
       records.take(frame)
       if (frame.kind !== 'block') continue
+
       const key = ring.keyFor(id, frame.sealed)
       const opened = key?.open(frame.sealed)
       if (!opened) {
@@ -246,11 +292,15 @@ class Download {
         else if (keyId && !rejected?.has(keyId)) this.#locked++
         continue
       }
+
       await writer.put(Block.known(plainCid(opened.digest), opened.plain), { signal })
-      const last = frame.isLast && plainCid(opened.digest, codecs.dagCbor)
-      if (last) this.#lasts.set(`${last}`, last)
+      if (frame.isLast) {
+        const last = plainCid(opened.digest, codecs.dagCbor)
+        this.#lasts.set(`${last}`, last)
+      }
       if (frame.lockedMs !== undefined)
         this.#lockedStates.push({ root: plainCid(opened.digest, codecs.dagCbor), seenMs: frame.lockedMs })
+
       this.#doneBytes += opened.plain.byteLength
       onProgress?.({ phase: 'fetching', done: this.#doneBytes, unit: 'bytes', note: name })
     }
@@ -266,7 +316,10 @@ class Download {
     // A writer's last published state may not have reached this holder. In that case, also look for earlier states
     // among the last blocks of the groups.
     const isWhole = published.length > 0 && published.length === states.length && !hasLockedHead
-    return this.#latest(isWhole ? published : [...published, ...(await this.#complete(this.#lasts.values()))])
+    if (isWhole) return this.#latest(published)
+
+    const earlier = await this.#complete(this.#lasts.values())
+    return this.#latest([...published, ...earlier])
   }
 
   async #statesAt(atMs: number): Promise<Found[]> {
@@ -274,7 +327,8 @@ class Download {
     const found: Found[] = []
     for (const { root } of earlier) {
       const state = await this.#stateAt(root)
-      if (state && !found.some((one) => includes(one.state, state))) found.push(...(await this.#complete([root])))
+      if (!state || found.some((later) => includes(later.state, state))) continue
+      found.push(...(await this.#complete([root])))
     }
     return this.#latest(found)
   }
@@ -292,6 +346,7 @@ class Download {
   #latest(all: Found[]): Found[] {
     const writes = ({ vector }: State): number => vector.values().reduce((sum, count) => sum + count, 0)
     all.sort((a, b) => writes(b.state) - writes(a.state))
+
     const isNew = ({ state }: Found, at: number): boolean =>
       !all.slice(0, at).some((other) => includes(other.state, state) && !includes(state, other.state))
     return all.filter(isNew)
@@ -302,9 +357,11 @@ class Download {
     const { linksOf, ...deps } = this.#deps
     const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
     const found: Found[] = []
+
     for (const root of roots) {
       const state = await this.#stateAt(root)
       if (!state) continue
+
       let isComplete = true
       const visit = (_cid: CID, kind: string): undefined => {
         isComplete &&= kind !== 'unreadable'
@@ -319,8 +376,10 @@ class Download {
   async #behind(found: readonly Found[]): Promise<string[]> {
     const { heads, hasLockedHead, ungrouped } = this.#source.records
     const latestMs = Math.max(...heads.map(({ atMs }) => atMs))
+
     const hasWrites = ([writer, count]: [string, number]): boolean =>
-      found.some((one) => (one.state.vector.get(writer) ?? 0) >= count)
+      found.some(({ state }) => (state.vector.get(writer) ?? 0) >= count)
+
     const machines = new Set<string>()
     for (const { grouped, machine, atMs } of heads) {
       if (!grouped) continue
@@ -329,15 +388,23 @@ class Download {
       // the groups once the others have merged it. Assume so if the holder lacked no block, and another head is newer
       // or cannot be decrypted.
       const isReplaced = this.#absent === 0 && (atMs < latestMs || hasLockedHead)
-      if (!(state ? [...state.vector].every(hasWrites) : isReplaced)) machines.add(machine)
+      const isRecovered = state ? [...state.vector].every(hasWrites) : isReplaced
+      if (!isRecovered) machines.add(machine)
     }
-    for (const { root, machine } of ungrouped)
-      if (root && !(await this.#stateAt(root))?.vector.entries().every(hasWrites)) machines.add(machine)
+
+    for (const { root, machine } of ungrouped) {
+      if (!root) continue
+      const state = await this.#stateAt(root)
+      if (!state?.vector.entries().every(hasWrites)) machines.add(machine)
+    }
     return [...machines]
   }
 
   async #stateAt(root: CID): Promise<State | undefined> {
     const { signal } = this.#source
-    return await readState(this.#store, root, { signal }).catch(() => void signal?.throwIfAborted())
+    return await readState(this.#store, root, { signal }).catch(() => {
+      signal?.throwIfAborted()
+      return undefined
+    })
   }
 }

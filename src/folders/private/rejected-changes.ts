@@ -37,6 +37,7 @@ export class RejectedChanges implements Worker {
     const { folders } = this.#folder
     const [open] = folders.all()
     const isDue = open?.access === 'read' && !open.options.isPaused && (await this.#isDue(open, { signal }))
+
     if (isDue && this.#suspect === open) await folders.startOver(open)
     this.#suspect = isDue ? open : undefined
     return whileActive(privateLimits.rejectedMs, { unless: isDue })
@@ -45,15 +46,18 @@ export class RejectedChanges implements Worker {
   async #isDue({ state: shared, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {
     const { cid, state } = shared
     if (!cid || mergeable(others).some(({ root }) => root.equals(cid))) return false
+
     // Read all heads, since `others` omits the writers that have closed the folder or have left the cluster.
     const listed = await this.#folder.records.heads(options.id, { signal })
     if (listed instanceof Inconclusive) return false
     const heads = mergeable(listed)
     if (heads.length === 0 || heads.some(({ root }) => root.equals(cid))) return false
+
     const accepted = await Promise.all(heads.map(({ root }) => readState(shared.reader, root, { signal })))
     const rejected = [...state.vector].filter(([writer, count]) =>
       accepted.every(({ vector }) => (vector.get(writer) ?? 0) < count),
     )
+
     // A purge adds no write. So if an accepted state has the same writes but another CID, treat the difference as a
     // rejected purge.
     const hasSameWrites = (other: State): boolean =>

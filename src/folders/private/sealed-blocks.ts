@@ -34,6 +34,7 @@ export class SealedBlocks implements BlockStore {
 
   sizeOf(cid: CID): number | undefined {
     if (!this.#isVisible(cid)) return undefined
+
     const source = this.sourceOf(cid)
     const sizeBytes = this.#deps.store.sizeOf(source?.hidden ?? cid)
     return source && sizeBytes !== undefined ? sizeBytes + sealingBytes : sizeBytes
@@ -47,6 +48,7 @@ export class SealedBlocks implements BlockStore {
     this.#requireVisible(cid)
     const source = this.sourceOf(cid)
     if (!source) return await this.#deps.store.get(cid, options)
+
     // Use a verified read: no other bytes may ever be encrypted under this block's key.
     const plain = await this.#deps.store.get(source.hidden, { ...options, isPassing: true }).catch((error: unknown) => {
       options.signal?.throwIfAborted()
@@ -56,6 +58,7 @@ export class SealedBlocks implements BlockStore {
         { cause: error },
       )
     })
+
     try {
       return Block.known(cid, source.key.seal(plain.bytes, source.hidden.multihash.digest.subarray(-32)))
     } finally {
@@ -65,12 +68,18 @@ export class SealedBlocks implements BlockStore {
 
   async unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
     this.#requireVisible(cid)
-    return this.sourceOf(cid) ? (await this.get(cid, options)).bytes : await this.#deps.store.unverified(cid, options)
+    if (!this.sourceOf(cid)) return await this.#deps.store.unverified(cid, options)
+
+    const { bytes } = await this.get(cid, options)
+    return bytes
   }
 
   async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
     if (!this.#isVisible(cid)) return undefined
-    return this.sourceOf(cid) ? ownedMemory((await this.get(cid)).bytes) : await this.#deps.store.lendUnverified?.(cid)
+    if (!this.sourceOf(cid)) return await this.#deps.store.lendUnverified?.(cid)
+
+    const { bytes } = await this.get(cid)
+    return ownedMemory(bytes)
   }
 
   async canDerive(cid: CID): Promise<boolean> {
@@ -88,6 +97,7 @@ export class SealedBlocks implements BlockStore {
     const { store, aliases } = this.#deps
     const writer = store.writer(lease)
     let hasAliases = false
+
     return {
       lend: (sizeBytes) => writer.lend?.(sizeBytes),
       put: (block, options) => writer.put(block, options),
@@ -98,7 +108,8 @@ export class SealedBlocks implements BlockStore {
         return this.#isVisible(cid) && writer.touch(source?.hidden ?? cid)
       },
       flush: async (options) => {
-        await (hasAliases ? Promise.all([writer.flush(options), aliases.flush()]) : writer.flush(options))
+        if (hasAliases) await Promise.all([writer.flush(options), aliases.flush()])
+        else await writer.flush(options)
       },
       [Symbol.asyncDispose]: () => writer[Symbol.asyncDispose](),
     }
@@ -130,5 +141,14 @@ export class SealedBlocks implements BlockStore {
  */
 function ownedMemory(bytes: Uint8Array): LentMemory {
   let holders = 1
-  return { bytes, hold: () => void holders++, release: () => void (--holders === 0 && free(bytes)) }
+  return {
+    bytes,
+    hold() {
+      holders++
+    },
+    release() {
+      holders--
+      if (holders === 0) free(bytes)
+    },
+  }
 }

@@ -40,50 +40,66 @@ export interface SubstitutesDeps extends Abortable {
  * Pure.
  */
 export function predecessorsIn(row: Row): Entry[] {
-  const end = row.past.findIndex((one) => one.item.type === 'folder' || !successorOf(row, one))
+  const end = row.past.findIndex((version) => version.item.type === 'folder' || !successorOf(row, version))
   return row.past.slice(0, end === -1 ? undefined : end)
 }
 
 /** `source`: the merge of the states that the holders sent. Returns the paths at which an earlier version stands in. */
 export async function substituteEarlier(deps: SubstitutesDeps, source: State): Promise<string[]> {
   const { folder, table, signal } = deps
-  const stored = Array.from(table.range({ from: 'substitute/', to: 'substitute0' }), ([, value]) =>
-    substitutes.decode(value),
-  )
-  const standing = new Map(stored.map((one) => [one.path, one]))
+  const tableRows = table.range({ from: 'substitute/', to: 'substitute0' })
+  const stored = Array.from(tableRows, ([, value]) => substitutes.decode(value))
+  const standing = new Map(stored.map((substitute) => [substitute.path, substitute]))
   const paths = new Set([...standing.keys(), ...(await lackingPaths(deps))])
   if (paths.size === 0) return []
+
   const theirs = await rowsAt(folder.state.nodes, source.top, paths)
   const best = new Map<string, readonly Entry[]>()
   for (const path of paths) best.set(path, await bestOf(deps, theirs.get(path)))
+
   await folder.state.update(
     async (parts, state, { writer, nowMs }) => {
       let written = state.vector.get(writer) ?? 0
       const next = (): Dot => ({ writer, count: ++written })
-      const top = await changeRows({ ...parts, form: state.form }, state.top, paths, (path, row) => {
+
+      const changeRow = (path: string, row: Row): Row => {
         const { own = [], replaced = [] } = standing.get(path) ?? {}
         const isOwn = (entry: Entry): boolean => own.some((dot) => isSameDot(dot, entry.dot))
+
         // The substitute is no longer current, so the user has changed or deleted the file. Leave it alone.
-        if (own.length > 0 && !row.live.some(isOwn)) standing.delete(path)
-        const isKnown = [...replaced, ...row.live.flatMap((one) => (isOwn(one) ? [] : one.dot))].every((dot) =>
-          hasSeen(source.vector, dot),
-        )
-        if (!isKnown || (own.length > 0 && !standing.has(path))) return row
-        const changed = withContents(row, best.get(path)!, { next, nowMs })
+        if (own.length > 0 && !row.live.some(isOwn)) {
+          standing.delete(path)
+          return row
+        }
+
+        // Also leave a file alone that has writes which the holders' states lack.
+        const otherDots = row.live.filter((entry) => !isOwn(entry)).map(({ dot }) => dot)
+        const isKnown = [...replaced, ...otherDots].every((dot) => hasSeen(source.vector, dot))
+        if (!isKnown) return row
+
+        const wanted = best.get(path)!
+        const changed = withContents(row, wanted, { next, nowMs })
+
         const newest = theirs.get(path)?.live ?? []
-        const earlier = best.get(path)!.filter((one) => !newest.includes(one))
-        const dots = changed.live.flatMap((one) => (earlier.some((old) => isAlike(old, one)) ? one.dot : []))
-        if (dots.length > 0) standing.set(path, { path, own: dots, replaced: newest.map(({ dot }) => dot) })
+        const earlier = wanted.filter((entry) => !newest.includes(entry))
+        const standIns = changed.live.filter((entry) => earlier.some((old) => isAlike(old, entry)))
+        if (standIns.length > 0) standing.set(path, { path, own: dotsOf(standIns), replaced: dotsOf(newest) })
         else standing.delete(path)
         return changed
-      })
-      await record(table, stored, standing)
-      return top === state.top ? state : { ...state, vector: new Map(state.vector).set(writer, written), top }
+      }
+
+      const top = await changeRows({ ...parts, form: state.form }, state.top, paths, changeRow)
+      await storeSubstitutes(table, stored, standing)
+      if (top === state.top) return state
+      return { ...state, vector: new Map(state.vector).set(writer, written), top }
     },
     { signal },
   )
+
   return [...standing.keys()].sort()
 }
+
+const dotsOf = (entries: readonly Entry[]): Dot[] => entries.map(({ dot }) => dot)
 
 const isAlike = (a: Entry, b: Entry): boolean => contentKey(a.item) === contentKey(b.item)
 
@@ -95,11 +111,16 @@ async function lackingPaths(deps: SubstitutesDeps): Promise<string[]> {
   const { folder, clock } = deps
   const { nodes, state } = folder.state
   async function* current(): AsyncGenerator<{ cid: CID; path: string }> {
-    for await (const file of versionsIn(nodes, state.top, new Breaks(clock), deps)) if (file.isCurrent) yield file
+    for await (const file of versionsIn(nodes, state.top, new Breaks(clock), deps)) {
+      if (file.isCurrent) yield file
+    }
   }
+
   const paths: string[] = []
-  for await (const { path } of incomplete(deps, current()))
-    if ((await folder.disk.has?.(path)) === false) paths.push(path)
+  for await (const { path } of incomplete(deps, current())) {
+    const isOnDisk = await folder.disk.has?.(path)
+    if (isOnDisk === false) paths.push(path)
+  }
   return paths
 }
 
@@ -117,39 +138,48 @@ function incomplete<T extends { cid: CID }>(
  */
 async function bestOf(deps: SubstitutesDeps, row: Row | undefined): Promise<readonly Entry[]> {
   if (!row?.live.length) return []
+
   const earlier = predecessorsIn(row)
   async function* files(): AsyncGenerator<{ cid: CID; entry: Entry }> {
-    for (const entry of [...row!.live, ...earlier])
+    for (const entry of [...row!.live, ...earlier]) {
       if (entry.item.type !== 'folder') yield { cid: entry.item.cid, entry }
+    }
   }
+
   const lacking = new Set(await Array.fromAsync(incomplete(deps, files()), ({ entry }) => entry))
-  const found = row.live.every((one) => lacking.has(one)) && earlier.find((one) => !lacking.has(one))
+  if (row.live.some((entry) => !lacking.has(entry))) return row.live
+
+  const found = earlier.find((entry) => !lacking.has(entry))
   return found ? [{ ...found, isCopy: row.live[0]!.isCopy }] : row.live
 }
 
 function withContents(row: Row, wanted: readonly Entry[], { next, nowMs }: { next: () => Dot; nowMs: number }): Row {
-  const coming = wanted.filter((one) => !row.live.some((live) => isAlike(live, one)))
-  const isOver = (live: Entry): boolean => !wanted.some((one) => isAlike(one, live))
+  const coming = wanted.filter((entry) => !row.live.some((live) => isAlike(live, entry)))
+  const isOver = (live: Entry): boolean => !wanted.some((entry) => isAlike(entry, live))
   if (coming.length === 0 && !row.live.some(isOver)) return row
+
   const first = next()
-  return coming.reduce(
-    (row, { item, isCopy }, at) => addEntry(row, { dot: at === 0 ? first : next(), item, atMs: nowMs, isCopy }),
-    endEntries(row, isOver, first, nowMs),
-  )
+  let changed = endEntries(row, isOver, first, nowMs)
+  for (const [at, { item, isCopy }] of coming.entries()) {
+    const dot = at === 0 ? first : next()
+    changed = addEntry(changed, { dot, item, atMs: nowMs, isCopy })
+  }
+  return changed
 }
 
 /**
  * Stores the list of substitutes before the state is stored. After a crash in between, the recorded writes are not in
  * the folder, and those files count as changed by the user.
  */
-async function record(
+async function storeSubstitutes(
   table: Table,
   before: readonly Substitute[],
   now: ReadonlyMap<string, Substitute>,
 ): Promise<void> {
+  const ended = before.filter(({ path }) => !now.has(path))
   const writes: TableOperation[] = [
-    ...before.flatMap(({ path }) => (now.has(path) ? [] : { delete: rowOf(path) })),
-    ...now.values().map((one) => ({ put: rowOf(one.path), value: substitutes.encode(one) })),
+    ...ended.map(({ path }) => ({ delete: rowOf(path) })),
+    ...now.values().map((substitute) => ({ put: rowOf(substitute.path), value: substitutes.encode(substitute) })),
   ]
-  for (const some of chunksOf(writes, limits.tableBatchMax)) await table.write(some)
+  for (const batch of chunksOf(writes, limits.tableBatchMax)) await table.write(batch)
 }

@@ -43,9 +43,11 @@ export class Ungrouped {
     this.#deps = deps
     this.#id = id
     this.#sent = new BlockIndex(folders.deps.random)
+
     const isAuthor = (id: string, peer: PeerId): boolean => isAuthorIn(ledger.state, id, peer)
     this.#register = registerIn({ isAuthor }, votes.readVoted(registerPrefix + id))
-    const writer = folders.all().find((one) => one.id === id && one.access === 'write')
+
+    const writer = folders.all().find((folder) => folder.id === id && folder.access === 'write')
     const state = writer && keptState(writer.store.pins, id)
     const isNamed = heads.some(({ peer, sealed }) => {
       const bytes = state && writer.sealing.openBytes(sealed)
@@ -79,7 +81,8 @@ export class Ungrouped {
       const plain = plainCid(cid.multihash.digest)
       if (this.#sent.has(plain)) return
       this.#sent.set(plain)
-      const block = await store.readable.get(cid, options).catch(() => void options.signal?.throwIfAborted())
+
+      const block = await store.readable.get(cid, options).catch(() => options.signal?.throwIfAborted())
       if (block) await send(await sealing.sealBytes(block.bytes))
     }
     await walkBlocks({ ...this.#deps.folders.deps, readable: store.readable }, state, visit, options)
@@ -89,8 +92,14 @@ export class Ungrouped {
   async labels(state: CID | undefined, options: Abortable): Promise<Uint8Array[]> {
     const { folders, pins } = this.#deps
     const { keys, store } = folders.deps
-    const labels = state ? [(await keys.current(this.#id)).labelOf(state.multihash.digest)] : []
+    const labels: Uint8Array[] = []
+    if (state) {
+      const key = await keys.current(this.#id)
+      labels.push(key.labelOf(state.multihash.digest))
+    }
+
     for (const { staged } of this.#register.writers) {
+      // A commit can have several manifests, which share its count.
       const last = staged.findLast(({ count, manifest }, at) => staged[at + 1]?.count !== count && store.has(manifest))
       const label = last && (await pins.pool.lastLabel(last.manifest, options))
       if (label) labels.push(label)

@@ -50,9 +50,8 @@ export class AllFolders implements AsyncDisposable {
   }
 
   unopened(): Unopened[] {
-    return [this.plain, ...this.private.all().map(({ folders }) => folders)].flatMap((folders) =>
-      folders.unopened.all(),
-    )
+    const sets = [this.plain, ...this.private.all().map(({ folders }) => folders)]
+    return sets.flatMap((folders) => folders.unopened.all())
   }
 
   get(name: string): OpenFolder | undefined {
@@ -102,6 +101,7 @@ export class AllFolders implements AsyncDisposable {
     const route = await this.#writable(name, options)
     const open = route.private ? undefined : this.plain.get(route.name)
     if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
+
     await route.folders.history.requireUnlocked(route.name, options)
     await route.folders.end(route.name, options)
   }
@@ -117,7 +117,8 @@ export class AllFolders implements AsyncDisposable {
 
   readonly ended: Pick<Folders['ended'], 'list' | 'restore'> = {
     list: async (options) => {
-      const lists = await Promise.all((await this.#sets()).map(({ ended }) => ended.list(options)))
+      const sets = await this.#sets()
+      const lists = await Promise.all(sets.map(({ ended }) => ended.list(options)))
       return mapRead(joinReads(lists), (all) => all.sort((a, b) => b.atMs - a.atMs))
     },
     restore: async (ended: Ended, options) => {
@@ -148,12 +149,14 @@ export class AllFolders implements AsyncDisposable {
    * FOLDER_PAUSED if it was replaced or is being made private.
    */
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
-    const known =
-      this.#withId(id) === this.plain ? acceptPartial(await this.#records.read(name, { signal })) : undefined
-    if (known) this.plain.names.applyDefinition(known)
-    if (known?.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
-    if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
-    if (known && !known.ids.includes(id))
+    if (this.#withId(id) !== this.plain) return
+    const known = acceptPartial(await this.#records.read(name, { signal }))
+    if (!known) return
+
+    this.plain.names.applyDefinition(known)
+    if (known.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
+    if (known.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
+    if (!known.ids.includes(id))
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
   }
 
@@ -176,26 +179,31 @@ export class AllFolders implements AsyncDisposable {
       requireName(request.name)
       await this.#requireNew(request, { isPrivate: true })
       const id = await this.private.deps.keys.create(request.name.normalize('NFC'))
-      return await open((await this.private.current()).find((folder) => folder.id === id)!)
+      const current = await this.private.current()
+      return await open(current.find((folder) => folder.id === id)!)
     })
   }
 
   join(request: OpenFolderRequest & Abortable): Promise<OpenFolder> {
     return this.#opening.run(async () => {
       const { folders, name } = await this.#route(request.name, request)
+
       // Do not look up an unknown name among the plain folders: it may belong to a private folder whose keys have not
       // arrived yet, and the lookup could reveal it.
-      if (folders === this.plain && this.private.awaitsKeys && !(await this.isPlain(name, request)))
-        throw unknownFolder(name)
+      const mayBePrivate = folders === this.plain && this.private.awaitsKeys
+      if (mayBePrivate && !(await this.isPlain(name, request))) throw unknownFolder(name)
+
       const taken = this.get(name)?.options
-      if (
-        taken &&
-        (taken.path !== undefined || !folders.get(name)) &&
-        (await this.#namesakes(name, request)).length > 1
-      )
-        throw takenByNamesake(name, taken)
+      if (taken && (taken.path !== undefined || !folders.get(name))) {
+        const namesakes = await this.#namesakes(name, request)
+        if (namesakes.length > 1) throw takenByNamesake(name, taken)
+      }
+
       await this.requireUnambiguous(request.name, request)
-      for (const open of this.all()) if (open !== folders.get(name)) requireApart({ ...request, name }, open.options)
+      for (const open of this.all()) {
+        if (open !== folders.get(name)) requireApart({ ...request, name }, open.options)
+      }
+
       return await folders.join({ ...request, name })
     })
   }
@@ -213,7 +221,8 @@ export class AllFolders implements AsyncDisposable {
 
   /** The private folder with this name or ID. Undefined for a plain or unknown folder. */
   async privateOf(name: string, options: Abortable = {}): Promise<PrivateFolder | undefined> {
-    return (await this.#route(name, options)).private
+    const route = await this.#route(name, options)
+    return route.private
   }
 
   /** The private folder that stores this block here, or whose sealed index has a sealed CID for it. */
@@ -240,9 +249,8 @@ export class AllFolders implements AsyncDisposable {
   }
 
   async #sets(): Promise<Folders[]> {
-    const readable = (await this.private.current()).filter(
-      ({ access, id }) => access !== 'none' && !this.conversions.isHidden(id),
-    )
+    const current = await this.private.current()
+    const readable = current.filter(({ access, id }) => access !== 'none' && !this.conversions.isHidden(id))
     return [this.plain, ...readable.map(({ folders }) => folders)]
   }
 
@@ -258,6 +266,7 @@ export class AllFolders implements AsyncDisposable {
     const id = plainIdIn(typed)
     const read = await this.#records.list(options)
     const all = acceptPartial(read)
+
     const withId = all.find(({ ids }) => id !== undefined && ids.includes(id))
     const found = withId ?? all.find(({ name }) => name === typed.normalize('NFC'))
     return found ?? mapRead(read, () => undefined)
@@ -266,11 +275,14 @@ export class AllFolders implements AsyncDisposable {
   /** All folders of this name, if one of them is private. Otherwise empty, because plain names are unique. */
   async #namesakes(name: string, options: Abortable): Promise<Namesake[]> {
     const found: Namesake[] = []
-    for (const one of await this.private.current())
-      if (one.name === name && one.access !== 'none' && !this.conversions.isHidden(one.id))
-        if (one.folders.get(name) || requireConclusive(await isDefined(one, options)))
-          found.push({ id: one.id, path: one.folders.get(name)?.options.path })
-    const plain = found.length > 0 && requireConclusive(await this.#plainDefinition(name, options))
+    for (const folder of await this.private.current()) {
+      if (folder.name !== name || folder.access === 'none' || this.conversions.isHidden(folder.id)) continue
+      const exists = folder.folders.get(name) !== undefined || requireConclusive(await isDefined(folder, options))
+      if (exists) found.push({ id: folder.id, path: folder.folders.get(name)?.options.path })
+    }
+    if (found.length === 0) return found
+
+    const plain = requireConclusive(await this.#plainDefinition(name, options))
     return plain ? [...found, { id: plain.ids[0]!, path: this.plain.get(name)?.options.path }] : found
   }
 
@@ -291,54 +303,75 @@ export class AllFolders implements AsyncDisposable {
     const id = plainIdIn(name)
     const plain = id === undefined ? undefined : this.plain.all().find(({ ids }) => ids.includes(id))
     if (plain) return { folders: this.plain, name: plain.options.name }
-    const named = this.private.all().filter((one) => one.folders.get(one.id === name ? one.name : name))
-    const routes: Route[] = named.map((one) => ({ folders: one.folders, name: one.name, private: one }))
+
+    const named = this.private.all().filter((folder) => {
+      const openName = folder.id === name ? folder.name : name
+      return folder.folders.get(openName) !== undefined
+    })
+    const routes = named.map(routeTo)
     if (this.plain.get(name)) routes.unshift({ folders: this.plain, name })
-    return routes.find((one) => one.folders.get(one.name)?.options.path !== undefined) ?? routes[0]
+
+    return routes.find((route) => route.folders.get(route.name)?.options.path !== undefined) ?? routes[0]
   }
 
   /** Throws FOLDER_EXISTS for an ambiguous name, and ROLE_REFUSED for a folder that this machine may not read any more. */
   async #route(name: string, options: Abortable): Promise<Route> {
     const all = await this.private.current()
     const plain = { folders: this.plain, name }
-    const byId = plainIdIn(name) && (this.#openRoute(name)?.name ?? (await this.plainName(name, options)))
-    if (byId && byId !== name) return { ...plain, name: byId }
-    const named = all.filter((one) => one.id === name || one.name === name.normalize('NFC'))
-    const open = named.length > 0 ? this.#openRoute(name) : plain
+    if (plainIdIn(name)) {
+      const byId = this.#openRoute(name)?.name ?? (await this.plainName(name, options))
+      if (byId && byId !== name) return { ...plain, name: byId }
+    }
+
+    const named = all.filter((folder) => folder.id === name || folder.name === name.normalize('NFC'))
+    if (named.length === 0) return plain
+    const open = this.#openRoute(name)
     if (open) return open
+
+    // No folder of this name is open here, so find out which ones exist.
     const defined: PrivateFolder[] = []
-    for (const one of named)
-      if (one.access !== 'none' && requireConclusive(await isDefined(one, options))) defined.push(one)
-    const plainIds = requireConclusive(await this.#plainDefinition(name, options))?.ids.slice(0, 1) ?? []
-    const hasPlain = plainIds.length > 0
+    for (const folder of named) {
+      if (folder.access !== 'none' && requireConclusive(await isDefined(folder, options))) defined.push(folder)
+    }
+    const plainDefinition = requireConclusive(await this.#plainDefinition(name, options))
+    const plainIds = plainDefinition?.ids.slice(0, 1) ?? []
+
     const namesakes = [...defined, ...plainIds.map((id) => ({ id }))]
     if (namesakes.length > 1) throw ambiguousName(name, namesakes)
-    if (defined[0]) return { folders: defined[0].folders, name: defined[0].name, private: defined[0] }
-    if (!hasPlain && named.some(({ access }) => access === 'none')) throw noAccess(name)
-    return hasPlain ? plain : { folders: named[0]!.folders, name: named[0]!.name }
+    if (defined[0]) return routeTo(defined[0])
+    if (plainIds.length > 0) return plain
+    if (named.some(({ access }) => access === 'none')) throw noAccess(name)
+    return { folders: named[0]!.folders, name: named[0]!.name }
   }
 
   async #writable(name: string, options: Abortable): Promise<Route> {
     const route = await this.#route(name, options)
     const access = route.private?.access ?? 'write'
     if (access === 'write') return route
-    throw access === 'none'
-      ? noAccess(name)
-      : new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
+    if (access === 'none') throw noAccess(name)
+    throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
   }
 
   async #requireNew(request: OpenFolderRequest & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
     const name = request.name.normalize('NFC')
     // A folder can be created offline. If its name turns out to be taken, IDs tell the two apart.
     let exists = isPrivate && acceptPartial(await this.#plainDefinition(name, request)) !== undefined
-    for (const one of await this.private.current())
-      exists ||= one.name === name && one.access !== 'none' && acceptPartial(await isDefined(one, request))
+    for (const folder of await this.private.current()) {
+      if (exists || folder.name !== name || folder.access === 'none') continue
+      exists = acceptPartial(await isDefined(folder, request))
+    }
     if (exists)
       throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; choose another name with --name`)
+
     // Plain folders are checked against each other by `Folders`, whose errors give better advice.
-    for (const open of this.all())
+    for (const open of this.all()) {
       if (isPrivate || !this.plain.all().includes(open)) requireApart(request, open.options)
+    }
   }
+}
+
+function routeTo(folder: PrivateFolder): Route {
+  return { folders: folder.folders, name: folder.name, private: folder }
 }
 
 async function isDefined(

@@ -75,6 +75,7 @@ export async function forgetFolder(
   await dropState(store.pins, id, reason)
   await new LocalRoots(store, id).drop(reason)
   if (reason.kind === 'ended') await closedIndex(table, id).clear()
+
   const keys = [compactionKey(id), snapshotsKey(id), retentionKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
   await table.write([deleteClosedRow(id), ...keys.map((key) => ({ delete: key }))])
 }
@@ -104,13 +105,15 @@ export class ClosedFolders extends WakeableWorker {
     const { table, records, log } = this.#deps
     const allEnded = lazy(() => records.ended({ signal }).then(requireConclusive))
     let isDone = true
-    for (const one of closedRows(table)) {
-      await this.#release(one, allEnded, { signal }).catch((error: unknown) => {
+
+    for (const closed of closedRows(table)) {
+      await this.#release(closed, allEnded, { signal }).catch((error: unknown) => {
         signal.throwIfAborted()
         isDone = false
-        log.debug(`the stored data of the closed folder ${one.name} cannot be released yet: ${sentenceOf(error)}`)
+        log.debug(`the stored data of the closed folder ${closed.name} cannot be released yet: ${sentenceOf(error)}`)
       })
     }
+
     return { next: 'later', delayMs: isDone ? folderLimits.leftEveryMs : folderLimits.headsEveryMs }
   }
 
@@ -123,21 +126,33 @@ export class ClosedFolders extends WakeableWorker {
     // Check again, since a removed folder may have been restored meanwhile.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
-    const ended = hasEnded ? (await allEnded()).find(({ ids }) => ids.includes(id)) : undefined
+
+    const endedFolders = hasEnded ? await allEnded() : []
+    const ended = endedFolders.find(({ ids }) => ids.includes(id))
     if (ended?.sparedMs && ended.atMs > pins.passed.expiredBeforeMs(ended.sparedMs)) return
+
+    // Stop holding the folder's groups.
     if (hasEnded) {
       const pinned = requireConclusive(await records.pinned(id, options))
       for (const cid of pinned) await pins.unpin(CID.parse(cid), { ...options, isAutomatic: true })
       if (pinned.length > 0) await records.setPinned(id, [], options)
       await pins.pool.remove(id, options)
-    } else await this.#turns.run(async () => table.get(prefix + id) && (await pins.pool.resign(id, options)))
+    } else {
+      await this.#turns.run(async () => {
+        if (table.get(prefix + id)) await pins.pool.resign(id, options)
+      })
+    }
+
+    // Once the trash period is over, release the local state.
     const expiredMs = pins.passed.expiredBeforeMs(times.trashMs)
     if (atMs > expiredMs) return
     if (ended && ended.atMs > pins.passed.expiredBeforeMs(restorableMs(ended))) return
+
     const { rights = equalRights, membership } = this.#deps
     if (ended && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(ended, options)
     const reason: Reason | undefined = hasEnded ? { kind: 'ended' } : await this.#proofElsewhere(id, name, options)
     if (!reason) return
+
     await this.#turns.run(async () => {
       // The row is gone if the folder was opened again meanwhile. Its data must then stay.
       if (table.get(prefix + id) === undefined) return
@@ -153,26 +168,34 @@ export class ClosedFolders extends WakeableWorker {
     const { store, records, fetcher, membership, pins } = this.#deps
     const kept = keptState(store.pins, id)
     if (!kept) return { kind: 'leftover' }
+
     using set = pins.pool.open(id)
     await set.refresh(options)
     const isGrouped = await set.makesRedundant(options)
     const states = await set.states(options)
     const grouped: Reason = { kind: 'grouped', provers: proversOf(states) }
     if (isGrouped && set.covered?.equals(kept)) return grouped
+
     const own = await readState(store, kept, options)
-    const { ids = [id] } = (await records.get(name, options)) ?? {}
-    const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flatMap(acceptPartial)
-    for (const { peer, root, isWhole } of heads) {
+    const known = await records.get(name, options)
+    const ids = known?.ids ?? [id]
+    const reads = await Promise.all(ids.map((id) => records.heads(id, options)))
+
+    for (const { peer, root, isWhole } of reads.flatMap(acceptPartial)) {
       const member = membership.member(peer)
       const isInGroups = isGrouped && isSubject(states, root)
-      if (peer === membership.self || !member || !(isWhole || isInGroups) || pins.awayMs(peer) > 0) continue
+      if (peer === membership.self || !member) continue
+      if (!isWhole && !isInGroups) continue
+      if (pins.awayMs(peer) > 0) continue
+
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
-      const its = await readState(session, root, options).catch(
+      const theirs = await readState(session, root, options).catch(
         logged(this.#deps.log, 'confirm a copy before a deletion', options.signal),
       )
+
       // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
       // required as well.
-      if (!its || !includes(its, own)) continue
+      if (!theirs || !includes(theirs, own)) continue
       if (isInGroups) return grouped
       if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
     }

@@ -80,28 +80,46 @@ interface Sibling {
 /** True if a machine was allowed to make a folder private at that time. `to`: the ID of the private folder. */
 export type MayConvert = (author: PeerId, atMs: number, to: string) => boolean
 
+/** Decodes the values of a definition's record. A conversion by a machine without that right is ignored. */
+function valuesIn(siblings: readonly Sibling[], mayConvert: MayConvert): (Defined & { author: PeerId })[] {
+  const values: (Defined & { author: PeerId })[] = []
+  for (const { value, author, atMs = 0 } of siblings) {
+    const [defined] = value ? decoded(definitions, value) : []
+    if (!defined) continue
+
+    const isConverted = defined.converted && mayConvert(author, atMs, defined.converted.to)
+    values.push({ ...defined, author, converted: isConverted ? defined.converted : undefined })
+  }
+  return values
+}
+
+function earliestFirst(a: Defined, b: Defined): number {
+  const differenceMs = (a.origin?.atMs ?? 0) - (b.origin?.atMs ?? 0)
+  if (differenceMs !== 0) return differenceMs
+  return a.id < b.id ? -1 : 1
+}
+
 export function definitionOf(
   record: { key: string; siblings: readonly Sibling[]; context: string },
   mayConvert: MayConvert = () => true,
 ): Definition | undefined {
   const { key, siblings, context } = record
   if (siblings.length === 0) return undefined
-  const all = siblings.flatMap(({ value, author, atMs = 0 }) =>
-    (value ? decoded(definitions, value) : []).map((one) => ({
-      ...one,
-      author,
-      converted: one.converted && mayConvert(author, atMs, one.converted.to) ? one.converted : undefined,
-    })),
-  )
-  const converted = all.flatMap((one) => one.converted ?? []).sort((a, b) => (a.to < b.to ? -1 : 1))
-  const values = all.filter((one) => !one.converted && !converted.some(({ ids }) => ids.includes(one.id)))
+
+  const all = valuesIn(siblings, mayConvert)
+  const converted = all.flatMap((defined) => defined.converted ?? []).sort((a, b) => (a.to < b.to ? -1 : 1))
+  const wasConverted = ({ id }: Defined): boolean => converted.some(({ ids }) => ids.includes(id))
+  const values = all.filter((defined) => !defined.converted && !wasConverted(defined))
+
   const isEnded = converted.length > 0 ? values.length === 0 : siblings.every(({ value }) => value === undefined)
   // The values cannot be decoded, so a newer potluck wrote them. Treat the folder as unknown.
   if (values.length === 0 && !isEnded) return undefined
-  const ordered = values.toSorted((a, b) => (a.origin?.atMs ?? 0) - (b.origin?.atMs ?? 0) || (a.id < b.id ? -1 : 1))
-  const areApart = values.every((one) => one.origin !== undefined)
+
+  const ordered = values.toSorted(earliestFirst)
+  const areApart = values.every(({ origin }) => origin !== undefined)
   const own = areApart ? ordered.filter(({ id }) => id === ordered[0]!.id) : ordered
-  const others = ordered.filter((one) => !own.includes(one))
+  const others = ordered.filter((defined) => !own.includes(defined))
+
   return {
     name: key.slice(folderPrefix.length),
     ids: [...new Set(own.map(({ id }) => id))].sort(),
@@ -117,8 +135,12 @@ export function definitionOf(
 }
 
 function creationOf(values: readonly Defined[]): number | undefined {
-  // An origin without entries is no evidence, because joining a cluster writes one too.
-  const times = values.flatMap(({ createdMs, origin }) => createdMs ?? (origin?.hasEntries ? origin.atMs : []))
+  const times: number[] = []
+  for (const { createdMs, origin } of values) {
+    if (createdMs !== undefined) times.push(createdMs)
+    // An origin without entries is no evidence, because joining a cluster writes one too.
+    else if (origin?.hasEntries) times.push(origin.atMs)
+  }
 
   return times.length > 0 ? Math.min(...times) : undefined
 }

@@ -72,20 +72,28 @@ export class FolderNames implements Worker {
     const { guard } = this.#folders
     const isListed = await this.relist({ signal })
     await this.#restoreLost({ signal })
+
     const all = this.#folders.all()
     for (const folder of all) {
       const { name } = folder.options
       const known = await records.find(name, { signal })
       // Skip a folder that was shared again meanwhile: the definition just read is outdated, and would close it.
       if (this.#folders.get(name) !== folder || known === 'unreached' || isWithdrawn(table, name)) continue
-      if (known) this.applyDefinition(known)
-      else if ((await this.#turns.run(() => this.#followRename(folder, { signal }))) === true) continue
+
+      if (known) {
+        this.applyDefinition(known)
+        continue
+      }
+      const followed = await this.#turns.run(() => this.#followRename(folder, { signal }))
+      if (followed === true) continue
+
       // The definition is missing. If it was seen before, or other machines have heads, this is still the folder's
       // cluster, so somebody removed it. The guard writes it again if it is certain that no admin did.
-      else if (guard.isRestricted && (folder.isKnown || folder.others.length > 0))
+      if (guard.isRestricted && (folder.isKnown || folder.others.length > 0))
         await guard.confirmEnd(folder.options, undefined, { signal })
       else if (!folder.isKnown) folder.isKnown = false
     }
+
     if (!isListed) return { next: 'later', delayMs: times.folderBusyMs }
     const areKnown = all.every(({ isKnown }) => isKnown)
     return areKnown ? whileActive(folderLimits.headsEveryMs) : { next: 'later', delayMs: folderLimits.retryMs }
@@ -100,14 +108,21 @@ export class FolderNames implements Worker {
     const members = new Set<string>(membership.view().members.map(({ peer }) => peer))
     if (!this.#members.isSubsetOf(members)) this.#found = new Set()
     this.#members = members
+
     for (const { id, name, by } of pins.pool.coordinatedFolders()) {
-      if (this.#found ? this.#found.has(id) : members.has(by)) continue
+      const needsNoCheck = this.#found ? this.#found.has(id) : members.has(by)
+      if (needsNoCheck) continue
+
       const found = (await records.find(name, options)) ?? (await records.renamed(id, options))
       if (found === 'unreached') continue
-      const ended = found ? [] : await records.ended(options)
-      if (ended instanceof Inconclusive) continue
-      if (!found && !ended.some(({ ids }) => ids.includes(id))) await this.restore({ id, name }, options)
-      this.#found = (this.#found ?? new Set()).add(id)
+      if (!found) {
+        const ended = await records.ended(options)
+        if (ended instanceof Inconclusive) continue
+        if (!ended.some(({ ids }) => ids.includes(id))) await this.restore({ id, name }, options)
+      }
+
+      this.#found ??= new Set()
+      this.#found.add(id)
     }
   }
 
@@ -119,12 +134,14 @@ export class FolderNames implements Worker {
     const { records, log } = this.#deps
     const all = requireConclusive(await records.list(options))
     if (all.some(({ ids }) => ids.includes(id))) return
+
     const origin = { ...this.origin(true), machine: 'restored' }
-    const to = all.some((other) => other.name === name)
-      ? await this.#freeName(name, { id, keepMs: 0, origin }, options)
-      : name
+    const isTaken = all.some((other) => other.name === name)
+    const to = isTaken ? await this.#freeName(name, { id, keepMs: 0, origin }, options) : name
+
     log.warn(`the record of the folder '${to}' was lost; it is written again`)
-    await records.set(to, { id, keepMs: unknownKeepMs }, (await records.get(to, options))?.version, options)
+    const replaced = await records.get(to, options)
+    await records.set(to, { id, keepMs: unknownKeepMs }, replaced?.version, options)
   }
 
   /** Applies a folder's current definition. */
@@ -132,17 +149,19 @@ export class FolderNames implements Worker {
     const { name, ids, rivals } = found
     const folder = isWithdrawn(this.#deps.table, name) ? undefined : this.#folders.get(name)
     if (found.converted.length > 0) this.onConverted(found)
-    if (folder && found.converted.some((one) => one.ids.includes(folder.options.id))) {
+    if (folder && found.converted.some((conversion) => conversion.ids.includes(folder.options.id))) {
       // The folder was made private. It stays open until the private folder takes over, but is marked as unknown, so
       // that it sends no more unencrypted data.
       folder.isKnown = false
       return
     }
+
     const isListed = folder !== undefined && ids.includes(folder.options.id)
     if (isListed) {
       folder.isKnown = true
       folder.follow(ids)
     }
+
     const mustSeparate = rivals.some(({ author }) => folder !== undefined || author === this.#deps.membership.self)
     if (!mustSeparate && (!folder || isListed)) return
     this.#turns
@@ -165,8 +184,12 @@ export class FolderNames implements Worker {
     const { table, isJoining } = this.#deps
     if (withdrawnFolders(table).length === 0) return true
     if (isJoining?.()) return false
+
     return await this.#turns.run(async () => {
-      for (const one of withdrawnFolders(table)) if (!(await this.#relist(one, options))) return false
+      for (const withdrawn of withdrawnFolders(table)) {
+        const isListed = await this.#relist(withdrawn, options)
+        if (!isListed) return false
+      }
       return true
     })
   }
@@ -179,6 +202,7 @@ export class FolderNames implements Worker {
     const { table } = this.#deps
     const isWaiting = (): boolean => isWithdrawn(table, name.normalize('NFC'))
     if (!isWaiting()) return false
+
     return await this.#turns.run(async () => {
       if (!isWaiting())
         throw new FoldersError(
@@ -194,26 +218,38 @@ export class FolderNames implements Worker {
     const { records, table } = this.#deps
     const found = await records.find(name, options)
     if (found === 'unreached') return false
-    // This machine may be returning to a cluster that knows the folder, or has removed it. In both cases, no definition
-    // is written.
-    const isOwn = ({ ids: others }: { ids: readonly string[] }): boolean => ids.some((id) => others.includes(id))
     const others = await records.list(options)
     if (others instanceof Inconclusive) return false
-    const all = [...(found ? [found] : []), ...others]
-    let to =
-      all.find(isOwn)?.name ??
-      (found?.isEnded && requireConclusive(await records.ended(options)).some(isOwn) ? name : undefined)
+    const all = found ? [found, ...others] : others
+
+    // This machine may be returning to a cluster that knows the folder, or has removed it. In both cases, no definition
+    // is written.
+    const isOwn = (other: { ids: readonly string[] }): boolean => ids.some((id) => other.ids.includes(id))
+    let to = all.find(isOwn)?.name
+    if (to === undefined && found?.isEnded) {
+      const ended = requireConclusive(await records.ended(options))
+      if (ended.some(isOwn)) to = name
+    }
+
     if (to === undefined) {
       const origin = this.origin(false)
       const isFree = !all.some((other) => other.name === name && !other.isEnded)
       to = isFree ? name : await this.#freeName(name, { id: ids[0]!, keepMs, origin }, options)
-      for (const id of to === name ? [] : ids) await records.setRenamed(id, { name: to, isMerged: false }, options)
-      for (const id of ids)
-        await records.set(to, { id, keepMs, ...(ids.length === 1 && { origin }) }, undefined, options)
+      if (to !== name) {
+        for (const id of ids) await records.setRenamed(id, { name: to, isMerged: false }, options)
+      }
+      for (const id of ids) {
+        const defined = ids.length === 1 ? { id, keepMs, origin } : { id, keepMs }
+        await records.set(to, defined, undefined, options)
+      }
     }
+
     const folder = this.#folders.get(name)
-    if (to !== name) await this.#beforeRename(name, to)
-    if (to !== name && folder && ids.includes(folder.options.id)) await this.#folders.rename(folder, to)
+    if (to !== name) {
+      await this.#beforeRename(name, to)
+      if (folder && ids.includes(folder.options.id)) await this.#folders.rename(folder, to)
+    }
+
     await table.write([relisted(name)])
     const listed = this.#folders.get(to) && (await records.get(to, options))
     if (listed) this.applyDefinition(listed)
@@ -225,14 +261,16 @@ export class FolderNames implements Worker {
     const { records, membership } = this.#deps
     const found = await records.get(name)
     if (!found?.rivals[0]) return
+
     for (const { author, ...rival } of found.rivals) {
       const before = await records.renamed(rival.id)
-      const to =
-        typeof before === 'object' && before.name !== name ? before.name : await this.#freeName(name, rival, {})
+      const hasNewName = typeof before === 'object' && before.name !== name
+      const to = hasNewName ? before.name : await this.#freeName(name, rival, {})
       await records.set(to, rival, undefined)
       await records.setRenamed(rival.id, { name: to, isMerged: false })
       if (author === membership.self) await this.#beforeRename(name, to)
     }
+
     await records.set(name, { id: found.ids[0]!, keepMs: found.keepMs, origin: found.origin }, found.version)
   }
 
@@ -251,10 +289,12 @@ export class FolderNames implements Worker {
     const { name, id } = folder.options
     const isOpen = (): boolean => this.#folders.get(name)?.options.id === id
     if (!isOpen()) return
+
     const followed = await this.#followRename(this.#folders.get(name)!, {})
     if (followed === true || (followed === 'unreached' && !found.isEnded)) return
     if (found.rivals.some((rival) => rival.id === id)) return
     if (guard.isRestricted && !(await guard.confirmEnd(folder.options, found))) return
+
     if (!isOpen()) return
     this.#deps.log.info(
       `the folder '${name}'${whereIs(folder.options)} has been removed from the cluster; its local files are kept`,
@@ -268,16 +308,19 @@ export class FolderNames implements Worker {
     return this.#turns.run(async () => {
       const source = await records.get(name, options)
       const target = await records.get(into, options)
-      if (!source?.ids[0] || !target?.ids[0]) throw unknownFolder(source?.ids[0] ? into : name)
+      if (!source?.ids[0]) throw unknownFolder(name)
+      if (!target?.ids[0]) throw unknownFolder(into)
       if (source.rivals[0] || target.rivals[0])
         throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {
           retryable: true,
         })
+
       for (const id of source.ids) {
         await records.set(into, { id, keepMs: source.keepMs }, undefined, options)
         await records.setRenamed(id, { name: into, isMerged: true }, options)
       }
       await records.end(name, options)
+
       const folder = this.#folders.get(name)
       if (folder) await this.#followRename(folder, options)
     })
@@ -286,22 +329,29 @@ export class FolderNames implements Worker {
   async #followRename(folder: OpenFolder, options: Abortable): Promise<boolean | 'unreached'> {
     const { records } = this.#deps
     const { name, id, path } = folder.options
+
     const renamed = await records.renamed(id, options)
     if (renamed === 'unreached') return renamed
     if (!renamed || renamed.name === name) return false
+
     const found = await records.find(renamed.name, options)
     if (found === 'unreached') return found
     if (!found?.ids.includes(id)) return false
+
     if (!renamed.isMerged) await this.#beforeRename(name, found.name)
     const other = this.#folders.get(found.name)
     if (other && !found.ids.includes(other.options.id)) return 'unreached'
+
     // After a merge this machine may have the folder open twice. One is closed, and its directory keeps its files.
-    const [kept, closed] = other?.options.path === undefined && path !== undefined ? [folder, other] : [other, folder]
+    const keepsThis = other?.options.path === undefined && path !== undefined
+    const kept = keepsThis ? folder : other
+    const closed = keepsThis ? other : folder
     if (kept && closed) {
       await closed.disk.scan(options).catch(logged(this.#deps.log, 'scan a folder before closing it', options.signal))
       if (closed.state.cid) await kept.state.join(closed.state.cid, options)
       await this.#folders.close(closed.options.name)
     }
+
     if (!other || kept === folder) await this.#folders.rename(folder, found.name)
     this.applyDefinition(found)
     return true
@@ -322,7 +372,9 @@ export function distinctName(name: string, machine: string, number: number): str
   const letters = writerPrefix(machine)
     .toLowerCase()
     .match(/[a-z\d]+/g) ?? ['machine']
-  const ending = `-${letters.join('-')}${number > 1 ? `-${number}` : ''}`
+  const counter = number > 1 ? `-${number}` : ''
+  const ending = `-${letters.join('-')}${counter}`
+
   const stem = [...name]
   while (Buffer.byteLength(stem.join('') + ending) > limits.nameKeyBytesMax) stem.pop()
   return stem.join('') + ending

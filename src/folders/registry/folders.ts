@@ -76,6 +76,7 @@ export class Folders implements AsyncDisposable {
     this.ended = new FolderTrash(deps, this.guard)
     this.#closed = new ClosedFolders(deps, this.#turns)
     this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#names })
+
     runWorkers(this.#scope, deps, [this.#closed])
     this.#scope.defer(() =>
       this.#turns.run(async () => {
@@ -83,6 +84,7 @@ export class Folders implements AsyncDisposable {
         await Promise.all(this.all().map((folder) => folder[Symbol.asyncDispose]()))
       }),
     )
+
     const space = deps.headroom ? [new SpaceWatch(this, { ...deps, headroom: deps.headroom })] : []
     runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this)), ...space])
     this.#scope.defer(() => this.#names.stop())
@@ -111,6 +113,7 @@ export class Folders implements AsyncDisposable {
   need(name: string): OpenFolder {
     const folder = this.get(name)
     if (folder) return folder
+
     this.unopened.refuse(name)
     const why = `no folder '${name}' is open here; ${folderAdvice.listOrOpen}`
     throw new FoldersError('FOLDER_UNKNOWN', why)
@@ -120,6 +123,7 @@ export class Folders implements AsyncDisposable {
   async read(name: string, signal: AbortSignal, { isKnown }: ViewOptions = {}): Promise<FolderHandle> {
     const open = this.get(name)
     const handle = open ? { folder: open, [Symbol.dispose]: () => {} } : await this.#view(name, signal)
+
     try {
       if (!(await isKnown?.(handle.folder))) await handle.folder.catchUp(signal)
       return handle
@@ -139,6 +143,7 @@ export class Folders implements AsyncDisposable {
   async requireNotClosed(name: string, options: Abortable): Promise<void> {
     if (this.get(name)) return
     const { ids } = await this.#definition(name, options)
+
     // During a rename or a merge, the folder is still open under its former name, so it does not count as closed.
     if (this.all().some(({ options }) => ids.includes(options.id))) return
     if (ids.some((id) => keptState(this.#deps.store.pins, id))) this.need(name)
@@ -147,9 +152,11 @@ export class Folders implements AsyncDisposable {
   /** Opens a folder without a directory, unless it is open. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
   async attach(name: string, signal: AbortSignal): Promise<OpenFolder> {
     const request: OpenFolderRequest = { name, path: undefined, mode: 'both' }
-    return (
-      this.get(name) ?? (await this.#turns.run(async () => this.get(name) ?? (await this.#join(request, { signal }))))
-    )
+    const open = this.get(name)
+    if (open) return open
+
+    // Check again, since another call may have opened the folder while this one waited for its turn.
+    return await this.#turns.run(async () => this.get(name) ?? (await this.#join(request, { signal })))
   }
 
   /** Runs one change at a time on the newest state, and publishes the result. Throws what `read` throws. */
@@ -180,6 +187,7 @@ export class Folders implements AsyncDisposable {
       const folder = this.need(name)
       if (folder.options.path !== move.from) throw unknownFolder(name)
       this.#requireFree({ ...folder.options, path: move.to }, folder)
+
       return await this.#reopen(folder, { ...folder.options, path: move.to }, async () => {
         await whileClosed?.()
         await folder.state.leaveDisk()
@@ -198,7 +206,9 @@ export class Folders implements AsyncDisposable {
       // The folder was created, but nothing has been written to it yet.
       if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
     }
-    return (await this.top(name, options))?.unixfsRoot
+
+    const top = await this.top(name, options)
+    return top?.unixfsRoot
   }
 
   /** Like `unixfsRoot`, for the top of the map. Throws FOLDER_PAUSED, FOLDER_INCOMPLETE and QUORUM_UNAVAILABLE. */
@@ -237,6 +247,7 @@ export class Folders implements AsyncDisposable {
   share({ keepMs, id: given, hasEntries = false, signal, ...request }: ShareOptions): Promise<OpenFolder> {
     const { name } = request
     const { records, random } = this.#deps
+
     return this.#turns.run(async () => {
       await requireUpgraded(this.#deps.pins, request, { signal })
       // Sharing works offline. If the name turns out to be taken, one of the two folders is renamed.
@@ -244,11 +255,13 @@ export class Folders implements AsyncDisposable {
       if (known && !known.isEnded) throw nameTaken(request, this.get(name)?.options.path)
       // Check that the name and the directory are free here before the definition is published.
       this.#requireFree(request)
+
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
       const origin = request.path === undefined ? undefined : this.names.origin(hasEntries)
       const createdMs = Math.max(0, Math.floor(this.#deps.clock.nowMs()))
       await records.set(name, { id, keepMs, origin, createdMs }, replacedBySharing(known), { signal })
+
       return await this.#begin({ ...request, id, keepMs }, [id], { isNew: true })
     })
   }
@@ -261,8 +274,10 @@ export class Folders implements AsyncDisposable {
     return this.#exclusively(request.name, async () => {
       const open = this.get(request.name)
       if (!open || open.options.path !== undefined) return await this.#join(request, { signal })
+
       await requireUpgraded(this.#deps.pins, request, { signal })
       this.#requireFree(request, open)
+
       // Use a new writer ID, so that the file index starts empty, even after a failed attempt at another path.
       const { name, writer, author = writer } = open.options
       const next = { ...open.options, ...request, only: request.only, name, author, isPaused: undefined }
@@ -295,15 +310,18 @@ export class Folders implements AsyncDisposable {
   async end(name: string, { signal, sparedMs }: EndOptions = {}): Promise<void> {
     this.guard.requireRight('removeFolder')
     const { records } = this.#deps
+
     const wasWithdrawn = await this.names.drop(name)
     const known = wasWithdrawn ? undefined : await records.get(name, { signal })
     const isDefined = wasWithdrawn || known?.isEnded === false
     const ids = isDefined ? (known?.ids ?? []) : await this.ended.stopSparing(name, { signal })
     if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
+
     if (known && !known.isEnded) {
       await this.ended.add(known, { signal, sparedMs })
       await records.end(name, { signal })
     }
+
     if (this.get(name)) return await this.close(name, { hasEnded: true })
     // The folder is not open here. Record it as closed anyway, so that members' copies are released even if no machine
     // has it open.
@@ -326,14 +344,17 @@ export class Folders implements AsyncDisposable {
   async close(name: string, { hasEnded = false } = {}): Promise<void> {
     const { id } = this.get(name)?.options ?? this.unopened.get(name) ?? this.need(name).options
     const { records, table, membership } = this.#deps
+
     await this.#turns.run(async () => {
       // The folder may be closed already: after a removal, both `end` and the record's change notification close it.
       const folder = this.get(name)
       const closing = folder?.options ?? this.unopened.get(name)
       if (closing?.id !== id) return
+
       this.#open.delete(closing.name)
       this.unopened.giveUp(closing.name)
       await folder?.[Symbol.asyncDispose]()
+
       try {
         // Remove the head before the table row. Others rely on this machine while its head exists, so after a crash
         // the folder must not be closed with its head still published.
@@ -375,6 +396,7 @@ export class Folders implements AsyncDisposable {
     const { name } = folder.options
     return this.#exclusively(name, async () => {
       if (this.get(name) !== folder || this.#isClosed) return
+
       await folder[Symbol.asyncDispose]()
       try {
         await withoutState(this.#deps, folder.options, folder.disk)
@@ -400,18 +422,23 @@ export class Folders implements AsyncDisposable {
     const name = given.name.normalize('NFC')
     this.#requireFree(given)
     this.#requireRunning()
-    const one = { ...given, name, writer: newWriter(machine(), random), author: undefined, skipsSystemFiles: true }
-    if (await isStateLost(this.#deps, one.id)) await dropState(this.#deps.store.pins, one.id, { kind: 'damaged' })
+
+    const options = { ...given, name, writer: newWriter(machine(), random), author: undefined, skipsSystemFiles: true }
+    const { id } = options
+    if (await isStateLost(this.#deps, id)) await dropState(this.#deps.store.pins, id, { kind: 'damaged' })
+
     // Write the row first, so that even the earliest changes are found after a crash.
-    const firstScan = isNew && one.path !== undefined ? [{ put: firstScanKey(one.id), value: Uint8Array.of(1) }] : []
-    await table.write([putOpenRow(one), deleteClosedRow(one.id), ...firstScan])
+    const operations = [putOpenRow(options), deleteClosedRow(id)]
+    if (isNew && options.path !== undefined) operations.push({ put: firstScanKey(id), value: Uint8Array.of(1) })
+    await table.write(operations)
+
     try {
-      const folder = await OpenFolder.open(this.#deps, one, ids, { isNew })
+      const folder = await OpenFolder.open(this.#deps, options, ids, { isNew })
       folder.isKnown = true
       this.#open.set(name, folder)
       return folder
     } catch (error) {
-      await table.write([deleteOpenRow(name), putClosedRow(this.#deps.clock, one, false)])
+      await table.write([deleteOpenRow(name), putClosedRow(this.#deps.clock, options, false)])
       throw error
     }
   }
@@ -435,8 +462,10 @@ export class Folders implements AsyncDisposable {
       this.#open.set(options.name, opened)
       return opened
     }
+
     await folder.state.storeRoot()
     if (!between) await this.#deps.table.write([putOpenRow(next)])
+
     try {
       await folder[Symbol.asyncDispose]()
       if (between) await this.#deps.table.write([...(await between()), putOpenRow(next)])
@@ -455,6 +484,8 @@ export class Folders implements AsyncDisposable {
   }
 
   #requireFree(request: OpenFolderRequest, except?: OpenFolder): void {
-    for (const folder of this.all()) if (folder !== except) requireApart(request, folder.options)
+    for (const folder of this.all()) {
+      if (folder !== except) requireApart(request, folder.options)
+    }
   }
 }

@@ -46,6 +46,7 @@ export class FolderGuard {
     const local = open?.retention ?? { keepMs: initialMs, historyMaxBytes: undefined }
     const settings = requireConclusive(await records.retention(ids, { signal }))
     const present = chooseRetention(settings, local.keepMs, this.#rights) ?? local
+
     const { keepMs = present.keepMs, historyMaxBytes = present.historyMaxBytes } = change
     const isShorter = keepMs < present.keepMs
     if (this.hasRoles) {
@@ -53,6 +54,7 @@ export class FolderGuard {
       for (const id of ids) await pins.history.statePeriod(id, keepMs, { signal })
       if (isShorter && open) await new ReleaseIntent(this.#deps, open.options.id).awaitExpiry(keepMs)
     }
+
     const setting = {
       keepMs,
       historyMaxBytes: historyMaxBytes || undefined,
@@ -74,9 +76,14 @@ export class FolderGuard {
   ): Promise<boolean> {
     const { records, pins } = this.#deps
     if (found?.isEnded && found.authors.some((peer) => may(this.#rights, peer, 'removeFolder'))) return true
+
     const isReleased = await pins.history.isFolderReleased(id, options)
+    if (isReleased) return true
+
     // `records.ended` covers folders that were removed before the cluster had roles.
-    if (isReleased || requireConclusive(await records.ended(options)).some(({ ids }) => ids.includes(id))) return true
+    const ended = requireConclusive(await records.ended(options))
+    if (ended.some(({ ids }) => ids.includes(id))) return true
+
     if (isReleased === false) await records.set(name, { id, keepMs }, undefined, options)
     return false
   }

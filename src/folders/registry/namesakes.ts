@@ -20,9 +20,10 @@ export interface Namesake {
 }
 
 export function ambiguousName(name: string, folders: readonly Namesake[]): FoldersError {
-  const choices = folders.map(
-    ({ id, path }) => `${typedIdOf(id)} (${path === undefined ? 'no directory here' : `at ${path}`})`,
-  )
+  const choices = folders.map(({ id, path }) => {
+    const where = path === undefined ? 'no directory here' : `at ${path}`
+    return `${typedIdOf(id)} (${where})`
+  })
   return new FoldersError(
     'FOLDER_EXISTS',
     `several folders are called '${name}'; use an ID in place of the name: ${choices.join(' or ')}`,
@@ -35,8 +36,9 @@ export function ambiguousName(name: string, folders: readonly Namesake[]): Folde
  */
 export function takenByNamesake(name: string, { id, path }: Namesake): FoldersError {
   const advice = isPrivateId(id) ? folderAdvice.closeNamesake(id) : folderAdvice.removeNamesake(typedIdOf(id))
+  const where = path === undefined ? '' : ` at ${path}`
   return new FoldersError(
     'FOLDER_EXISTS',
-    `several folders are called '${name}', and ${typedIdOf(id)} is open here${path === undefined ? '' : ` at ${path}`}. ${advice}`,
+    `several folders are called '${name}', and ${typedIdOf(id)} is open here${where}. ${advice}`,
   )
 }

@@ -52,6 +52,7 @@ export function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
 export function requireApart({ name, path }: OpenFolderRequest, open: OpenFolderOptions): void {
   if (open.name === name.normalize('NFC'))
     throw new FoldersError('FOLDER_EXISTS', `the folder '${open.name}' is open here already,${whereIs(open)}`)
+
   if (path === undefined || open.path === undefined) return
   if (resolve(open.path) === resolve(path))
     throw new FoldersError('FOLDER_EXISTS', `'${path}' is already shared as the folder '${open.name}'`)
@@ -74,6 +75,7 @@ export function whereIs({ path }: Pick<OpenFolderRequest, 'path'>): string {
 /** `here`: the directory that the existing folder has on this machine. */
 export function nameTaken({ name, path }: OpenFolderRequest, here: string | undefined): FoldersError {
   if (path === undefined) return new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
+
   const why = here ? `is open here already, at ${here}` : `exists already: ${folderAdvice.openExisting(name, path)}`
   return new FoldersError(
     'FOLDER_EXISTS',

@@ -55,5 +55,6 @@ export function newWriter(machine: string, random: Random): string {
  * for ones that they have already replaced.
  */
 export async function renewAuthors(table: Table, random: Random): Promise<void> {
-  await table.write(openRows(table).map((one) => putOpenRow({ ...one, author: newWriter(machineOf(one), random) })))
+  const renewed = openRows(table).map((options) => ({ ...options, author: newWriter(machineOf(options), random) }))
+  await table.write(renewed.map(putOpenRow))
 }

@@ -44,7 +44,9 @@ export async function publishedStates(
   options: Abortable,
 ): Promise<{ states: State[]; isFirstScan: boolean }> {
   const { records, membership } = deps
-  const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flatMap(requireConclusive)
+  const reads = await Promise.all(ids.map((id) => records.heads(id, options)))
+  const heads = reads.flatMap(requireConclusive)
+
   const roots = mergeable(heads).map(({ root }) => root)
   const states = await readStates(deps, roots, { ...options, hints: peersOf(membership, heads) })
   const isFirstScan = heads.some((head) => head.isFirstScan)
@@ -60,15 +62,18 @@ async function readStates(
   options: FetchOptions,
 ): Promise<State[]> {
   if (roots.length === 0) return []
+
   await using session = fetcher.session(roots[0]!, undefined, options)
   const found: State[] = []
   const reads = roots.map(async (root) => found.push(await readState(session, root, options)))
   await Promise.any(reads).catch(logged(log, 'fetch the state of a folder', options.signal))
+
   // Wait only briefly for the other states: the search for an offline machine's state is slow.
   const rest = (): Promise<unknown> => Promise.allSettled(reads)
   await withDeadline(clock, folderLimits.absentHeadMs, 'fetching states', rest, options).catch(
     logged(log, 'fetch the state of a folder', options.signal),
   )
+
   options.signal?.throwIfAborted()
   return found.toSorted((a, b) => writesIn(b) - writesIn(a))
 }

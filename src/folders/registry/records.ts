@@ -235,8 +235,10 @@ export class FolderRecords {
   /** The new name of a folder that was renamed or merged. Returns `unreached` if too few members answered to tell. */
   async renamed(id: string, options: Abortable = {}): Promise<Renamed | 'unreached' | undefined> {
     const { stale, siblings } = acceptPartial(await this.#records.get(renamedPrefix + id, options))
-    const all = siblings.flatMap(({ value }) => (value ? decoded(renames, value) : []))
-    return all.toSorted((a, b) => (a.name < b.name ? -1 : 1))[0] ?? (stale ? 'unreached' : undefined)
+    const all = siblings.flatMap((sibling) => decodedValue(renames, sibling))
+    const [first] = all.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    if (first) return first
+    return stale ? 'unreached' : undefined
   }
 
   async setRenamed(id: string, renamed: Renamed, options: Abortable = {}): Promise<void> {
@@ -247,9 +249,10 @@ export class FolderRecords {
   /** The folder's retention settings: none if they were never changed, several after concurrent changes. */
   async retention(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<AuthoredRetention[]>> {
     const settingsIn = ({ siblings }: Found): AuthoredRetention[] =>
-      siblings.flatMap(({ value, author }) =>
-        (value ? decoded(retentionSettings, value) : []).map((one) => ({ ...one, author })),
+      siblings.flatMap((sibling) =>
+        decodedValue(retentionSettings, sibling).map((setting) => ({ ...setting, author: sibling.author })),
       )
+
     const reads = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
     return joinReads(reads.map((read) => mapRead(read, settingsIn)))
   }
@@ -288,14 +291,14 @@ export class FolderRecords {
 
   ended(options: Abortable = {}): Promise<Concluded<Ended[]>> {
     return this.#all(endedPrefix, options, ({ siblings }) => {
-      const [one] = siblings.flatMap(({ value }) => (value ? decoded(endings, value) : []))
-      const isValid = one && one.ids.length > 0 && one.states.length > 0 && one.states.every(isCid)
-      return isValid ? one : undefined
+      const [first] = siblings.flatMap((sibling) => decodedValue(endings, sibling))
+      const isValid = first && first.ids.length > 0 && first.states.length > 0 && first.states.every(isCid)
+      return isValid ? first : undefined
     })
   }
 
-  async setEnded(one: Ended, options: Abortable = {}): Promise<void> {
-    await this.#records.put(endedPrefix + one.ids[0], endings.encode(one), options)
+  async setEnded(folder: Ended, options: Abortable = {}): Promise<void> {
+    await this.#records.put(endedPrefix + folder.ids[0], endings.encode(folder), options)
   }
 
   async forgetEnded({ ids }: Ended, options: Abortable = {}): Promise<void> {
@@ -307,6 +310,7 @@ export class FolderRecords {
     const found = await this.find(name, options)
     if (found === 'unreached') return undefined
     if (found?.ids.includes(id) || found?.rivals.some((rival) => rival.id === id)) return false
+
     const renamed = await this.renamed(id, options)
     if (typeof renamed === 'object' && renamed.name !== name) return await this.lacksId(renamed.name, id, options)
     return renamed === 'unreached' ? undefined : true
@@ -326,7 +330,8 @@ export class FolderRecords {
 
   /** One machine's latest head, as far as the members that answer know it. */
   async head(id: string, peer: PeerId, options: Abortable): Promise<Head | undefined> {
-    return headsIn(acceptPartial(await this.#records.get(`${headPrefix}${id}/${peer}`, options)))[0]
+    const found = acceptPartial(await this.#records.get(`${headPrefix}${id}/${peer}`, options))
+    return headsIn(found)[0]
   }
 
   /** True if the machine is known to have removed its head. */
@@ -338,21 +343,31 @@ export class FolderRecords {
   /** Publishes a head. Returns the heads of earlier runs that it has replaced. */
   async publishHead(id: string, head: Head, options: Abortable & { isQuiet?: boolean } = {}): Promise<Head[]> {
     const key = `${headPrefix}${id}/${head.peer}`
-    const put = async (context: string | undefined) => {
+
+    /** Returns true if the record has no value besides the new head. */
+    const put = async (context: string | undefined): Promise<boolean> => {
       const written = await this.#records.put(key, encodeHead(head), {
         ...options,
         ...(context && { context }),
       })
       this.#versions.set(key, written.version)
-      return written.siblings.length
+      return written.siblings.length <= 1
     }
-    if (this.#versions.has(key) && (await put(this.#versions.get(key))) <= 1) return []
+
+    if (this.#versions.has(key)) {
+      const isAlone = await put(this.#versions.get(key))
+      if (isAlone) return []
+    }
+
     // Read the record and overwrite all its values. Otherwise a head from before a crash or a rollback would remain as
     // a sibling forever.
     const found = acceptPartial(await this.#records.get(key, options))
     const replaced = headsIn(found)
-    this.#replaced.set(key, [...replaced, ...(this.#replaced.get(key) ?? [])].slice(0, limits.recordSiblingsMax))
-    if ((await put(found.context)) > 1) this.#versions.delete(key)
+    const earlier = this.#replaced.get(key) ?? []
+    this.#replaced.set(key, [...replaced, ...earlier].slice(0, limits.recordSiblingsMax))
+
+    const isAlone = await put(found.context)
+    if (!isAlone) this.#versions.delete(key)
     return replaced
   }
 
@@ -378,7 +393,7 @@ export class FolderRecords {
    */
   async pinned(id: string, options: Abortable = {}): Promise<Concluded<readonly string[]>> {
     return mapRead(await this.#records.get(pinnedPrefix + id, options), ({ siblings }) => {
-      const cids = siblings.flatMap(({ value }) => (value ? decoded(pinned, value).flat() : []))
+      const cids = siblings.flatMap((sibling) => decodedValue(pinned, sibling).flat())
       return [...new Set(cids)].filter(isCid)
     })
   }
@@ -418,7 +433,8 @@ export class FolderRecords {
   /** Calls back for each new head, and without a head when a machine closes the folder. Returns a function that unsubscribes. */
   onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
     return this.#records.watch(`${headPrefix}${id}/`, (found) => {
-      for (const head of headsIn(found).slice(0, 1)) listener(head.peer, head)
+      const [head] = headsIn(found)
+      if (head) listener(head.peer, head)
       if (isClosed(found)) listener(peerOf(found), undefined)
     })
   }
@@ -450,13 +466,16 @@ function keyOf(name: string): string {
   return folderPrefix + name.normalize('NFC')
 }
 
+/** A list with the sibling's decoded value. It is empty for a removal, and for a value that cannot be decoded. */
+function decodedValue<T>(format: { decode(bytes: Uint8Array): T }, { value }: Found['siblings'][number]): T[] {
+  return value ? decoded(format, value) : []
+}
+
 /** A machine's heads, newest first. Those written by another machine are ignored: they could claim a copy that does not exist. */
 function headsIn(found: Found): Head[] {
   const peer = peerOf(found)
-  const all = ownIn(found).flatMap(({ value }) =>
-    value ? decoded(heads, value).map((head) => ({ peer, ...head })) : [],
-  )
-  return all.sort((a, b) => b.atMs - a.atMs)
+  const own = ownIn(found).flatMap((sibling) => decodedValue(heads, sibling))
+  return own.map((head) => ({ peer, ...head })).sort((a, b) => b.atMs - a.atMs)
 }
 
 function isClosed(found: Found): boolean {

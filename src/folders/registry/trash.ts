@@ -32,29 +32,35 @@ export class FolderTrash {
     for (const id of ids) {
       const published = requireConclusive(await records.heads(id, options)).map(({ root }) => root)
       const kept = requireConclusive(await records.kept([id], options))
-      for (const state of [keptState(store.pins, id), ...published, ...kept]) if (state) states.add(state.toString())
+      for (const state of [keptState(store.pins, id), ...published, ...kept]) {
+        if (state) states.add(state.toString())
+      }
     }
+
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     if (states.size > 0)
       await records.setEnded({ name, ids, keepMs, atMs, states: [...states], sparedMs, createdMs }, options)
-    if (this.#guard.hasRoles) for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
+
+    if (this.#guard.hasRoles) {
+      for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
+    }
   }
 
   /** Ends the grace period (`sparedMs`) of removed folders with this name, and returns their IDs. */
   async stopSparing(name: string, options: Abortable): Promise<string[]> {
     const { records, clock } = this.#deps
-    const spared = requireConclusive(await this.list(options)).filter(
-      (one) => one.name === name.normalize('NFC') && one.sparedMs,
-    )
+    const all = requireConclusive(await this.list(options))
+    const spared = all.filter((ended) => ended.name === name.normalize('NFC') && ended.sparedMs)
+
     const atMs = Math.max(0, Math.round(clock.nowMs()))
-    for (const one of spared) await records.setEnded({ ...one, atMs, sparedMs: undefined }, options)
+    for (const ended of spared) await records.setEnded({ ...ended, atMs, sparedMs: undefined }, options)
     return spared.flatMap(({ ids }) => ids)
   }
 
   /** The folders that can be restored, newest first. */
   async list(options: Abortable): Promise<Concluded<Ended[]>> {
     const { records, pins } = this.#deps
-    const isRestorable = (one: Ended): boolean => one.atMs > pins.passed.expiredBeforeMs(restorableMs(one))
+    const isRestorable = (ended: Ended): boolean => ended.atMs > pins.passed.expiredBeforeMs(restorableMs(ended))
     return mapRead(await records.ended(options), (all) => all.filter(isRestorable).sort((a, b) => b.atMs - a.atMs))
   }
 
@@ -66,19 +72,25 @@ export class FolderTrash {
     const { records, pins } = this.#deps
     const { name, ids, keepMs, states, createdMs } = ended
     this.#guard.requireRight('restoreFolder')
+
     const known = await records.get(name, options)
     if (known?.ids.some((id) => !ids.includes(id)))
       throw new FoldersError(
         'FOLDER_EXISTS',
         `another folder is called '${name}' now; remove that folder before restoring this one`,
       )
-    if (this.#guard.hasRoles) for (const id of ids) await pins.history.retainFolder(id, options)
+
+    if (this.#guard.hasRoles) {
+      for (const id of ids) await pins.history.retainFolder(id, options)
+    }
     for (const id of ids) await records.set(name, { id, keepMs, createdMs }, known?.version, options)
+
     // List the last states as pinned, so that any machine that opens the folder merges them, even if it never had the
     // folder.
     await records.setPinned(ids[0]!, states, options)
     for (const state of states) await pins.restore(CID.parse(state), options)
     for (const id of ids) await pins.pool.restore(id, options)
+
     await records.forgetEnded(ended, options)
   }
 }

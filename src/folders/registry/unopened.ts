@@ -63,10 +63,13 @@ export class UnopenedFolders implements Worker {
     const openDisk: FoldersDeps['openDisk'] = (state, options) =>
       this.#deps.openDisk(state, { ...options, isTriedAgain: true })
     const deps = { ...this.#deps, openDisk }
-    for (const stored of openRows(deps.table).filter(({ name }) => !this.#owner.open.has(name))) {
+
+    const unopened = openRows(deps.table).filter(({ name }) => !this.#owner.open.has(name))
+    for (const stored of unopened) {
       const { id, name } = stored
       try {
-        const options = (await isStateLost(deps, id)) ? await withoutState(deps, stored) : stored
+        const isLost = await isStateLost(deps, id)
+        const options = isLost ? await withoutState(deps, stored) : stored
         this.#owner.open.set(name, await OpenFolder.open(deps, options, []))
       } catch (error) {
         if (!this.#byName.has(name))
@@ -79,15 +82,17 @@ export class UnopenedFolders implements Worker {
   async step(): Promise<StepResult> {
     const { open, turns, names } = this.#owner
     if (this.#attempts > 0) await turns.run(() => this.openAll())
-    for (const name of [...this.#byName.keys()].filter((one) => open.has(one))) {
+
+    const opened = [...this.#byName.keys()].filter((name) => open.has(name))
+    for (const name of opened) {
       this.#byName.delete(name)
       names.wake()
       this.#deps.onNews?.()
     }
     if (this.#byName.size === 0) return { next: 'never' }
-    return {
-      next: 'later',
-      delayMs: backOffMs(++this.#attempts, { firstMs: times.folderBusyMs, mostMs: folderLimits.retryMs }),
-    }
+
+    this.#attempts++
+    const delayMs = backOffMs(this.#attempts, { firstMs: times.folderBusyMs, mostMs: folderLimits.retryMs })
+    return { next: 'later', delayMs }
   }
 }

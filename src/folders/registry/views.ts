@@ -46,6 +46,7 @@ export class FolderViews implements AsyncDisposable {
   acquire(definition: Definition): Promise<FolderHandle> {
     return this.#turns.run(async () => {
       if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped or left its cluster')
+
       const view = this.#views.get(definition.ids[0]!) ?? (await this.#open(definition))
       view.folder.follow(definition.ids)
       view.cancelExpiry?.()
@@ -68,16 +69,20 @@ export class FolderViews implements AsyncDisposable {
   async #open({ name, ids, keepMs }: Definition): Promise<View> {
     const id = ids[0]!
     await this.#deps.table.write([{ put: prefix + id, value: Uint8Array.of(1) }])
+
     const options = { name, id, keepMs, path: undefined, writer: 'view~', author: undefined, isView: true }
     const folder = await OpenFolder.open(this.#deps, { ...options, mode: 'both' }, ids)
     folder.isKnown = true
+
     const view = { folder, readers: 0 }
     this.#views.set(id, view)
     return view
   }
 
   #release(view: View): void {
-    if (--view.readers > 0 || this.#isClosed) return
+    view.readers--
+    if (view.readers > 0 || this.#isClosed) return
+
     const { id, name } = view.folder.options
     const expire = async (): Promise<void> => {
       if (view.readers > 0 || this.#views.get(id) !== view) return
@@ -85,6 +90,7 @@ export class FolderViews implements AsyncDisposable {
       await view.folder[Symbol.asyncDispose]()
       await this.#dropState(id)
     }
+
     view.cancelExpiry = this.#deps.clock.timer(folderLimits.viewIdleMs, () => {
       this.#turns.run(expire).catch((error: unknown) => {
         this.#deps.log.warn(

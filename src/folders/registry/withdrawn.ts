@@ -21,7 +21,7 @@ const prefix = 'withdrawn/'
 /** The folders that this machine's own records define, read without a running peer. */
 export function locallyDefined(records: Table): Definition[] {
   const found = localRecords(records, folderPrefix).map((record) => definitionOf({ ...record, context: '' }))
-  return found.filter((one): one is Definition => one?.isEnded === false)
+  return found.filter((folder): folder is Definition => folder?.isEnded === false)
 }
 
 /** Moves the definitions into `folders`. No running peer may use `records`. It can be repeated after a crash. */
