@@ -1,10 +1,8 @@
 // The callbacks through which the pin layer queries a folder's map and records during replication. `FolderHooks`
 // documents them.
 
-import { CID } from 'multiformats/cid'
 import { discardingWriter } from '../../content/files/add/add.ts'
 import type { FolderHooks } from '../../content/pins/folder-set.ts'
-import { acceptPartial } from '../../core/inconclusive.ts'
 import { mayHaveLocks, stateLocksSince } from '../locks/state-locks.ts'
 import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
@@ -15,7 +13,7 @@ import { withBucket } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
 import { readState } from '../state/state.ts'
 import { ReleaseIntent } from '../versions/release-intent.ts'
-import { releaseStatePins } from './legacy.ts'
+import { legacyHooksOf } from './legacy.ts'
 import { searchLostFiles } from './lost-files.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'
 
@@ -24,21 +22,11 @@ export const compactionKey = (id: string): string => `compaction/${id}`
 export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHooks {
   const { table, store, records, pins, copies, clock } = deps
   const { id } = folder.options
+
   return {
     compaction: { table, key: compactionKey(id) },
     purge: new ReleaseIntent(deps, id),
-    legacy: {
-      async holders(options) {
-        const last = acceptPartial(await records.pinned(id, options)).slice(-2)
-        const statuses = await Promise.all(last.map((root) => pins.status(CID.parse(root), options)))
-        return statuses.flatMap((status) => status?.holders ?? [])
-      },
-      hasPins: async (options) =>
-        (await Promise.all(folder.ids.map((id) => records.pinned(id, options)))).flatMap(acceptPartial).length > 0,
-      async release(options) {
-        for (const id of folder.ids) await releaseStatePins(folder, deps, id, options)
-      },
-    },
+    legacy: legacyHooksOf(folder, deps),
     locks: {
       mayHave: mayHaveLocks,
       stateAt: (root, options) => readState(store, root, options),
@@ -57,13 +45,16 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
     },
     async hasDropped(state: State, before, options) {
       const earlier = await readState(store, before, options)
-      if (withoutEntries(earlier, new Set(state.snapshots?.map(idOf))).snapshots) return true
+      const dropped = withoutEntries(earlier, new Set(state.snapshots?.map(idOf)))
+      if (dropped.snapshots) return true
+
       for await (const _ of contentsSince(folder.state.nodes, state, earlier)) return true
       return false
     },
     async restore(options) {
-      if ((await records.lacksId(folder.options.name, id, options)) === false)
-        for (const id of folder.ids) await pins.pool.restore(id, options)
+      const lacksId = await records.lacksId(folder.options.name, id, options)
+      if (lacksId !== false) return
+      for (const id of folder.ids) await pins.pool.restore(id, options)
     },
     lostFiles: (losses, options) => searchLostFiles({ state: folder.state, clock }, losses, options),
   }

@@ -10,11 +10,11 @@ import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { missingBlock } from '../../base/failures.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import type { MeasuredDag } from '../../content/files/read/dag.ts'
-import { Seen } from '../../content/files/read/dag.ts'
+import { type MeasuredDag, Seen } from '../../content/files/read/dag.ts'
+import type { FolderHooks } from '../../content/pins/folder-set.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import { causeOf } from '../../content/pins/verdict.ts'
-import { Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
+import { acceptPartial, Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -46,6 +46,31 @@ export interface LegacyReplicationDeps {
   clock: Clock
 }
 
+/** The callbacks through which the pin layer finds and ends the pins of a folder's whole states. */
+export function legacyHooksOf(
+  folder: KeptFolder & { readonly ids: readonly string[] },
+  deps: LegacyReplicationDeps,
+): FolderHooks['legacy'] {
+  const { records, pins } = deps
+  const { id } = folder.options
+
+  return {
+    async holders(options) {
+      const pinned = acceptPartial(await records.pinned(id, options))
+      const last = pinned.slice(-2)
+      const statuses = await Promise.all(last.map((root) => pins.status(CID.parse(root), options)))
+      return statuses.flatMap((status) => status?.holders ?? [])
+    },
+    async hasPins(options) {
+      const reads = await Promise.all(folder.ids.map((id) => records.pinned(id, options)))
+      return reads.flatMap(acceptPartial).length > 0
+    },
+    async release(options) {
+      for (const id of folder.ids) await releaseStatePins(folder, deps, id, options)
+    },
+  }
+}
+
 /**
  * Fetches the missing content of the current state, including versions. Tries every batch, then throws the first error.
  */
@@ -56,9 +81,11 @@ export async function completeState(
 ): Promise<void> {
   const { cid, roots, state: present } = state
   if (!cid || roots.isWhole) return
+
   const before = roots.whole && (await readState(store, roots.whole))
   const seen = new Seen()
   const breaks = new Breaks(clock)
+
   let missing: CID[] = []
   let failure: unknown
   const fetchAll = async (): Promise<void> => {
@@ -68,6 +95,7 @@ export async function completeState(
     })
     missing = []
   }
+
   for await (const content of contentsSince(state.nodes, before, present)) {
     await breaks.due({ signal })
     if (seen.add(content)) missing.push(content)
@@ -75,8 +103,11 @@ export async function completeState(
   }
   await fetchAll()
   if (failure) throw failure
+
   // Mark the state as whole only if it is still current: a later state may have released some of its blocks.
-  await state.between(async () => (state.cid === cid ? await roots.keepWhole(cid) : undefined))
+  await state.between(async () => {
+    if (state.cid === cid) await roots.keepWhole(cid)
+  })
 }
 
 /** True if enough online machines, counting this one, report a whole copy that includes `state`. */
@@ -87,8 +118,8 @@ export async function hasWholeCopies(
 ): Promise<boolean> {
   const provers: PeerId[] = []
   for (const { peer, root, isWhole } of others) {
-    const its = isWhole ? await readState(store, root).catch(missingBlock) : undefined
-    if (its && includes(its, state)) provers.push(peer)
+    const theirs = isWhole ? await readState(store, root).catch(missingBlock) : undefined
+    if (theirs && includes(theirs, state)) provers.push(peer)
   }
   return await pins.pool.groups.areJustified([{ provers, needed: copies() - 1 }])
 }
@@ -104,39 +135,48 @@ export async function legacyStatus(
   const { cid, roots } = state
   const able = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   const needed = Math.max(Math.min(2, deps.copies()), Math.min(deps.copies(), able.length))
+
   // A machine that has been offline for days may be lost, and does not count.
   const expected = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
   const hasAll = ({ isWhole, root }: Head): boolean => isWhole && cid?.equals(root) === true
-  const having = new Set([...(roots.isWhole ? [self] : []), ...expected.filter(hasAll).map(({ peer }) => peer)])
+  const having = new Set(expected.filter(hasAll).map(({ peer }) => peer))
+  if (roots.isWhole) having.add(self)
+
   // Holders that cannot be confirmed do not count as copies.
   const pin = cid && having.size < needed ? await pins.status(cid, { signal }).catch(() => undefined) : undefined
   signal?.throwIfAborted()
   for (const peer of pin?.holders ?? []) having.add(peer)
   const asleep = pin && causeOf(pin).cause === 'away' ? pin.places.filter(({ state }) => state === 'away') : []
+
   const holders = [...having].filter((peer) => pins.awayMs(peer) === 0).sort()
   const copiesWithAway = having.union(new Set(asleep.map(({ peerId }) => peerId))).size
   const counts = { wanted: deps.copies(), copies: holders.length, copiesWithAway, holders, groups: 0 }
   if (holders.length >= needed) return { ...counts, state: 'safe' }
-  const late = expected.filter((head) => !hasAll(head))
+
   // If a member is available, `LegacyStatePinner` will pin the new state on it within half a minute.
   const isFree = ({ peer, liveness }: (typeof able)[number]): boolean =>
     liveness === 'alive' && peer !== self && !others.some((head) => head.peer === peer)
-  const isGiven = !pin && having.size < needed && (able.some(isFree) || (others.length === 0 && able.length > 1))
-  if (!roots.isWhole || isGiven || pin?.state === 'copying' || late.some(({ peer }) => pins.awayMs(peer) === 0))
-    return { ...counts, state: 'copying' }
-  const cause = expected.some(({ peer }) => pins.awayMs(peer) > 0)
-    ? 'away'
-    : pin
-      ? (pin.cause ?? causeOf(pin).cause)
-      : 'members'
+  const hasCandidate = able.some(isFree) || (others.length === 0 && able.length > 1)
+  const willBePinned = !pin && having.size < needed && hasCandidate
+  const isFetchedElsewhere = expected.some((head) => !hasAll(head) && pins.awayMs(head.peer) === 0)
+  const isCopying = !roots.isWhole || willBePinned || pin?.state === 'copying' || isFetchedElsewhere
+  if (isCopying) return { ...counts, state: 'copying' }
+
+  const isAnyAway = expected.some(({ peer }) => pins.awayMs(peer) > 0)
+  const cause = isAnyAway ? 'away' : causeOfWaiting(pin)
   return { ...counts, state: 'waiting', ...(cause && { cause }), ...(pin?.why !== undefined && { why: pin.why }) }
+}
+
+function causeOfWaiting(pin: PinInfo | undefined): Replication['cause'] {
+  if (!pin) return 'members'
+  return pin.cause ?? causeOf(pin).cause
 }
 
 /**
  * Removes the pins of the states that this machine's state includes. The caller must have checked that the groups are
  * proven.
  */
-export async function releaseStatePins(
+async function releaseStatePins(
   { state }: KeptFolder,
   { records, pins }: LegacyReplicationDeps,
   id: string,
@@ -146,12 +186,16 @@ export async function releaseStatePins(
   const left: string[] = []
   for (const text of pinned) {
     const root = CID.parse(text)
-    const its =
-      (await pins.status(root, options)) &&
-      (await readState(state.reader, root, options).catch(() => 'unknown' as const))
-    if (its === 'unknown' || (its && !includes(state.state, its))) left.push(text)
-    else if (its) await pins.unpin(root, { ...options, isFinal: true, isAutomatic: true })
+    const pin = await pins.status(root, options)
+    if (!pin) continue
+
+    // A state that cannot be read keeps its pin.
+    const pinnedState = await readState(state.reader, root, options).catch(() => undefined)
+    const isIncluded = pinnedState !== undefined && includes(state.state, pinnedState)
+    if (isIncluded) await pins.unpin(root, { ...options, isFinal: true, isAutomatic: true })
+    else left.push(text)
   }
+
   if (left.length < pinned.length) await records.setPinned(id, left, options)
 }
 
@@ -190,33 +234,44 @@ export class LegacyStatePinner implements Worker {
     const later: StepResult = { next: 'later', delayMs: folderLimits.copiesEveryMs }
     const { cid } = state
     const areReliable = this.#areReliable()
+
     // There is no complete state to pin yet. Check again soon, so that a newly shared folder gets its copies quickly.
     if (!cid || !state.roots.isWhole) return { next: 'later', delayMs: folderLimits.retryMs }
     const machines = this.#machines(cid)
     if (!this.#isFirst(machines)) return later
+
     const pinned = await records.pinned(options.id, { signal })
     if (pinned instanceof Inconclusive) return later
     const recent = pinned.slice(-pinnedStatesMax)
     const kept = await Promise.all(recent.map((root) => pins.status(CID.parse(root), { signal })))
+
     // While machines with the folder tend to sleep, keep as many copies on other members as before, or they would be
     // transferred again each night. Those copies move on to the current state, so that purged content is released.
     const before = areReliable ? 0 : Math.min(kept.at(-1)?.copies ?? 0, copies() - 1, this.#free())
     const missing = Math.max(0, copies() - machines.length, before)
-    this.#doing = `copies on machines that have the folder open: ${machines.length}${missing > 0 ? `; other members are asked to keep ${missing} more` : ''}`
-    const now = cid.toString()
-    const isMissing = missing > (kept[recent.indexOf(now)]?.copies ?? 0)
+    const asking = missing > 0 ? `; other members are asked to keep ${missing} more` : ''
+    this.#doing = `copies on machines that have the folder open: ${machines.length}${asking}`
+
+    const current = cid.toString()
+    const currentPin = kept[recent.indexOf(current)]
+    const isMissing = missing > (currentPin?.copies ?? 0)
     const isHeld = (pin: PinInfo | undefined) => pin?.state === 'held' || (pin?.state === 'waiting' && pin.held > 0)
+
     // Unpin every state before the newest one that members hold. Do not wait until they hold the current state: in a
     // folder that changes constantly, that may never happen.
     const held = recent[kept.findLastIndex(isHeld)]
-    const old = missing === 0 ? [...pinned] : pinned.slice(0, held === undefined ? 0 : pinned.indexOf(held))
+    const beforeHeld = held === undefined ? [] : pinned.slice(0, pinned.indexOf(held))
+    const old = missing === 0 ? [...pinned] : beforeHeld
     if (isMissing && pinned.length - old.length >= pinnedStatesMax) old.push(pinned.at(-1)!)
     const left = pinned.filter((root) => !old.includes(root))
+
     for (const root of old) await pins.unpin(CID.parse(root), { isFinal: true, isAutomatic: true, signal })
     if (old.length > 0) await records.setPinned(options.id, left, { signal })
     if (!isMissing) return later
+
     // Record the pin before making it, so that the machine that continues after a crash can remove it.
-    await records.setPinned(options.id, [...new Set([...left, now])], { signal })
+    await records.setPinned(options.id, [...new Set([...left, current])], { signal })
+
     // Exclude the machines that have the folder open: they fetch all of it anyway.
     const others = [...new Set([...machines, ...this.#folder.others.map(({ peer }) => peer)])]
     const series = { name: options.id, others }
@@ -234,7 +289,8 @@ export class LegacyStatePinner implements Worker {
     const { clock, measure } = this.#deps
     const nowMs = clock.monotonicMs()
     const last = this.#measured
-    if (last && nowMs - last.atMs < times.folderForgetEveryMs)
+
+    if (last && nowMs - last.atMs < times.folderForgetEveryMs) {
       try {
         const dagBytes = await measure(cid, { ...options, earlier: last })
         if (dagBytes <= last.wholeBytes * 1.125) {
@@ -245,6 +301,8 @@ export class LegacyStatePinner implements Worker {
         // The blocks of the last measured state may have been collected.
         options.signal?.throwIfAborted()
       }
+    }
+
     const dagBytes = await measure(cid, options)
     this.#measured = { root: cid, dagBytes, wholeBytes: dagBytes, atMs: nowMs }
     return dagBytes
@@ -260,8 +318,10 @@ export class LegacyStatePinner implements Worker {
     const counted = this.#folder.others.filter(({ peer, isWhole }) => isWhole && pins.awayMs(peer) < times.folderAwayMs)
     const isLate = ({ peer, root }: Head) => pins.awayMs(peer) >= folderLimits.lateMs && !root.equals(cid)
     const { late = [], prompt = [] } = Object.groupBy(counted, (head) => (isLate(head) ? 'late' : 'prompt'))
+
     const irreplaceable = Math.max(0, copies() - (1 + prompt.length) - this.#free())
-    return [self, ...[...prompt, ...late.slice(0, irreplaceable)].map(({ peer }) => peer)]
+    const others = [...prompt, ...late.slice(0, irreplaceable)]
+    return [self, ...others.map(({ peer }) => peer)]
   }
 
   /** How many members could keep a copy and do not have the folder open. */

@@ -18,12 +18,15 @@ export async function searchLostFiles(
 ): Promise<LostFiles | undefined> {
   const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
   const paths: string[] = []
+
   const contents = keptIn(state.nodes, state.state, new Breaks(clock), options)
   for await (const { path, isCurrent } of incompleteFiles({ ...losses, reader: state.reader }, contents, options)) {
-    lost[isCurrent ? 'files' : 'versions']++
+    if (isCurrent) lost.files++
+    else lost.versions++
     if (isCurrent && paths.length < limits.lostPathsNamed) paths.push(path)
   }
   if (lost.files + lost.versions === 0) return undefined
+
   const earlier = await earlierVersions(state, paths.sort(), losses, options)
   return { ...lost, paths, ...(earlier.length > 0 && { earlier }) }
 }
@@ -36,16 +39,17 @@ async function earlierVersions(
   options: Abortable,
 ): Promise<NonNullable<LostFiles['earlier']>> {
   const rows = await rowsAt(nodes, state.top, paths)
-  const versions = [...rows].flatMap(([path, row]) =>
-    (row?.past ?? []).flatMap(({ item, atMs }) => (item.type === 'file' ? { cid: item.cid, path, atMs } : [])),
-  )
+  const versions = [...rows].flatMap(([path, row]) => {
+    const past = row?.past ?? []
+    return past.flatMap(({ item, atMs }) => (item.type === 'file' ? { cid: item.cid, path, atMs } : []))
+  })
+
   const lost = new Set(await Array.fromAsync(incompleteFiles({ ...losses, reader }, versions, options)))
-  const readable = Map.groupBy(
-    versions.filter((version) => !lost.has(version)),
-    ({ path }) => path,
-  )
-  return Array.from(readable, ([path, all]) => ({
-    path,
-    at: new Date(Math.max(...all.map(({ atMs }) => atMs))).toISOString(),
-  }))
+  const readable = versions.filter((version) => !lost.has(version))
+  const byPath = Map.groupBy(readable, ({ path }) => path)
+
+  return Array.from(byPath, ([path, all]) => {
+    const newestMs = Math.max(...all.map(({ atMs }) => atMs))
+    return { path, at: new Date(newestMs).toISOString() }
+  })
 }

@@ -42,12 +42,17 @@ export function planPush({
   // listing reaches only members that offer space.
   if (!members.some(({ peer, capacity }) => peer === self && capacity > 0)) return undefined
   if (members.some(({ state }) => state === 'leaving')) return undefined
+
   const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
-  const targets = others.flatMap(({ peer, liveness }) => (liveness === 'alive' && accepting.has(peer) ? [peer] : []))
+  const targets = others
+    .filter(({ peer, liveness }) => liveness === 'alive' && accepting.has(peer))
+    .map(({ peer }) => peer)
   if (targets.length === 0 || targets.length > folderLimits.pushTargetsMax) return undefined
+
   const missed = others.filter(({ peer }) => !targets.includes(peer))
   const hasAllHolders = holders.size >= copies && holders.isSubsetOf(new Set([self, ...targets]))
-  if (missed.some(({ peer, liveness }) => liveness !== 'dead' && (!hasAllHolders || dependent.has(peer))))
-    return undefined
+  const mayNeedGroups = (peer: PeerId): boolean => !hasAllHolders || dependent.has(peer)
+  if (missed.some(({ peer, liveness }) => liveness !== 'dead' && mayNeedGroups(peer))) return undefined
+
   return { targets, reachesAll: missed.length === 0 }
 }

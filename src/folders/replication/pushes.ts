@@ -54,9 +54,14 @@ export class Pushes implements AsyncDisposable {
     this.#deps = deps
     this.#set = set
     this.due = new Listeners(deps.log, 'the checkpoint of a folder')
+
     this.#scope.defer(folder.state.onChange(() => this.#noteChange()))
     this.#scope.defer(deps.membership.onChange(() => this.#end()))
-    this.#scope.defer(set.onCovered(() => void (set.covered?.equals(folder.state.cid) && this.#end())))
+    this.#scope.defer(
+      set.onCovered(() => {
+        if (set.covered?.equals(folder.state.cid)) this.#end()
+      }),
+    )
   }
 
   /**
@@ -105,13 +110,16 @@ export class Pushes implements AsyncDisposable {
   ): Promise<CID | undefined> {
     const { state, options, isKnown } = this.#folder
     if (!this.accepts || !this.#deps.staging!.isWriter(options.id, from)) return undefined
-    if (!edit || !isKnown || ![edit.base, edit.state].some((cid) => cid.equals(state.cid))) return undefined
+    if (!edit || !isKnown) return undefined
+    if (!edit.base.equals(state.cid) && !edit.state.equals(state.cid)) return undefined
+
     const verified = blocks.map(({ cid, bytes }) => Block.verify(cid, bytes))
     using _room = await this.#deps.headroom?.roomOf(options.id).claim(contentBytes)
     this.#incoming = { state: edit.state, from }
     await state.joinPushed(edit.state, verified, { signal })
     await this.#set.recognize(verified, { signal })
     if (this.#isClosed || !edit.state.equals(state.cid)) return undefined
+
     // The author's head may have arrived first, in which case the merge has not started a series.
     if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extend({ isAuthor: false })
     return edit.state
@@ -121,20 +129,28 @@ export class Pushes implements AsyncDisposable {
   async checkpoint(): Promise<void> {
     const { clock } = this.#deps
     const { cid } = this.#folder.state
+
     const untilProven = async (signal: AbortSignal): Promise<void> => {
       const authorDueMs = clock.monotonicMs() + folderLimits.checkpointAuthorMs
       while (this.#folder.state.cid === cid) {
         if (this.#hasUnreadableState && clock.monotonicMs() >= authorDueMs) this.#set.appendNow()
         await sleep(clock, folderLimits.checkpointPollMs, signal)
-        if (this.#set.covered?.equals(cid) && (await this.#set.status({ signal })).state !== 'copying') return
+
+        if (!this.#set.covered?.equals(cid)) continue
+        const { state } = await this.#set.status({ signal })
+        if (state !== 'copying') return
       }
     }
-    if (this.#series || (this.#hasUnreadableState && (this.author || this.#isClosed))) {
+
+    const isDue =
+      this.#series !== undefined || (this.#hasUnreadableState && (this.author !== undefined || this.#isClosed))
+    if (isDue) {
       this.#end()
       this.#checkpointing = withDeadline(clock, folderLimits.checkpointWaitMs, 'a checkpoint', untilProven).catch(
         logged(this.#deps.log, 'complete a checkpoint'),
       )
     }
+
     const checkpointing = this.#checkpointing
     await checkpointing
     if (this.#checkpointing === checkpointing) this.#checkpointing = undefined
@@ -157,18 +173,26 @@ export class Pushes implements AsyncDisposable {
   }
 
   #noteChange(): void {
-    const { state, others, options } = this.#folder
     const { membership, copies, staging, log } = this.#deps
+    const { state, others, options } = this.#folder
     const { edited } = state
+
     this.#needsHead = false
-    if (this.author) return void this.#extend({ isAuthor: false })
-    const accepting = new Set(
-      others.flatMap(({ peer, acceptsPushes }) => (acceptsPushes && staging?.isWriter(options.id, peer) ? [peer] : [])),
-    )
+    if (this.author) {
+      this.#extend({ isAuthor: false })
+      return
+    }
+
+    const acceptors = others.filter(({ peer, acceptsPushes }) => acceptsPushes && staging?.isWriter(options.id, peer))
+    const accepting = new Set(acceptors.map(({ peer }) => peer))
     const dependent = new Set(this.#set.isSealed ? others.map(({ peer }) => peer) : [])
     const cluster = { self: membership.self, members: membership.members(), copies: copies(), accepting, dependent }
     const plan = edited && this.#mayPush(edited) && planPush({ ...cluster, holders: this.#set.holders() })
-    if (!plan) return void this.#end()
+    if (!plan) {
+      this.#end()
+      return
+    }
+
     this.#needsHead = !plan.reachesAll
     const series = this.#extend({ isAuthor: true })
     series.unanswered++
@@ -197,16 +221,19 @@ export class Pushes implements AsyncDisposable {
   async #send({ before, after, contents, contentBytes }: Edited, targets: PeerId[], series: Series): Promise<void> {
     const { state, options } = this.#folder
     const { store, staging } = this.#deps
-    const content = (await this.#set.blocksOf(contents, {})).filter((cid) => !this.#set.groupOf(cid))
-    await this.#copyIntoStore(
-      content.filter((cid) => !store.has(cid)),
-      contentBytes,
-    )
-    const cids = [...content, ...(await nodesSince(state.nodes, after.state.top, before.state.top)), after.cid]
+
+    const blocks = await this.#set.blocksOf(contents, {})
+    const ungrouped = blocks.filter((cid) => !this.#set.groupOf(cid))
+    const unstored = ungrouped.filter((cid) => !store.has(cid))
+    await this.#copyIntoStore(unstored, contentBytes)
+
+    const nodes = await nodesSince(state.nodes, after.state.top, before.state.top)
+    const cids = [...ungrouped, ...nodes, after.cid]
     const sizeBytes = cids.reduce((sum, cid) => sum + (store.sizeOf(cid) ?? 0), 0)
     if (sizeBytes > 2 * folderLimits.pushBytesMax)
       throw new Error('the edit and its changes to the file list are too large to send directly')
     series.sentBytes += sizeBytes
+
     const request = stageRequests.encode({
       id: options.id,
       manifests: [],
@@ -215,8 +242,10 @@ export class Pushes implements AsyncDisposable {
       blocks: await Promise.all(cids.map(async (cid) => ({ cid, bytes: await store.unverified(cid) }))),
       edit: { base: before.cid, state: after.cid },
     })
+
     const push = async (peer: PeerId): Promise<void> => {
-      const { receipt } = stageAnswers.decode(await staging!.call(peer, request, { timeoutMs: folderLimits.receiptMs }))
+      const answer = await staging!.call(peer, request, { timeoutMs: folderLimits.receiptMs })
+      const { receipt } = stageAnswers.decode(answer)
       if (!after.cid.equals(receipt)) throw new Error(`${peer} did not confirm that it has stored the edit`)
     }
     await Promise.all(targets.map(push))
@@ -229,6 +258,7 @@ export class Pushes implements AsyncDisposable {
    */
   async #copyIntoStore(blocks: readonly CID[], sizeBytes: number): Promise<void> {
     if (blocks.length === 0) return
+
     const { store, headroom } = this.#deps
     using _room = await headroom?.roomOf(this.#folder.options.id).claim(sizeBytes)
     using lease = store.lease('a pushed edit')
@@ -245,6 +275,7 @@ export class Pushes implements AsyncDisposable {
     this.#series ??= { sentBytes: 0, isAuthor: false, unanswered: 0, cancelTimer: () => {} }
     const series = this.#series
     if (series.isAuthor) return series
+
     series.isAuthor = isAuthor
     series.cancelTimer()
     series.cancelTimer = this.#deps.clock.timer(folderLimits.checkpointMs, () => this.#end())

@@ -1,13 +1,12 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
-// legacy.ts provides the fallback for members that run a potluck without groups.
+// legacy.ts and legacy-copies.ts provide the fallback for members that run a potluck without groups.
 
 import type { Replication } from '../../api/pins.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
 import { logged, loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
-import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import type { Worker } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { type Scans, whileScanning } from '../../content/pins/verdict.ts'
 import { times } from '../../core/times.ts'
@@ -20,7 +19,8 @@ import { HistoryBudget } from '../space/budget.ts'
 import { readState } from '../state/state.ts'
 import { VersionExpiry } from '../versions/expiry.ts'
 import { hooksOf } from './hooks.ts'
-import { completeState, hasWholeCopies, LegacyStatePinner, legacyStatus } from './legacy.ts'
+import { hasWholeCopies, legacyStatus } from './legacy.ts'
+import { LegacyCopies } from './legacy-copies.ts'
 import { Pushes } from './pushes.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'
 
@@ -34,12 +34,11 @@ export class FolderReplication implements AsyncDisposable {
   readonly expiry: VersionExpiry | undefined
   readonly #deps: ReplicationDeps
   readonly #folder: OwningFolder
+  readonly #legacy: LegacyCopies
   readonly #scope = new Scope()
   /** The monotonic time since which fetching replicas has been waiting for the disk's own fetches. */
   #yieldingSinceMs: number | undefined
   #hadFiles = false
-  /** While true, legacy whole copies still count. That ends when the groups have been proven once. */
-  #isMigrating: boolean
   /**
    * The last check of other machines' proofs. It is cached, because `isSafe` is called for many replaced files in a
    * row.
@@ -51,16 +50,19 @@ export class FolderReplication implements AsyncDisposable {
     const { id, isView } = folder.options
     this.#deps = deps
     this.#folder = folder
+
     this.set = this.#scope.use(pool.replicate(folder, hooksOf(folder, deps)))
     this.pushes = new Pushes(folder, deps, this.set)
     this.pushes.due.add(() => this.set.worker.wake())
-    this.#isMigrating = folder.state.roots.whole !== undefined && !this.set.isSealed
+
+    this.#legacy = new LegacyCopies(folder, deps, { set: this.set, mayFetch: (signal) => this.#mayFetch(signal) })
     if (!isView && folder.access !== 'none')
       this.#scope.use(pool.gate(id, (signal, isLarge) => this.#mayFetch(signal, isLarge)))
     this.upgrades = pool.upgrades
+
     this.expiry = folder.access === 'write' && !isView ? new VersionExpiry(folder, deps) : undefined
     const expiry = this.expiry ? [this.expiry, new HistoryBudget(folder, deps)] : []
-    this.workers = [this.set.worker, ...expiry, this.#legacyWorker()]
+    this.workers = [this.set.worker, ...expiry, this.#legacy]
   }
 
   /** True while every machine that reads the folder can read form 2 of the map. */
@@ -72,7 +74,7 @@ export class FolderReplication implements AsyncDisposable {
   head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'> {
     const { isWhole, keeps } = this.#folder.state.roots
     return {
-      isWhole: isWhole && this.#countsWhole,
+      isWhole: isWhole && this.#legacy.areCounted,
       keeps,
       acceptsPushes: this.pushes.accepts,
       ...(this.set.isSealed && { grouped: this.set.covered }),
@@ -94,10 +96,12 @@ export class FolderReplication implements AsyncDisposable {
     if (this.pushes.delaysGroups) await this.requestCheckpoint({ signal })
     const { cid } = this.#folder.state
     if (!cid || this.set.covered?.equals(cid)) return
+
     const { promise, resolve } = Promise.withResolvers<void>()
-    using _listening = {
-      [Symbol.dispose]: this.set.onCovered(() => void (this.set.covered?.equals(this.#folder.state.cid) && resolve())),
-    }
+    const stop = this.set.onCovered(() => {
+      if (this.set.covered?.equals(this.#folder.state.cid)) resolve()
+    })
+    using _listening = { [Symbol.dispose]: stop }
     await abortable(promise, signal)
   }
 
@@ -110,17 +114,20 @@ export class FolderReplication implements AsyncDisposable {
     const { store, clock, headroom } = this.#deps
     const { state, options } = this.#folder
     if (state.roots.keeps === 'all') return
-    await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', (signal) => this.untilGrouped(signal), {
-      signal,
-    })
-    const lacking = (await this.set.keepUnproven({ signal })).filter(({ cid }) => !store.has(cid))
+
+    const untilGrouped = (signal: AbortSignal): Promise<void> => this.untilGrouped(signal)
+    await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', untilGrouped, { signal })
+
+    const unproven = await this.set.keepUnproven({ signal })
+    const lacking = unproven.filter(({ cid }) => !store.has(cid))
     const cids = lacking.map(({ cid }) => cid)
-    const absent = new Set((await this.set.probe(cids, { signal })).absent)
-    using _room = await headroom?.roomOf(options.id).claim(lacking.reduce((sum, one) => sum + one.sizeBytes, 0))
-    await state.fetchAll(
-      cids.filter((cid) => !absent.has(cid)),
-      { linksOf: () => [], signal },
-    )
+    const probed = await this.set.probe(cids, { signal })
+    const absent = new Set(probed.absent)
+
+    const lackingBytes = lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    using _room = await headroom?.roomOf(options.id).claim(lackingBytes)
+    const available = cids.filter((cid) => !absent.has(cid))
+    await state.fetchAll(available, { linksOf: () => [], signal })
   }
 
   /**
@@ -128,20 +135,20 @@ export class FolderReplication implements AsyncDisposable {
    */
   async isSafe(state: State): Promise<boolean> {
     const { store, clock } = this.#deps
-    if (this.#isLegacy && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
+    if (this.#legacy.areNeeded && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
+
     const { covered } = this.set
     const checked = covered && (await readState(store, covered).catch(missingBlock))
     if (!checked || !includes(checked, state)) return false
+
     const key = covered.toString()
     const atMs = clock.monotonicMs()
-    if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= folderLimits.echoMs)
-      this.#lastProof = {
-        key,
-        atMs,
-        isProven: this.set
-          .isProvenElsewhere()
-          .catch((error: unknown) => logged(this.#deps.log, 'confirm a copy before a deletion')(error) ?? false),
-      }
+    if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= folderLimits.echoMs) {
+      const isProven = this.set
+        .isProvenElsewhere()
+        .catch((error: unknown) => logged(this.#deps.log, 'confirm a copy before a deletion')(error) ?? false)
+      this.#lastProof = { key, atMs, isProven }
+    }
     return await this.#lastProof.isProven
   }
 
@@ -191,11 +198,13 @@ export class FolderReplication implements AsyncDisposable {
         ? { ...none, state: 'safe' }
         : { ...none, state: 'unknown', why: 'its file list has not arrived on this machine' }
     }
+
     await this.set.load(options)
-    const legacy = this.#countsWhole ? await legacyStatus(this.#folder, this.#deps, options) : undefined
+    const legacy = this.#legacy.areCounted ? await legacyStatus(this.#folder, this.#deps, options) : undefined
     if (legacy && !this.set.isActive) return legacy
     const grouped = await this.set.status(options)
-    return legacy && !grouped.lost && legacy.copiesWithAway > grouped.copiesWithAway ? legacy : grouped
+    const isLegacyAhead = legacy && !grouped.lost && legacy.copiesWithAway > grouped.copiesWithAway
+    return isLegacyAhead ? legacy : grouped
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -214,6 +223,7 @@ export class FolderReplication implements AsyncDisposable {
         'FOLDER_PAUSED',
         `the folder '${options.name}' is paused on the machine that should fetch this copy`,
       )
+
     while (disk.isFetching || (isLarge && this.#awaitsFirstFiles)) {
       this.#yieldingSinceMs ??= clock.monotonicMs()
       if (clock.monotonicMs() - this.#yieldingSinceMs >= folderLimits.diskFirstMs) return
@@ -229,54 +239,9 @@ export class FolderReplication implements AsyncDisposable {
   get #awaitsFirstFiles(): boolean {
     const { state, options } = this.#folder
     if (!this.set.isSealed || options.path === undefined || this.#hadFiles) return false
-    this.#hadFiles =
-      Boolean(state.state.top?.files) && (state.done === state.root || this.#folder.disk.isFetching === true)
+
+    const hasFiles = Boolean(state.state.top?.files)
+    this.#hadFiles = hasFiles && (state.done === state.root || this.#folder.disk.isFetching === true)
     return !this.#hadFiles
-  }
-
-  /**
-   * True if whole copies are needed for an outdated member. A new member whose potluck version is still unknown does
-   * not count.
-   */
-  get #isLegacy(): boolean {
-    const { upgrades } = this.#deps.pins.pool
-    const isNeeded = !this.set.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
-    return isNeeded && this.#folder.state.roots.keeps === 'all' && !this.set.isSealed
-  }
-
-  get #countsWhole(): boolean {
-    return this.#isLegacy || (this.#isMigrating && this.#folder.state.roots.keeps === 'all')
-  }
-
-  #legacyWorker(): Worker {
-    const { state, options } = this.#folder
-    const { clock } = this.#deps
-    const copying = new LegacyStatePinner(this.#folder, this.#deps)
-    let pinAtMs = Number.NEGATIVE_INFINITY
-    let failure: string | undefined
-    const step = async (signal: AbortSignal): Promise<StepResult> => {
-      if (this.#isLegacy) this.#isMigrating = true
-      else if (this.#isMigrating) this.#isMigrating = !(this.set.covered && (await this.set.makesRedundant({ signal })))
-      if (!this.#countsWhole) {
-        // Release the root of the whole copy, or it would keep versions that are purged from now on.
-        if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))
-        return whileActive(folderLimits.retryMs)
-      }
-      if (!state.roots.isWhole) await this.#mayFetch(signal)
-      failure = await completeState(state, this.#deps, { signal }).then(() => undefined, sentenceOf)
-      signal.throwIfAborted()
-      if (this.#isLegacy && clock.monotonicMs() >= pinAtMs) {
-        const result = await copying.step(signal)
-        pinAtMs = clock.monotonicMs() + (result.next === 'later' ? result.delayMs : 0)
-      }
-      return { next: 'later', delayMs: folderLimits.retryMs }
-    }
-    const status = (): string =>
-      !this.#isLegacy
-        ? 'not needed: all members are upgraded'
-        : failure
-          ? `not all versions are here: ${failure}`
-          : copying.status()
-    return { name: `whole copies of folder ${options.name}`, status, step, onWork: (wake) => void state.onChange(wake) }
   }
 }
