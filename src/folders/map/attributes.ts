@@ -20,7 +20,8 @@ export function attributesBelow(
   path: readonly string[],
 ): (names: readonly string[]) => Promise<Attributes> {
   return async (names) => {
-    const item = (await nodes.shownAt(top, [...path, ...names]))?.item
+    const shown = await nodes.shownAt(top, [...path, ...names])
+    const item = shown?.item
     if (!item || item.type === 'link') return {}
     return { mode: item.mode & 0o777, mtimeMs: item.type === 'file' ? item.mtimeMs : undefined }
   }

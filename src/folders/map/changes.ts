@@ -24,12 +24,14 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
   const successors = past.map((version) => successorOf(row, version))
   const isReplacement = (dot: Dot) => successors.some((entry) => entry?.dot === dot)
+
   const written = all.map((entry): Change => {
     const { dot, atMs, item, isCopy } = entry
     const what = isReplacement(dot) ? 'changed' : 'added'
     const content = item.type === 'folder' ? { cid: undefined, sizeBytes: 0 } : item
     const machine = (isCopy && machineOfCopy(path)) || machineOf(dot)
     const renamedFrom = origins?.get(keyOfDot(dot))
+
     return {
       path,
       what,
@@ -41,12 +43,15 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
       ...(isSuspect(entry) && { suspect: true as const }),
     }
   })
-  const deleted = past
-    .filter((_, at) => !successors[at] || successors[at].item.type === 'folder')
-    .flatMap(({ by, untilMs, item }): Change[] => {
-      if (!by || item.type === 'folder') return []
-      return [{ path, what: 'deleted', atMs: untilMs, machine: machineOf(by), cid: undefined, sizeBytes: 0 }]
-    })
+
+  const deleted: Change[] = []
+  for (const [at, { by, untilMs, item }] of past.entries()) {
+    const successor = successors[at]
+    const isReplaced = successor !== undefined && successor.item.type !== 'folder'
+    if (isReplaced || !by || item.type === 'folder') continue
+    deleted.push({ path, what: 'deleted', atMs: untilMs, machine: machineOf(by), cid: undefined, sizeBytes: 0 })
+  }
+
   return [...written, ...deleted]
 }
 

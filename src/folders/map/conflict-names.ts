@@ -28,7 +28,8 @@ export function conflictRefName(ref: string, machine: string, hash: string): str
  * `more` distinguishes copies with the same machine and time.
  */
 export function conflictName(name: string, machine: string, atMs: number, more?: string): string {
-  return nameBeside(name, `conflict of ${machine}, ${timeInName(atMs)}${more === undefined ? '' : `, ${more}`}`)
+  const suffix = more === undefined ? '' : `, ${more}`
+  return nameBeside(name, `conflict of ${machine}, ${timeInName(atMs)}${suffix}`)
 }
 
 /** Formats a time for a file name, in UTC. */
@@ -45,9 +46,13 @@ export function mayBeCopyName(name: string): boolean {
 export function rowsBehind(name: string): string[] {
   // The inserted text ends the name or precedes its extension.
   const ends = [name.length, name.lastIndexOf('.')].filter((end) => name[end - 1] === ')')
+
   const rows: string[] = []
-  for (let at = name.indexOf(copyMark); at >= 0; at = name.indexOf(copyMark, at + 1))
-    for (const end of ends) if (end > at) rows.push(name.slice(0, at) + name.slice(end))
+  for (let at = name.indexOf(copyMark); at >= 0; at = name.indexOf(copyMark, at + 1)) {
+    for (const end of ends) {
+      if (end > at) rows.push(name.slice(0, at) + name.slice(end))
+    }
+  }
   return rows
 }
 
@@ -65,6 +70,7 @@ export function nameBeside(name: string, tail: string): string {
   const fits = Buffer.byteLength(` (${tail})${extname(name)}`) <= limits.nameBytesMax
   const extension = fits ? extname(name) : ''
   const end = `(${tail})${extension}`
+
   let stem = name.slice(0, name.length - extension.length)
   while (stem !== '' && Buffer.byteLength(`${stem} ${end}`) > limits.nameBytesMax)
     stem = [...stem].slice(0, -1).join('')

@@ -20,19 +20,25 @@ async function* contentsBelow(
   before: Directory | undefined,
   now: Directory | undefined,
 ): AsyncGenerator<CID> {
-  for await (const some of nodes.differences(before?.names, now?.names))
-    for (const [, old, row] of some) {
+  for await (const rows of nodes.differences(before?.names, now?.names)) {
+    for (const [, old, row] of rows) {
       if (!row) continue
+
       const known = old ? contentsOf(old) : []
-      for (const cid of contentsOf(row)) if (!known.some((other) => other.equals(cid))) yield cid
+      for (const cid of contentsOf(row)) {
+        if (!known.some((other) => other.equals(cid))) yield cid
+      }
       yield* contentsBelow(nodes, old?.below, row.below)
     }
+  }
 }
 
 function contentsOf({ live, past }: Row): CID[] {
-  return [...live, ...past].flatMap(({ item }) =>
-    item.type === 'folder' || item.cid.equals(noBytes) ? [] : [item.cid],
-  )
+  const cids: CID[] = []
+  for (const { item } of [...live, ...past]) {
+    if (item.type !== 'folder' && !item.cid.equals(noBytes)) cids.push(item.cid)
+  }
+  return cids
 }
 
 interface Content {
@@ -49,27 +55,33 @@ interface Content {
  */
 export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, options: Abortable): AsyncGenerator<Content> {
   yield* versionsIn(nodes, state.top, breaks, options)
-  for await (const {
-    path,
-    entry: { item, atMs },
-  } of versionPeriodsOf(nodes, state)) {
+
+  for await (const { path, entry } of versionPeriodsOf(nodes, state)) {
     await breaks.due(options)
-    const row = (await rowsAt(nodes, state.top, [path])).get(path)
-    if (item.type === 'file' && !(row && contentsOf(row).some((cid) => cid.equals(item.cid))))
-      yield { cid: item.cid, path, sizeBytes: item.sizeBytes, atMs, isCurrent: false }
+    const { item, atMs } = entry
+    const rows = await rowsAt(nodes, state.top, [path])
+    if (item.type !== 'file') continue
+
+    const row = rows.get(path)
+    const isInRow = row !== undefined && contentsOf(row).some((cid) => cid.equals(item.cid))
+    if (!isInRow) yield { cid: item.cid, path, sizeBytes: item.sizeBytes, atMs, isCurrent: false }
   }
+
   const seen = new Set<string>()
-  for (const { top, label, atMs } of snapshotsOf(state))
+  for (const { top, label, atMs } of snapshotsOf(state)) {
     try {
       for await (const content of onlyIn(nodes, top, state.top)) {
         await breaks.due(options)
         const key = `${content.cid} ${content.path}`
-        if (!seen.has(key) && seen.add(key)) yield content
+        if (seen.has(key)) continue
+        seen.add(key)
+        yield content
       }
     } catch {
       options.signal?.throwIfAborted()
       yield { cid: top.names, path: label, sizeBytes: top.bytes, atMs, isCurrent: false }
     }
+  }
 }
 
 /** The files of a snapshot whose content is neither current nor a version at the same path. */
@@ -80,16 +92,19 @@ export async function* onlyIn(
   above = '',
 ): AsyncGenerator<Content & { entry: Entry; present: Row | undefined }> {
   if (snapshot.unixfsRoot.equals(now?.unixfsRoot)) return
-  for await (const some of nodes.differences(snapshot.names, now?.names))
-    for (const [name, row, present] of some) {
+
+  for await (const rows of nodes.differences(snapshot.names, now?.names)) {
+    for (const [name, row, present] of rows) {
       const known = present ? contentsOf(present) : []
       for (const entry of row?.live ?? []) {
         const { item, atMs } = entry
         if (item.type === 'folder' || known.some((cid) => cid.equals(item.cid))) continue
         yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: false, entry, present }
       }
+
       if (row?.below) yield* onlyIn(nodes, row.below, present?.below, `${above}${name}/`)
     }
+  }
 }
 
 /** Every file and link below a directory, with its earlier versions. */
@@ -100,12 +115,15 @@ export async function* versionsIn(
   options: Abortable,
   above = '',
 ): AsyncGenerator<Content> {
-  for await (const rows of nodes.groups(directory?.names))
+  for await (const rows of nodes.groups(directory?.names)) {
     for (const [name, { live, past, below }] of rows) {
       await breaks.due(options)
-      for (const [at, { item, atMs }] of [...live, ...past].entries())
-        if (item.type !== 'folder')
-          yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: at < live.length }
+      for (const [at, { item, atMs }] of [...live, ...past].entries()) {
+        if (item.type === 'folder') continue
+        yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: at < live.length }
+      }
+
       if (below) yield* versionsIn(nodes, below, breaks, options, `${above}${name}/`)
     }
+  }
 }

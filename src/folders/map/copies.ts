@@ -21,16 +21,20 @@ export async function conflictCopiesIn(nodes: Nodes, top: Directory, most: numbe
   const last = lastLists.get(nodes)
   // Search again if the comparison fails, since garbage collection may have deleted the earlier state.
   const isValid = last?.most === most && !(await mayDiffer(nodes, last.top, top).catch(() => true))
-  const copies = isValid
-    ? last.copies
-    : (await search(nodes, top, '', most)).sort((a, b) => compareTexts(a.path, b.path))
+  const copies = isValid ? last.copies : sortedByPath(await search(nodes, top, '', most))
+
   lastLists.set(nodes, { top, most, copies })
   return [...copies]
+}
+
+function sortedByPath(copies: ConflictCopy[]): ConflictCopy[] {
+  return copies.sort((a, b) => compareTexts(a.path, b.path))
 }
 
 async function search(nodes: Nodes, directory: Directory, path: string, most: number): Promise<ConflictCopy[]> {
   const names = new Set<string>()
   const found: ConflictCopy[] = []
+
   for await (const rows of nodes.groupsWhere(directory.names, ({ copies }) => copies > 0)) {
     for (const [name, row] of rows) {
       if (hasCopy([name, row]) && found.length + names.size < most) names.add(name)
@@ -39,6 +43,7 @@ async function search(nodes: Nodes, directory: Directory, path: string, most: nu
     }
     if (found.length + names.size >= most) break
   }
+
   for (const { name, row, entries, isCopy } of await nodes.related.shown(directory, names)) {
     const [first] = entries
     if (isCopy && first && names.has(row))
@@ -50,10 +55,14 @@ async function search(nodes: Nodes, directory: Directory, path: string, most: nu
 async function mayDiffer(nodes: Nodes, before: Directory | undefined, now: Directory | undefined): Promise<boolean> {
   if (before?.copies !== now?.copies) return Boolean(before?.copies || now?.copies)
   if (!before?.copies || !now) return false
+
   const matters = (name: string, row: Row | undefined) => row && (isEntangled(name, row) || hasCopy([name, row]))
-  for await (const some of nodes.differences(before.names, now.names))
-    for (const [name, one, other] of some)
-      if (matters(name, one) || matters(name, other) || (await mayDiffer(nodes, one?.below, other?.below))) return true
+  for await (const rows of nodes.differences(before.names, now.names)) {
+    for (const [name, rowBefore, rowNow] of rows) {
+      if (matters(name, rowBefore) || matters(name, rowNow)) return true
+      if (await mayDiffer(nodes, rowBefore?.below, rowNow?.below)) return true
+    }
+  }
   return false
 }
 

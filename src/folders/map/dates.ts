@@ -22,8 +22,10 @@ export function hasEarlyDate(item: StoredItem | undefined): item is StoredItem &
 /** The item as it is encoded. */
 export function packDate(item: StoredItem): StoredItem {
   if (!hasEarlyDate(item)) return item
+
   const rest = item.extension ?? new Uint8Array(0)
   if (prefixBytes + rest.byteLength > mapLimits.form2ExtensionBytesMax) return { ...item, mtimeMs: 0 }
+
   const extension = new Uint8Array(prefixBytes + rest.byteLength)
   extension[0] = marker
   new DataView(extension.buffer).setBigInt64(1, BigInt(item.mtimeMs))
@@ -34,9 +36,12 @@ export function packDate(item: StoredItem): StoredItem {
 /** Reverses `packDate`. An item that `packDate` cannot have made is left alone, so that it re-encodes identically. */
 export function unpackDate(item: StoredItem): StoredItem {
   const bytes = item.extension
-  if (item.type !== 'file' || item.mtimeMs !== 0 || bytes?.[0] !== marker || bytes.byteLength < prefixBytes) return item
+  if (item.type !== 'file' || item.mtimeMs !== 0) return item
+  if (bytes?.[0] !== marker || bytes.byteLength < prefixBytes) return item
+
   const mtimeMs = Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(1))
   if (mtimeMs >= 0 || mtimeMs < fileTimes.earliestMs) return item
+
   const { extension: _, ...plain } = item
   return { ...plain, mtimeMs, ...(bytes.byteLength > prefixBytes && { extension: bytes.subarray(prefixBytes) }) }
 }

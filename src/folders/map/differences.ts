@@ -27,15 +27,16 @@ export async function* wantedAfterEdits(
   const stays: Wanted[] = []
   const paths = [...edited].sort().reverse()
   for (let at = 0; at < paths.length; at += folderLimits.smallEditsAtOnce) {
-    const some = paths.slice(at, at + folderLimits.smallEditsAtOnce)
-    const shown = await nodes.shownAtAll(now, some)
-    for (const path of some) {
+    const batch = paths.slice(at, at + folderLimits.smallEditsAtOnce)
+    const shown = await nodes.shownAtAll(now, batch)
+    for (const path of batch) {
       const found = shown.get(path)
       const wanted = { path, item: found?.item, tag: found && tagOf(found) }
       if (found) stays.push(wanted)
       else yield wanted
     }
   }
+
   yield* wantedBetween(nodes, before, now, enters)
   yield* stays.reverse()
 }
@@ -48,9 +49,10 @@ interface Pair {
 }
 
 async function* removals(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<Wanted> {
-  for await (const some of pairs(nodes, pair))
-    for (const [name, before, now] of some) {
+  for await (const changes of pairs(nodes, pair)) {
+    for (const [name, before, now] of changes) {
       if (!before) continue
+
       const path = above + name
       // A file that replaces a directory, or the reverse, is yielded as an addition; only the old contents are removed
       // here.
@@ -58,25 +60,30 @@ async function* removals(nodes: Nodes, pair: Pair, above: string): AsyncGenerato
         yield* removals(nodes, { ...pair, before: before.below, now: now?.below }, `${path}/`)
       if (!now) yield { path, item: undefined, tag: undefined }
     }
+  }
 }
 
 /** Yields new and changed items. It uses a stack, since nested generators pass each result through every level. */
 async function* additions(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerator<Wanted> {
-  const levelOf = (pair: Pair, above: string) => ({ above, rest: pairs(nodes, pair), some: [] as ShownChange[] })
+  const levelOf = (pair: Pair, above: string) => ({ above, rest: pairs(nodes, pair), batch: [] as ShownChange[] })
   const stack = [levelOf(top, '')]
+
   for (let level = stack.at(-1); level; level = stack.at(-1)) {
-    const change = level.some.pop()
+    const change = level.batch.pop()
     if (!change) {
       const next = await level.rest.next()
       if (next.done) stack.pop()
-      else level.some = next.value.toReversed()
+      else level.batch = next.value.toReversed()
       continue
     }
+
     const [name, before, now] = change
     if (!now) continue
+
     const path = level.above + name
     const tag = tagOf(now)
-    if (!before || tagOf(before) !== tag || isFolder(before) !== isFolder(now)) yield { path, item: now.item, tag }
+    const isChanged = !before || tagOf(before) !== tag || isFolder(before) !== isFolder(now)
+    if (isChanged) yield { path, item: now.item, tag }
     if (now.below && enters?.(path) !== false)
       stack.push(levelOf({ before: before?.below, now: now.below }, `${path}/`))
   }

@@ -79,14 +79,18 @@ export class DirectoryUpdate {
   async finish(): Promise<Directory | undefined> {
     if (!this.#isChanged) return this.#original
     await this.#write()
+
     const { nodes } = this.#deps
     const original = this.#original
     const names = this.#names
     if (!names) return undefined
+
     const unixfs = await this.#patch(names)
     const { cid, tsize, totals } = unixfs ? { ...unixfs, totals: this.#totals } : await rebuild(this.#deps, names)
-    const { copies, oldestMs, latestMs } =
-      summaryAfter(original ?? emptySummary, this.#removed, this.#added) ?? (await nodes.summaryOf({ cid: names }))
+
+    const derived = summaryAfter(original ?? emptySummary, this.#removed, this.#added)
+    const { copies, oldestMs, latestMs } = derived ?? (await nodes.summaryOf({ cid: names }))
+
     const { items, files, bytes, odd } = totals
     return { names, unixfsRoot: cid, unixfsBytes: tsize, items, files, bytes, copies, odd, oldestMs, latestMs }
   }
@@ -96,17 +100,21 @@ export class DirectoryUpdate {
     const batch = this.#batch
     if (batch.length === 0) return
     this.#batch = []
+
     const removed = batch.flatMap(([name, row]): NamedRow[] => (row ? [[name, row]] : []))
     const added = batch.map(([name, , row]): NamedRow => [name, row!])
     const before = this.#tree()
+
     this.#isSaturated ||= this.#totals.bytes === Number.MAX_SAFE_INTEGER
     this.#names = await nodes.change(this.#names, new Map(added), form)
     this.#totals = addTotals(addTotals(this.#totals, removed, -1), added, 1)
     this.#removed = mergeSummaries(this.#removed, summarize(removed))
     this.#added = mergeSummaries(this.#added, summarize(added))
+
     if (this.#deps.isBucketTree) return
-    for await (const some of nodes.related.changes(before, this.#tree(), [batch]))
-      for (const [name, , shown] of some) this.#links.set(name, shown && (await linkTo(this.#deps, shown)))
+    for await (const changes of nodes.related.changes(before, this.#tree(), [batch])) {
+      for (const [name, , shown] of changes) this.#links.set(name, shown && (await linkTo(this.#deps, shown)))
+    }
   }
 
   #tree(): Tree | undefined {
@@ -117,9 +125,11 @@ export class DirectoryUpdate {
   async #patch(names: CID): Promise<Part | undefined> {
     const { nodes, form, isBucketTree } = this.#deps
     if (isBucketTree) return { cid: noBytes, tsize: 0, sizeBytes: 0 }
+
     const deps = { profile: profiles[form], reader: { get: (cid: CID) => nodes.getLocal(cid) }, writer: nodes }
     if (!this.#original) return await putDirectory(deps, [...this.#links.values()].filter(isDefined))
     if (this.#isSaturated || (await nodes.count(names)) <= mapLimits.rebuiltRowsMax) return undefined
+
     // Fall back to a rebuild on any error, since a block of the old UnixFS directory may be lost or corrupt. An error
     // with another cause will recur in the rebuild.
     return await changeDirectoryLinks(deps, this.#original.unixfsRoot, this.#links).catch(() => undefined)
@@ -132,16 +142,21 @@ async function rebuild(deps: UpdateDeps, names: CID): Promise<Part & { totals: T
   const links = new Map<string, PackedLink>()
   const entangled: NamedRow[] = []
   let totals = noTotals
+
   const addLinks = async (rows: readonly NamedRow[]) => {
     for (const shown of shownIn(rows)) links.set(shown.name, await linkTo(deps, shown))
   }
+
   for await (const rows of nodes.groups(names)) {
     totals = addTotals(totals, rows, 1)
     entangled.push(...rows.filter((row) => isEntangled(...row)))
     await addLinks(rows.filter((row) => !isEntangled(...row)))
   }
+
   await addLinks(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
-  return { ...(await putDirectory({ profile: profiles[form], writer: nodes }, [...links.values()])), totals }
+
+  const directory = await putDirectory({ profile: profiles[form], writer: nodes }, [...links.values()])
+  return { ...directory, totals }
 }
 
 async function linkTo({ nodes, form }: UpdateDeps, { name, item, below }: Shown): Promise<PackedLink> {
@@ -153,15 +168,19 @@ async function linkTo({ nodes, form }: UpdateDeps, { name, item, below }: Shown)
 
 function addTotals(totals: Totals, rows: readonly NamedRow[], sign: 1 | -1): Totals {
   let { items, files, bytes, odd } = totals
-  for (const row of rows)
+  for (const row of rows) {
     for (const [index, { item, below }] of candidatesOf(row).entries()) {
-      const isFolder = item.type === 'folder'
+      const ownFiles = item.type === 'folder' ? 0 : 1
+      const ownBytes = item.type === 'folder' ? 0 : item.sizeBytes
+
       items += sign * (1 + (below?.items ?? 0))
-      files += sign * ((isFolder ? 0 : 1) + (below?.files ?? 0))
+      files += sign * (ownFiles + (below?.files ?? 0))
+      bytes += sign * (ownBytes + (below?.bytes ?? 0))
       // Cap the sum: other machines may claim any size, and a number that is not a safe integer could not be decoded.
-      bytes = Math.min(bytes + sign * ((isFolder ? 0 : item.sizeBytes) + (below?.bytes ?? 0)), Number.MAX_SAFE_INTEGER)
+      bytes = Math.min(bytes, Number.MAX_SAFE_INTEGER)
       if (index > 0) odd += sign
     }
+  }
   return { items, files, bytes, odd }
 }
 

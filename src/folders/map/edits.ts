@@ -11,6 +11,7 @@ import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './direct
 import { addEntry, emptyRow, endEntries, isSameContent, isSameDot, isSuspect, keyOfDot } from './entries.ts'
 import { withExtensions } from './extensions.ts'
 import { mapLimits } from './limits.ts'
+import type { Nodes } from './nodes.ts'
 import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'
 import { parseTag, type Tag, tagOf } from './tags.ts'
@@ -41,6 +42,7 @@ export async function editState(
   // Other machines check the depth when they join this state. Encoding a single node cannot catch it, so check it here.
   if (edits.some(({ path, now }) => now && path.split('/').length > folderLimits.levelsMax))
     throw invalid(`a path has more than ${folderLimits.levelsMax} levels`)
+
   const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
   let { top } = state
   let index = 0
@@ -51,6 +53,7 @@ export async function editState(
     top = await editing.directory(top, placed, 0)
   }
   top = await editing.link(top)
+
   const tags = edits.map((_, index) => editing.tags.get(index))
   const { stranded } = editing
   if (!editing.count) return { state, tags, stranded }
@@ -61,8 +64,9 @@ export async function editState(
 function* byDirectories(edits: readonly Edit[]): Generator<readonly Edit[]> {
   let start = 0
   for (let at = mapLimits.batchRows; at < edits.length; at++) {
-    if (at - start < mapLimits.batchRows || posix.dirname(edits[at]!.path) === posix.dirname(edits[at - 1]!.path))
-      continue
+    if (at - start < mapLimits.batchRows) continue
+    if (posix.dirname(edits[at]!.path) === posix.dirname(edits[at - 1]!.path)) continue
+
     yield edits.slice(start, at)
     start = at
   }
@@ -76,6 +80,40 @@ interface Placed extends Edit {
 }
 
 type Rows = Map<string, Row>
+
+/** The rows of one directory that edits have touched, as they are now and as they were read. */
+class LoadedRows {
+  readonly rows: Rows = new Map()
+  readonly before = new Map<string, Row>()
+  readonly #nodes: Nodes
+  readonly #directory: Directory | undefined
+
+  constructor(nodes: Nodes, directory: Directory | undefined) {
+    this.#nodes = nodes
+    this.#directory = directory
+  }
+
+  async load(names: Iterable<string>): Promise<void> {
+    const missing = new Set(names).difference(this.rows)
+    if (missing.size === 0) return
+
+    const known = await this.#nodes.rowsOf(this.#directory?.names, missing)
+    for (const name of missing) {
+      const row = known.get(name) ?? emptyRow
+      this.rows.set(name, row)
+      this.before.set(name, row)
+    }
+  }
+
+  /** An edit may move conflict copies to rows of their own, and has to know which of their possible names are taken. */
+  async loadCopyNames(names: readonly string[]): Promise<void> {
+    let unknown = unknownCopyNames(this.rows, names)
+    while (unknown.length > 0) {
+      await this.load(unknown)
+      unknown = unknownCopyNames(this.rows, names)
+    }
+  }
+}
 
 class Editing {
   readonly tags = new Map<number, string>()
@@ -102,89 +140,102 @@ class Editing {
     return top
   }
 
+  /** Applies the edits at and below a directory that is `level` names deep. */
   async directory(directory: Directory | undefined, edits: Placed[], level: number): Promise<Directory | undefined> {
-    const { nodes } = this.#deps
-    const rows: Rows = new Map()
-    const before = new Map<string, Row>()
-    const take = (name: string, row: Row) => {
-      if (rows.has(name)) return
-      rows.set(name, row)
-      before.set(name, row)
-    }
-    const takeSome = async (names: Iterable<string>) => {
-      const missing = new Set(names).difference(rows)
-      if (missing.size === 0) return
-      const known = await nodes.rowsOf(directory?.names, missing)
-      for (const name of missing) take(name, known.get(name) ?? emptyRow)
-    }
-    // An edit may move conflict copies to rows of their own, and has to know which of their possible names are taken.
-    const takeCopyNames = async (names: readonly string[]) => {
-      for (let unknown = unknownCopyNames(rows, names); unknown.length > 0; unknown = unknownCopyNames(rows, names))
-        await takeSome(unknown)
-    }
     const isHere = ({ names }: Placed) => names.length === level + 1
     const here = edits.filter(isHere).map((edit) => {
       return { edit, name: edit.names[level]!, tag: edit.before === undefined ? undefined : parseTag(edit.before) }
     })
-    await takeSome([...edits.map(({ names }) => names[level]!), ...here.flatMap(({ tag }) => tag?.row ?? [])])
-    await takeCopyNames(here.map(({ name }) => name))
+
+    const loaded = new LoadedRows(this.#deps.nodes, directory)
+    const { rows, before } = loaded
+    await loaded.load([...edits.map(({ names }) => names[level]!), ...here.flatMap(({ tag }) => tag?.row ?? [])])
+    await loaded.loadCopyNames(here.map(({ name }) => name))
+
     // A conflict copy that is deleted together with its file needs no row of its own.
-    const deleted = new Set(here.flatMap(({ edit, tag }) => (edit.now || !tag ? [] : [...tag.dots])))
+    const deletions = here.filter(({ edit }) => !edit.now)
+    const deleted = new Set(deletions.flatMap(({ tag }) => [...(tag?.dots ?? [])]))
     for (const { edit, name, tag } of here) {
       // Earlier edits of this batch may have changed which names are taken.
-      if (hasConflict(rows.get(name)!)) await takeCopyNames([name])
-      if (!edit.now && tag?.row === name && !edit.isDistinct && !this.#author.isMover)
-        this.#beforeDeletion(rows, name, tag, deleted)
+      if (hasConflict(rows.get(name)!)) await loaded.loadCopyNames([name])
+
+      const isPlainDeletion = !edit.now && !edit.isDistinct && !this.#author.isMover
+      if (isPlainDeletion && tag?.row === name) this.#beforeDeletion(rows, name, tag, deleted)
+
       const result = edit.isSuspect ? this.#addSuspect(rows, name, edit.now!) : this.#edit(rows, name, tag, edit)
       if (result !== undefined) this.tags.set(edit.index, result)
     }
+
     const deeper = edits.filter((edit) => !isHere(edit))
-    for (const [name, some] of Map.groupBy(deeper, ({ names }) => names[level]!)) {
+    for (const [name, editsBelow] of Map.groupBy(deeper, ({ names }) => names[level]!)) {
       const row = rows.get(name)!
       const [last] = row.past
-      if (last?.item.type === 'folder' && !isShown(row) && some.some(({ now }) => now))
-        this.#noteStranded(some[0]!.names.slice(0, level + 1).join('/'), row, last)
-      rows.set(name, { ...row, below: await this.directory(row.below, some, level + 1) })
+      const isGoneDirectory = last?.item.type === 'folder' && !isShown(row)
+      if (isGoneDirectory && editsBelow.some(({ now }) => now)) {
+        const path = editsBelow[0]!.names.slice(0, level + 1).join('/')
+        this.#noteStranded(path, row, last)
+      }
+      rows.set(name, { ...row, below: await this.directory(row.below, editsBelow, level + 1) })
     }
+
     const changes = new DirectoryUpdate(this.#deps, directory)
-    for (const [name, row] of rows) if (row !== before.get(name)) changes.set(name, before.get(name), row)
+    for (const [name, row] of rows) {
+      if (row !== before.get(name)) changes.set(name, before.get(name), row)
+    }
     return await changes.finish()
   }
 
+  /** Applies one edit to its row. Returns the tag of the result, or undefined if the edit leaves no item. */
   #edit(
     rows: Rows,
     name: string,
     tag: Tag | undefined,
     { path, now, copyOfMs, from: origin, alsoFrom = [], isLate, isDistinct }: Edit,
   ): string | undefined {
+    // The replaced version is in another row if it was shown as a conflict copy.
     const from = tag?.row ?? name
-    const both = [rows.get(name)!, ...(from === name ? [] : [rows.get(from)!])]
-    const gone = tag ? writtenSince(both, tag.dots, this.#author) : new Set<string>()
+    const row = rows.get(name)!
+    const affected = from === name ? [row] : [row, rows.get(from)!]
+    const gone = tag ? writtenSince(affected, tag.dots, this.#author) : new Set<string>()
     if (!now) {
       if (gone.size > 0) this.#end(rows, [from, name], gone, this.#next())
       return undefined
     }
-    const same = rows.get(name)!.live.filter(({ item }) => isSameContent(item, now))
+
+    const same = row.live.filter(({ item }) => isSameContent(item, now))
     const isThere = same.some(({ dot, item }) => gone.has(keyOfDot(dot)) && isSameItem(item, now))
     if (isLate && !isThere) return undefined
+
     // No write is needed: another machine has added the same content, the edit is a repeat, or nothing has changed.
     const isAdded = same.length > 0 && gone.size === 0
-    if (isDistinct ? isAdded && tag : isAdded || (isThere && !isLate)) return tagOf({ entries: same, row: name })
-    const base = both[0]!.live.length === 0 && both[0]!.past.find((one) => tag?.dots.has(keyOfDot(one.dot)))
-    for (const { dot } of repeatsOf(both[0]!, ({ dot }) => tag?.dots.has(keyOfDot(dot)) === true))
-      gone.add(keyOfDot(dot))
+    const isRepeat = isThere && !isLate
+    const needsNoWrite = isDistinct ? isAdded && tag !== undefined : isAdded || isRepeat
+    if (needsNoWrite) return tagOf({ entries: same, row: name })
+
+    const isTagged = ({ dot }: Entry): boolean => tag?.dots.has(keyOfDot(dot)) === true
+    const base = row.live.length === 0 ? row.past.find(isTagged) : undefined
+    for (const { dot } of repeatsOf(row, isTagged)) gone.add(keyOfDot(dot))
+
     // An unrelated file does not continue the one whose path it takes, so that one ends by a deletion of its own.
-    if (isDistinct && gone.size > 0 && now.type !== 'folder' && !this.#author.isMover)
-      this.#end(rows, [from, name], gone, this.#next())
+    const isFile = now.type !== 'folder'
+    const endsUnrelated = isDistinct && isFile && gone.size > 0 && !this.#author.isMover
+    if (endsUnrelated) this.#end(rows, [from, name], gone, this.#next())
+
     const dot = this.#next()
     // The conflict copies of a file that has moved away follow it, so they need no rows here.
-    if (tag && from === name && now.type !== 'folder' && !isDistinct) this.#giveNames(rows, name, gone)
+    const continuesFile = tag !== undefined && from === name && isFile && !isDistinct
+    if (continuesFile) this.#giveNames(rows, name, gone)
     this.#end(rows, [from, name], gone, dot)
     const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
     rows.set(name, addEntry(rows.get(name)!, entry))
-    if (base && base.item.type !== 'folder' && !isDistinct) this.#noteStranded(path, both[0]!, base, [entry])
-    if (origin) for (const one of [origin, ...alsoFrom]) this.#renames.push({ from: one, entry })
-    return tagOf({ entries: rows.get(name)!.live.filter(({ item }) => isSameContent(item, now)), row: name })
+
+    if (base && base.item.type !== 'folder' && !isDistinct) this.#noteStranded(path, row, base, [entry])
+    if (origin) {
+      for (const source of [origin, ...alsoFrom]) this.#renames.push({ from: source, entry })
+    }
+
+    const entries = rows.get(name)!.live.filter(({ item }) => isSameContent(item, now))
+    return tagOf({ entries, row: name })
   }
 
   #beforeDeletion(rows: Rows, name: string, { dots }: Tag, deleted: ReadonlySet<string>): void {
@@ -198,6 +249,7 @@ class Editing {
   /** Records suspect content as a version that its own write ends, so that it is never current. */
   #addSuspect(rows: Rows, name: string, item: StoredItem): undefined {
     if (rows.get(name)!.past.some((version) => isSuspect(version) && isSameContent(version.item, item))) return
+
     const dot = this.#next()
     rows.set(name, addEntry(rows.get(name)!, { dot, item, atMs: this.#author.nowMs, isCopy: false }))
     this.#end(rows, [name], new Set([keyOfDot(dot)]), dot)
@@ -205,8 +257,10 @@ class Editing {
 
   #noteStranded(path: string, row: Row, base: Entry, entries?: Entry[]): void {
     const departure = departureOf(row, lastOf(row, base))
-    if (departure)
-      this.stranded.push({ path, ...departure, base: base.item.type === 'folder' ? undefined : base, entries })
+    if (!departure) return
+
+    const baseFile = base.item.type === 'folder' ? undefined : base
+    this.stranded.push({ path, ...departure, base: baseFile, entries })
   }
 
   /** Moves the conflicting contents of a row to rows of their own, under the names by which they are shown. */
@@ -214,12 +268,14 @@ class Editing {
     const row = rows.get(name)!
     const isOther = ({ dot, item }: Entry) => item.type !== 'folder' && !except.has(keyOfDot(dot))
     if (!row.live.some(isOther)) return
+
     for (const shown of shownOf([name, row], isTakenByOtherRow(rows, name))) {
       const others = shown.entries.filter(isOther)
       const [latest] = others
       // Leave content that is shown under the row's own name. It arrived after this disk was written, so it stays in
       // the row, where the order of the CIDs decides which content gets the name.
       if (!latest || shown.name === name) continue
+
       const dot = this.#next()
       this.#end(rows, [name], new Set(others.map((entry) => keyOfDot(entry.dot))), dot)
       const copy = { dot, item: shown.item, atMs: latest.atMs, isCopy: true }
@@ -263,15 +319,20 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer,
   const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
   const live = rows.flatMap((row) => row.live)
   const past = rows.flatMap((row) => row.past)
+
   const standing = new Set<string>()
   const waiting = [...dots]
   const seen = new Set(waiting)
+
   for (let key = waiting.pop(); key !== undefined; key = waiting.pop()) {
     if (live.some(({ dot }) => keyOfDot(dot) === key)) standing.add(key)
     const { by: next, item } = past.find(({ dot }) => keyOfDot(dot) === key) ?? {}
     if (!next || seen.has(keyOfDot(next))) continue
-    const isNamed = (one: Entry): boolean => one.isCopy && isSameDot(one.dot, next) && isSameContent(one.item, item!)
-    if (!isOwn(next) && !(rows.length > 1 && live.some(isNamed))) continue
+
+    const isNamed = (entry: Entry): boolean =>
+      entry.isCopy && isSameDot(entry.dot, next) && isSameContent(entry.item, item!)
+    const continues = isOwn(next) || (rows.length > 1 && live.some(isNamed))
+    if (!continues) continue
     seen.add(keyOfDot(next))
     waiting.push(keyOfDot(next))
   }
@@ -286,7 +347,7 @@ export function repeatsOf({ live, past }: Row, isBase: (version: Entry) => boole
   return live.filter(
     ({ dot, item }) =>
       item.type === 'file' &&
-      past.some((one) => one.by && isSameDot(one.by, dot) && isSameItem(one.item, item) && isBase(one)),
+      past.some((old) => old.by && isSameDot(old.by, dot) && isSameItem(old.item, item) && isBase(old)),
   )
 }
 

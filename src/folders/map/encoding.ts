@@ -117,7 +117,7 @@ const directory = row('directory', {
   latestMs: count('time'),
 }) satisfies Shape<Directory>
 
-const one: Shape<Row> = row('row', {
+const mapRow: Shape<Row> = row('row', {
   live: list('list of entries', row('entry', entry), folderLimits.writersMax),
   past: list('list of versions', row('version', { ...entry, untilMs: count('time'), by: maybe(dot) }), versionsMost),
   purged: list('list of versions', purged, Number.POSITIVE_INFINITY),
@@ -145,15 +145,17 @@ const part = extended<Part, 'summary'>(
   { key: 'summary', width: 3, shape: summary },
 )
 
+const namedRow = tuple<[string, Row]>('named row', name, mapRow)
+
 const node: Shape<Node> = map('node', {
-  rows: maybe(list('list of names', tuple<[string, Row]>('named row', name, one), Number.POSITIVE_INFINITY)),
+  rows: maybe(list('list of names', namedRow, Number.POSITIVE_INFINITY)),
   parts: maybe(list('list of parts', maybe(part), mapLimits.nodeParts)),
 })
 
 const bytesMax = limits.blockBytesMax
 
 export const nodes = message(node, { bytesMax, refuse: invalid })
-export const rowBytes = message(tuple<[string, Row]>('named row', name, one), { refuse: invalid })
+export const rowBytes = message(namedRow, { refuse: invalid })
 
 /** True for a valid snapshot label, which must be safe to show in listings and to type in commands. */
 export function isLabel(label: string): boolean {

@@ -33,19 +33,26 @@ export interface Side {
 /** Joins two rows, except for `below`, which the caller joins separately. */
 export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINITY): Omit<Row, 'below'> {
   if (isNewTo(a, b.row)) return b.row
-  const stays = (entry: Entry, { row, vector }: Side): boolean => {
-    if (!hasSeen(vector, entry.dot)) return true
-    const isSame = ({ dot, item }: Entry): boolean => isSameDot(dot, entry.dot) && isSameContent(item, entry.item)
-    const hasDot = row.live.some(({ dot }) => isSameDot(dot, entry.dot))
-    return hasDot ? row.live.some(isSame) || !row.past.some(isSame) : neverHad(row, entry, keptSinceMs, isSame)
-  }
+
   const live = sorted([
-    ...a.row.live.filter((entry) => stays(entry, b)),
-    ...b.row.live.filter((entry) => stays(entry, a)),
+    ...a.row.live.filter((entry) => stays(entry, b, keptSinceMs)),
+    ...b.row.live.filter((entry) => stays(entry, a, keptSinceMs)),
   ])
   const purged = withoutRedundant([...a.row.purged, ...b.row.purged])
   const ended = [...a.row.live, ...b.row.live].map((entry) => ({ ...entry, untilMs: entry.atMs, by: undefined }))
   return { live, purged, past: versions([...a.row.past, ...b.row.past, ...ended], { live, purged }) }
+}
+
+/** True if a live entry of one side stays live in the join with the other side. */
+function stays(entry: Entry, { row, vector }: Side, keptSinceMs: number): boolean {
+  if (!hasSeen(vector, entry.dot)) return true
+
+  const isSame = ({ dot, item }: Entry): boolean => isSameDot(dot, entry.dot) && isSameContent(item, entry.item)
+  const hasDot = row.live.some(({ dot }) => isSameDot(dot, entry.dot))
+  if (!hasDot) return neverHad(row, entry, keptSinceMs, isSame)
+
+  // The dot is live there too. If it has other content, the dot was reused, and this entry stays unless it was ended.
+  return row.live.some(isSame) || !row.past.some(isSame)
 }
 
 /** The fast path for nearly all rows of a new folder: a single write that the other side has not seen. */
@@ -71,6 +78,7 @@ export function purge(row: Row, form: Form): Row {
   // every machine in order, so the earlier ones that are not live must have ended.
   const isRange = ({ writer, count }: Dot) =>
     form >= 2 && !row.live.some(({ dot }) => dot.writer === writer && dot.count <= count)
+
   const all = [...row.purged, ...row.past.map(({ dot }) => dot)]
   const purged = withoutRedundant(all.map((dot): Purged => (isRange(dot) ? { ...dot, andEarlier: true } : dot)))
   return { ...row, past: [], purged }
@@ -79,6 +87,7 @@ export function purge(row: Row, form: Form): Row {
 /** Sorts purged dots and drops those that a range in the list already covers. */
 function withoutRedundant(purged: readonly Purged[]): Purged[] {
   if (purged.length === 0) return []
+
   const ranges = rangesOf(purged)
   const single = purged.filter((dot) => !dot.andEarlier && !isInRange(ranges, dot))
   const ranged = Array.from(ranges, ([writer, count]): Purged => ({ writer, count, andEarlier: true }))
@@ -88,8 +97,9 @@ function withoutRedundant(purged: readonly Purged[]): Purged[] {
 /** By writer, the count up to which all dots are purged. */
 function rangesOf(purged: readonly Purged[]): Vector {
   const ranges = new Map<string, number>()
-  for (const { writer, count, andEarlier } of purged)
+  for (const { writer, count, andEarlier } of purged) {
     if (andEarlier) ranges.set(writer, Math.max(count, ranges.get(writer) ?? 0))
+  }
   return ranges
 }
 
@@ -109,6 +119,7 @@ export const unknownForgottenMs = 1
  */
 export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean = () => true): Row {
   if (row.past.every(({ untilMs }) => untilMs >= beforeMs)) return row
+
   const past = row.past.flatMap((version) => {
     if (version.untilMs >= beforeMs) return [version]
     return version.by && !isKnown(version.by) ? [{ ...version, untilMs: beforeMs }] : []
@@ -121,6 +132,7 @@ export function purgeSome(row: Row, isGone: (version: Version) => boolean, form:
   const staying = [...row.live, ...row.past.filter((version) => !isGone(version))]
   const isRange = ({ writer, count }: Dot): boolean =>
     form >= 2 && !staying.some(({ dot }) => dot.writer === writer && dot.count <= count)
+
   const going = row.past.filter(isGone).map(({ dot }): Purged => (isRange(dot) ? { ...dot, andEarlier: true } : dot))
   const purged = withoutRedundant([...row.purged, ...going])
   return { ...row, purged, past: versions(row.past, { live: row.live, purged }) }
@@ -130,10 +142,11 @@ export function purgeSome(row: Row, isGone: (version: Version) => boolean, form:
 function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
   const gone = new Set(purged.map(keyOfDot))
   const isLive = ({ dot, item }: Entry): boolean =>
-    live.some((one) => isSameDot(one.dot, dot) && isSameContent(one.item, item))
+    live.some((entry) => isSameDot(entry.dot, dot) && isSameContent(entry.item, item))
+
   const ranges = rangesOf(purged)
   const newestFirst = all
-    .filter((one) => !gone.has(keyOfDot(one.dot)) && !isInRange(ranges, one.dot) && !isLive(one))
+    .filter((version) => !gone.has(keyOfDot(version.dot)) && !isInRange(ranges, version.dot) && !isLive(version))
     .sort(compareVersions)
   return thinned(uniqueBy(newestFirst, keyOfEntry), live)
 }
@@ -153,7 +166,7 @@ export function isSameDot(a: Dot, b: Dot): boolean {
 }
 
 export function isAmong(entries: readonly Entry[], { dot }: Entry): boolean {
-  return entries.some((one) => isSameDot(one.dot, dot))
+  return entries.some((entry) => isSameDot(entry.dot, dot))
 }
 
 /** Files with the same bytes are the same content, whatever their times and permissions. */
@@ -173,7 +186,8 @@ export function keyOfDot({ writer, count }: Dot): string {
 // Two writes share a dot only if a disk was rolled back unnoticed. The key includes the content, so that both are kept.
 // It uses the bytes of the CID, because a CID keeps its string form in memory for as long as its node is cached.
 function keyOfEntry({ dot, item }: Entry): string {
-  return `${keyOfDot(dot)} ${item.type} ${item.type === 'folder' ? '' : textOf(item.cid.bytes)}`
+  const content = item.type === 'folder' ? '' : textOf(item.cid.bytes)
+  return `${keyOfDot(dot)} ${item.type} ${content}`
 }
 
 function sorted(live: readonly Entry[]): Entry[] {
@@ -187,7 +201,8 @@ function compareDots(a: Dot, b: Dot): number {
 }
 
 export function compareTexts(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  if (a < b) return -1
+  return a > b ? 1 : 0
 }
 
 function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
@@ -195,7 +210,9 @@ function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
   const seen = new Set<string>()
   return items.filter((item) => {
     const key = keyOf(item)
-    return !seen.has(key) && seen.add(key)
+    if (seen.has(key)) return false
+    seen.add(key)
+    return true
   })
 }
 

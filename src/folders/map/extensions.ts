@@ -14,20 +14,21 @@ export async function withExtensions(
   edits: readonly Edit[],
 ): Promise<readonly Edit[]> {
   if (form === 1) return edits
+
   const sources = edits.map(sourceOf)
-  const rows = await rowsAt(
-    nodes,
-    top,
-    sources.flatMap((source) => source?.path ?? []),
-  )
+  const paths = sources.flatMap((source) => source?.path ?? [])
+  const rows = await rowsAt(nodes, top, paths)
+
   return edits.map((edit, at) => {
     const source = sources[at]
     const { now } = edit
     const row = source && rows.get(source.path)
     if (!row || !now) return edit
-    const extension = [...row.live, ...row.past].find(
+
+    const entry = [...row.live, ...row.past].find(
       ({ dot, item }) => item.extension && source.dots.has(keyOfDot(dot)) && isSameContent(item, now),
-    )?.item.extension
+    )
+    const extension = entry?.item.extension
     return extension ? { ...edit, now: { ...now, extension } } : edit
   })
 }
@@ -35,6 +36,8 @@ export async function withExtensions(
 function sourceOf({ path, before, from, now }: Edit): { path: string; dots: ReadonlySet<string> } | undefined {
   const tag = from?.tag ?? before
   if (tag === undefined || now?.type !== 'file' || (now as StoredItem).extension) return undefined
+
+  // The tag names the entry's row, which differs from the shown name for a conflict copy.
   const { row, dots } = parseTag(tag)
   return { path: (from?.path ?? path).replace(/[^/]*$/, () => row), dots }
 }

@@ -39,28 +39,36 @@ export async function fetchMap(
   /** The hash prefix of each requested node, by the hash of its block. */
   const awaited = new Map<string, string>()
   let failure: unknown
+
   const toFetch = (places: Place[]) => {
     const missing = places.filter(({ cid }) => !store.has(cid) && seen.add(cid))
     if (awaited.size + missing.length > limits.walkItemsMax)
       throw invalid(
         `more than ${limits.walkItemsMax} blocks of the folder's file list would have to be fetched at once`,
       )
+
     for (const { cid, at } of missing) awaited.set(textOf(cid.multihash.bytes), at)
     return missing.map(({ cid }) => cid)
   }
+
   const linksOf = (block: Block) => {
     const hash = textOf(block.cid.multihash.bytes)
     const at = awaited.get(hash)
     awaited.delete(hash)
+    if (failure || at === undefined) return []
+
     try {
-      return failure || at === undefined ? [] : toFetch(placesIn(nodes.decodeAndCache(block, at), at))
+      const node = nodes.decodeAndCache(block, at)
+      return toFetch(placesIn(node, at))
     } catch (error) {
       // Throw later: an exception from this callback would also abort the fetching of files.
       failure = error
       return []
     }
   }
-  await reader.fetchAll(toFetch(top ? [{ cid: top.names, at: '' }] : []), { signal, linksOf })
+
+  const roots = top ? [{ cid: top.names, at: '' }] : []
+  await reader.fetchAll(toFetch(roots), { signal, linksOf })
   if (failure) throw failure
 }
 
@@ -70,7 +78,12 @@ export async function fetchTrees(deps: FetchMapDeps, { top, bucket }: State, opt
 }
 
 function placesIn({ rows = [], parts = [] }: Node, at: string): Place[] {
-  const directories = rows.flatMap(([, row]) => (row.below ? [{ cid: row.below.names, at: '' }] : []))
-  const rest = parts.flatMap((part, digit) => (part ? [{ cid: part.cid, at: below(at, digit) }] : []))
-  return [...directories, ...rest]
+  const places: Place[] = []
+  for (const [, row] of rows) {
+    if (row.below) places.push({ cid: row.below.names, at: '' })
+  }
+  for (const [digit, part] of parts.entries()) {
+    if (part) places.push({ cid: part.cid, at: below(at, digit) })
+  }
+  return places
 }

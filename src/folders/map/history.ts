@@ -18,7 +18,8 @@ export async function changesIn(
   { most, names = [] }: { most: number; names?: readonly string[] },
 ): Promise<Change[]> {
   const { row, place } = await rowAt(nodes, top, names)
-  const own = newestFirst(row ? changesOf(names.join('/'), row) : []).slice(0, most)
+  const all = row ? changesOf(names.join('/'), row) : []
+  const own = newestFirst(all).slice(0, most)
   return place ? await recentIn(nodes, place, own, most) : own
 }
 
@@ -30,14 +31,16 @@ export async function historyOf(
 ): Promise<Change[]> {
   const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'))
   if (stays.length === 0) return await changesIn(nodes, top, { most, names })
+
   const changes = new Map<string, Change>()
   for (const stay of stays) {
     const { below: directory } = stay.row
     const below = directory ? await recentIn(nodes, { path: `${stay.path}/`, directory }, [], most) : []
+
     // Deduplicate, since a file may have been renamed back to an earlier name.
-    for (const one of [...changesOfStay(stay), ...below.filter(({ atMs }) => atMs < stay.untilMs)]) {
-      const key = `${one.atMs} ${one.machine} ${one.cid} ${one.path}`
-      if (!changes.has(key)) changes.set(key, one)
+    for (const change of [...changesOfStay(stay), ...below.filter(({ atMs }) => atMs < stay.untilMs)]) {
+      const key = `${change.atMs} ${change.machine} ${change.cid} ${change.path}`
+      if (!changes.has(key)) changes.set(key, change)
     }
   }
   return newestFirst([...changes.values()]).slice(0, most)
@@ -56,6 +59,7 @@ async function rowAt(
       throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${names.join('/')}' is neither in the folder nor in its history`)
     directory = row.below
   }
+
   const path = names.map((name) => `${name}/`).join('')
   return { ...(row && { row }), ...(directory && { place: { path, directory } }) }
 }
@@ -68,22 +72,33 @@ export async function* changedSince(
   above = '',
 ): AsyncGenerator<Change> {
   if (!top || top.latestMs <= sinceMs) return
+
   const changed: NamedRow[] = []
   for await (const rows of nodes.groupsWhere(top.names, ({ latestMs }) => latestMs > sinceMs)) changed.push(...rows)
+
   for (const [name, row] of changed.sort(([a], [b]) => compareTexts(a, b))) {
     const path = above + name
-    const contents = (entries: readonly Entry[]) =>
-      entries
-        .filter(({ item }) => item.type !== 'folder')
-        .map(({ item }) => contentKey(item))
-        .sort()
-        .join()
-    const then = contents(entriesAt(row, sinceMs))
-    const now = contents(row.live)
+    const then = contentsKeyOf(entriesAt(row, sinceMs))
+    const now = contentsKeyOf(row.live)
     const last = newestFirst(changesOf(path, row)).find(({ suspect }) => !suspect)
-    if (then !== now && last) yield { ...last, what: then === '' ? 'added' : now === '' ? 'deleted' : 'changed' }
+    if (then !== now && last) yield { ...last, what: kindOfChange(then, now) }
+
     yield* changedSince(nodes, row.below, sinceMs, `${path}/`)
   }
+}
+
+/** A text that is equal for entries with the same contents. It is empty if there is no file or link among them. */
+function contentsKeyOf(entries: readonly Entry[]): string {
+  const files = entries.filter(({ item }) => item.type !== 'folder')
+  return files
+    .map(({ item }) => contentKey(item))
+    .sort()
+    .join()
+}
+
+function kindOfChange(then: string, now: string): Change['what'] {
+  if (then === '') return 'added'
+  return now === '' ? 'deleted' : 'changed'
 }
 
 /** The conflict copies, with the machines that wrote them. */

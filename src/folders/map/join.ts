@@ -25,9 +25,12 @@ interface JoinDeps extends DirectoriesDeps {
 export async function joinStates(deps: JoinDeps, one: State, other: State): Promise<State> {
   const forgottenMs = Math.max(one.forgottenMs, other.forgottenMs)
   const form = Math.max(one.form, other.form) as Form
-  // Only `one` needs upgrading. The join takes only rows from `other`, so its form does not affect the result.
   const isKnown = (by: Dot): boolean => !deps.onArrival || (hasSeen(one.vector, by) && hasSeen(other.vector, by))
-  const own = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs, isKnown)
+
+  // Only `one` needs upgrading. The join takes only rows from `other`, so its form does not affect the result.
+  const upgraded = await upgradeState(deps, one, form)
+  const own = await forgetVersions(deps, upgraded, forgottenMs, isKnown)
+
   const isAhead = includes(one, other) && !includes(other, one) && oldestEndMs(own) >= forgottenMs
   const joining = { ...deps, form, isAhead, forgottenMs, isKnown, seen: new Seen() }
   const join = (tree: (typeof trees)[number]): Promise<Directory | undefined> =>
@@ -37,6 +40,7 @@ export async function joinStates(deps: JoinDeps, one: State, other: State): Prom
       { ...other, directory: other[tree] },
       0,
     )
+
   const bucket = (own.bucket ?? other.bucket) && (await join('bucket'))
   return {
     form,
@@ -62,8 +66,10 @@ export async function upgradeState(deps: DirectoriesDeps, state: State, form: Fo
 async function rewriteDirectory(deps: UpdateDeps, directory: Directory | undefined): Promise<Directory | undefined> {
   const update = new DirectoryUpdate(deps, undefined)
   for await (const rows of deps.nodes.groups(directory?.names)) {
-    for (const [name, row] of rows)
-      update.set(name, undefined, row.below ? { ...row, below: await rewriteDirectory(deps, row.below) } : row)
+    for (const [name, row] of rows) {
+      const rewritten = row.below ? { ...row, below: await rewriteDirectory(deps, row.below) } : row
+      update.set(name, undefined, rewritten)
+    }
     await update.writeIfFull()
   }
   return await update.finish()
@@ -82,6 +88,7 @@ export async function forgetVersions(
   isKnown?: (by: Dot) => boolean,
 ): Promise<State> {
   if (state.forgottenMs >= beforeMs) return state
+
   const forgetting = { ...deps, form: state.form, isKnown }
   const top = await forgetIn(forgetting, state.top, beforeMs)
   const bucket = await forgetIn({ ...forgetting, isBucketTree: true }, state.bucket, beforeMs)
@@ -95,6 +102,7 @@ async function forgetIn(
 ): Promise<Directory | undefined> {
   const hasExpired = ({ oldestMs }: Summary) => oldestMs !== undefined && oldestMs < beforeMs
   if (!directory || !hasExpired(directory)) return directory
+
   const update = new DirectoryUpdate(deps, directory)
   for await (const rows of deps.nodes.groupsWhere(directory.names, hasExpired)) {
     for (const [name, row] of rows) {
@@ -133,19 +141,21 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
   // many paths.
   if (b.directory && (!seen.add(b.directory.names) || depth > folderLimits.levelsMax))
     throw invalid(`a directory appears twice in the file list, or is more than ${folderLimits.levelsMax} levels deep`)
+
   const update = new DirectoryUpdate(joining, a.directory)
   const roots = [a.directory?.names, b.directory?.names] as const
-  for await (const some of joining.isAhead ? nodes.differencesIn(...roots) : nodes.differences(...roots)) {
-    for (const [name, left = emptyRow, right = emptyRow] of some) {
+  const differences = joining.isAhead ? nodes.differencesIn(...roots) : nodes.differences(...roots)
+  for await (const rows of differences) {
+    for (const [name, left = emptyRow, right = emptyRow] of rows) {
       const joined = joinRows({ row: left, vector: a.vector }, { row: right, vector: b.vector }, joining.keptSinceMs)
-      const below =
-        (left.below ?? right.below) &&
-        (await joinDirectories(
-          joining,
-          { directory: left.below, vector: a.vector },
-          { directory: right.below, vector: b.vector },
-          depth + 1,
-        ))
+
+      let below: Directory | undefined
+      if (left.below || right.below) {
+        const belowA = { directory: left.below, vector: a.vector }
+        const belowB = { directory: right.below, vector: b.vector }
+        below = await joinDirectories(joining, belowA, belowB, depth + 1)
+      }
+
       const row = forget({ ...joined, below }, forgottenMs, joining.isKnown)
       noteArrivals(joining, left, row)
       if (!isSameRow(left, row)) update.set(name, left, row)
@@ -157,7 +167,10 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
 
 function noteArrivals({ onArrival }: JoinDeps, before: Row, after: Row): void {
   if (!onArrival || after.past.length === 0) return
+
   const keyOf = ({ dot, untilMs }: Version): string => `${keyOfDot(dot)} ${untilMs}`
   const known = new Set(before.past.map(keyOf))
-  for (const version of after.past) if (version.by && !known.has(keyOf(version))) onArrival(version.untilMs)
+  for (const version of after.past) {
+    if (version.by && !known.has(keyOf(version))) onArrival(version.untilMs)
+  }
 }

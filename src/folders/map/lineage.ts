@@ -22,19 +22,26 @@ export interface Stay {
  * renames after `sinceMs` are followed.
  */
 export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: string, sinceMs = -1): Promise<Stay[]> {
-  const row = (await rowsAt(nodes, top, [path])).get(path)
+  const rows = await rowsAt(nodes, top, [path])
+  const row = rows.get(path)
   if (!row) return await underFormerParent(nodes, top, path, sinceMs)
+
   const stays: Stay[] = []
   const waiting = [{ path, row, untilMs: Number.POSITIVE_INFINITY }]
   const searched = new Set<string>()
   const isNew = ({ dot, atMs }: Entry): boolean => atMs > sinceMs && !searched.has(keyOfDot(dot))
+
   for (const stay of waiting.values().take(mapLimits.renamesFollowedMax)) {
     const entries = [...stay.row.live, ...stay.row.past].filter(isNew)
     for (const { dot } of entries) searched.add(keyOfDot(dot))
+
     const origins = await originsOf(nodes, top, stay.path, entries)
-    stays.push({ ...stay, renamedFrom: new Map(origins.entries().map(([key, origin]) => [key, origin.path])) })
-    for (const { path, row, found } of [...origins.values()].sort((a, b) => b.found.untilMs - a.found.untilMs)) {
-      const past = row.past.filter((one) => one === found || (one.atMs <= found.atMs && one.untilMs <= found.untilMs))
+    const renamedFrom = new Map(origins.entries().map(([key, origin]) => [key, origin.path]))
+    stays.push({ ...stay, renamedFrom })
+
+    const latestFirst = [...origins.values()].sort((a, b) => b.found.untilMs - a.found.untilMs)
+    for (const { path, row, found } of latestFirst) {
+      const past = row.past.filter((old) => old === found || (old.atMs <= found.atMs && old.untilMs <= found.untilMs))
       waiting.push({ path, row: { ...row, live: [], past }, untilMs: found.untilMs })
     }
   }
@@ -51,8 +58,9 @@ async function underFormerParent(
   const at = path.lastIndexOf('/')
   const parents = at < 0 ? [] : await lineageOf(nodes, top, path.slice(0, at), sinceMs)
   const paths = parents.map((parent) => parent.path + path.slice(at))
+
   const rows = await rowsAt(nodes, top, paths)
-  const former = paths.find((one) => rows.has(one))
+  const former = paths.find((candidate) => rows.has(candidate))
   return former === undefined ? [] : await lineageOf(nodes, top, former, sinceMs)
 }
 

@@ -93,6 +93,7 @@ export class Nodes {
     await this.#writer.put(block, { signal: this.#signal })
     this.#written.set(textOf(block.cid.bytes), block)
     this.#writtenBytes += block.bytes.byteLength + blockOverheadBytes
+
     if (this.#writtenBytes < mapLimits.unflushedBytesMax || !this.#writer.flush) return
     await this.#writer.flush({ signal: this.#signal })
     this.flushed()
@@ -122,7 +123,9 @@ export class Nodes {
   /** All rows, sorted by name. */
   async rows(root: CID | undefined, at = ''): Promise<[name: string, row: Row][]> {
     const found: [string, Row][] = []
-    for await (const rows of this.groups(root, at)) for (const [name, row] of rows) found.push([name, row])
+    for await (const rows of this.groups(root, at)) {
+      for (const [name, row] of rows) found.push([name, row])
+    }
     return found.sort(([a], [b]) => compareTexts(a, b))
   }
 
@@ -132,7 +135,9 @@ export class Nodes {
     for (let next = waiting.pop(); next; next = waiting.pop()) {
       const { rows, parts = [] } = await this.node(next.cid, next.at)
       if (rows) yield rows
-      for (const [digit, part] of parts.entries()) if (part) waiting.push({ cid: part.cid, at: below(next.at, digit) })
+      for (const [digit, part] of parts.entries()) {
+        if (part) waiting.push({ cid: part.cid, at: below(next.at, digit) })
+      }
     }
   }
 
@@ -140,38 +145,53 @@ export class Nodes {
   async *groupsWhere(root: CID, isWanted: (summary: Summary) => boolean, at = ''): AsyncGenerator<readonly NamedRow[]> {
     const { rows, parts = [] } = await this.node(root, at)
     if (rows) yield rows
-    for (const [digit, part] of parts.entries())
-      if (part && isWanted(await this.summaryOf(part, below(at, digit))))
-        yield* this.groupsWhere(part.cid, isWanted, below(at, digit))
+
+    for (const [digit, part] of parts.entries()) {
+      if (!part) continue
+      const summary = await this.summaryOf(part, below(at, digit))
+      if (isWanted(summary)) yield* this.groupsWhere(part.cid, isWanted, below(at, digit))
+    }
   }
 
   /** The summary of a subtree. Form 1 does not store summaries, so there the first call reads all nodes below. */
   async summaryOf({ cid, summary }: Pick<Part, 'cid' | 'summary'>, at = ''): Promise<Summary> {
     const known = summary ?? this.#summaries.get(textOf(cid.bytes))
     if (known) return known
+
     const { rows = [], parts = [] } = await this.node(cid, at)
     let all = summarize(rows)
-    for (const [digit, part] of parts.entries())
+    for (const [digit, part] of parts.entries()) {
       if (part) all = mergeSummaries(all, await this.summaryOf(part, below(at, digit)))
+    }
+
     this.#summaries.set(textOf(cid.bytes), all)
     return all
   }
 
   async row(root: CID | undefined, name: string): Promise<Row | undefined> {
-    return (await this.rowsOf(root, [name])).get(name)
+    const rows = await this.rowsOf(root, [name])
+    return rows.get(name)
   }
 
   /** Looks up the rows of several names, reading each block only once. */
   async rowsOf(root: CID | undefined, names: Iterable<string>, from = ''): Promise<Map<string, Row>> {
     const found = new Map<string, Row>()
-    const find = async (cid: CID | undefined, some: Pick<Change, 'name' | 'digits'>[], at: string) => {
-      if (!cid || some.length === 0) return
+    const find = async (cid: CID | undefined, sought: Pick<Change, 'name' | 'digits'>[], at: string) => {
+      if (!cid || sought.length === 0) return
+
       const { rows, parts = [] } = await this.node(cid, at)
-      if (rows) {
-        const wanted = new Set(some.map(({ name }) => name))
-        for (const [name, row] of rows) if (wanted.has(name)) found.set(name, row)
-      } else for (const [digit, few] of byDigit(some, at.length)) await find(parts[digit]?.cid, few, below(at, digit))
+      if (!rows) {
+        for (const [digit, inPart] of byDigit(sought, at.length))
+          await find(parts[digit]?.cid, inPart, below(at, digit))
+        return
+      }
+
+      const wanted = new Set(sought.map(({ name }) => name))
+      for (const [name, row] of rows) {
+        if (wanted.has(name)) found.set(name, row)
+      }
     }
+
     const all = Array.from(names, (name) => ({ name, digits: digitsOf(name) }))
     await find(root, all, from)
     return found
@@ -180,25 +200,35 @@ export class Nodes {
   /** The visible item at a path. */
   async shownAt(top: Directory | undefined, path: readonly string[]): Promise<Shown | undefined> {
     const text = path.join('/')
-    return (await this.shownAtAll(top, [text])).get(text)
+    const shown = await this.shownAtAll(top, [text])
+    return shown.get(text)
   }
 
   /** The visible item at each of these paths. */
   async shownAtAll(top: Directory | undefined, paths: readonly string[]): Promise<Map<string, Shown>> {
     const found = new Map<string, Shown>()
-    const find = async (directory: Directory | undefined, some: { path: string; names: string[] }[], level: number) => {
+    const find = async (
+      directory: Directory | undefined,
+      sought: { path: string; names: string[] }[],
+      level: number,
+    ) => {
       if (!directory) return
-      const byName = Map.groupBy(some, ({ names }) => names[level]!)
-      const shown = new Map((await this.related.shown(directory, byName.keys())).map((one) => [one.name, one]))
-      for (const [name, few] of byName) {
-        const one = shown.get(name)
-        if (!one) continue
-        const isHere = ({ names }: { names: string[] }) => names.length === level + 1
-        for (const { path } of few.filter(isHere)) found.set(path, one)
-        const deeper = few.filter((other) => !isHere(other))
-        if (deeper.length > 0) await find(one.below, deeper, level + 1)
+
+      const byName = Map.groupBy(sought, ({ names }) => names[level]!)
+      const items = await this.related.shown(directory, byName.keys())
+      const shownByName = new Map(items.map((shown) => [shown.name, shown]))
+      const isHere = ({ names }: { names: string[] }) => names.length === level + 1
+
+      for (const [name, group] of byName) {
+        const shown = shownByName.get(name)
+        if (!shown) continue
+
+        for (const { path } of group.filter(isHere)) found.set(path, shown)
+        const deeper = group.filter((other) => !isHere(other))
+        if (deeper.length > 0) await find(shown.below, deeper, level + 1)
       }
     }
+
     const all = paths.map((path) => ({ path, names: path.split('/') }))
     await find(top, all, 0)
     return found
@@ -207,7 +237,8 @@ export class Nodes {
   /** The tree after some names have changed; undefined when none is left. */
   async change(root: CID | undefined, changes: RowChanges, form: Form): Promise<CID | undefined> {
     const all = Array.from(changes, ([name, row]) => ({ name, digits: digitsOf(name), row }))
-    return (await this.#change(root, all, '', form))?.cid
+    const part = await this.#change(root, all, '', form)
+    return part?.cid
   }
 
   /** The names whose rows differ between two trees, with both rows, in unsorted batches. */
@@ -215,26 +246,29 @@ export class Nodes {
     const waiting = [{ one, other, at: '' }]
     for (let next = waiting.pop(); next; next = waiting.pop()) {
       const { one, other, at } = next
-      if (one && other ? one.equals(other) : one === other) continue
+      const isSame = one && other ? one.equals(other) : one === other
+      if (isSame) continue
+
       const left = one && (await this.node(one, at))
       const right = other && (await this.node(other, at))
-      if (left?.rows) yield* this.#differencesFrom(left.rows, other, at)
-      else if (right?.rows)
-        for await (const some of this.#differencesFrom(right.rows, one, at))
-          yield some.map(([name, its, own]) => [name, own, its])
-      else
-        for (let digit = 0; digit < mapLimits.nodeParts; digit++)
-          waiting.push({
-            one: left?.parts?.[digit]?.cid,
-            other: right?.parts?.[digit]?.cid,
-            at: below(at, digit),
-          })
+      if (left?.rows) {
+        yield* this.#differencesFrom(left.rows, other, at)
+      } else if (right?.rows) {
+        for await (const swapped of this.#differencesFrom(right.rows, one, at)) {
+          yield swapped.map(([name, theirs, own]) => [name, own, theirs])
+        }
+      } else {
+        for (let digit = 0; digit < mapLimits.nodeParts; digit++) {
+          waiting.push({ one: left?.parts?.[digit]?.cid, other: right?.parts?.[digit]?.cid, at: below(at, digit) })
+        }
+      }
     }
   }
 
   /** Like `differences`, but only for names that `other` has. Reads of `one` are limited to those names. */
   async *differencesIn(one: CID | undefined, other: CID | undefined, at = ''): AsyncGenerator<readonly Difference[]> {
     if (!other || one?.equals(other)) return
+
     const left = one && (await this.node(one, at))
     const right = await this.node(other, at)
     if (left?.parts && right.parts) {
@@ -242,10 +276,11 @@ export class Nodes {
         yield* this.differencesIn(left.parts[digit]?.cid, part?.cid, below(at, digit))
       return
     }
+
     for await (const rows of this.groups(other, at)) {
       const own = await this.rowsOf(one, new Map(rows).keys(), at)
       const all = rows.map(([name, row]): Difference => [name, own.get(name), row])
-      yield all.filter(([, mine, its]) => !mine || !isSameRow(mine, its!))
+      yield all.filter(([, mine, theirs]) => !mine || !isSameRow(mine, theirs!))
     }
   }
 
@@ -279,11 +314,15 @@ export class Nodes {
       }
       return await this.#build(changed.concat(Array.from(rows, weighed)), at, form)
     }
+
     const parts: (Part | undefined)[] = [...node.parts]
-    for (const [digit, some] of byDigit(changes, at.length))
-      parts[digit] = await this.#change(parts[digit]?.cid, some, below(at, digit), form)
+    for (const [digit, inPart] of byDigit(changes, at.length))
+      parts[digit] = await this.#change(parts[digit]?.cid, inPart, below(at, digit), form)
+
     const left = parts.filter((part) => part !== undefined)
     if (!fitsOneNode(left)) return await this.#save({ rows: undefined, parts }, at, left, form)
+
+    // The remaining rows fit into one node, so merge the parts.
     const rows: [string, Row][] = []
     for (const [digit, part] of parts.entries()) rows.push(...(await this.rows(part?.cid, below(at, digit))))
     return await this.#build(rows.map(weighed), at, form)
@@ -295,8 +334,10 @@ export class Nodes {
       const inOrder = rows.sort((a, b) => compareTexts(a.name, b.name)).map(({ name, row }) => [name, row] as const)
       return await this.#save({ rows: inOrder, parts: undefined }, at, rows, form)
     }
+
     const parts: (Part | undefined)[] = Array(mapLimits.nodeParts).fill(undefined)
-    for (const [digit, some] of byDigit(rows, at.length)) parts[digit] = await this.#build(some, below(at, digit), form)
+    for (const [digit, inPart] of byDigit(rows, at.length))
+      parts[digit] = await this.#build(inPart, below(at, digit), form)
     return await this.#save({ rows: undefined, parts }, at, rows, form)
   }
 
@@ -304,9 +345,10 @@ export class Nodes {
     const block = Block.of(codecs.dagCbor, nodes.encode(node))
     await this.put(block)
     this.#read.set(textOf(block.cid.bytes), { node, at, weight: decodedBytes(block.bytes) })
+
     const part = { cid: block.cid, ...sumOf(contents) }
     if (form === 1) return part
-    const summaries = (node.parts ?? []).map((one) => one?.summary ?? emptySummary)
+    const summaries = (node.parts ?? []).map((child) => child?.summary ?? emptySummary)
     return { ...part, summary: summaries.reduce(mergeSummaries, summarize(node.rows ?? [])) }
   }
 }
@@ -392,8 +434,12 @@ export function below(at: string, digit: number): string {
  */
 function requirePlace({ rows, parts }: Node, at: string): void {
   const isSound = rows ? rows.length > 0 && !parts : parts?.some((part) => part !== undefined)
-  const isMisplaced = ([name]: readonly [string, Row], index: number) =>
-    (at !== '' && !digitsOf(name).startsWith(at)) || (index > 0 && compareTexts(rows![index - 1]![0], name) >= 0)
+  const isMisplaced = ([name]: readonly [string, Row], index: number): boolean => {
+    if (at !== '' && !digitsOf(name).startsWith(at)) return true
+    const previous = index > 0 ? rows![index - 1] : undefined
+    return previous !== undefined && compareTexts(previous[0], name) >= 0
+  }
+
   if (!isSound || rows?.some(isMisplaced))
     throw invalid('a block of the file list is malformed, or has names that are unsorted or belong in another block')
 }

@@ -31,29 +31,46 @@ export interface PastQuery {
 
 export function pastAt(row: Row, atMs: number, asking: PastQuery): Past {
   if (row.past.length === 0 && row.live.every((entry) => entry.atMs <= atMs)) return { entries: row.live }
+
   const successors = new Map([...row.past, ...row.live].map((entry) => [keyOfDot(entry.dot), entry]))
   const standsAt = (entry: Entry): boolean =>
     !laterOf(entry, successors).some(
       (later) => later.atMs >= entry.atMs - times.folderClockSlackMs && later.atMs <= atMs,
     )
-  const undated = row.past.find((one) => one.atMs <= atMs && endsTooEarly(one, successors, asking) && standsAt(one))
-  const standing = entriesAt(row, atMs).filter(standsAt)
+
   // Drop an entry if a version that it replaced was still current then. A clock that was behind has dated it too early.
+  const standing = entriesAt(row, atMs).filter(standsAt)
   const isBackdated = (entry: Entry): boolean => standing.some((other) => laterOf(other, successors).includes(entry))
   const dated = standing.length > 1 ? standing.filter((entry) => !isBackdated(entry)) : standing
-  if (undated && dated.every((entry) => entry.atMs < undated.atMs))
-    return { entries: asking.isNamed || row.live.length === 0 ? [undated] : undefined, gap: 'clock' }
-  const isFuture = (ms: number): boolean => ms > asking.nowMs + times.folderClockSlackMs
-  if (dated.some((entry) => isVersion(entry) && isFuture(entry.untilMs))) return { entries: dated, gap: 'clock' }
-  if (dated.length > 0) return { entries: dated }
-  const earlier = row.past.find((one) => one.untilMs <= atMs && one.by && !isSuspect(one))
+
+  // A newer version whose end time is unreliable may have been the current one.
+  const undated = row.past.find((old) => old.atMs <= atMs && endsTooEarly(old, successors, asking) && standsAt(old))
+  if (undated && dated.every((entry) => entry.atMs < undated.atMs)) {
+    const mayGuess = asking.isNamed || row.live.length === 0
+    return { entries: mayGuess ? [undated] : undefined, gap: 'clock' }
+  }
+
+  if (dated.length === 0) return pastWithoutEntry(row, atMs, asking)
+  const endsInFuture = dated.some((entry) => isVersion(entry) && isFuture(entry.untilMs, asking))
+  return endsInFuture ? { entries: dated, gap: 'clock' } : { entries: dated }
+}
+
+/** The answer if no kept entry was current at `atMs`: either the name did not exist, or the history has a gap. */
+function pastWithoutEntry(row: Row, atMs: number, asking: PastQuery): Past {
+  const earlier = row.past.find((old) => old.untilMs <= atMs && old.by && !isSuspect(old))
   if (mayBeThinned(row.past, atMs))
     return earlier ? { entries: [earlier], gap: 'thinned' } : { entries: undefined, gap: 'missing' }
+
   if (earlier && atMs >= asking.completeSinceMs) return { entries: [] }
   if (atMs < asking.completeSinceMs || row.purged.length > 0) return { entries: undefined, gap: 'missing' }
-  const isUndated = [...row.past, ...row.live].some((entry) => isFuture(entry.atMs))
+
+  const isUndated = [...row.past, ...row.live].some((entry) => isFuture(entry.atMs, asking))
   if (!isUndated) return { entries: [] }
   return { entries: row.live.length === 0 ? beforeLastChange(row) : undefined, gap: 'clock' }
+}
+
+function isFuture(timeMs: number, { nowMs }: PastQuery): boolean {
+  return timeMs > nowMs + times.folderClockSlackMs
 }
 
 /**
@@ -65,6 +82,7 @@ export function beforeLastChange({ live, past }: Row): Version[] {
   const current = dotsOf(live)
   const earlier = dotsOf(past)
   if (live.length > 0) return past.filter(({ by }) => by && current.has(keyOfDot(by)))
+
   const deletion = past.find(({ by }) => by && !earlier.has(keyOfDot(by)))?.by
   return deletion ? past.filter(({ by }) => by && keyOfDot(by) === keyOfDot(deletion)) : []
 }
@@ -83,11 +101,14 @@ export function chooseAmongConflicts(
   { atMs, undo }: { atMs?: number | undefined; undo?: boolean | undefined },
 ): readonly Entry[] {
   const [first, second] = candidatesOf(['', { ...emptyRow, live: then }])
-  const isPresent = ({ item }: Pick<Entry, 'item'>): boolean =>
-    present.live.some((one) => isSameContent(one.item, item))
   if (!first || !second || first.item.type === 'folder') return then
+
+  const isPresent = ({ item }: Pick<Entry, 'item'>): boolean =>
+    present.live.some((entry) => isSameContent(entry.item, item))
+
   // If the file still has the winning content, its last change removed the conflict copy, so restore all entries.
   if (undo) return isPresent(first) ? then : first.entries
+
   const latestMs = Math.max(...then.map((entry) => entry.atMs))
   const isByTime = atMs !== undefined && atMs >= latestMs && atMs - latestMs <= listedStepMs
   const meant = isByTime ? then.filter((entry) => entry.atMs === latestMs) : first.entries
@@ -101,7 +122,8 @@ function isVersion(entry: Entry): entry is Version {
 /** The chain of entries that succeeded an entry, as far as they are kept. */
 function laterOf(entry: Entry, successors: ReadonlyMap<string, Entry>): Entry[] {
   const later = new Set<Entry>()
-  for (let last: Entry | undefined = entry; last && isVersion(last) && last.by; ) {
+  let last: Entry | undefined = entry
+  while (isVersion(last) && last.by) {
     last = successors.get(keyOfDot(last.by))
     if (!last || later.has(last)) break
     later.add(last)

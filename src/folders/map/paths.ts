@@ -21,14 +21,15 @@ export async function rowsAt(
   paths: Iterable<string>,
 ): Promise<Map<string, Row>> {
   const found = new Map<string, Row>()
-  const find = async (directory: Directory | undefined, some: Split[], level: number): Promise<void> => {
-    const byName = Map.groupBy(some, ({ names }) => names[level]!)
+  const find = async (directory: Directory | undefined, sought: Split[], level: number): Promise<void> => {
+    const byName = Map.groupBy(sought, ({ names }) => names[level]!)
     for (const [name, row] of await nodes.rowsOf(directory?.names, byName.keys())) {
-      const { here = [], deeper } = Object.groupBy(byName.get(name)!, (one) => depthOf(one, level))
+      const { here = [], deeper } = Object.groupBy(byName.get(name)!, (target) => depthOf(target, level))
       for (const { path } of here) found.set(path, row)
       if (deeper) await find(row.below, deeper, level + 1)
     }
   }
+
   await find(top, split(paths), 0)
   return found
 }
@@ -39,19 +40,29 @@ export async function storedLongNames(
   top: Directory | undefined,
   paths: readonly string[],
 ): Promise<Set<string>> {
-  const ends = split(paths).flatMap(({ names }) =>
-    names.flatMap((name, at) => (isLongName(name) ? names.slice(0, at + 1).join('/') : [])),
-  )
-  return new Set((await rowsAt(nodes, top, new Set(ends))).keys().map((path) => path.split('/').at(-1)!))
+  const prefixes = new Set<string>()
+  for (const { names } of split(paths)) {
+    for (const [at, name] of names.entries()) {
+      if (isLongName(name)) prefixes.add(names.slice(0, at + 1).join('/'))
+    }
+  }
+
+  const rows = await rowsAt(nodes, top, prefixes)
+  return new Set(rows.keys().map((path) => path.split('/').at(-1)!))
 }
 
 /** The rows at and below a path, keyed by their suffix: '' for the path itself, otherwise like '/a/b'. */
 export async function rowsWithin(nodes: Nodes, top: Directory | undefined, path: string): Promise<Map<string, Row>> {
-  const first = (await rowsAt(nodes, top, [path])).get(path)
+  const own = await rowsAt(nodes, top, [path])
+  const first = own.get(path)
   const found = new Map(first && [['', first]])
-  for (const [end, { below }] of found)
-    for await (const rows of nodes.groups(below?.names))
+
+  // The loop also visits the rows that it adds.
+  for (const [end, { below }] of found) {
+    for await (const rows of nodes.groups(below?.names)) {
       for (const [name, row] of rows) found.set(`${end}/${name}`, row)
+    }
+  }
   return found
 }
 
@@ -62,19 +73,21 @@ export function changeRows(
   paths: Iterable<string>,
   change: (path: string, row: Row) => Row,
 ): Promise<Directory | undefined> {
-  const visit = async (directory: Directory | undefined, some: Split[], level: number): Promise<typeof top> => {
-    const byName = Map.groupBy(some, ({ names }) => names[level]!)
+  const visit = async (directory: Directory | undefined, targets: Split[], level: number): Promise<typeof top> => {
+    const byName = Map.groupBy(targets, ({ names }) => names[level]!)
     const rows = await deps.nodes.rowsOf(directory?.names, byName.keys())
     const update = new DirectoryUpdate(deps, directory)
-    for (const [name, few] of byName) {
+
+    for (const [name, group] of byName) {
       const before = rows.get(name) ?? emptyRow
-      const { here, deeper } = Object.groupBy(few, (one) => depthOf(one, level))
+      const { here, deeper } = Object.groupBy(group, (target) => depthOf(target, level))
       const own = here ? change(here[0]!.path, before) : before
       const below = deeper ? await visit(before.below, deeper, level + 1) : before.below
       if (own !== before || below !== before.below) update.set(name, before, { ...own, below })
     }
     return await update.finish()
   }
+
   return visit(top, split(paths), 0)
 }
 
@@ -95,14 +108,17 @@ export async function* searchRows(
 ): AsyncGenerator<[path: string, row: Row]> {
   const ends = likely.split('/').map((_, at, names) => names.slice(at).join('/'))
   const waiting: [above: string, Directory][] = top ? [['', top]] : []
+
   for (const [above, directory] of waiting) {
     if (!isWanted(directory)) continue
-    for await (const rows of nodes.groupsWhere(directory.names, isWanted))
+    for await (const rows of nodes.groupsWhere(directory.names, isWanted)) {
       for (const [name, row] of rows) {
         yield [above + name, row]
         if (!row.below || !isWanted(row.below)) continue
+
         for (const [end, found] of await rowsAt(nodes, row.below, ends)) yield [`${above}${name}/${end}`, found]
         waiting.push([`${above}${name}/`, row.below])
       }
+    }
   }
 }

@@ -28,7 +28,8 @@ export async function putState(
   puts: readonly Put[],
   author: Author,
 ): Promise<State> {
-  return (await putTagged(deps, state, puts, author)).state
+  const tagged = await putTagged(deps, state, puts, author)
+  return tagged.state
 }
 
 export interface PutOptions {
@@ -51,8 +52,10 @@ export async function putTagged(
   const edits = puts.map(({ names, item, before, copyOfMs, from, isDistinct }) => {
     const path = names.join('/')
     const replaced = before === undefined ? shown.get(path) : undefined
-    return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs, from, isDistinct }
+    const tag = replaced ? tagOf(replaced) : (before ?? undefined)
+    return { path, before: tag, now: item, copyOfMs, from, isDistinct }
   })
+
   const by = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
   const edited = await editAndFollow(deps, state, edits, {
     author: by,
@@ -72,7 +75,9 @@ export async function listShown(
   top: Directory | undefined,
   names: readonly string[],
 ): Promise<Shown[] | undefined> {
-  const directory = names.length === 0 ? top : (await nodes.shownAt(top, names))?.below
-  if (!directory) return names.length === 0 ? [] : undefined
+  const isTop = names.length === 0
+  const shown = isTop ? undefined : await nodes.shownAt(top, names)
+  const directory = isTop ? top : shown?.below
+  if (!directory) return isTop ? [] : undefined
   return shownIn(await nodes.rows(directory.names))
 }

@@ -29,10 +29,12 @@ export async function recentIn(nodes: Nodes, place: Place, known: Change[], most
   const unread = [rootOf(place)]
   let found = known
   let tiedRows = 0
+
   for (let next = unread.pop(); next; next = unread.pop()) {
     const { path, cid, at, latestMs } = next
     const cutoffMs = found[most - 1]?.atMs ?? -1
     if (latestMs < cutoffMs || (latestMs === cutoffMs && tiedRows >= mapLimits.tiedRowsMax)) break
+
     const { rows = [], parts = [] } = await nodes.node(cid, at)
     if (latestMs === cutoffMs) tiedRows += rows.length
     for (const [digit, part] of parts.entries()) {
@@ -40,8 +42,10 @@ export async function recentIn(nodes: Nodes, place: Place, known: Change[], most
       const summary = await nodes.summaryOf(part, below(at, digit))
       insert(unread, { path, cid: part.cid, at: below(at, digit), latestMs: summary.latestMs })
     }
-    for (const [name, { below: directory }] of rows.toReversed())
+    for (const [name, { below: directory }] of rows.toReversed()) {
       if (directory) insert(unread, rootOf({ path: `${path}${name}/`, directory }))
+    }
+
     const changes = rows.flatMap(([name, row]) => changesOf(path + name, row)).filter(({ atMs }) => atMs >= cutoffMs)
     if (changes.length > 0) found = newestFirst([...found, ...changes]).slice(0, most)
   }

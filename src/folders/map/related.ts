@@ -51,21 +51,27 @@ export class RelatedRows {
   ): AsyncGenerator<ShownChange[]> {
     const hasConflicts = Boolean(before?.odd || now?.odd)
     const entangled: string[] = []
-    for await (const some of differences) {
+
+    // Rows that do not interact with others can be translated batch by batch.
+    for await (const batch of differences) {
       const left: NamedRow[] = []
       const right: NamedRow[] = []
-      for (const [name, one, other] of some) {
-        if (hasConflicts && (isEntangled(name, one) || isEntangled(name, other))) entangled.push(name)
-        else {
-          if (one) left.push([name, one])
-          if (other) right.push([name, other])
+      for (const [name, rowBefore, rowNow] of batch) {
+        if (hasConflicts && (isEntangled(name, rowBefore) || isEntangled(name, rowNow))) {
+          entangled.push(name)
+          continue
         }
+        if (rowBefore) left.push([name, rowBefore])
+        if (rowNow) right.push([name, rowNow])
       }
       yield pairByName(left, right)
     }
     if (entangled.length === 0) return
+
+    // The others need all the rows that they compete with.
     const sides = await this.#load([before, now], entangled)
-    const kept = new Set(sides.flatMap((rows) => rows.filter((row) => isEntangled(...row)).map(([name]) => name)))
+    const entangledRows = sides.flat().filter((row) => isEntangled(...row))
+    const kept = new Set(entangledRows.map(([name]) => name))
     const [left, right] = sides.map((rows) => rows.filter(([name]) => kept.has(name)))
     yield pairByName(left!, right!)
   }
@@ -77,15 +83,22 @@ export class RelatedRows {
     const sides = trees.map((): NamedRow[] => [])
     const hasConflicts = trees.some((tree) => tree?.odd)
     const loaded = new Set<string>()
-    for (let next = new Set(names); next.size > 0; ) {
+
+    let next = new Set(names)
+    while (next.size > 0) {
       if (hasConflicts) await this.#addCompetitors(trees, next)
       const missing = next.difference(loaded)
       for (const name of missing) loaded.add(name)
+
       next = new Set()
       for (const [index, rows] of sides.entries()) {
         for (const row of await this.#source.rowsOf(trees[index]?.names, missing)) rows.push(row)
         rows.sort(([a], [b]) => compareTexts(a, b))
-        if (hasConflicts) for (const { name } of shownIn(rows)) if (!loaded.has(name)) next.add(name)
+        if (!hasConflicts) continue
+
+        for (const { name } of shownIn(rows)) {
+          if (!loaded.has(name)) next.add(name)
+        }
       }
     }
     return sides
@@ -98,8 +111,12 @@ export class RelatedRows {
     for (const name of names) {
       for (const row of rowsBehind(name)) names.add(row)
       if (isSearched || !mayBeShortened(name)) continue
+
       isSearched = true
-      for (const tree of trees) if (tree?.odd) for (const row of await this.#longConflictsIn(tree)) names.add(row)
+      for (const tree of trees) {
+        if (!tree?.odd) continue
+        for (const row of await this.#longConflictsIn(tree)) names.add(row)
+      }
     }
   }
 
@@ -111,9 +128,14 @@ export class RelatedRows {
     const key = names.toString()
     const cached = this.#longConflicts.get(key)
     if (cached) return cached
+
     const found: string[] = []
-    for await (const rows of this.#source.groups(names))
-      for (const [name, row] of rows) if (hasConflict(row) && mayHaveShortenedCopy([name, row])) found.push(name)
+    for await (const rows of this.#source.groups(names)) {
+      for (const [name, row] of rows) {
+        if (hasConflict(row) && mayHaveShortenedCopy([name, row])) found.push(name)
+      }
+    }
+
     this.#longConflicts.set(key, found)
     return found
   }

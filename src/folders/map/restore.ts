@@ -71,63 +71,142 @@ export async function restoreState(
   names: Names,
   how: Restoring,
 ): Promise<{ state: State; changed: number }> {
-  const { atMs = 0, deletedOnly, evidence, source, allows = () => true, nowMs, writer } = how
-  let count = state.vector.get(writer) ?? 0
-  let changed = 0
-  const next = (): Dot => ({ writer, count: ++count })
-  const snapshot = evidence && (await joinAll(deps, evidence.states))
+  const { atMs = 0, deletedOnly, evidence, source, redirects, writer } = how
+  const { nodes } = deps
+  const isByTime = how.atMs !== undefined && !source
   const named = names.join('/')
+
+  const witnessed = evidence && (await joinAll(deps, evidence.states))
   const when = { atMs, graceMs: deletedOnly ? bucketLimits.undoneTogetherMs : 0 }
-  const versioned = how.atMs === undefined || source ? undefined : await versionsAt(deps.nodes, state, names, when)
-  const restore = (row: Row, path: string, seen: Row, history = row) => {
-    const kept = versioned?.get(path)
-    versioned?.delete(path)
-    if (deletedOnly && row.live.length > 0) return row
-    const witness = snapshot && { row: seen, vector: snapshot.vector, completeMs: evidence.completeMs }
-    const { entries, gap }: Past = source
-      ? { entries: seen.live }
-      : completed(targetOf(row, history, { ...how, state, witness, isNamed: path === named }), history, kept, atMs)
-    const isOneFile = entries && path === named && !deletedOnly
-    const then = isOneFile
-      ? chooseAmongConflicts(entries, row, source ? {} : how)
-      : (entries ?? (how.omitsUnknown ? [] : row.live))
-    const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
-    const coming = then.filter(({ item }) => !present!.has(contentKey(item)))
-    const isOver = ({ item }: Entry) => !wanted!.has(contentKey(item))
-    const going = row.live.filter(isOver)
-    const isChange = coming.length + going.length > 0
-    if (!isChange && (!gap || row.live.length === 0)) return row
-    const isFile = [...then, ...row.live].some(({ item }) => item.type !== 'folder')
-    if (!allows({ path, coming, going, gap, isKnown: entries !== undefined, isFile }) || !isChange) return row
-    changed += Math.max(...[coming, going].map((some) => some.filter(({ item }) => item.type !== 'folder').length))
-    // Use one dot to end the old entries and add the new one, so that the history shows a change and not a deletion.
-    const dot = next()
-    let restored = endEntries(row, isOver, dot, nowMs)
-    for (const [at, { item, isCopy }] of coming.entries())
-      restored = addEntry(restored, { dot: at === 0 ? dot : next(), item, atMs: nowMs, isCopy })
-    return restored
-  }
+  const versioned = isByTime ? await versionsAt(nodes, state, names, when) : undefined
+  const formerNames = isByTime ? await formerPath(nodes, state.top, names, atMs) : names
+  const former = formerNames.join('/')
+
+  const restorer = new RowRestorer(state, how, { named, witnessed, versioned })
+  const { restore } = restorer
+  const restoreAlone = (row: Row, path: string): Row => restore(row, path, row)
   const updating = { ...deps, form: state.form }
   // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
   const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
-  const former = how.atMs === undefined || source ? names : await formerPath(deps.nodes, state.top, names, atMs)
-  let top =
-    former.join('/') !== named
-      ? await changeRenamed(updating, [state.top, snapshot?.top], [former.join('/'), named], restore)
-      : source || snapshot
-        ? await changeAgainstSnapshot(
-            updating,
-            [state.top, source ?? snapshot?.top],
-            names,
-            (row, path, seen) => (how.redirects?.has(path) ? row : restore(row, path, seen)),
-            source ? () => false : mayDiffer,
-          )
-        : await changeBelow(updating, state.top, names, (row, path) => restore(row, path, row), mayDiffer)
-  if (how.redirects?.size) top = await changeRedirected(updating, top, { names, redirects: how.redirects }, restore)
-  if (versioned?.size) top = await changeRows(updating, top, versioned.keys(), (path, row) => restore(row, path, row))
+
+  let top: Directory | undefined
+  if (former !== named) {
+    const pair = { directory: state.top, snapshot: witnessed?.top }
+    top = await changeRenamed(updating, pair, { from: former, to: named }, restore)
+  } else if (source || witnessed) {
+    const pair = { directory: state.top, snapshot: source ?? witnessed?.top }
+    const change = (row: Row, path: string, seen: Row): Row => (redirects?.has(path) ? row : restore(row, path, seen))
+    const mayHave = source ? () => false : mayDiffer
+    top = await changeAgainstSnapshot(updating, pair, names, change, mayHave)
+  } else {
+    top = await changeBelow(updating, state.top, names, restoreAlone, mayDiffer)
+  }
+
+  if (redirects?.size) top = await changeRedirected(updating, top, { names, redirects }, restore)
+  // The S3 versions that are left belong to paths that the walk has not visited.
+  if (versioned?.size) top = await changeRows(updating, top, versioned.keys(), (path, row) => restoreAlone(row, path))
+
+  const { count, changed } = restorer
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
 }
+
+interface RestoreSources {
+  /** The path that the user has asked for. */
+  named: string
+  /** The join of the states in `Restoring.evidence`. */
+  witnessed: State | undefined
+  /** The S3 versions of that time, by path. Each is removed when its row is visited. */
+  versioned: Map<string, VersionPeriod> | undefined
+}
+
+/** Restores single rows, and counts the writes and changes of one restore. */
+class RowRestorer {
+  /** The writer's total count of writes. */
+  count: number
+  /** The number of changed files and links. */
+  changed = 0
+  readonly #state: State
+  readonly #how: Restoring
+  readonly #sources: RestoreSources
+
+  constructor(state: State, how: Restoring, sources: RestoreSources) {
+    this.count = state.vector.get(how.writer) ?? 0
+    this.#state = state
+    this.#how = how
+    this.#sources = sources
+  }
+
+  /**
+   * Returns the restored row. `seen` is the row in the snapshot or in the holders' states, and `history` is the row of
+   * the path that the file had at the restored time.
+   */
+  readonly restore = (row: Row, path: string, seen: Row, history = row): Row => {
+    const { deletedOnly, source, omitsUnknown, allows } = this.#how
+    const { named, versioned } = this.#sources
+
+    const kept = versioned?.get(path)
+    versioned?.delete(path)
+    if (deletedOnly && row.live.length > 0) return row
+
+    // Choose the entries that the row should have.
+    const isNamed = path === named
+    const { entries, gap }: Past = source ? { entries: seen.live } : this.#pastOf(row, { seen, history, kept, isNamed })
+    const ifUnknown = omitsUnknown ? [] : row.live
+    let target = entries ?? ifUnknown
+    if (entries && isNamed && !deletedOnly) {
+      const choice = source ? {} : this.#how
+      target = chooseAmongConflicts(entries, row, choice)
+    }
+
+    // Compare them with the live ones.
+    const wanted = contentKeysOf(target)
+    const present = contentKeysOf(row.live)
+    const coming = target.filter(({ item }) => !present.has(contentKey(item)))
+    const going = row.live.filter(({ item }) => !wanted.has(contentKey(item)))
+    const isChange = coming.length + going.length > 0
+    if (!isChange && (!gap || row.live.length === 0)) return row
+
+    const isFile = target.some(isFileEntry) || row.live.some(isFileEntry)
+    const isAllowed = !allows || allows({ path, coming, going, gap, isKnown: entries !== undefined, isFile })
+    return isAllowed && isChange ? this.#write(row, coming, going) : row
+  }
+
+  #pastOf(
+    row: Row,
+    { seen, history, kept, isNamed }: { seen: Row; history: Row; kept: VersionPeriod | undefined; isNamed: boolean },
+  ): Past {
+    const { atMs = 0, evidence } = this.#how
+    const { witnessed } = this.#sources
+
+    const witness = witnessed && { row: seen, vector: witnessed.vector, completeMs: evidence!.completeMs }
+    const own = targetOf(row, history, { ...this.#how, state: this.#state, witness, isNamed })
+    return completed(own, history, kept, atMs)
+  }
+
+  #write(row: Row, coming: readonly Entry[], going: readonly Entry[]): Row {
+    const { nowMs } = this.#how
+    this.changed += Math.max(coming.filter(isFileEntry).length, going.filter(isFileEntry).length)
+
+    // Use one dot to end the old entries and add the new one, so that the history shows a change and not a deletion.
+    const first = this.#nextDot()
+    let restored = endEntries(row, (entry) => going.includes(entry), first, nowMs)
+    for (const [at, { item, isCopy }] of coming.entries()) {
+      const dot = at === 0 ? first : this.#nextDot()
+      restored = addEntry(restored, { dot, item, atMs: nowMs, isCopy })
+    }
+    return restored
+  }
+
+  #nextDot(): Dot {
+    this.count++
+    return { writer: this.#how.writer, count: this.count }
+  }
+}
+
+const isFileEntry = ({ item }: Entry): boolean => item.type !== 'folder'
+
+const contentKeysOf = (entries: readonly Entry[]): Set<string> => new Set(entries.map(({ item }) => contentKey(item)))
 
 /**
  * Chooses between `own`, the answer from the row's history, and `kept`, the S3 version for that time. `kept` is used if
@@ -135,10 +214,15 @@ export async function restoreState(
  * had ended by `atMs`, it replaces only an answer that a commit wrote.
  */
 function completed(own: Past, { past }: Row, kept: VersionPeriod | undefined, atMs: number): Past {
-  if (kept && kept.untilMs <= atMs)
-    return own.entries?.some(({ dot }) => isCommit(dot)) ? { entries: [kept.entry] } : own
-  if (!kept || (!own.gap && own.entries?.length)) return own
-  const hadEnded = past.some((one) => one.by && one.atMs >= kept.entry.atMs && one.untilMs <= atMs)
+  if (!kept) return own
+
+  if (kept.untilMs <= atMs) {
+    const isFromCommit = own.entries?.some(({ dot }) => isCommit(dot))
+    return isFromCommit ? { entries: [kept.entry] } : own
+  }
+
+  if (!own.gap && own.entries?.length) return own
+  const hadEnded = past.some((version) => version.by && version.atMs >= kept.entry.atMs && version.untilMs <= atMs)
   return hadEnded ? own : { entries: [kept.entry] }
 }
 
@@ -150,8 +234,10 @@ function targetOf(
 ): Past {
   const { atMs, undo, nowMs, state, witness, isNamed, keepMs = 0 } = how
   if (atMs === undefined) return { entries: [] }
+
   const undone = undo && isNamed && !present.below ? beforeLastChange(present) : []
   if (undone.length > 0) return { entries: undone }
+
   const completeSinceMs = state.forgottenMs === unknownForgottenMs ? nowMs - keepMs : state.forgottenMs
   const past = pastAt(row, atMs, {
     nowMs,
@@ -159,11 +245,14 @@ function targetOf(
     completeSinceMs,
     isNamed: isNamed || how.omitsUnknown === true,
   })
+
   const lastDeleted = how.deletedOnly && past.gap === 'clock' ? beforeLastChange(present) : []
   if (lastDeleted.length > 0) return { entries: lastDeleted }
+
   if (!witness) return past
   const verified = verifiedEntriesAt(row, atMs, witness)
   if (verified.length > 0) return { entries: verified }
+
   // No verified entry means that the name did not exist, since the holder's state would reveal a purged one. It cannot
   // reveal versions that were thinned or misdated after it arrived, so in those cases use the row's own answer.
   const isOpen = mayBeThinned(row.past, atMs) || (past.gap === 'clock' && entriesAt(row, atMs).length === 0)
@@ -177,24 +266,32 @@ export async function purgeState(
   names: Names,
   only?: (version: Version) => boolean,
 ): Promise<{ state: State; purged: number }> {
+  const updating = { ...deps, form: state.form }
+  const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
+
+  // Purge the versions of the files.
   let purged = 0
   const forget = (row: Row) => {
     const going = only ? row.past.filter(only) : row.past
+    if (going.length === 0) return row
+
     purged += going.length
-    return going.length === 0 ? row : only ? purgeSome(row, only, state.form) : purge(row, state.form)
+    return only ? purgeSome(row, only, state.form) : purge(row, state.form)
   }
-  const updating = { ...deps, form: state.form }
-  const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
   const top = await changeBelow(updating, state.top, names, forget, hasVersions)
+
+  // Purge the versions that S3 has deleted from the bucket tree.
   let deleted = 0
   const forgetDeleted = (row: Row): Row => {
     const [last] = row.past
-    if (row.live.length > 0 || !last || !isWithin(names, pathOfVersion(last, names)) || only?.(last) === false)
-      return row
+    if (row.live.length > 0 || !last) return row
+    if (!isWithin(names, pathOfVersion(last, names)) || only?.(last) === false) return row
+
     if (last.item.type === 'file' && last.item.sizeBytes > 0) deleted++
     return purge(row, state.form)
   }
   const bucket = await changeBelow({ ...updating, isBucketTree: true }, state.bucket, [], forgetDeleted, hasVersions)
+
   const isSame = purged === 0 && bucket === state.bucket
   // Take the maximum, not the sum: most versions that S3 has deleted are versions of files too.
   return { state: isSame ? state : withBucket({ ...state, top }, bucket), purged: Math.max(purged, deleted) }
@@ -210,10 +307,12 @@ async function changeBelow(
   above = '',
 ): Promise<Directory | undefined> {
   if (!directory || !mayHave(directory)) return directory
+
   const { nodes } = deps
   const update = new DirectoryUpdate(deps, directory)
   const groups: AsyncIterable<Iterable<NamedRow>> | Iterable<NamedRow>[] =
     first === undefined ? nodes.groupsWhere(directory.names, mayHave) : [await nodes.rowsOf(directory.names, [first])]
+
   for await (const rows of groups) {
     for (const [name, row] of rows) {
       const own = others.length === 0 ? change(row, above + name) : row
@@ -237,22 +336,27 @@ function changeRedirected(
   return changeRows(deps, top, paths, (path, row) => change(row, path, { ...emptyRow, live: redirects.get(path)! }))
 }
 
+/** A directory of the present state, and its counterpart in a snapshot or a holder's state. */
+interface Compared {
+  directory: Directory | undefined
+  snapshot: Directory | undefined
+}
+
 /** Changes the rows at and below a renamed path, passing each its counterpart under the earlier path. */
 async function changeRenamed(
   deps: UpdateDeps,
-  [top, snapshot]: [Directory | undefined, Directory | undefined],
-  [from, to]: [string, string],
+  { directory: top, snapshot }: Compared,
+  { from, to }: { from: string; to: string },
   change: (row: Row, path: string, seen: Row, history?: Row) => Row,
 ): Promise<Directory | undefined> {
   const { nodes } = deps
   const earlier = await rowsWithin(nodes, top, from)
   const present = await rowsWithin(nodes, top, to)
   const ends = new Set([...earlier.keys(), ...present.keys()])
-  const seen = await rowsAt(
-    nodes,
-    snapshot,
-    ends.values().map((end) => from + end),
-  )
+
+  const formerPaths = ends.values().map((end) => from + end)
+  const seen = await rowsAt(nodes, snapshot, formerPaths)
+
   const paths = ends.values().map((end) => to + end)
   return await changeRows(deps, top, paths, (path, row) => {
     const end = path.slice(to.length)
@@ -266,27 +370,22 @@ async function changeRenamed(
  */
 async function changeAgainstSnapshot(
   deps: UpdateDeps,
-  [directory, snapshot]: [Directory | undefined, Directory | undefined],
+  { directory, snapshot }: Compared,
   names: Names,
   change: (row: Row, path: string, seen: Row) => Row,
   mayHave: (summary: Summary) => boolean,
   above = '',
 ): Promise<Directory | undefined> {
-  if (directory && snapshot ? directory.names.equals(snapshot.names) : directory === snapshot)
-    return await changeBelow(deps, directory, names, (row, path) => change(row, path, row), mayHave, above)
+  const isSame = directory && snapshot ? directory.names.equals(snapshot.names) : directory === snapshot
+  if (isSame) return await changeBelow(deps, directory, names, (row, path) => change(row, path, row), mayHave, above)
+
   const update = new DirectoryUpdate(deps, directory)
   const others = names.slice(1)
-  for await (const rows of rowsAgainstSnapshot(deps, [directory, snapshot], names[0], mayHave)) {
+  for await (const rows of rowsAgainstSnapshot(deps, { directory, snapshot }, names[0], mayHave)) {
     for (const [name, row = emptyRow, seen = emptyRow] of rows) {
       const own = others.length === 0 ? change(row, above + name, seen) : row
-      const below = await changeAgainstSnapshot(
-        deps,
-        [row.below, seen.below],
-        others,
-        change,
-        mayHave,
-        `${above}${name}/`,
-      )
+      const pair = { directory: row.below, snapshot: seen.below }
+      const below = await changeAgainstSnapshot(deps, pair, others, change, mayHave, `${above}${name}/`)
       if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
     }
     await update.writeIfFull()
@@ -300,7 +399,7 @@ async function changeAgainstSnapshot(
  */
 async function* rowsAgainstSnapshot(
   { nodes }: DirectoriesDeps,
-  [directory, snapshot]: [Directory | undefined, Directory | undefined],
+  { directory, snapshot }: Compared,
   name: string | undefined,
   mayHave: (summary: Summary) => boolean,
 ): AsyncGenerator<readonly Difference[]> {
@@ -308,14 +407,18 @@ async function* rowsAgainstSnapshot(
     yield [[name, await nodes.row(directory?.names, name), await nodes.row(snapshot?.names, name)]]
     return
   }
+
   const differing = new Set<string>()
-  for await (const some of nodes.differences(directory?.names, snapshot?.names)) {
-    for (const [name] of some) differing.add(name)
-    yield some
+  for await (const rows of nodes.differences(directory?.names, snapshot?.names)) {
+    for (const [name] of rows) differing.add(name)
+    yield rows
   }
+
   if (!directory) return
-  for await (const rows of nodes.groupsWhere(directory.names, mayHave))
-    yield rows.flatMap(([name, row]): Difference[] => (differing.has(name) ? [] : [[name, row, row]]))
+  for await (const rows of nodes.groupsWhere(directory.names, mayHave)) {
+    const equal = rows.filter(([name]) => !differing.has(name))
+    yield equal.map(([name, row]): Difference => [name, row, row])
+  }
 }
 
 async function joinAll(deps: DirectoriesDeps, [first, ...others]: readonly State[]): Promise<State> {

@@ -16,7 +16,7 @@ export function isSameRow(a: Row, b: Row): boolean {
 type Same<T> = (a: T, b: T) => boolean
 
 function isSameList<T>(a: readonly T[], b: readonly T[], isSame: Same<T>): boolean {
-  return a.length === b.length && a.every((one, at) => isSame(one, b[at]!))
+  return a.length === b.length && a.every((value, at) => isSame(value, b[at]!))
 }
 
 function isSameOr<T>(a: T | undefined, b: T | undefined, isSame: Same<T>): boolean {

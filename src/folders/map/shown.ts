@@ -34,6 +34,7 @@ export function shownIn(rows: Rows): Shown[] {
     if (first) shown.push(first)
     copies.push(...others)
   }
+
   const taken = new Set(shown.map(({ name }) => name))
   giveNames(copies, (name) => taken.has(name), taken)
   return [...shown, ...copies]
@@ -70,19 +71,19 @@ export function hasConflict({ live, below }: Row): boolean {
 /** The distinct contents of a row, all still under the row's name. The first one keeps that name. */
 export function candidatesOf([name, row]: NamedRow): Shown[] {
   const [only, second] = row.live
-  if (only && !second && only.item.type !== 'folder' && !row.below?.items)
+  const isSingleFile = only !== undefined && !second && only.item.type !== 'folder'
+  if (isSingleFile && !row.below?.items)
     return [{ name, row: name, item: only.item, entries: row.live, below: undefined, isCopy: only.isCopy }]
+
   const byContent = Map.groupBy(row.live, ({ item }) => contentKey(item))
   const { below } = row
   if (below && below.items > 0 && !byContent.has('')) byContent.set('', [])
+
   // A directory's key is the empty string, so it sorts first.
   return [...byContent]
     .sort(([a], [b]) => compareTexts(a, b))
     .map(([key, entries], at) => {
-      const latest = entries.reduce<Entry | undefined>(
-        (best, entry) => (best && isLater(best, entry) ? best : entry),
-        undefined,
-      )
+      const latest = latestOf(entries)
       const item: Item = latest?.item ?? { type: 'folder', mode: usualFolderMode }
       return {
         name,
@@ -97,6 +98,14 @@ export function candidatesOf([name, row]: NamedRow): Shown[] {
 
 const usualFolderMode = 0o755
 
+function latestOf(entries: readonly Entry[]): Entry | undefined {
+  let latest: Entry | undefined
+  for (const entry of entries) {
+    if (!latest || !isLater(latest, entry)) latest = entry
+  }
+  return latest
+}
+
 function isLater(a: Entry, b: Entry): boolean {
   return a.atMs !== b.atMs ? a.atMs > b.atMs : compareTexts(keyOfDot(a.dot), keyOfDot(b.dot)) > 0
 }
@@ -106,9 +115,11 @@ function freeName({ row, entries, item }: Shown, isTaken: (name: string) => bool
   const nameWith = (more?: string): string => conflictName(row, machineOf(dot), atMs, more)
   const name = nameWith()
   if (!isTaken(name)) return name
+
   // Part of the CID distinguishes copies with the same machine and time.
   const byContent = nameWith(contentKey(item).slice(0, 59).slice(-12))
   if (!isTaken(byContent)) return byContent
+
   // As a last resort, use a hash that covers the full name, since long names may differ only in their truncated part.
   return nameWith(sha256Text(`${row}/${contentKey(item)}`, 'hex').slice(0, 12))
 }

@@ -55,8 +55,12 @@ export function withoutEntries(state: State, removed: ReadonlySet<string>): Stat
 
 /** Wraps `linksOf` so that a walk from the state block `root` skips the snapshots. */
 export function currentLinksOf(root: CID, linksOf: (block: Block) => CID[]): (block: Block) => CID[] {
-  return (block) =>
-    block.cid.equals(root) ? trees.flatMap((tree) => decodeState(block.bytes)[tree]?.names ?? []) : linksOf(block)
+  return (block) => {
+    if (!block.cid.equals(root)) return linksOf(block)
+
+    const state = decodeState(block.bytes)
+    return trees.flatMap((tree) => state[tree]?.names ?? [])
+  }
 }
 
 /** Strips all versions from a tree. Nodes without versions are not read, and stay shared with the folder. */
@@ -66,6 +70,7 @@ export async function withoutVersions(
 ): Promise<Directory | undefined> {
   const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
   if (!directory || !hasVersions(directory)) return directory
+
   const update = new DirectoryUpdate(deps, directory)
   for await (const rows of deps.nodes.groupsWhere(directory.names, hasVersions)) {
     for (const [name, row] of rows) {

@@ -21,6 +21,7 @@ import {
   type Stranded,
   successorOf,
 } from './renames.ts'
+import { isShown } from './shown.ts'
 import {
   type Move,
   movesOfAdded,
@@ -29,9 +30,8 @@ import {
   replacedBefore,
   replacedIn,
   unseenMove,
-} from './replaced-directories.ts'
-import { editedBefore, editedIn, movesOfEdits, type StrandedEdit } from './replaced-files.ts'
-import { isShown } from './shown.ts'
+} from './stranded-additions.ts'
+import { editedBefore, editedIn, movesOfEdits, type StrandedEdit } from './stranded-edits.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector } from './types.ts'
 
@@ -47,17 +47,22 @@ interface Side {
 export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State, State], mover: Mover): Promise<State> {
   const joined = await joinStates(deps, one, other)
   if (!mover || includes(one, other)) return joined
+
   const { nodes } = deps
   const { stranded, outdated, replaced, edited } = await strandedBetween(nodes, one, other, joined)
   const moves = [
     ...(await movesOfEdits(nodes, joined.top, edited)),
     ...(await movesOfAdded(nodes, joined.top, replaced)),
   ]
-  const moved = await followRenames(deps, await moveAtOnce(deps, joined, moves, mover), stranded, mover)
+  const movedAtOnce = await moveAtOnce(deps, joined, moves, mover)
+  const moved = await followRenames(deps, movedAtOnce, stranded, mover)
+  if (outdated.length === 0) return moved
+
   // Count no write as this disk's own, so that each deletion ends only the entry in its tag. Otherwise it would also
   // end an entry that has just been moved into that entry's place.
-  const author = (): Author => ({ ...mover(), isMover: true, disk: { isFromDisk: () => false } })
-  return outdated.length === 0 ? moved : (await editState(deps, moved, outdated, author())).state
+  const author: Author = { ...mover(), isMover: true, disk: { isFromDisk: () => false } }
+  const cleaned = await editState(deps, moved, outdated, author)
+  return cleaned.state
 }
 
 /** Applies edits, then moves stranded entries. The tags are from before the moves, which the disk has yet to make. */
@@ -69,15 +74,17 @@ export async function editAndFollow(
 ): Promise<{ state: State; tags: (string | undefined)[] }> {
   const edited = await editState(deps, state, edits, author)
   if (!mover) return edited
+
   const states = { before: state, after: edited.state }
   const { nodes } = deps
   const { top } = edited.state
-  const moves = [
-    ...(await movesOfEdits(nodes, top, await editedBefore(nodes, states, edits))),
-    ...(await movesOfAdded(nodes, top, await replacedBefore(nodes, states, edits))),
-    ...(isUnwritten ? await movesOfUnwritten(nodes, states, edits, isUnwritten) : []),
-  ]
-  const moved = await moveAtOnce(deps, edited.state, moves, mover)
+  const editedFiles = await editedBefore(nodes, states, edits)
+  const editMoves = await movesOfEdits(nodes, top, editedFiles)
+  const replaced = await replacedBefore(nodes, states, edits)
+  const addedMoves = await movesOfAdded(nodes, top, replaced)
+  const unwrittenMoves = isUnwritten ? await movesOfUnwritten(nodes, states, edits, isUnwritten) : []
+
+  const moved = await moveAtOnce(deps, edited.state, [...editMoves, ...addedMoves, ...unwrittenMoves], mover)
   return { ...edited, state: await followRenames(deps, moved, edited.stranded, mover) }
 }
 
@@ -95,36 +102,44 @@ async function strandedBetween(
   const replaced: Replaced[] = []
   const stranded: Stranded[] = []
   const outdated: Edit[] = []
+
+  /** `a`, `b` and `both` are the directory in `one`, `other` and `joined`. */
   const compare = async (
     above: string,
-    [a, b, both]: (Directory | undefined)[],
+    { a, b, both }: Record<'a' | 'b' | 'both', Directory | undefined>,
     parent: { byOne?: Departure | undefined; byOther?: Departure | undefined },
   ): Promise<void> => {
     // Nothing is stranded in a directory that the join has left empty.
     if (!a || !b || !both?.items) return
-    for await (const some of nodes.differencesIn(a.names, b.names))
-      for (const [name, left, right] of some) {
+
+    for await (const rows of nodes.differencesIn(a.names, b.names)) {
+      for (const [name, left, right] of rows) {
         if (!left || !right) continue
         const path = above + name
         const own = { row: left, vector: one.vector }
-        const its = { row: right, vector: other.vector }
-        const found = strandedIn(path, own, its) ?? strandedIn(path, its, own)
+        const theirs = { row: right, vector: other.vector }
+
+        // Each check runs twice, since either side may be the one that has renamed.
+        const found = strandedIn(path, own, theirs) ?? strandedIn(path, theirs, own)
         if (found) stranded.push(found)
-        for (const entry of [...outdatedIn(own, its), ...outdatedIn(its, own)])
+        for (const entry of [...outdatedIn(own, theirs), ...outdatedIn(theirs, own)]) {
           outdated.push({ path, before: tagAt(path, entry), now: undefined })
-        edited.push(...editedIn(path, own, its, parent.byOne), ...editedIn(path, its, own, parent.byOther))
-        const byOne = unseenMove(path, own, its)
-        const byOther = unseenMove(path, its, own)
-        if (byOne) replaced.push(...(await replacedIn(nodes, byOne, own, its)))
-        if (byOther) replaced.push(...(await replacedIn(nodes, byOther, its, own)))
-        if (left.below && right.below)
-          await compare(`${path}/`, [left.below, right.below, (await nodes.row(both.names, name))?.below], {
-            byOne,
-            byOther,
-          })
+        }
+        edited.push(...editedIn(path, own, theirs, parent.byOne), ...editedIn(path, theirs, own, parent.byOther))
+
+        const byOne = unseenMove(path, own, theirs)
+        const byOther = unseenMove(path, theirs, own)
+        if (byOne) replaced.push(...(await replacedIn(nodes, byOne, own, theirs)))
+        if (byOther) replaced.push(...(await replacedIn(nodes, byOther, theirs, own)))
+
+        if (!left.below || !right.below) continue
+        const joinedRow = await nodes.row(both.names, name)
+        await compare(`${path}/`, { a: left.below, b: right.below, both: joinedRow?.below }, { byOne, byOther })
       }
+    }
   }
-  await compare('', [one.top, other.top, joined.top], {})
+
+  await compare('', { a: one.top, b: other.top, both: joined.top }, {})
   return { stranded, outdated, replaced, edited }
 }
 
@@ -149,20 +164,26 @@ function outdatedIn(renamer: Side, editor: Side): Entry[] {
 function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undefined {
   const [last] = renamer.row.past
   if (!last || !isShown(editor.row)) return undefined
+
   if (last.item.type === 'folder') {
     const departure = isShown(renamer.row) ? undefined : departureOf(renamer.row, last)
-    return departure && !hasSeen(editor.vector, departure.by) ? { path, ...departure, base: undefined } : undefined
+    if (!departure || hasSeen(editor.vector, departure.by)) return undefined
+    return { path, ...departure, base: undefined }
   }
+
   if (!renamer.row.live.every((entry) => isAmong(editor.row.live, entry))) return undefined
   for (const edited of editor.row.past) {
     const base = renamer.row.past.find(({ dot }) => isSameDot(dot, edited.dot))
     if (!base?.by || !edited.by || isSameDot(base.by, edited.by)) continue
     const successor = successorOf(editor.row, edited)
     if (!successor) continue
+
     // If the renamer has live entries here, a machine that does not follow renames may have merged the edit with the
     // rename. Then use the write that ended `base` itself.
-    const departure = departureOf(renamer.row, renamer.row.live.length > 0 ? base : lastOf(renamer.row, base))
+    const departed = renamer.row.live.length > 0 ? base : lastOf(renamer.row, base)
+    const departure = departureOf(renamer.row, departed)
     if (!departure) continue
+
     // If the editor knew of the rename, its live entries are a different file that reuses the old name.
     const unaware = hasSeen(editor.vector, departure.by) ? [] : editor.row.live
     const others = unaware.filter((entry) => !isAmong(renamer.row.live, entry))
@@ -189,7 +210,8 @@ export async function followRenames(
 ): Promise<State> {
   // Move files first, since a file's own rename may lead into a directory that has to be moved too.
   const { files = [], directories = [] } = Object.groupBy(stranded, ({ base }) => (base ? 'files' : 'directories'))
-  return await moveAll(deps, await moveAll(deps, state, files, mover), directories, mover)
+  const withFilesMoved = await moveAll(deps, state, files, mover)
+  return await moveAll(deps, withFilesMoved, directories, mover)
 }
 
 async function moveAll(
@@ -199,19 +221,23 @@ async function moveAll(
   mover: () => Author,
 ): Promise<State> {
   if (stranded.length === 0) return state
+
   const { nodes } = deps
   const rows = await rowsAt(nodes, state.top, new Set(stranded.map(({ path }) => path)))
   const isLeft = ({ path, base, entries }: Stranded): boolean => {
     const row = rows.get(path)
     if (!row || !isShown(row)) return false
-    return base ? row.live.some((one) => isAmong(entries ?? row.live, one)) : row.live.length === 0
+    if (!base) return row.live.length === 0
+    return row.live.some((entry) => isAmong(entries ?? row.live, entry))
   }
   const left = await withoutUnrelated(nodes, state.top, stranded.filter(isLeft))
+
   const sources = new Set(left.map(({ path }) => path))
   const edits: Edit[] = []
   const unignored = unignoredIn(deps, state)
   const handled = new Set<string>()
   const filled = new Set<string>()
+
   const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
     if (handled.has(path) || to.split('/').length > folderLimits.levelsMax) return
     handled.add(path)
@@ -224,10 +250,10 @@ async function moveAll(
       edits.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag } })
     }
   }
+
   // A directory's own rename takes precedence over the rename of an ancestor.
-  const deepestFirst = [...(await destinationsOf(nodes, state.top, left))].sort(
-    ([a], [b]) => b.path.length - a.path.length,
-  )
+  const destinations = await destinationsOf(nodes, state.top, left)
+  const deepestFirst = [...destinations].sort(([a], [b]) => b.path.length - a.path.length)
   for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
     // Skip a target that is itself stranded or is inside the source. Two machines could otherwise move entries between
     // the two paths for ever.
@@ -235,14 +261,22 @@ async function moveAll(
     // Do not follow a move to the trash. To the user it is a deletion, and a concurrent edit wins over a deletion.
     if (isIntoTrash(path, to)) continue
     if (base && isToBackup(path, to)) continue
+
     const { live, below } = rows.get(path)!
-    const files = live.filter((one) => one.item.type !== 'folder' && isAmong(entries ?? live, one))
-    if (base) move(path, to, files, isSameContent(found.item, base.item) ? found : undefined)
-    else if (found.item.type === 'folder')
-      for await (const [end, row] of shownBelow(nodes, below))
+    if (base) {
+      const files = live.filter((entry) => entry.item.type !== 'folder' && isAmong(entries ?? live, entry))
+      const replaced = isSameContent(found.item, base.item) ? found : undefined
+      move(path, to, files, replaced)
+    } else if (found.item.type === 'folder') {
+      for await (const [end, row] of shownBelow(nodes, below)) {
         move(path + end, to + end, await unignored(to + end, row.live))
+      }
+    }
   }
-  return edits.length === 0 ? state : (await editState(deps, state, edits, { ...mover(), isMover: true })).state
+
+  if (edits.length === 0) return state
+  const edited = await editState(deps, state, edits, { ...mover(), isMover: true })
+  return edited.state
 }
 
 /**
@@ -258,8 +292,11 @@ async function withoutUnrelated(
   const backups = all.flatMap((stranded) =>
     stranded.backup ? [{ ...stranded.backup, path: stranded.path, stranded }] : [],
   )
-  for (const [{ path, stranded }, { path: to }] of await destinationsOf(nodes, top, backups))
-    if (posix.basename(path) === posix.basename(to) && !isDiscarded(path, to)) kept.delete(stranded)
+
+  for (const [{ path, stranded }, { path: to }] of await destinationsOf(nodes, top, backups)) {
+    const keepsName = posix.basename(path) === posix.basename(to)
+    if (keepsName && !isDiscarded(path, to)) kept.delete(stranded)
+  }
   return [...kept]
 }
 
@@ -270,15 +307,18 @@ async function moveAtOnce(
   moves: readonly Move[],
   mover: () => Author,
 ): Promise<State> {
-  const [removals, additions]: [Edit[], Edit[]] = [[], []]
+  const removals: Edit[] = []
+  const additions: Edit[] = []
   const unignored = unignoredIn(deps, state)
   const moved = new Set<string>()
   const filled = new Set<string>()
+
   for (const { path, to, entries, outdated = [] } of moves) {
     if (to.split('/').length > folderLimits.levelsMax) continue
     for (const entry of await unignored(to, entries)) {
       if (moved.has(keyOfDot(entry.dot))) continue
       moved.add(keyOfDot(entry.dot))
+
       const tag = tagAt(path, entry)
       const copyOfMs = entry.isCopy ? entry.atMs : undefined
       // A second edit of the outdated entries would replace the first, instead of conflicting with it.
@@ -289,8 +329,10 @@ async function moveAtOnce(
       additions.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag }, isDistinct: true })
     }
   }
+
   if (removals.length === 0) return state
-  return (await editState(deps, state, [...removals, ...additions], { ...mover(), isMover: true })).state
+  const edited = await editState(deps, state, [...removals, ...additions], { ...mover(), isMover: true })
+  return edited.state
 }
 
 /** Returns a filter for the entries that would not be ignored at the path `to`. It reads the rules on first use. */
@@ -310,9 +352,11 @@ function tagAt(path: string, ...entries: Entry[]): string {
 }
 
 async function* shownBelow(nodes: Nodes, directory: Directory | undefined, above = ''): AsyncGenerator<[string, Row]> {
-  for await (const rows of nodes.groups(directory?.items ? directory.names : undefined))
+  const root = directory?.items ? directory.names : undefined
+  for await (const rows of nodes.groups(root)) {
     for (const [name, row] of rows) {
       if (row.live.length > 0) yield [`${above}/${name}`, row]
       yield* shownBelow(nodes, row.below, `${above}/${name}`)
     }
+  }
 }

@@ -30,7 +30,10 @@ export function mergeSummaries(a: Summary, b: Summary): Summary {
  */
 export function summaryAfter(all: Summary, removed: Summary, added: Summary): Summary | undefined {
   if (removed.latestMs === all.latestMs && added.latestMs < all.latestMs) return undefined
+
   const { oldestMs } = removed
-  const isOldestKept = oldestMs === undefined || oldestMs !== all.oldestMs || (added.oldestMs ?? Number.NaN) <= oldestMs
-  return isOldestKept ? mergeSummaries({ ...all, copies: all.copies - removed.copies }, added) : undefined
+  const losesOldest = oldestMs !== undefined && oldestMs === all.oldestMs
+  if (losesOldest && (added.oldestMs === undefined || added.oldestMs > oldestMs)) return undefined
+
+  return mergeSummaries({ ...all, copies: all.copies - removed.copies }, added)
 }

@@ -23,9 +23,11 @@ export function verifiedEntriesAt(row: Row, atMs: number, { row: seen, vector, c
   const claimed = entriesAt(row, atMs)
   const proven = entriesAt(seen, atMs)
   const added = claimed.filter((entry) => !proven.some((other) => isSameEntry(entry, other)))
+
   // A new conflict copy does not count as backdated: when it gets a row of its own, it keeps its original write's time.
   const isBackdated = (entry: Entry): boolean => entry.atMs < completeMs && !(entry.isCopy && proven.length === 0)
   if (added.some((entry) => hasSeen(vector, entry.dot) || isBackdated(entry))) return proven
+
   const hasEndedSince = (entry: Entry): boolean =>
     row.past.some((version) => isSameEntry(version, entry) && version.by && version.untilMs >= completeMs)
   const isLost = (entry: Entry): boolean => !claimed.some((other) => isSameEntry(entry, other)) && !hasEndedSince(entry)

@@ -9,6 +9,11 @@ export interface Changing {
   writer: BlockWriter
 }
 
+interface ChangeParts extends Abortable {
+  reader?: BlockReader | undefined
+  given?: BlockWriter | undefined
+}
+
 export class StateBlocks {
   readonly nodes: Nodes
   readonly #store: BlockStore
@@ -39,22 +44,23 @@ export class StateBlocks {
    * use instead of a new one, under the caller's lease.
    */
   async during<T>(
-    {
-      reader = this.#store,
-      signal,
-      given,
-    }: Abortable & { reader?: BlockReader | undefined; given?: BlockWriter | undefined },
+    { reader = this.#store, signal, given }: ChangeParts,
     work: (changing: Changing) => Promise<T>,
   ): Promise<T> {
     using lease = this.#store.lease(this.#purpose)
     await using own = given ? undefined : this.#store.writer(lease)
     const writer = given ?? own!
-    ;[this.#reader, this.#writer, this.#signal] = [reader, writer, signal]
+
+    this.#reader = reader
+    this.#writer = writer
+    this.#signal = signal
     try {
       return await work({ nodes: this.nodes, writer })
     } finally {
       this.nodes.forgetWritten()
-      ;[this.#reader, this.#writer, this.#signal] = [this.#store, undefined, undefined]
+      this.#reader = this.#store
+      this.#writer = undefined
+      this.#signal = undefined
     }
   }
 }

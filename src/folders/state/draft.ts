@@ -35,15 +35,14 @@ export async function makeDraft(
   author: Author,
   onMade?: OnMade,
 ): Promise<Draft> {
+  const filePuts = puts.filter((put) => 'names' in put)
+  const bucketPuts = puts.filter((put) => 'bucketPath' in put)
+
   const upgraded = puts.length > 0 ? await upgradeState(deps, base) : base
-  const files = puts.filter((put) => 'names' in put)
-  const withFiles = await withoutEmptied(deps, await putState(deps, upgraded, files, author), files, author)
-  const changed = await putInBucket(
-    deps,
-    withFiles,
-    puts.filter((put) => 'bucketPath' in put),
-    author,
-  )
+  const withFiles = await putState(deps, upgraded, filePuts, author)
+  const tidied = await withoutEmptied(deps, withFiles, filePuts, author)
+  const changed = await putInBucket(deps, tidied, bucketPuts, author)
+
   const state = changed === upgraded ? base : changed
   const block = Block.of(codecs.dagCbor, encodeState(state))
   const draft = { base, state, block, writer: author.writer }
@@ -51,6 +50,7 @@ export async function makeDraft(
     await deps.writer.put(block)
     await onMade?.(draft)
   }
+
   await deps.writer.flush()
   deps.nodes.flushed()
   return draft

@@ -52,9 +52,13 @@ export class StateLookup implements SharedLookup {
   async ruleFiles({ saved, ...options }: Abortable & { saved?: SavedContent }): Promise<SharedRuleFile[]> {
     if (!this.#arrival.isComplete)
       throw new FoldersError('FOLDER_PAUSED', 'waiting for its file list and ignore rules from a machine that has it')
+
     const { top } = this.#source.state
+    if (!top) return []
+    const rows = await this.#ruleRowsIn(top)
+
     const files: SharedRuleFile[] = []
-    for (const { name, item, entries } of top ? shownIn([...(await this.#ruleRowsIn(top))]) : []) {
+    for (const { name, item, entries } of shownIn([...rows])) {
       if (item.type === 'folder') continue
       const machine = machineOfCopy(name) ?? machineOf(entries[0]!.dot)
       const content = await this.#contentOf(item, saved, options).catch((error: unknown) => {
@@ -69,16 +73,22 @@ export class StateLookup implements SharedLookup {
   async #ruleRowsIn({ names }: Directory): Promise<ReadonlyMap<string, Row>> {
     const { nodes } = this.#source
     const before = this.#ruleRows
-    if (!before && (await nodes.rowsOf(names, ruleFileNames)).size === 0) return new Map()
+    if (!before) {
+      const ruleFiles = await nodes.rowsOf(names, ruleFileNames)
+      if (ruleFiles.size === 0) return new Map()
+    }
+
     const update = async (from: typeof before): Promise<Map<string, Row>> => {
       const rows = new Map(from?.rows)
-      for await (const some of nodes.differences(from?.names, names))
-        for (const [name, , row] of some) {
+      for await (const differences of nodes.differences(from?.names, names)) {
+        for (const [name, , row] of differences) {
           if (row && ruleFileNames.includes(originalOf(name) ?? name)) rows.set(name, row)
           else rows.delete(name)
         }
+      }
       return rows
     }
+
     // If the incremental update fails, read all rows: garbage collection may have deleted the nodes of the previous top
     // directory.
     const rows = await update(before).catch(() => update(undefined))
@@ -98,13 +108,18 @@ export class StateLookup implements SharedLookup {
 
   async versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>> {
     const { nodes, state } = this.#source
+    const path = directory === '' ? [] : directory.split('/')
     let below = state.top
-    for (const name of directory === '' ? [] : directory.split('/'))
-      below = (await nodes.row(below?.names, name))?.below
+    for (const name of path) {
+      const row = await nodes.row(below?.names, name)
+      below = row?.below
+    }
+
     // A conflict copy is stored in the row of its original until one of the two is edited.
     const rowNames = (name: string): string[] => [...new Set([name, originalOf(name) ?? name])]
     const rows = await nodes.rowsOf(below?.names, new Set(names.flatMap(rowNames)))
     const copies = await nodes.shownAtAll(below, names.filter(mayBeCopyName))
+
     const versions = (name: string): PathVersion[] => {
       const copy = copies.get(name)
       const shown = copy ? [{ item: copy.item, tag: tagOf(copy), isCurrent: true }] : []
@@ -115,13 +130,11 @@ export class StateLookup implements SharedLookup {
 
   async markerDeletions(directories: readonly string[]): Promise<Edit[]> {
     const { nodes, state } = this.#source
-    const shown = await nodes.shownAtAll(
-      state.top,
-      directories.map((path) => `${path}/${markerName}`),
-    )
-    return [...shown].flatMap(([path, one]) =>
-      isMarker(path, one.item) ? [{ path, before: tagOf(one), now: undefined }] : [],
-    )
+    const paths = directories.map((path) => `${path}/${markerName}`)
+    const found = await nodes.shownAtAll(state.top, paths)
+
+    const markers = [...found].filter(([path, { item }]) => isMarker(path, item))
+    return markers.map(([path, shown]) => ({ path, before: tagOf(shown), now: undefined }))
   }
 
   hasSeen(tag: string): boolean {
@@ -134,6 +147,7 @@ export class StateLookup implements SharedLookup {
 
 function versionsOf(rowName: string, row: Row | undefined, name: string): PathVersion[] {
   if (!row) return []
+
   const versions = [...row.live, ...row.past].map((entry: Entry | Version, index) => ({
     item: entry.item,
     tag: tagOf({ entries: [entry], row: rowName }),
@@ -141,6 +155,7 @@ function versionsOf(rowName: string, row: Row | undefined, name: string): PathVe
     ended: 'by' in entry && entry.by ? { machine: machineOf(entry.by), atMs: entry.untilMs } : undefined,
   }))
   if (!row.below) return versions
+
   // Add a version for the directory, which can exist through its contents alone, without an entry of its own.
   const tag = tagOf({ entries: [], row: rowName })
   return [...versions, { item: { type: 'folder', mode: 0o755 }, tag, isCurrent: row.below.items > 0 }]
@@ -162,8 +177,9 @@ export async function currentAt(
   { nodes, state }: Source,
   paths: readonly string[],
 ): ReturnType<FolderState['currentAt']> {
-  const shown = [...(await nodes.shownAtAll(state.top, paths))].filter(([path, { item }]) => !isMarker(path, item))
-  return new Map(shown.map(([path, one]) => [path, { item: one.item, tag: tagOf(one) }]))
+  const found = await nodes.shownAtAll(state.top, paths)
+  const current = [...found].filter(([path, { item }]) => !isMarker(path, item))
+  return new Map(current.map(([path, shown]) => [path, { item: shown.item, tag: tagOf(shown) }]))
 }
 
 /** The shared ignore rules of a state. If they cannot be read in time, every path counts as ignored. */

@@ -55,32 +55,42 @@ export class MapRepair extends WakeableWorker implements Disposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, store, pins } = this.#deps
+    const { clock, store, pins, log } = this.#deps
+
     if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) {
       this.#dueMs = undefined
+
       const damaged: string[] = []
-      const hasDamage = store.hasLosses || this.#damaged.length > 0
-      for (const folder of hasDamage ? this.#folders.all() : [])
-        if (
-          !(await this.#repair(folder, signal).catch(
-            loggedUnlessAborted(this.#deps.log, 'repair the file list of a folder', signal),
-          ))
-        )
-          damaged.push(folder.options.name)
-      if (
-        hasDamage &&
-        !(await pins.pool.repairIndex().catch(logged(this.#deps.log, 'repair the index of encrypted blocks', signal)))
-      )
-        damaged.push('the index of encrypted blocks')
-      this.#damaged = damaged
-      this.#attempts = damaged.length > 0 ? this.#attempts + 1 : 0
-      const waits = { firstMs: times.recheckAfterMs, mostMs: times.pinsConfirmedMs }
-      if (damaged.length > 0) this.#checkWithin(backOffMs(this.#attempts, waits))
+      if (store.hasLosses || this.#damaged.length > 0) {
+        for (const folder of this.#folders.all()) {
+          const isSound = await this.#repair(folder, signal).catch(
+            loggedUnlessAborted(log, 'repair the file list of a folder', signal),
+          )
+          if (!isSound) damaged.push(folder.options.name)
+        }
+
+        const isIndexSound = await pins.pool
+          .repairIndex()
+          .catch(logged(log, 'repair the index of encrypted blocks', signal))
+        if (!isIndexSound) damaged.push('the index of encrypted blocks')
+      }
+      this.#noteDamaged(damaged)
     }
-    return {
-      next: 'later',
-      delayMs: this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs(),
+
+    const delayMs = this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs()
+    return { next: 'later', delayMs }
+  }
+
+  /** Records what a pass could not repair, and schedules another pass for it. */
+  #noteDamaged(damaged: string[]): void {
+    this.#damaged = damaged
+    if (damaged.length === 0) {
+      this.#attempts = 0
+      return
     }
+
+    this.#attempts++
+    this.#checkWithin(backOffMs(this.#attempts, { firstMs: times.recheckAfterMs, mostMs: times.pinsConfirmedMs }))
   }
 
   #checkWithin(delayMs: number): void {
@@ -92,15 +102,20 @@ export class MapRepair extends WakeableWorker implements Disposable {
   async #repair(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
     const { state, options } = folder
     if (options.isPaused) return false
+
     await state.storeRoot()
     const { cid, state: current } = state
     if (!cid) return true
+
     const lost = await this.#fetchMap(folder, cid, signal)
-    if (lost === undefined || lost.length === 0) return lost !== undefined
+    if (lost === undefined) return false
+    if (lost.length === 0) return true
+
     // Keep a partly readable state unless an intact one can replace it.
     const isReadable = !lost.some((node) => node.equals(current.top?.names))
     if (isReadable && !(await this.#hasSoundState(folder, signal))) return false
     if (state.cid !== cid) return false
+
     await this.#folders.startOver(folder)
     return true
   }
@@ -113,33 +128,45 @@ export class MapRepair extends WakeableWorker implements Disposable {
     const { store, pins, membership } = this.#deps
     const { groups } = pins.pool
     using _lease = store.lease('repair a file list')
+
     const nowhere = new Set<CID>()
     const fetch = async (nodes: CID[]): Promise<void> => {
       const { absent, isComplete } = await groups.probe(nodes, { first: others.map(({ peer }) => peer), signal })
-      if (isComplete) for (const node of absent) nowhere.add(node)
+      if (isComplete) {
+        for (const node of absent) nowhere.add(node)
+      }
       const elsewhere = nodes.filter((node) => !absent.includes(node))
       await state.fetchAll(elsewhere, { linksOf: () => [], signal })
     }
+
     const unreadable: CID[] = []
-    const visit = (node: CID, kind: string): undefined => void (kind === 'unreadable' && unreadable.push(node))
+    const visit = (node: CID, kind: string): undefined => {
+      if (kind === 'unreadable') unreadable.push(node)
+    }
     const deps = { ...this.#deps, readable: store }
     await walkBlocks({ ...deps, linksOf: currentLinksOf(root, mapLinksOf) }, root, visit, { fetch, signal })
+
     // Snapshots are repaired too, but a damaged one is no reason to give up the state.
     if (root === state.cid && state.state.snapshots)
       await walkBlocks({ ...deps, linksOf: mapLinksOf }, root, () => undefined, { fetch, signal })
+
+    if (unreadable.length === 0) return unreadable
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
-    return unreadable.length > 0 && (isAnyAway || !unreadable.every((node) => nowhere.has(node)))
-      ? undefined
-      : unreadable
+    const isCertain = !isAnyAway && unreadable.every((node) => nowhere.has(node))
+    return isCertain ? unreadable : undefined
   }
 
   async #hasSoundState(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
     // A state in the groups may be much older. Use it only if the whole folder is in a local directory, which still has
     // the files written since.
     const { path, only } = folder.options
-    const kept = path !== undefined && !only ? acceptPartial(await this.#deps.records.kept(folder.ids, { signal })) : []
-    for (const root of [...folder.others.map((head) => head.root), ...kept.reverse()])
-      if ((await this.#fetchMap(folder, root, signal))?.length === 0) return true
+    const isWholeOnDisk = path !== undefined && !only
+    const kept = isWholeOnDisk ? acceptPartial(await this.#deps.records.kept(folder.ids, { signal })) : []
+
+    for (const root of [...folder.others.map((head) => head.root), ...kept.reverse()]) {
+      const lost = await this.#fetchMap(folder, root, signal)
+      if (lost?.length === 0) return true
+    }
     return false
   }
 }

@@ -25,22 +25,31 @@ export async function planMove(
   const target = to.join('/')
   const moved = await nodes.shownAt(top, from)
   if (!moved) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there is no '${source}' in the folder now`)
-  if (`${target}/`.startsWith(`${source}/`))
-    throw new FilesError('OPTION_CONFLICT', `'${source}' cannot be moved ${source === target ? 'onto' : 'into'} itself`)
+
+  if (`${target}/`.startsWith(`${source}/`)) {
+    const preposition = source === target ? 'onto' : 'into'
+    throw new FilesError('OPTION_CONFLICT', `'${source}' cannot be moved ${preposition} itself`)
+  }
+
   const existing = await nodes.shownAt(top, to)
   if (existing) {
     const hint = existing.item.type === 'folder' ? `to move into it, give '${target}/${moved.name}'` : 'delete it first'
     throw new FilesError('TARGET_EXISTS', `'${target}' exists already; ${hint}`)
   }
   await requireParents(nodes, top, to)
+
   const puts: Put[] = []
-  const waiting: [below: Names, Shown][] = [[[], moved]]
+  const waiting: { below: Names; shown: Shown }[] = [{ below: [], shown: moved }]
   for (let next = waiting.pop(); next; next = waiting.pop()) {
-    const [below, shown] = next
+    const { below, shown } = next
     // Paths that came from a disk may exceed the limit already, so check only moves that make them deeper.
     if (to.length > from.length) requireDepth(to.length + below.length)
+
     // A conflict copy that is given another name is an ordinary file.
-    const copyOfMs = shown.isCopy && shown.name === (below.at(-1) ?? to.at(-1)) ? shown.entries[0]?.atMs : undefined
+    const newName = below.at(-1) ?? to.at(-1)
+    const staysCopy = shown.isCopy && shown.name === newName
+    const copyOfMs = staysCopy ? shown.entries[0]?.atMs : undefined
+
     const names = [...from, ...below]
     const tag = tagOf(shown)
     puts.push({ names, item: undefined, before: tag })
@@ -51,9 +60,12 @@ export async function planMove(
       copyOfMs,
       from: { path: names.join('/'), tag },
     })
-    for (const child of shown.below ? shownIn(await nodes.rows(shown.below.names)) : [])
-      waiting.push([[...below, child.name], child])
+
+    if (!shown.below) continue
+    const rows = await nodes.rows(shown.below.names)
+    for (const child of shownIn(rows)) waiting.push({ below: [...below, child.name], shown: child })
   }
+
   return { puts, files: puts.filter(({ item }) => item && item.type !== 'folder').length }
 }
 

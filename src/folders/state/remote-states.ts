@@ -32,6 +32,7 @@ export class RemoteStates {
   async once(root: CID, join: () => Promise<void>): Promise<void> {
     if (this.has(root)) return
     this.requireSound(root)
+
     try {
       await join()
     } catch (error) {
@@ -62,12 +63,15 @@ export async function joinChecked(
   checks: ExpiryChecks | undefined,
 ): Promise<State> {
   if (!checks) return await joinAndFollow(deps, [own, other], mover)
+
   const isAccepted = other.forgottenMs <= own.forgottenMs || checks.accepts(other.forgottenMs)
   const forgottenMs = isAccepted ? other.forgottenMs : unknownForgottenMs
+
   let endMs = Number.POSITIVE_INFINITY
   const onArrival = (untilMs: number): void => {
     endMs = Math.min(endMs, untilMs)
   }
+
   const joining = { ...deps, onArrival }
   const joined = await joinAndFollow(joining, [own, { ...other, forgottenMs }], mover)
   if (Number.isFinite(endMs)) await checks.noteArrival(endMs)

@@ -18,6 +18,14 @@ export interface RootsOptions {
   keeps?: Keeps
 }
 
+interface StateChange extends Pick<RootsChange, 'writer' | 'isDeferred'> {
+  /** The state that is being applied to the disk, if it has to stay. */
+  next: CID | undefined
+  /** The block from `listOf` with the change's new content. */
+  written: CID | undefined
+  isOwn: boolean
+}
+
 export class StateRoots {
   readonly keeps: Keeps
   readonly #pins: NamedRoots
@@ -83,17 +91,10 @@ export class StateRoots {
    * Makes `state` the folder's stored state. `isOwn` marks a local change, after which all content is here if it was
    * before. `writer` is the `BlockWriter` with the state's new blocks.
    */
-  async keepState(
-    state: CID,
-    {
-      next,
-      written,
-      isOwn,
-      ...how
-    }: { next: CID | undefined; written: CID | undefined; isOwn: boolean } & Pick<RootsChange, 'writer' | 'isDeferred'>,
-  ): Promise<void> {
+  async keepState(state: CID, { next, written, isOwn, ...how }: StateChange): Promise<void> {
     const isWhole = isOwn && this.isWhole
     if (this.keeps !== 'all') await this.adapt()
+
     const edits = [
       { name: this.#names.written + written, root: written },
       { name: this.#names.next, root: next, ...this.#scope },
@@ -123,10 +124,12 @@ export class StateRoots {
   async adapt(): Promise<void> {
     const { state } = this
     if (this.#isAdapted) return
+
     if (state && this.keeps !== 'all') {
       await this.#pins.keep(this.#names.written + state, state)
       await this.keepWhole(undefined)
     }
+
     for (const name of [this.#names.state, this.#names.next, this.#names.done]) {
       const kept = this.#pins.kept(name)
       if (kept) await this.#pins.keep(name, kept, this.#scope)

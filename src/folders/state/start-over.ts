@@ -48,13 +48,16 @@ export async function withoutState(
   log.warn(
     `this machine's file list of the folder '${before.name}' is damaged or has rejected changes; it is discarded and taken from the other machines again`,
   )
+
   const after = { ...before, writer: newWriter(machine(), random), author: undefined }
   await new StateRoots(store.pins, before).leaveDisk()
+
   // Store the new writer ID, which has an empty file index, before dropping the state. With the old index and an
   // earlier state, the disk would conclude that its newer files had been deleted from the folder.
   await table.write([putOpenRow(after)])
   await dropState(store.pins, before.id, { kind: 'damaged' })
-  await (disk?.forget() ?? forgetUnopened(table, before, after.writer))
+  if (disk) await disk.forget()
+  else await forgetUnopened(table, before, after.writer)
   return after
 }
 

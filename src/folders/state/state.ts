@@ -21,12 +21,11 @@ import { decodeState, encodeState } from '../map/encoding.ts'
 import { unknownForgottenMs } from '../map/entries.ts'
 import { fetchTrees } from '../map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from '../map/join.ts'
-import { locateDirectories, traceDirectories } from '../map/moved-directories.ts'
+import { locateDeparted, locateDirectories, locateReplaced, traceDirectories } from '../map/moved-directories.ts'
 import { longNamesIn, pathFault } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { storedLongNames } from '../map/paths.ts'
 import { type Put, type PutOptions, putTagged } from '../map/put.ts'
-import { locateReplaced } from '../map/replaced-directories.ts'
 import { purgeState, type RestoreOptions, restoreState } from '../map/restore.ts'
 import { editAndFollow } from '../map/stranded.ts'
 import type { Directory, State, Version } from '../map/types.ts'
@@ -89,9 +88,11 @@ export class SharedState implements FolderState {
     this.#options = options
     this.policy = options.policy ?? standalonePolicy
     options.writers?.opened(state.vector)
+
     this.#cid = cid
     this.#state = state
     if (cid) this.remote.include(cid)
+
     this.#content = new ContentFetcher(deps)
     const breaks = new Breaks(deps.clock)
     this.#blocks = new StateBlocks(deps.store, breaks, options.id)
@@ -145,14 +146,13 @@ export class SharedState implements FolderState {
   }
 
   edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
-    return this.#change({ ...options, isSmallEdit: edits.length <= folderLimits.pushEditsMax }, async (deps) => {
+    const isSmallEdit = edits.length <= folderLimits.pushEditsMax
+    return this.#change({ ...options, isSmallEdit }, async (deps) => {
       const authors = { author: this.#writing(), mover: this.#mover, isUnwritten: options.isUnwritten }
-      const { state, tags } = await editAndFollow(
-        this.#withRules(deps, options),
-        await this.#upgraded(deps, edits.length),
-        edits,
-        authors,
-      )
+      const withRules = this.#withRules(deps, options)
+      const base = await this.#upgraded(deps, edits.length)
+      const { state, tags } = await editAndFollow(withRules, base, edits, authors)
+
       for (const { path } of edits) this.#progress.noteEdited(path)
       return { state, result: tags, items: edits.map(({ now }) => now) }
     })
@@ -164,6 +164,10 @@ export class SharedState implements FolderState {
 
   traceDirectories(paths: readonly string[]): Promise<{ from: string; to: string }[]> {
     return traceDirectories(this.nodes, this.#state.top, paths)
+  }
+
+  locateDeparted(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>> {
+    return locateDeparted(this.nodes, this.#state.top, directories)
   }
 
   locateReplaced(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>> {
@@ -183,6 +187,7 @@ export class SharedState implements FolderState {
         atMs,
       })
       if (options.protectsRules) await requireSameRules(deps.nodes, this.#state.top, state.top)
+
       const had = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
       // Restoring to a time before the path existed must not delete it.
       if (!had && atMs !== undefined) throw nothingThen(names)
@@ -196,9 +201,13 @@ export class SharedState implements FolderState {
    */
   async put(given: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
     await this.#deps.requireContent?.(given, options)
+
     const paths = given.map(({ names }) => names.join('/'))
     const refused = await this.admitPaths(paths, options)
-    for (const [at, path] of paths.entries()) if (given[at]!.item && refused.has(path)) throw refused.get(path)
+    for (const [at, path] of paths.entries()) {
+      if (given[at]!.item && refused.has(path)) throw refused.get(path)
+    }
+
     const puts = await this.#withStorableDates(given, options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
@@ -220,18 +229,24 @@ export class SharedState implements FolderState {
       else if (longNamesIn(path).length > 0) long.push(path)
     }
     if (long.length === 0 || this.#state.form >= 4) return refused
+
     const refusal = await this.policy.longNamesRefusal({ signal })
     return await this.#change({ signal }, async (deps) => {
       if (!refusal) return { state: await upgradeState(deps, this.#state, 4), result: refused }
+
+      // Without the upgrade, only long names that the map already has are accepted.
       const stored = await storedLongNames(deps.nodes, this.#state.top, long)
-      for (const path of long) if (!longNamesIn(path).every((name) => stored.has(name))) refused.set(path, refusal)
+      for (const path of long) {
+        if (!longNamesIn(path).every((name) => stored.has(name))) refused.set(path, refusal)
+      }
       return { state: this.#state, result: refused }
     })
   }
 
   /** Sets dates before 1970 to the start of 1970, if the state cannot store them. */
   async #withStorableDates(puts: readonly Put[], options: Abortable): Promise<readonly Put[]> {
-    if (!puts.some(({ item }) => hasEarlyDate(item)) || (await this.admitEarlyDates(options))) return puts
+    if (!puts.some(({ item }) => hasEarlyDate(item))) return puts
+    if (await this.admitEarlyDates(options)) return puts
     return puts.map((put) => (hasEarlyDate(put.item) ? { ...put, item: { ...put.item, mtimeMs: 0 } } : put))
   }
 
@@ -269,10 +284,12 @@ export class SharedState implements FolderState {
    * until then.
    */
   draft(decide: (base: State) => Promise<DraftPut[]>, options: EditOptions, onMade?: OnMade): Promise<Draft> {
-    return this.#change(options, async (deps) => ({
-      state: this.#state,
-      result: await makeDraft(deps, this.#state, await decide(this.#state), this.#writing('s'), onMade),
-    }))
+    return this.#change(options, async (deps) => {
+      const base = this.#state
+      const puts = await decide(base)
+      const draft = await makeDraft(deps, base, puts, this.#writing('s'), onMade)
+      return { state: base, result: draft }
+    })
   }
 
   /**
@@ -318,7 +335,8 @@ export class SharedState implements FolderState {
   /** Rewrites the current state's block if it is missing or corrupt. */
   storeRoot(): Promise<void> {
     return this.#change({}, async ({ writer }) => {
-      if (this.#cid && !(await this.#deps.store.get(this.#cid).catch(missingBlock))) {
+      const isLost = this.#cid !== undefined && !(await this.#deps.store.get(this.#cid).catch(missingBlock))
+      if (isLost) {
         await writer.put(Block.of(codecs.dagCbor, encodeState(this.#state)))
         await writer.flush()
       }
@@ -329,7 +347,8 @@ export class SharedState implements FolderState {
   /** Upgrades a large folder to form 2. A small one would gain nothing, and stays readable by an older potluck. */
   async #upgraded(deps: Parameters<typeof upgradeState>[0], added: number): Promise<State> {
     const isLarge = (this.#state.top?.items ?? 0) + added >= folderLimits.upgradedItems
-    return isLarge && this.#state.form === 1 && this.mayUpgrade() ? await upgradeState(deps, this.#state) : this.#state
+    const isDue = isLarge && this.#state.form === 1 && this.mayUpgrade()
+    return isDue ? await upgradeState(deps, this.#state) : this.#state
   }
 
   /** Calls `read` with a temporary top directory in which a path is restored to a time. */
@@ -370,12 +389,9 @@ export class SharedState implements FolderState {
   /** Removes the earlier versions at and below a path, and returns their number. */
   purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
     return this.#change(options, async (deps) => {
-      const { state, purged } = await purgeState(
-        deps,
-        await this.#upgraded(deps, options.only ? folderLimits.upgradedItems : 0),
-        names,
-        options.only,
-      )
+      const addedItems = options.only ? folderLimits.upgradedItems : 0
+      const base = await this.#upgraded(deps, addedItems)
+      const { state, purged } = await purgeState(deps, base, names, options.only)
       return { state, result: purged }
     })
   }
@@ -411,7 +427,8 @@ export class SharedState implements FolderState {
   /** Like `join`, for a state that was pushed with its new blocks. They are durable when it resolves. */
   joinPushed(root: CID, blocks: readonly Block[], options: Abortable): Promise<void> {
     this.remote.requireSound(root)
-    const joining = this.#join(root, new Map(blocks.map((block) => [keyOfBlock(block.cid), block])), options)
+    const byKey = new Map(blocks.map((block) => [keyOfBlock(block.cid), block]))
+    const joining = this.#join(root, byKey, options)
     this.#pushed = joining.catch(handledElsewhere)
     return joining
   }
@@ -421,21 +438,21 @@ export class SharedState implements FolderState {
     const reader: BlockReader = pushed
       ? { get: async (cid, options) => pushed.get(keyOfBlock(cid)) ?? (await store.get(cid, options)) }
       : this.#content
+
     const received = await readState(reader, root, { signal })
     const other = withoutFuture(received, clock.nowMs())
     const keptSinceMs = Math.max(received.forgottenMs, this.#state.forgottenMs, clock.nowMs() - this.policy.keepMs())
+
     // Fetch before queuing the change, so that local edits do not wait for the network.
     if (!pushed) await fetchTrees({ reader: this.#content, store, nodes: this.nodes }, other, { signal })
+
     await this.#change({ signal, joined: root, reader }, async (deps) => {
       for (const block of pushed?.values() ?? []) await deps.writer.put(block)
       if (root.equals(this.#cid)) await deps.writer.flush()
+
       const both = [this.#state, this.policy.admit(other)] as const
-      const state = await joinChecked(
-        { ...this.#withRules(deps, { signal }), keptSinceMs },
-        both,
-        this.#mover,
-        this.policy.expiry(),
-      )
+      const joining = { ...this.#withRules(deps, { signal }), keptSinceMs }
+      const state = await joinChecked(joining, both, this.#mover, this.policy.expiry())
       return { state, result: undefined }
     })
   }
@@ -500,6 +517,7 @@ export class SharedState implements FolderState {
       // Refuse changes after closing: the folder may have been reopened, and the new instance would miss them.
       if (this.#isClosed)
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
+
       return await this.#blocks.during({ reader, signal, given: unflushed }, async (changing) => {
         const { state, result, items = [] } = await work(changing)
         if (state !== this.#state) await this.#keep(state, changing.writer, { ...origin, items })
@@ -516,19 +534,23 @@ export class SharedState implements FolderState {
   ): Promise<void> {
     const block = Block.of(codecs.dagCbor, encodeState(state))
     if (this.#cid?.equals(block.cid)) return
+
     const files = items.flatMap((item) => (item && item.type !== 'folder' ? [item] : []))
     const contents = files.map(({ cid }) => cid)
     const written = this.roots.listOf(contents)
     await writer.put(block)
     if (written) await writer.put(written)
+
     // Keep the state that is being applied, because the disk will report it as written.
     const next = this.#progress.target === this.#cid ? this.#cid : undefined
     await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined, writer, isDeferred })
     this.nodes.flushed()
+
     if (!joined?.equals(block.cid)) this.authored++
     const before = isSmallEdit && this.#cid ? { cid: this.#cid, state: this.#state } : undefined
     const contentBytes = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
     this.edited = before && { before, after: { cid: block.cid, state }, contents, contentBytes }
+
     this.#state = state
     this.#cid = block.cid
     this.remote.include(block.cid)
@@ -537,5 +559,6 @@ export class SharedState implements FolderState {
 }
 
 export async function readState(reader: BlockReader, cid: CID, options: Abortable = {}): Promise<State> {
-  return decodeState((await reader.get(cid, options)).bytes)
+  const block = await reader.get(cid, options)
+  return decodeState(block.bytes)
 }

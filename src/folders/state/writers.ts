@@ -30,7 +30,9 @@ const tailOf = ({ writer, author = writer }: Identity): string => author.replace
 function parseWriter(identity: Identity, writer: string): { run: string; kind: string } | undefined {
   const tail = tailOf(identity)
   const at = writer.lastIndexOf(tail)
-  const parts = at < 0 ? null : /^(=[\w-]{6})?([rs]?)(?:-\d+)?$/.exec(writer.slice(at + tail.length))
+  if (at < 0) return undefined
+
+  const parts = /^(=[\w-]{6})?([rs]?)(?:-\d+)?$/.exec(writer.slice(at + tail.length))
   return parts ? { run: parts[1] ?? '', kind: parts[2]! } : undefined
 }
 
@@ -41,7 +43,10 @@ export function isCommit({ writer }: Dot): boolean {
 
 /** How many changes other than commits a state has seen. */
 export function editsIn(vector: Vector): number {
-  const sum = vector.entries().reduce((sum, [writer, count]) => (isCommit({ writer, count }) ? sum : sum + count), 0)
+  let sum = 0
+  for (const [writer, count] of vector) {
+    if (!isCommit({ writer, count })) sum += count
+  }
   return Math.min(sum, Number.MAX_SAFE_INTEGER)
 }
 
@@ -79,7 +84,10 @@ export class Writers {
 
   /** True if the next write needs no new writer ID. */
   get isConfirmed(): boolean {
-    if (this.#jumps.take()) [this.#isConfirmed, this.#run] = [false, undefined]
+    if (this.#jumps.take()) {
+      this.#isConfirmed = false
+      this.#run = undefined
+    }
     return this.#isConfirmed
   }
 
@@ -119,9 +127,11 @@ export class Writers {
    */
   #runFor(vector: Vector): string {
     if (this.#run !== undefined) return this.#run
+
     const { random } = this.#deps
     const runs = [...vector.keys()].flatMap((writer) => parseWriter(this.#identity, writer)?.run ?? [])
     const hasRoom = runs.length < folderLimits.ownWritersMax && vector.size < folderLimits.writersMax / 2
+
     this.#run = hasRoom
       ? `=${Buffer.from(random.bytes(4)).toString('base64url')}`
       : (runs[Math.floor(random.unit() * runs.length)] ?? '')
