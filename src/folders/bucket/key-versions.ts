@@ -34,6 +34,7 @@ export function infoOf(version: KeyVersion): (ObjectInfo & Annotated) | DeleteMa
   const { key, writtenMs, extension, tags, retention, hold } = version
   const { cid, sizeBytes, mtimeMs } = version.content
   const versionId = version.isNull ? 'null' : version.id
+
   if (version.isMarker) return { key, versionId, writtenMs, isDeleteMarker: true }
   return { key, versionId, writtenMs, cid, sizeBytes, mtimeMs, extension, tags, retention, hold }
 }
@@ -77,12 +78,16 @@ export class KeyVersions {
     const { row } = this.place
     const note = bucket && decoded(tagRecords, await noteIn(this.#nodes, bucket, this.#tagsPath))
     this.#hasTags = note !== undefined
+
     const object = objectIn(this.key, row)
     if (!object) return
+
     const { cid, mtimeMs, versionId, writtenMs } = object
     const found = row?.live.find(({ item }) => item.type === 'file' && item.cid.equals(cid))?.item
-    const file = this.#version(versionId, found?.type === 'file' ? found : { ...noContent, mtimeMs }, writtenMs)
+    const item = found?.type === 'file' ? found : { ...noContent, mtimeMs }
+    const file = this.#version(versionId, item, writtenMs)
     const version = { ...file, extension: object.extension, content: { ...file.content, cid, mtimeMs } }
+
     this.latest = note && note.of === identityOf(version) ? { ...version, tags: note.tags } : version
     this.#implied = [this.latest]
   }
@@ -91,16 +96,28 @@ export class KeyVersions {
     const file = this.latest
     const { row } = this.place
     const { bucket, top, forgottenMs } = state
-    this.#directory = (await this.#nodes.row(bucket?.names, nameOfKey(this.key)))?.below
+
+    const keyRow = await this.#nodes.row(bucket?.names, nameOfKey(this.key))
+    this.#directory = keyRow?.below
     const newest = await firstOf(this.#stored())
     const last = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
     this.#nextNumber = last ? numberOf(last[0]) + 1 : 0
+
     this.#implied = []
     this.latest = newest
-    if (file ? isSameFile(file, newest) : !row && !newest) return
+    const isUpToDate = file ? isSameFile(file, newest) : !row && !newest
+    if (isUpToDate) return
+
+    // The file was changed outside S3. Imply a version for each content that it has had since.
     const sinceMs = await versionedSinceMs(this.#nodes, state)
-    for (const one of [...this.#endedSince(this.#directory?.latestMs ?? sinceMs), ...(file ? [file] : [])])
-      if (!isSameFile(one, this.latest)) this.#imply({ ...one, isNull: !this.latest && one.writtenMs <= sinceMs })
+    const unstored = this.#endedSince(this.#directory?.latestMs ?? sinceMs)
+    if (file) unstored.push(file)
+    for (const version of unstored) {
+      if (isSameFile(version, this.latest)) continue
+      const isNull = !this.latest && version.writtenMs <= sinceMs
+      this.#imply({ ...version, isNull })
+    }
+
     const { current } = this
     if (file || !current) return
     // The file was deleted outside S3, so imply a delete marker. If the time of the deletion was purged or has expired,
@@ -113,16 +130,22 @@ export class KeyVersions {
   #endedSince(sinceMs: number): KeyVersion[] {
     const { past = [] } = this.place.row ?? {}
     const count = past.findIndex(({ untilMs, by }) => untilMs <= sinceMs || (by && isCommit(by)))
-    return (count < 0 ? past : past.slice(0, count)).toReversed().flatMap((entry) => {
-      const object = entry.by && !isSuspect(entry) && objectIn(this.key, { ...emptyRow, live: [entry] })
-      return object && entry.item.type === 'file' ? [this.#version(object.versionId, entry.item, entry.atMs)] : []
-    })
+    const ended = count < 0 ? past : past.slice(0, count)
+
+    const versions: KeyVersion[] = []
+    for (const entry of ended.toReversed()) {
+      if (!entry.by || isSuspect(entry) || entry.item.type !== 'file') continue
+      const object = objectIn(this.key, { ...emptyRow, live: [entry] })
+      if (object) versions.push(this.#version(object.versionId, entry.item, entry.atMs))
+    }
+    return versions
   }
 
   #imply(version: KeyVersion): void {
     const before = this.latest && replaced(this.latest, version.writtenMs)
     if (this.#implied.length > 0) this.#implied[0] = before!
     else this.#displaced = before
+
     this.latest = { ...version, id: idFor(this.#nextNumber++, version.id) }
     this.#implied.unshift(this.latest)
   }
@@ -134,23 +157,34 @@ export class KeyVersions {
 
   /** Lists the versions that are older than the ID `after`, newest first. That version need not exist any more. */
   async *all(after?: string): AsyncGenerator<KeyVersion> {
-    const id = after === 'null' ? (await this.find(after))?.id : after
+    let id = after
+    if (after === 'null') {
+      const nullVersion = await this.find(after)
+      id = nullVersion?.id
+    }
+
     const before = id !== undefined && isId(id) ? pathOfId(id) : undefined
-    yield* this.#implied.filter((one) => !before || one.id < id!)
+    yield* this.#implied.filter((version) => !before || version.id < id!)
     yield* this.#stored(before)
   }
 
   /** Finds the version with this ID, or the latest version if no ID is given. */
   async find(versionId: string | undefined): Promise<KeyVersion | undefined> {
-    if (versionId === undefined || (versionId === 'null' && !this.settings.versioning)) return this.latest
-    const implied = this.#implied.find(({ id, isNull }) => (versionId === 'null' ? isNull : isSameId(id, versionId)))
+    const wantsNull = versionId === 'null'
+    if (versionId === undefined || (wantsNull && !this.settings.versioning)) return this.latest
+
+    const implied = this.#implied.find(({ id, isNull }) => (wantsNull ? isNull : isSameId(id, versionId)))
     if (implied) return implied
-    const id =
-      versionId === 'null'
-        ? Buffer.from((await noteIn(this.#nodes, this.#directory, 'null')) ?? []).toString()
-        : versionId
+
+    let id = versionId
+    if (wantsNull) {
+      const note = await noteIn(this.#nodes, this.#directory, 'null')
+      id = Buffer.from(note ?? []).toString()
+    }
     if (!isId(id)) return undefined
-    return this.#read(id, (await placeAt(this.#nodes, this.#directory, pathOfId(id))).row?.live[0])
+
+    const { row } = await placeAt(this.#nodes, this.#directory, pathOfId(id))
+    return this.#read(id, row?.live[0])
   }
 
   /** Returns the puts that add a version, or that delete the key if `file` is undefined. */
@@ -159,17 +193,18 @@ export class KeyVersions {
     const isNull = versioning === 'Suspended'
     const own = await putsFor(this.#nodes, this.place, file)
     if (!versioning && annotated.tags.length === 0) return [...own, ...this.#tagPuts(undefined)]
-    const version = {
-      ...this.#version(idFor(this.#nextNumber, `${nowMs} ${file?.cid} ${this.key}`), file, nowMs),
-      ...annotated,
-      isNull,
-    }
+
+    const id = idFor(this.#nextNumber, `${nowMs} ${file?.cid} ${this.key}`)
+    const version = { ...this.#version(id, file, nowMs), ...annotated, isNull }
     if (!versioning) return [...own, ...this.#tagPuts(version)]
+
+    // While versioning is suspended, the new version replaces the earlier null version.
+    const earlierNull = isNull ? await this.find('null') : undefined
     return [
       ...own,
       ...this.#impliedPuts(),
       ...this.#puts(this.latest && replaced(this.latest, nowMs)),
-      ...this.#puts(isNull ? await this.find('null') : undefined).map(removal),
+      ...this.#puts(earlierNull).map(removal),
       ...this.#puts(version),
     ]
   }
@@ -178,10 +213,13 @@ export class KeyVersions {
   async remove(...going: KeyVersion[]): Promise<DraftPut[]> {
     const [version] = going
     if (!version) return []
+
     const puts = this.settings.versioning
-      ? [...this.#impliedPuts(), ...going.flatMap((one) => this.#puts(one)).map(removal)]
+      ? [...this.#impliedPuts(), ...going.flatMap((gone) => this.#puts(gone)).map(removal)]
       : this.#tagPuts(undefined)
     if (version.id !== this.latest?.id) return puts
+
+    // The latest version is removed, so the next one becomes the folder's file.
     const next = await firstOf(this.all(version.id))
     const own = await putsFor(this.#nodes, this.place, next && fileOf(next))
     return [...own, ...puts, ...this.#puts(next && { ...next, noncurrentMs: undefined })]
@@ -222,11 +260,13 @@ export class KeyVersions {
   }
 
   #impliedPuts(): BucketPut[] {
-    return [...[this.#displaced, ...this.#implied].flatMap((one) => this.#puts(one)), ...this.#tagPuts(undefined)]
+    const versionPuts = [this.#displaced, ...this.#implied].flatMap((version) => this.#puts(version))
+    return [...versionPuts, ...this.#tagPuts(undefined)]
   }
 
   #puts(version: KeyVersion | undefined): BucketPut[] {
     if (!version) return []
+
     const name = nameOfKey(this.key)
     const item = { ...version.content, extension: versionRecords.encode(version) }
     const own = { bucketPath: [name, ...pathOfId(version.id)].join('/'), item }
@@ -249,17 +289,22 @@ export async function* changedKeys(
   before: Directory | undefined,
   now: Directory | undefined,
 ): AsyncGenerator<[key: string, hasVersions: boolean]> {
-  for await (const some of nodes.differences(before?.names, now?.names))
-    for (const [name, old, row] of some) {
+  for await (const rows of nodes.differences(before?.names, now?.names)) {
+    for (const [name, old, row] of rows) {
       const hasVersions = Boolean(row?.below?.items)
-      const newest = await firstOf(versionRows(nodes, (hasVersions ? row : old)?.below))
-      const key = newest && versionOf(newest[0], newest[1].live[0])?.key
+      const directory = hasVersions ? row?.below : old?.below
+      const newest = await firstOf(versionRows(nodes, directory))
+      if (!newest) continue
+
+      const [id, { live }] = newest
+      const key = versionOf(id, live[0])?.key
       if (key && nameOfKey(key) === name) yield [key, hasVersions]
     }
+  }
 }
 
-function isSameFile(one: KeyVersion, other: KeyVersion | undefined): boolean {
-  return other?.isMarker === false && other.content.cid.equals(one.content.cid)
+function isSameFile(version: KeyVersion, other: KeyVersion | undefined): boolean {
+  return other?.isMarker === false && other.content.cid.equals(version.content.cid)
 }
 
 const removal = (put: BucketPut): BucketPut => ({ ...put, isDeleted: true })

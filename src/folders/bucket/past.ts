@@ -48,23 +48,37 @@ export async function versionsAt(
 ): Promise<Map<string, VersionPeriod>> {
   const found = new Map<string, VersionPeriod>()
   if (!state.bucket) return found
+
   const search = async (directory: Directory | undefined): Promise<void> => {
     for await (const period of periodsIn(nodes, state.top, directory)) {
       const { path, entry, untilMs, isWithdrawn } = period
       if (!isWithin(names, path)) return
-      if (entry.atMs <= atMs && atMs < untilMs + (isWithdrawn ? graceMs : 0)) return void found.set(path, period)
+
+      const endMs = isWithdrawn ? untilMs + graceMs : untilMs
+      if (entry.atMs <= atMs && atMs < endMs) {
+        found.set(path, period)
+        return
+      }
     }
   }
-  const row = names.length > 0 ? (await placeAt(nodes, state.top, names)).row : undefined
+
+  const place = names.length > 0 ? await placeAt(nodes, state.top, names) : undefined
   const own = await directoryOf(nodes, state, names)
-  if (own && !row?.below) await search(own)
-  else for await (const rows of nodes.groups(state.bucket.names)) for (const [, { below }] of rows) await search(below)
+  if (own && !place?.row?.below) {
+    await search(own)
+    return found
+  }
+
+  for await (const rows of nodes.groups(state.bucket.names)) {
+    for (const [, { below }] of rows) await search(below)
+  }
   return found
 }
 
 export async function* versionPeriodsOf(nodes: Nodes, { bucket, top }: State): AsyncGenerator<VersionPeriod> {
-  for await (const rows of nodes.groups(bucket?.names))
+  for await (const rows of nodes.groups(bucket?.names)) {
     for (const [, { below }] of rows) yield* periodsIn(nodes, top, below)
+  }
 }
 
 /** Like `historyOf`, but for a single file it adds the versions that only the bucket tree still has. */
@@ -75,8 +89,11 @@ export async function historyWithBucket(
 ): Promise<Change[]> {
   const directory = await directoryOf(nodes, state, query.names)
   if (!directory) return await historyOf(nodes, state.top, query)
-  const own = (await placeAt(nodes, state.top, query.names)).row ? await historyOf(nodes, state.top, query) : []
+
+  const { row } = await placeAt(nodes, state.top, query.names)
+  const own = row ? await historyOf(nodes, state.top, query) : []
   const listed = new Set(own.map(({ cid }) => cid?.toString()))
+
   const added: Change[] = []
   for await (const { path, entry } of periodsIn(nodes, state.top, directory)) {
     const { item, atMs, dot } = entry
@@ -84,12 +101,16 @@ export async function historyWithBucket(
     if (item.type === 'file' && !listed.has(item.cid.toString()))
       added.push({ path, what: 'changed', atMs, machine: machineOf(dot), cid: item.cid, sizeBytes: item.sizeBytes })
   }
+
   return newestFirst([...own, ...added]).slice(0, query.most)
 }
 
 async function directoryOf(nodes: Nodes, { bucket }: State, names: readonly string[]): Promise<Directory | undefined> {
   const key = keyOfPath(names)
-  return key ? (await nodes.row(bucket?.names, nameOfKey(key)))?.below : undefined
+  if (!key) return undefined
+
+  const row = await nodes.row(bucket?.names, nameOfKey(key))
+  return row?.below
 }
 
 async function* periodsIn(
@@ -102,14 +123,18 @@ async function* periodsIn(
     const version = versionOf(id, last)
     const item = version && fileOf(version)
     if (!last || !item) continue
-    const untilMs = version.replacedMs ?? (live.length > 0 ? Number.POSITIVE_INFINITY : past[0]!.untilMs)
+
+    const isLive = live.length > 0
+    const deletedMs = isLive ? Number.POSITIVE_INFINITY : past[0]!.untilMs
+    const untilMs = version.replacedMs ?? deletedMs
     const entry = { dot: last.dot, item, atMs: version.writtenMs, isCopy: false }
-    const names = isLongName(version.key) ? (await placeOfKey(nodes, top, version.key)).names : pathOfKey(version.key)
+    const place = isLongName(version.key) ? await placeOfKey(nodes, top, version.key) : undefined
+    const names = place?.names ?? pathOfKey(version.key)
     yield {
       path: names.join('/'),
       entry,
       untilMs,
-      isWithdrawn: live.length === 0 && version.replacedMs === undefined,
+      isWithdrawn: !isLive && version.replacedMs === undefined,
     }
   }
 }

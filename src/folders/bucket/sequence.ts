@@ -42,10 +42,19 @@ export async function* versionRows(
   { before = [], withDeleted = false }: Walk = {},
 ): AsyncGenerator<NamedRow> {
   if (!directory || (directory.items === 0 && !withDeleted)) return
+
   const [bound, ...deeper] = before
-  for (const [name, row] of (await nodes.rows(directory.names)).toSorted(([a], [b]) => compareTexts(b, a))) {
+  const rows = await nodes.rows(directory.names)
+  for (const [name, row] of rows.toSorted(([a], [b]) => compareTexts(b, a))) {
     if (bound !== undefined && name > bound) continue
-    if (row.below) yield* versionRows(nodes, row.below, { before: name === bound ? deeper : [], withDeleted })
-    else if (name !== bound && isId(name) && (withDeleted || row.live.length > 0)) yield [name, row]
+
+    const isAtBound = name === bound
+    if (row.below) {
+      yield* versionRows(nodes, row.below, { before: isAtBound ? deeper : [], withDeleted })
+      continue
+    }
+
+    const isWanted = withDeleted || row.live.length > 0
+    if (!isAtBound && isId(name) && isWanted) yield [name, row]
   }
 }

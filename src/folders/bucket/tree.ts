@@ -42,7 +42,10 @@ export async function noteIn(
   directory: Directory | undefined,
   name: string,
 ): Promise<Uint8Array | undefined> {
-  return directory && (await nodes.row(directory.names, name))?.live[0]?.item.extension
+  if (!directory) return undefined
+
+  const row = await nodes.row(directory.names, name)
+  return row?.live[0]?.item.extension
 }
 
 /** Applies puts to the bucket tree; the last put for a path wins. The state's format (`form`) must be 3. */
@@ -53,24 +56,32 @@ export async function putInBucket(
   { writer, nowMs }: Author,
 ): Promise<State> {
   if (puts.length === 0) return state
+
   const items = new Map(puts.map((put) => [put.bucketPath, put]))
   let count = state.vector.get(writer) ?? 0
   const updating = { ...deps, form: state.form, isBucketTree: true }
+
   const write = (row: Row, item: BucketPut['item']): Row => {
     const present = row.live[0]?.item.extension
-    if (item ? present && sameBytes(present, item.extension) : row.live.length === 0) return row
+    const isUnchanged = item ? present && sameBytes(present, item.extension) : row.live.length === 0
+    if (isUnchanged) return row
+
     const dot = { writer, count: ++count }
     const trimmed = row.past.length < bucketLimits.revisionsKept ? row : purge(row, state.form)
     const ended = endEntries(trimmed, () => true, dot, nowMs)
     return item ? addEntry(ended, { dot, item, atMs: nowMs, isCopy: false }) : ended
   }
+
   const bucket = await changeRows(updating, state.bucket, items.keys(), (path, row) => {
     const { item, isDeleted } = items.get(path)!
-    return isDeleted ? write(row.live.length > 0 ? row : write(row, item), undefined) : write(row, item)
+    if (!isDeleted) return write(row, item)
+
+    const stored = row.live.length > 0 ? row : write(row, item)
+    return write(stored, undefined)
   })
-  return bucket && bucket !== state.bucket
-    ? { ...state, bucket, vector: new Map(state.vector).set(writer, count) }
-    : state
+
+  if (!bucket || bucket === state.bucket) return state
+  return { ...state, bucket, vector: new Map(state.vector).set(writer, count) }
 }
 
 const noSettings: BucketSettings = { versioning: undefined, hasLock: false, defaultRetention: undefined }
@@ -99,7 +110,8 @@ export function settingsPuts(settings: BucketSettings): BucketPut[] {
 
 /** When versioning was first configured: the time of the `versioned` entry, which is written only once. */
 export async function versionedSinceMs(nodes: Nodes, { bucket }: State): Promise<number> {
-  return (await nodes.row(bucket?.names, 'versioned'))?.live[0]?.atMs ?? Number.POSITIVE_INFINITY
+  const row = await nodes.row(bucket?.names, 'versioned')
+  return row?.live[0]?.atMs ?? Number.POSITIVE_INFINITY
 }
 
 /**
@@ -107,7 +119,9 @@ export async function versionedSinceMs(nodes: Nodes, { bucket }: State): Promise
  * bucket never has to fetch it.
  */
 export async function documentOf(nodes: Nodes, { bucket }: State, name: string): Promise<Uint8Array | undefined> {
-  const directory = (await nodes.row(bucket?.names, name))?.below
+  const row = await nodes.row(bucket?.names, name)
+  const directory = row?.below
+
   const pieces: Uint8Array[] = []
   while (pieces.length < piecesMax) {
     const piece = await noteIn(nodes, directory, String(pieces.length))
@@ -122,6 +136,8 @@ const piecesMax = bucketLimits.documentBytesMax / bucketLimits.pieceBytes
 export function documentPuts(name: string, content: Uint8Array | undefined): BucketPut[] {
   return Array.from({ length: piecesMax }, (_, at) => {
     const piece = content?.subarray(at * bucketLimits.pieceBytes, (at + 1) * bucketLimits.pieceBytes)
-    return notePut(`${name}/${at}`, at === 0 || piece?.byteLength ? piece : undefined)
+    // The first piece is stored even if it is empty, so that an empty document exists.
+    const isStored = at === 0 || Boolean(piece?.byteLength)
+    return notePut(`${name}/${at}`, isStored ? piece : undefined)
   })
 }

@@ -42,17 +42,24 @@ class Plan implements Repair {
   async resolve(copy: GitFile): Promise<void> {
     const original = originalOf(copy.path)!
     const role = original.replace(/^worktrees\/[^/]+\//, '')
+
     let isResolved = false
     if (role === 'HEAD' || role.startsWith('refs/')) {
       const id = await this.#repository.target(copy)
-      isResolved = !id || this.#addConflictRef(role === 'HEAD' ? 'refs/heads/detached' : original, id, copy)
+      const ref = role === 'HEAD' ? 'refs/heads/detached' : original
+      isResolved = !id || this.#addConflictRef(ref, id, copy)
     } else if (role.startsWith('logs/')) {
       // Keep the losing reflog under a name that git accepts, since older stashes are reachable only through a reflog.
       const path = conflictRefName(original, copy.machine, sha256Text(copy.item.cid.toString(), 'hex'))
       isResolved = this.#add({ path, before: undefined, now: copy.item })
       if (isResolved && role === 'logs/refs/stash') await this.#keepStash(copy)
-    } else if (role === 'packed-refs') isResolved = await this.#unpack(copy)
-    else if (expendable.test(role)) isResolved = (await this.#repository.file(original)) !== undefined
+    } else if (role === 'packed-refs') {
+      isResolved = await this.#unpack(copy)
+    } else if (expendable.test(role)) {
+      const winner = await this.#repository.file(original)
+      isResolved = winner !== undefined
+    }
+
     if (isResolved) this.edits.push({ path: copy.path, before: copy.tag, now: undefined })
   }
 
@@ -64,6 +71,7 @@ class Plan implements Repair {
     const repository = this.#repository
     const id = await repository.newestIn(reflog)
     if (!id) return
+
     const path = conflictRefName('refs/stash', reflog.machine, id)
     if (!(await repository.hasHad(path))) this.#addConflictRef('refs/stash', id, reflog)
   }
@@ -76,17 +84,27 @@ class Plan implements Repair {
     const repository = this.#repository
     const winner = await repository.file('packed-refs')
     if (Math.max(copy.item.sizeBytes, winner?.item.sizeBytes ?? 0) > folderLimits.gitFileBytesMax) return false
+
     const packed = await repository.packedRefs(winner)
     const lost = await repository.packedRefs(copy)
     const differing = [...lost].filter(([ref, id]) => packed.get(ref) !== id)
     if (!differing.every(([ref, id]) => isPath(ref) && isPath(conflictRefName(ref, copy.machine, id)))) return false
+
     for (const [ref, id] of differing) {
       const loose = await repository.file(ref)
       const current = loose ? await repository.target(loose) : packed.get(ref)
+
+      // Skip a ref that has moved on from the losing value. Between two packed values, that must hold in one direction
+      // only.
       const isOutdated = current !== undefined && (await repository.hasMoved(ref, id, current))
-      if (isOutdated && (loose || !(await repository.hasMoved(ref, current, id)))) continue
-      if (!loose && (!current || (!isOutdated && (await repository.hasMoved(ref, current, id)))))
-        this.#addRef(ref, id, copy)
+      const isSuperseded = isOutdated && (loose !== undefined || !(await repository.hasMoved(ref, current, id)))
+      if (isSuperseded) continue
+
+      // The losing value gets the ref's own name if no loose ref has it, and the packed one is absent or older.
+      let takesName = !loose && !current
+      if (!loose && current && !isOutdated) takesName = await repository.hasMoved(ref, current, id)
+
+      if (takesName) this.#addRef(ref, id, copy)
       else this.#addConflictRef(ref, id, copy)
     }
     return true
@@ -101,14 +119,20 @@ class Plan implements Repair {
     const repository = this.#repository
     const file = await repository.file('packed-refs')
     if (!file) return
-    const refs = (await repository.filesBelow('refs')).filter(({ path }) => !path.startsWith('refs/remotes/'))
+
+    const all = await repository.filesBelow('refs')
+    const refs = all.filter(({ path }) => !path.startsWith('refs/remotes/'))
     const foreign = refs.filter(({ writer }) => writer !== file.writer)
     if (foreign.length === 0) return
+
     const packed = await repository.packedRefs(file)
     const conflictRefs = Map.groupBy(refs, ({ path }) => originalOf(path))
     for (const loose of foreign) {
       const id = packed.get(loose.path)
-      if (!id || (await this.#isSuperseded(loose.path, id, [loose, ...(conflictRefs.get(loose.path) ?? [])]))) continue
+      if (!id) continue
+      const tips = [loose, ...(conflictRefs.get(loose.path) ?? [])]
+      if (await this.#isSuperseded(loose.path, id, tips)) continue
+
       // A conflict ref that someone has deleted stays deleted.
       const name = conflictRefName(loose.path, file.machine, id)
       if (!packed.has(name) && !(await repository.hasHad(name))) this.#addConflictRef(loose.path, id, file)

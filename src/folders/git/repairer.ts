@@ -7,7 +7,7 @@ import type { Directory } from '../map/types.ts'
 import { readContent } from '../state/lookup.ts'
 import type { SharedState } from '../state/state.ts'
 import { planRepair } from './repair.ts'
-import { changedRepositories, Repository } from './repository.ts'
+import { changedRepositories, Repository, type RepositoryDeps } from './repository.ts'
 
 export class GitRepairer implements Worker {
   readonly name: string
@@ -32,34 +32,35 @@ export class GitRepairer implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { nodes, state } = this.#state
     const changedSince = (before?: Directory) => Array.fromAsync(changedRepositories(nodes, before, state.top))
+
     // Skip a folder with a single writer, which has no conflicts. If the comparison fails, check all repositories:
     // garbage collection may have deleted the state that was checked last.
     const changed = state.vector.size < 2 ? [] : await changedSince(this.#checked).catch(() => changedSince())
+
     const failures: unknown[] = []
     for (const [prefix, directory] of changed) {
       signal.throwIfAborted()
       await this.#repair(prefix, directory, signal).catch((error: unknown) => failures.push(error))
     }
     if (failures.length > 0) throw failures[0]
+
     this.#checked = state.top
     return whileActive(folderLimits.retryMostMs)
   }
 
   async #repair(prefix: string, directory: Directory, signal: AbortSignal): Promise<void> {
     const state = this.#state
-    const repository = new Repository(
-      { nodes: state.nodes, read: (file) => readContent(state, file, { signal }) },
-      directory,
-    )
+    const read: RepositoryDeps['read'] = (file) => readContent(state, file, { signal })
+    const repository = new Repository({ nodes: state.nodes, read }, directory)
     const { edits, blocks } = await planRepair(repository)
     if (edits.length === 0) return
+
     using lease = this.#store.lease('repair of a git repository')
     await using writer = this.#store.writer(lease)
     for (const block of blocks) await writer.put(block)
     await writer.flush({ signal })
-    await state.edit(
-      edits.map((edit) => ({ ...edit, path: prefix + edit.path })),
-      { signal },
-    )
+
+    const placed = edits.map((edit) => ({ ...edit, path: prefix + edit.path }))
+    await state.edit(placed, { signal })
   }
 }

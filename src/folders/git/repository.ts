@@ -34,12 +34,17 @@ export async function* changedRepositories(
   now: Directory | undefined,
   prefix = '',
 ): AsyncGenerator<[prefix: string, directory: Directory]> {
+  // A git directory has at least two subdirectories: `objects` and `refs`.
   if (!now || now.items - now.files < 2 || now.names.equals(before?.names)) return
+
   const marks = await nodes.rowsOf(now.names, ['HEAD', 'objects', 'refs'])
   if ([...marks.values()].filter(isShown).length === 3) yield [prefix, now]
-  for await (const some of nodes.differences(before?.names, now.names))
-    for (const [name, old, row] of some)
+
+  for await (const rows of nodes.differences(before?.names, now.names)) {
+    for (const [name, old, row] of rows) {
       if (row?.below) yield* changedRepositories(nodes, old?.below, row.below, `${prefix}${name}/`)
+    }
+  }
 }
 
 export class Repository {
@@ -94,28 +99,37 @@ export class Repository {
 
   /** The object ID in a loose ref; undefined for a symbolic one. */
   async target(ref: GitFile | undefined): Promise<string | undefined> {
-    return /^([0-9a-f]{40,64})\s*$/.exec((await this.#read(ref)).toString())?.[1]
+    const content = await this.#read(ref)
+    return /^([0-9a-f]{40,64})\s*$/.exec(content.toString())?.[1]
   }
 
   /** The object ID of a reflog's last entry. */
   async newestIn(reflog: GitFile): Promise<string | undefined> {
-    return [...(await this.#read(reflog)).toString().matchAll(/^[0-9a-f]+ ([0-9a-f]{40,64}) /gm)].at(-1)?.[1]
+    const content = await this.#read(reflog)
+    const entries = [...content.toString().matchAll(/^[0-9a-f]+ ([0-9a-f]{40,64}) /gm)]
+    return entries.at(-1)?.[1]
   }
 
   /** Object IDs by ref name. */
   async packedRefs(file: GitFile | undefined): Promise<Map<string, string>> {
-    const lines = (await this.#read(file)).toString().matchAll(/^([0-9a-f]{40,64}) (refs\/.+)$/gm)
+    const content = await this.#read(file)
+    const lines = content.toString().matchAll(/^([0-9a-f]{40,64}) (refs\/.+)$/gm)
     return new Map(lines.map(([, id, name]) => [name!, id!]))
   }
 
   /** True if a ref provably moved from one object to another, by commits or deliberately, as with `git commit --amend`. */
   async hasMoved(ref: string, from: string, to: string): Promise<boolean> {
     if (from === to) return true
+
+    // A reflog proves the move if it has left `from` and ends at `to`.
     this.#reflogs ??= Map.groupBy(await this.filesBelow('logs'), ({ path }) => originalOf(path) ?? path)
     for (const file of this.#reflogs.get(`logs/${ref}`) ?? []) {
-      const moves = [...(await this.#read(file)).toString().matchAll(/^([0-9a-f]+) ([0-9a-f]+) /gm)]
+      const content = await this.#read(file)
+      const moves = [...content.toString().matchAll(/^([0-9a-f]+) ([0-9a-f]+) /gm)]
       if (moves.at(-1)?.[2] === to && moves.some(([, old]) => old === from)) return true
     }
+
+    // Otherwise search the ancestors of `to`. The loop also visits the commits that it adds.
     const ancestors = new Set([to])
     for (const id of ancestors) {
       if (ancestors.has(from) || ancestors.size > folderLimits.gitAncestorsMax) break
@@ -126,15 +140,17 @@ export class Repository {
 
   /** The IDs of a commit's parents. Empty for a commit that is packed, missing or damaged. */
   async #parentsOf(id: string): Promise<string[]> {
-    const compressed = await this.#read(await this.file(`objects/${id.slice(0, 2)}/${id.slice(2)}`))
+    const file = await this.file(`objects/${id.slice(0, 2)}/${id.slice(2)}`)
+    const compressed = await this.#read(file)
     const start = await inflateStart(compressed).catch(() => '')
-    return /^commit \d+.tree \w+\n((?:parent \w+\n)*)/.exec(start)?.[1]?.match(/[0-9a-f]{40,64}/g) ?? []
+
+    const parentLines = /^commit \d+.tree \w+\n((?:parent \w+\n)*)/.exec(start)?.[1]
+    return parentLines?.match(/[0-9a-f]{40,64}/g) ?? []
   }
 
   async #read(file: GitFile | undefined): Promise<Buffer> {
-    return file && file.item.sizeBytes <= folderLimits.gitFileBytesMax
-      ? await this.#deps.read(file.item)
-      : Buffer.alloc(0)
+    if (!file || file.item.sizeBytes > folderLimits.gitFileBytesMax) return Buffer.alloc(0)
+    return await this.#deps.read(file.item)
   }
 }
 

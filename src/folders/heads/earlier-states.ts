@@ -29,16 +29,18 @@ export class EarlierStates {
   }
 
   async merge(state: Pick<SharedState, 'join'>, signal: AbortSignal): Promise<void> {
-    for (const [key, one] of this.#waiting) {
-      if (this.#clock.monotonicMs() < one.dueMs) continue
+    for (const [key, earlier] of this.#waiting) {
+      if (this.#clock.monotonicMs() < earlier.dueMs) continue
+
       try {
-        const join = (signal: AbortSignal): Promise<void> => state.join(one.root, { signal })
-        const limitMs = folderLimits.absentHeadMs * Math.min(2 ** one.attempts, 16)
+        const join = (signal: AbortSignal): Promise<void> => state.join(earlier.root, { signal })
+        const limitMs = folderLimits.absentHeadMs * Math.min(2 ** earlier.attempts, 16)
         await withDeadline(this.#clock, limitMs, 'fetching a state', join, { signal })
         this.#waiting.delete(key)
       } catch (error) {
         loggedUnlessAborted(this.#log, 'fetch the state of a folder', signal)(error)
-        one.dueMs = this.#clock.monotonicMs() + folderLimits.retryMs * 2 ** ++one.attempts
+        earlier.attempts++
+        earlier.dueMs = this.#clock.monotonicMs() + folderLimits.retryMs * 2 ** earlier.attempts
       }
     }
   }

@@ -54,7 +54,9 @@ export class HeadPublisher extends WakeableWorker {
   readonly #folder: Folder
   readonly #turns = new Turns()
   #isClosed = false
+  /** The fingerprint (state and facts) of the last published head; empty before the first. */
   #published = ''
+  /** The fingerprint at the last step, and the monotonic time at which it changed. */
   #noted = ''
   #notedAtMs = 0
   #day = 0
@@ -76,6 +78,7 @@ export class HeadPublisher extends WakeableWorker {
     this.name = `telling of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
+
     folder.state.onChange(() => this.wake())
     folder.replication.onGrouped(() => this.wake())
     const { pushes } = folder.replication
@@ -130,11 +133,13 @@ export class HeadPublisher extends WakeableWorker {
   /** Publishes a withheld head now. Never throws; after a failure, the worker retries. */
   async #publishWithheld(): Promise<void> {
     const { replication, state, isKnown } = this.#folder
+
     // Treat this run's first head as withheld, since the previous process may have exited while withholding it. The
     // test of `#noted` excludes views (folders opened only for reading), which never run this worker and have no head.
     const isFirst = this.#noted !== '' && this.#published === '' && state.cid !== undefined && isKnown === true
     const isWithheld = this.#withheldSinceMs !== undefined || replication.pushes.delaysHead
     if (!isFirst && !isWithheld && !this.#hasGroupedNews) return
+
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)
@@ -146,35 +151,38 @@ export class HeadPublisher extends WakeableWorker {
 
   async #publish(signal: AbortSignal, isUrgent: boolean): Promise<StepResult> {
     if (this.#isClosed) return { next: 'never' }
+
     const { state, options, disk } = this.#folder
     const { records, membership, clock } = this.#deps
     const root = state.cid
-    const on = disk.status()
-    const { files, bytes, why } = on.missing
-    const trouble = on.why ?? on.failure
+
+    const diskStatus = disk.status()
+    const { files, bytes, why } = diskStatus.missing
+    const trouble = diskStatus.why ?? diskStatus.failure
     const replica = {
       ...this.#folder.replication.head(),
-      ...(on.state === 'scanning' && { isScanning: true }),
+      ...(diskStatus.state === 'scanning' && { isScanning: true }),
       ...(this.#folder.completeness.isFirstScan && { isFirstScan: true }),
     }
+
+    // The day is part of the facts, so that a head that must be published daily counts as changed.
     if (this.#published === '' || this.#folder.needsDailyHead)
       this.#day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
     const facts = JSON.stringify([files, bytes, why, trouble, { ...replica, grouped: !replica.grouped }, this.#day])
-    const now = `${root} ${replica.grouped} ${facts}`
-    if (now !== this.#noted) {
-      this.#notedAtMs = clock.monotonicMs()
-      this.#folder.activity?.note()
-      this.#deps.onNews?.()
-    }
-    this.#noted = now
+    const fingerprint = `${root} ${replica.grouped} ${facts}`
+
+    this.#note(fingerprint)
+
     // Poll more often while the disk is busy. Each step of the disk's workers wakes this worker, but writes and scans
     // also make progress between steps.
-    const isDiskQuiet = on.state === 'watching' && !on.isWriting && !this.#folder.needsDailyHead
+    const isDiskQuiet = diskStatus.state === 'watching' && !diskStatus.isWriting && !this.#folder.needsDailyHead
     const pollMs = isDiskQuiet ? folderLimits.rootMs : folderLimits.echoMs
+
     // Reveal nothing to a cluster that does not know the folder.
-    if (root && now !== this.#published && this.#folder.isKnown) {
+    if (root && fingerprint !== this.#published && this.#folder.isKnown) {
       const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#publishedFacts)
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
+
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const head = { root, machine, atMs, files, bytes, why, trouble, edits: editsIn(state.state.vector), ...replica }
@@ -183,15 +191,28 @@ export class HeadPublisher extends WakeableWorker {
       await records.publishHead(options.id, { peer: membership.self, ...head }, { signal, isQuiet })
 
       this.#publishedAuthored = authored
-      this.#published = now
+      this.#published = fingerprint
       this.#publishedFacts = facts
       this.#publishedGrouped = replica.grouped
       this.#publishedAtMs = clock.monotonicMs()
       this.#publishedRoot = replica.grouped ?? root
     }
-    this.#waitingSinceMs = this.#withheldSinceMs = undefined
-    const isUnpublished = now !== this.#published && root !== undefined
+
+    this.#waitingSinceMs = undefined
+    this.#withheldSinceMs = undefined
+
+    const isUnpublished = fingerprint !== this.#published && root !== undefined
     return whileActive(isUnpublished ? folderLimits.echoMs : pollMs, { unless: isUnpublished })
+  }
+
+  /** Reports a change of the state or the facts to those who follow the folder's activity. */
+  #note(fingerprint: string): void {
+    if (fingerprint !== this.#noted) {
+      this.#notedAtMs = this.#deps.clock.monotonicMs()
+      this.#folder.activity?.note()
+      this.#deps.onNews?.()
+    }
+    this.#noted = fingerprint
   }
 
   /**
@@ -216,18 +237,23 @@ export class HeadPublisher extends WakeableWorker {
     const mayWithhold =
       others.every(({ acceptsPushes }) => acceptsPushes !== undefined) &&
       this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
+
     if (others.some((head) => head.root.equals(root))) this.#publishedRoot = root
     const isKnown = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
     const nowMs = this.#deps.clock.monotonicMs()
-    if (!isKnown)
-      return this.#folder.state.isCommitted ? this.#publishedAtMs + committedHeadIntervalMs(others.length) - nowMs : 0
+    if (!isKnown) {
+      if (!this.#folder.state.isCommitted) return 0
+      return this.#publishedAtMs + committedHeadIntervalMs(others.length) - nowMs
+    }
+
     if (mayWithhold && hasSameFacts) {
       this.#waitingSinceMs = undefined
       this.#withheldSinceMs ??= nowMs
-      return (
-        Math.min(this.#withheldSinceMs + folderLimits.checkpointMs, this.#notedAtMs + folderLimits.headQuietMs) - nowMs
-      )
+      const checkpointDueMs = this.#withheldSinceMs + folderLimits.checkpointMs
+      const quietDueMs = this.#notedAtMs + folderLimits.headQuietMs
+      return Math.min(checkpointDueMs, quietDueMs) - nowMs
     }
+
     this.#waitingSinceMs ??= nowMs
     return this.#waitingSinceMs + folderLimits.echoMs - nowMs
   }

@@ -50,7 +50,8 @@ interface Folder {
 
 /** The heads to merge, with `root` set to the state to merge: in a private folder, the last one added to the groups. */
 export function mergeable(heads: Iterable<Head>): Head[] {
-  return [...heads].flatMap((head) => (head.grouped === null ? [] : [{ ...head, root: head.grouped ?? head.root }]))
+  const merged = [...heads].filter(({ grouped }) => grouped !== null)
+  return merged.map((head) => ({ ...head, root: head.grouped ?? head.root }))
 }
 
 const isUngrouped = ({ root, grouped }: Head): boolean => grouped?.equals(root) === false
@@ -125,9 +126,11 @@ export class HeadSubscriber extends WakeableWorker {
    */
   recordHead(peer: PeerId, head: Head | undefined, wake = this.wake): void {
     if (peer === this.#deps.membership.self) return
+
     // A scan may end without a further change of the state.
-    if (head && !head.isFirstScan && this.#joined.get(peer) === `${head.grouped ?? head.root}`)
-      this.#partlyJoined.delete(peer)
+    const hasEndedScan = head !== undefined && !head.isFirstScan
+    if (hasEndedScan && this.#joined.get(peer) === `${head.grouped ?? head.root}`) this.#partlyJoined.delete(peer)
+
     if (head) this.#heads.set(peer, head)
     else this.#heads.delete(peer)
     if (!this.#folder.options.isPaused) wake()
@@ -156,6 +159,7 @@ export class HeadSubscriber extends WakeableWorker {
   async refresh(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<boolean> {
     const { records, membership, clock } = this.#deps
     const events = this.#folder.activity?.parentEvents
+
     let own: Head | undefined
     const silent = new Set(this.#heads.keys())
     let doubt: Error | undefined
@@ -173,10 +177,14 @@ export class HeadSubscriber extends WakeableWorker {
 
     this.isOwnHeadWrong =
       !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
+
     // Drop a head that was not listed only if its machine has closed the folder. It may just be unreachable.
-    for (const peer of silent)
-      for (const id of this.#ids)
+    for (const peer of silent) {
+      for (const id of this.#ids) {
         if (await records.hasClosed(id, peer, { signal })) this.recordHead(peer, undefined, wake)
+      }
+    }
+
     await this.#folder.retention.refresh(this.#ids, { signal })
     if (this.#isConfirmed && unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
     return doubt === undefined
@@ -193,52 +201,39 @@ export class HeadSubscriber extends WakeableWorker {
    * none and cannot fetch any.
    */
   async catchUp(signal: AbortSignal): Promise<MergeGaps> {
-    const { clock, log, records, membership } = this.#deps
+    const { records, membership } = this.#deps
     const { state, options } = this.#folder
+
     // If the heads cannot be listed, continue with the local state.
     const silent = new Set<PeerId>()
     await this.refresh(signal, this.wake, silent).catch((error: unknown) => {
       if (signal.aborted || !state.cid) throw error
       silent.add(membership.self)
     })
-    const attempt = (root: CID, isAway: boolean): Promise<boolean> => {
-      const join = (signal: AbortSignal): Promise<void> => this.#join(root, signal)
-      // Without a state a long search is worthwhile, unless the read will fail as inconclusive anyway.
-      const joining =
-        isAway && (state.cid || this.doubt)
-          ? withDeadline(clock, folderLimits.absentHeadMs, 'fetching a state', join, { signal })
-          : join(signal)
-      return joining.then(
-        () => true,
-        (error: unknown) => {
-          signal.throwIfAborted()
-          log.debug(`a state of the folder ${options.name} cannot be fetched: ${sentenceOf(error)}`)
-          return false
-        },
-      )
-    }
+
     const heads = this.#headsInOrder()
     let hasFailed = false
     for (const head of heads) {
       const { peer, root } = head
       const text = root.toString()
       const isAway = this.#isAway(peer)
-      if (this.#joined.get(peer) === text || (isAway && state.cid && this.#unavailable.get(peer) === text)) continue
-      const isJoined = await attempt(root, isAway)
+      if (this.#joined.get(peer) === text) continue
+      if (isAway && state.cid && this.#unavailable.get(peer) === text) continue
+
+      const isJoined = await this.#tryJoin(root, { isAway, signal })
       if (isJoined) this.#noteJoined(head)
       else this.#unavailable.set(peer, text)
       hasFailed ||= !isJoined
     }
-    const isMissed = ({ peer, root }: Head): boolean =>
-      this.#unavailable.get(peer) === `${root}` && this.#joined.get(peer) !== `${root}` && !this.#hasLeft(peer)
-    const gaps = {
-      unreached: [...silent].filter((peer) => this.doubt || membership.member(peer)?.liveness !== 'dead'),
-      unmerged: heads.filter(isMissed).map(({ peer }) => peer),
-      scanning: heads.flatMap(({ peer, isScanning }) => (isScanning && !this.#isAway(peer) ? [peer] : [])),
-    }
+
+    const gaps = this.#gapsOf(heads, silent)
     if (!hasFailed && heads.length > 0) return gaps
+
+    // Fall back to the states that members keep.
     const kept = await records.kept(this.#ids, { signal }).then(acceptPartial, () => [])
-    for (const root of [...(await this.#heldStates(signal)), ...kept]) await attempt(root, true)
+    const held = await this.#heldStates(signal)
+    for (const root of [...held, ...kept]) await this.#tryJoin(root, { isAway: true, signal })
+
     if (!state.cid && heads.length + kept.length > 0) {
       if (this.doubt) throw this.doubt
       const why = `no machine that has the file list of the folder '${options.name}' can be reached`
@@ -247,15 +242,52 @@ export class HeadSubscriber extends WakeableWorker {
     return gaps
   }
 
+  /** Merges a state, and returns false if that fails. The search for an offline machine's state is cut short. */
+  #tryJoin(root: CID, { isAway, signal }: { isAway: boolean; signal: AbortSignal }): Promise<boolean> {
+    const { clock, log } = this.#deps
+    const { state, options } = this.#folder
+    const join = (signal: AbortSignal): Promise<void> => this.#join(root, signal)
+
+    // Without a state a long search is worthwhile, unless the read will fail as inconclusive anyway.
+    const isBrief = isAway && (state.cid || this.doubt)
+    const joining = isBrief
+      ? withDeadline(clock, folderLimits.absentHeadMs, 'fetching a state', join, { signal })
+      : join(signal)
+
+    return joining.then(
+      () => true,
+      (error: unknown) => {
+        signal.throwIfAborted()
+        log.debug(`a state of the folder ${options.name} cannot be fetched: ${sentenceOf(error)}`)
+        return false
+      },
+    )
+  }
+
+  /** `silent`: the members that did not answer the listing of `heads`. */
+  #gapsOf(heads: readonly Head[], silent: ReadonlySet<PeerId>): MergeGaps {
+    const { membership } = this.#deps
+    const isMissed = ({ peer, root }: Head): boolean =>
+      this.#unavailable.get(peer) === `${root}` && this.#joined.get(peer) !== `${root}` && !this.#hasLeft(peer)
+
+    return {
+      unreached: [...silent].filter((peer) => this.doubt || membership.member(peer)?.liveness !== 'dead'),
+      unmerged: heads.filter(isMissed).map(({ peer }) => peer),
+      scanning: heads.filter(({ peer, isScanning }) => isScanning && !this.#isAway(peer)).map(({ peer }) => peer),
+    }
+  }
+
   /** Like `catchUp`, but also waits briefly for writers of a private folder to put their state into groups. */
   async catchUpFully(signal: AbortSignal): Promise<MergeGaps> {
     const { clock } = this.#deps
     const gaps = await this.catchUp(signal)
+
     const isAwaited = ({ peer, root, grouped, acceptsPushes, isScanning }: Head): boolean => {
       const isWorking = acceptsPushes === true && !isScanning && !this.#isAway(peer)
       return isWorking && !this.#folder.state.remote.has(root) && grouped!.equals(this.#heads.get(peer)?.grouped)
     }
     const awaited = this.#folder.others.filter(isUngrouped).filter(isAwaited)
+
     const untilMs = clock.monotonicMs() + folderLimits.copiesStalledMs
     while (awaited.some(isAwaited) && clock.monotonicMs() < untilMs)
       await sleep(clock, folderLimits.copiesPollMs, signal)
@@ -268,6 +300,7 @@ export class HeadSubscriber extends WakeableWorker {
     const work =
       running?.isOver === false ? running : new SharedWork((signal) => this.#folder.state.join(root, { signal }))
     this.#joining.set(key, work)
+
     return work.wait({ signal }).finally(() => {
       if (work.isOver && this.#joining.get(key) === work) this.#joining.delete(key)
     })
@@ -292,10 +325,13 @@ export class HeadSubscriber extends WakeableWorker {
       await this.refresh(signal)
       return whileActive(folderLimits.headsEveryMs)
     }
+
     const result = await this.#joinAll(signal)
     if (arrival.isComplete) return result
+
     const isExpected = this.#folder.others.length > 0 || (await this.#mayBeKept(signal))
     if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
+
     // List the heads again only if none is known. Each listed head wakes this worker, which would then loop forever.
     this.#isAskDue ||= this.#heads.size === 0
     this.#keptAtMs = Number.NEGATIVE_INFINITY
@@ -379,6 +415,7 @@ export class HeadSubscriber extends WakeableWorker {
       if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
       if (this.#joined.get(peer) === root.toString()) continue
       if (clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0) && this.#hasLeft(peer)) continue
+
       try {
         await this.#join(root, signal)
         this.#noteJoined(head)
@@ -389,12 +426,14 @@ export class HeadSubscriber extends WakeableWorker {
         if (this.#hasLeft(peer)) this.#formerDueMs.set(peer, clock.monotonicMs() + folderLimits.formerHeadMs)
       }
     }
+
     if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
     await this.#earlier.merge(this.#folder.state, signal)
     if (unreached?.size === 0 && this.#hasMergedAll()) {
       this.#folder.writers.confirm()
       this.#isConfirmed = true
     }
+
     if (this.#failure) return { next: 'later', delayMs: folderLimits.retryMs, idleMs: times.idlePollMs }
     const askInMs = this.#askedAtMs + folderLimits.headsEveryMs - clock.monotonicMs()
     const calmMs = askInMs > 0 ? askInMs : folderLimits.headsEveryMs
@@ -420,15 +459,16 @@ export class HeadSubscriber extends WakeableWorker {
     const { state, replication } = this.#folder
     const heads = this.#headsInOrder()
     const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && this.#joined.get(peer) !== `${root}`)
+
     // If there is no state here and all writers have left, accept the holders' states even if they are not trusted. As
     // in a restore from a recovery kit, an unsigned state is better than none.
     const isLastResort = !state.cid && heads.every(({ peer }) => this.#hasLeft(peer))
     if (!isMissed || !(this.#deps.records.trustsGroups || isLastResort)) return []
-    return (
-      (await replication.set
-        .heldStates({ signal })
-        .catch(loggedUnlessAborted(this.#deps.log, 'read a folder state from its holders', signal))) ?? []
-    )
+
+    const held = await replication.set
+      .heldStates({ signal })
+      .catch(loggedUnlessAborted(this.#deps.log, 'read a folder state from its holders', signal))
+    return held ?? []
   }
 
   /** Merges the states that members keep. They survive when a writer is lost or all machines have closed the folder. */
@@ -436,14 +476,15 @@ export class HeadSubscriber extends WakeableWorker {
     const { records, clock, log } = this.#deps
     // Limit how often this runs: each unavailable state costs a full search, which delays merging new heads.
     if (clock.monotonicMs() - this.#keptAtMs < folderLimits.headsEveryMs) return
-    for (const root of [
-      ...(await this.#heldStates(signal)),
-      ...acceptPartial(await records.kept(this.#ids, { signal })),
-    ])
+
+    const held = await this.#heldStates(signal)
+    const kept = acceptPartial(await records.kept(this.#ids, { signal }))
+    for (const root of [...held, ...kept]) {
       await this.#join(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`the folder state that members store cannot be fetched now: ${sentenceOf(error)}`)
       })
+    }
     this.#keptAtMs = clock.monotonicMs()
   }
 }

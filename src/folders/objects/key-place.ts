@@ -17,14 +17,18 @@ const longSegmentsMax = 3
 export async function placeOfKey(nodes: Nodes, top: Directory | undefined, key: string): Promise<Place> {
   const long = longNamesIn(key).filter(isName).slice(0, longSegmentsMax)
   const subsets: string[][] = [[]]
-  for (const name of long) subsets.push(...subsets.map((some) => [...some, name]))
+  for (const name of long) subsets.push(...subsets.map((subset) => [...subset, name]))
+
   const places: Place[] = []
   for (const unescaped of subsets) {
     const names = pathOfKey(key, unescaped)
-    if (unescaped.length > 0 && !new Set(unescaped).isSubsetOf(await storedLongNames(nodes, top, [names.join('/')])))
-      continue
+    if (unescaped.length > 0) {
+      const stored = await storedLongNames(nodes, top, [names.join('/')])
+      if (!new Set(unescaped).isSubsetOf(stored)) continue
+    }
     places.push(await placeAt(nodes, top, names))
   }
+
   if (places.length === 1) return places[0]!
   return places.find(({ row }) => objectIn(key, row)) ?? places.find(({ row }) => row) ?? places.at(-1)!
 }

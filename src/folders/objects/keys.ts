@@ -14,6 +14,7 @@ export function pathOfKey(key: string, unescaped: readonly string[] = []): strin
   return key.split('/').flatMap((segment) => {
     const fits = isName(segment) && (!isLongName(segment) || unescaped.includes(segment))
     if (fits && !segment.startsWith(mark) && !segment.startsWith(longMark)) return [segment]
+
     const parts = ['']
     for (const character of segment.replaceAll('%', '%25').replaceAll('\0', '%00')) {
       if (Buffer.byteLength(parts.at(-1) + character) > partBytes) parts.push('')
@@ -23,20 +24,28 @@ export function pathOfKey(key: string, unescaped: readonly string[] = []): strin
   })
 }
 
+function unescapeSegment(escaped: string): string {
+  return escaped.replace(/%(00|25)/g, (_, code) => (code === '00' ? '\0' : '%'))
+}
+
 /** The inverse of `pathOfKey`. Undefined for a path that no key maps to. */
 export function keyOfPath(names: readonly string[]): string | undefined {
   const path = names.join('/')
   if (!path.includes('=s3')) return path
+
   const segments: string[] = []
   let begun = ''
   for (const name of names) {
-    if (name.startsWith(longMark)) begun += name.slice(longMark.length)
-    else {
-      const escaped = name.startsWith(mark) ? begun + name.slice(mark.length) : undefined
-      segments.push(escaped?.replace(/%(00|25)/g, (_, code) => (code === '00' ? '\0' : '%')) ?? name)
-      begun = ''
+    if (name.startsWith(longMark)) {
+      begun += name.slice(longMark.length)
+      continue
     }
+
+    const segment = name.startsWith(mark) ? unescapeSegment(begun + name.slice(mark.length)) : name
+    segments.push(segment)
+    begun = ''
   }
+
   const key = segments.join('/')
   return key !== '' && pathOfKey(key, names).join('/') === path ? key : undefined
 }

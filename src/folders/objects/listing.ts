@@ -27,19 +27,24 @@ export function* walkKeys<T extends Keyed>(
 ): Generator<T | string> {
   const least = Buffer.from(prefix)
   const marker = Buffer.from(after)
+
   let first: Buffer | undefined = least.compare(marker) > 0 ? least : marker
   while (first) {
     const keys = seek(first)
     first = undefined
-    for (const one of keys) {
-      if (!one.key.startsWith(prefix)) return
-      const at = delimiter === '' ? -1 : one.key.indexOf(delimiter, prefix.length)
+
+    for (const entry of keys) {
+      if (!entry.key.startsWith(prefix)) return
+
+      const at = delimiter === '' ? -1 : entry.key.indexOf(delimiter, prefix.length)
       if (at < 0) {
-        if (isInclusive || one.key !== after) yield one
+        if (isInclusive || entry.key !== after) yield entry
         continue
       }
-      const common = one.key.slice(0, at + delimiter.length)
+
+      const common = entry.key.slice(0, at + delimiter.length)
       if (Buffer.from(common).compare(marker) > 0) yield common
+
       // Seek past every key with this prefix: 0xff never occurs in UTF-8.
       first = Buffer.concat([Buffer.from(common), Buffer.of(0xff)])
       break
@@ -53,11 +58,17 @@ export function* mergeKeys<T extends Keyed>(one: Iterable<T>, other: Iterable<T>
   try {
     let next = rest.next()
     for (const own of one) {
-      for (; !next.done && next.value.bytes.compare(own.bytes) <= 0; next = rest.next())
+      while (!next.done && next.value.bytes.compare(own.bytes) <= 0) {
         if (next.value.key !== own.key) yield next.value
+        next = rest.next()
+      }
       yield own
     }
-    for (; !next.done; next = rest.next()) yield next.value
+
+    while (!next.done) {
+      yield next.value
+      next = rest.next()
+    }
   } finally {
     rest.return?.()
   }

@@ -49,20 +49,26 @@ export async function withoutEmptied(
   author: Author,
 ): Promise<State> {
   const above = new Set<string>()
-  for (const { names, item } of puts)
-    for (let length = 1; !item && length < names.length; length++) above.add(names.slice(0, length).join('/'))
+  for (const { names, item } of puts) {
+    if (item) continue
+    for (let length = 1; length < names.length; length++) above.add(names.slice(0, length).join('/'))
+  }
   if (above.size === 0) return state
+
   const shown = await deps.nodes.shownAtAll(state.top, [...above])
   const goneBelow = new Map<string, number>()
   const removals: Put[] = []
+
   // Longest paths first, so that a directory is handled after its subdirectories.
-  for (const [path, one] of [...shown].sort(([a], [b]) => b.length - a.length)) {
+  for (const [path, directory] of [...shown].sort(([a], [b]) => b.length - a.length)) {
     const gone = goneBelow.get(path) ?? 0
-    if (one.item.type !== 'folder' || (one.below?.items ?? 0) > gone) continue
+    if (directory.item.type !== 'folder' || (directory.below?.items ?? 0) > gone) continue
+
     const names = path.split('/')
     const parent = names.slice(0, -1).join('/')
     goneBelow.set(parent, (goneBelow.get(parent) ?? 0) + gone + 1)
-    removals.push({ names, item: undefined, before: tagOf(one) })
+    removals.push({ names, item: undefined, before: tagOf(directory) })
   }
+
   return removals.length > 0 ? await putState(deps, state, removals, author) : state
 }

@@ -71,6 +71,7 @@ export class ObjectFolders implements AsyncDisposable {
   committerOf(folder: OpenFolder): Committer {
     const known = this.#committers.get(folder)
     if (known) return known
+
     const own = { stopped: this.#stop.signal, onStaged: () => this.#noteStaged(folder) }
     const committer = new Committer(
       { ...this.#deps, ...own, requireCurrent: this.#deps.folders.requireCurrent },
@@ -84,6 +85,7 @@ export class ObjectFolders implements AsyncDisposable {
   indexOf(folder: OpenFolder): ObjectIndex {
     const known = this.#indexes.get(folder)
     if (known) return known
+
     const index = new ObjectIndex(this.#deps.table, folder)
     this.#indexes.set(folder, index)
     folder.state.onChange(() => this.#wake.indexing())
@@ -94,7 +96,7 @@ export class ObjectFolders implements AsyncDisposable {
   /** The open folders that have been used as buckets here. */
   indexed(): OpenFolder[] {
     const ids = this.#indexedIds()
-    return this.#deps.folders.all().filter((one) => this.#indexes.has(one) || ids.has(one.options.id))
+    return this.#deps.folders.all().filter((folder) => this.#indexes.has(folder) || ids.has(folder.options.id))
   }
 
   /** The context for Object Lock decisions: this machine's time and settings, without admin rights. */
@@ -104,6 +106,7 @@ export class ObjectFolders implements AsyncDisposable {
       const doubtMs = Math.max(0, Math.min(untilMs - sinceMs, bucketLimits.clockDoubtMs))
       return untilMs - doubtMs <= passed.expiredBeforeMs(doubtMs)
     }
+
     return {
       nowMs: Math.max(0, Math.round(clock.nowMs())),
       maxMs: lockMaxMs(),
@@ -119,14 +122,20 @@ export class ObjectFolders implements AsyncDisposable {
    */
   async adopt(id: string, { name }: Register, signal: AbortSignal): Promise<boolean> {
     const { folders } = this.#deps
-    if (name === undefined && folders.private.all().find((one) => one.id === id)?.access !== 'write') return true
-    const isNeeded = name === undefined ? undefined : await folders.conversions.needsStaged(id, name, { signal })
-    if (isNeeded !== undefined) return isNeeded
+
+    // The register of a private folder has no name.
+    if (name === undefined) {
+      const own = folders.private.all().find((folder) => folder.id === id)
+      if (own?.access !== 'write') return true
+    } else {
+      const isNeeded = await folders.conversions.needsStaged(id, name, { signal })
+      if (isNeeded !== undefined) return isNeeded
+    }
+
     try {
-      const folder = await folders.attach(
-        name !== undefined && folders.get(name)?.isPrivate ? typedIdOf(id) : (name ?? id),
-        signal,
-      )
+      const isNameTaken = name !== undefined && folders.get(name)?.isPrivate
+      const typed = isNameTaken ? typedIdOf(id) : (name ?? id)
+      const folder = await folders.attach(typed, signal)
       if (folder.ids.includes(id)) this.#noteStaged(folder)
       return folder.ids.includes(id)
     } catch (error) {
@@ -151,10 +160,12 @@ export class ObjectFolders implements AsyncDisposable {
   async #settle(signal: AbortSignal): Promise<StepResult> {
     const { folders, clock, log } = this.#deps
     if (this.#unsettled.size === 0) return { next: 'later', delayMs: idleMs }
+
     await sleep(clock, commitTimes.settleMs, signal)
     for (const folder of [...this.#unsettled]) {
       this.#unsettled.delete(folder)
       if (!folders.all().includes(folder) || folder.options.isPaused) continue
+
       // No retry is needed here: the members that keep the manifests will request settling again.
       const isLeft = await this.committerOf(folder)
         .settle(signal)
@@ -172,18 +183,22 @@ export class ObjectFolders implements AsyncDisposable {
     const { folders, table, roots, clock } = this.#deps
     const ids = this.#indexedIds()
     if (ids.size === 0 && this.indexed().length === 0) return { next: 'later', delayMs: idleMs }
+
     await sleep(clock, indexMs, signal)
-    for (const id of ids)
-      if (!folders.all().some(({ options }) => options.id === id))
-        await clearIndex(prefixed(table, `${id}/`), roots, id)
-    for (const folder of this.indexed())
-      if (!this.indexOf(folder).isCurrent) await this.indexOf(folder).update({ signal })
+    for (const id of ids) {
+      const isOpen = folders.all().some(({ options }) => options.id === id)
+      if (!isOpen) await clearIndex(prefixed(table, `${id}/`), roots, id)
+    }
+
+    for (const folder of this.indexed()) {
+      const index = this.indexOf(folder)
+      if (!index.isCurrent) await index.update({ signal })
+    }
     return { next: 'later', delayMs: idleMs }
   }
 
   #indexedIds(): Set<string> {
-    return new Set(
-      this.#deps.roots.names(indexRootPrefix).map((name) => name.slice(indexRootPrefix.length, name.lastIndexOf('/'))),
-    )
+    const names = this.#deps.roots.names(indexRootPrefix)
+    return new Set(names.map((name) => name.slice(indexRootPrefix.length, name.lastIndexOf('/'))))
   }
 }

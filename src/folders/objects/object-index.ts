@@ -91,13 +91,17 @@ export class ObjectIndex {
 
   /** Iterates in order over the keys that sort at or after `first`. */
   *from(space: Space, first: Buffer): Generator<Indexed> {
-    const sorted = (some: Indexed[]): Indexed[] =>
-      some.filter(({ bytes }) => bytes.compare(first) >= 0).sort((a, b) => a.bytes.compare(b.bytes))
-    let [stem, group]: [string, Indexed[]] = ['', []]
+    const sorted = (keys: Indexed[]): Indexed[] =>
+      keys.filter(({ bytes }) => bytes.compare(first) >= 0).sort((a, b) => a.bytes.compare(b.bytes))
+
+    // Long keys with the same stem are adjacent in the table, but not in order. Collect and sort each such group.
+    let stem = ''
+    const group: Indexed[] = []
     for (const [row, value] of this.#table.range({ from: `${space}/${stemOf(first)}`, to: `${space}0` })) {
       const [own = ''] = row.split(' ')
       if (own !== stem) yield* sorted(group.splice(0))
       stem = own
+
       const { key, object } = entries.decode(value)
       group.push({ key, bytes: Buffer.from(key), object: () => ({ ...object!, key, cid: CID.decode(object!.cid) }) })
     }
@@ -108,18 +112,22 @@ export class ObjectIndex {
     const { state, store } = this.#folder
     const keep = (name: 'next' | 'done', root: CID, more = {}): Promise<void> =>
       store.pins.keep(this.#rootName(name), root, { metadataOnly: true, ...more })
+
     // Finish an interrupted pass first. It has written some rows of its target state, which no other diff would
     // correct.
     for (const target of [() => this.#root('next'), () => state.cid]) {
       const done = this.#root('done')
       const next = target()
       if (!next || done?.equals(next)) continue
+
       await keep('next', next)
       const [before, now] = await Promise.all([done, next].map((root) => root && readState(store, root, options)))
+
       const batch: TableOperation[] = done ? [] : [{ put: revisionRow, value: Uint8Array.of(1) }]
       for await (const operation of this.#allChanges(before, now!)) {
         options.signal?.throwIfAborted()
-        if (batch.push(operation) === limits.tableBatchMax) await this.#table.write(batch.splice(0))
+        batch.push(operation)
+        if (batch.length === limits.tableBatchMax) await this.#table.write(batch.splice(0))
       }
       await this.#table.write(batch)
       await keep('done', next, { drops: this.#rootName('next') })
@@ -134,6 +142,7 @@ export class ObjectIndex {
       yield hasVersions
         ? { put: `versioned/${row}`, value: entries.encode({ key, object: undefined }) }
         : { delete: `versioned/${row}` }
+
       // Index the current object from its S3 version, so that a version that becomes current again keeps its date.
       const { current } = await KeyVersions.of(nodes, now, key)
       const object = current && (infoOf(current) as ObjectInfo)
@@ -147,26 +156,36 @@ export class ObjectIndex {
     above: string[],
     top: Directory | undefined,
   ): AsyncGenerator<TableOperation> {
-    for await (const some of this.#folder.state.nodes.differences(before?.names, now?.names))
-      for (const [name, one, other] of some) {
+    const { nodes } = this.#folder.state
+
+    for await (const rows of nodes.differences(before?.names, now?.names)) {
+      for (const [name, oldRow, newRow] of rows) {
         const names = [...above, name]
+
         // A stored marker has the same key as an implied one, and either may replace the other. So delete an implied
         // marker before the directory's entries are indexed, and add one after them.
-        const [went, came] = [one, other].map((row) => markerOf(names, row))
-        if (went && !came) yield { delete: `live/${rowOf(went.key)}` }
-        if (one?.below || other?.below) yield* this.#changes(one?.below, other?.below, names, top)
-        if (came) yield putOf(came)
+        const oldMarker = markerOf(names, oldRow)
+        const newMarker = markerOf(names, newRow)
+        if (oldMarker && !newMarker) yield { delete: `live/${rowOf(oldMarker.key)}` }
+        if (oldRow?.below || newRow?.below) yield* this.#changes(oldRow?.below, newRow?.below, names, top)
+        if (newMarker) yield putOf(newMarker)
+
         const key = keyOfPath(names)
         if (key === undefined || key.length > keyBytesMax) continue
+
         // A key with a long segment can correspond to several paths, so look up the row that the key resolves to.
-        const current = longNamesIn(key).length > 0 ? (await placeOfKey(this.#folder.state.nodes, top, key)).row : other
+        const place = longNamesIn(key).length > 0 ? await placeOfKey(nodes, top, key) : undefined
+        const current = place ? place.row : newRow
         const row = rowOf(key)
+
         const object = objectIn(key, current)
         if (object) yield putOf(object)
-        else if (one?.live.length) yield { delete: `live/${row}` }
+        else if (oldRow?.live.length) yield { delete: `live/${row}` }
+
         if (current?.past.length) yield { put: `past/${row}`, value: entries.encode({ key, object: undefined }) }
-        else if (one?.past.length) yield { delete: `past/${row}` }
+        else if (oldRow?.past.length) yield { delete: `past/${row}` }
       }
+    }
   }
 
   #root(name: 'next' | 'done'): CID | undefined {

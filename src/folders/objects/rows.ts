@@ -50,10 +50,13 @@ export async function placeAt(nodes: Nodes, top: Directory | undefined, names: r
     parent = await nodes.row(directory?.names, name)
     directory = parent?.below
   }
+
   const row = await nodes.row(directory?.names, names.at(-1)!)
   const implied = names.at(-1) === markerName && impliedMarker(parent, row)
   if (!implied) return { names, directory, row }
-  return { names, directory, row: implied, impliedBy: tagOf({ entries: emptyDirectoryIn(parent), row: names.at(-2)! }) }
+
+  const impliedBy = tagOf({ entries: emptyDirectoryIn(parent), row: names.at(-2)! })
+  return { names, directory, row: implied, impliedBy }
 }
 
 export function objectIn(key: string, row: Row | undefined): ObjectInfo | undefined {
@@ -66,6 +69,7 @@ export function objectIn(key: string, row: Row | undefined): ObjectInfo | undefi
 export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | DeleteMarker)[] {
   const ended = row?.past.filter(({ item, isCopy }) => item.type === 'file' && !isCopy) ?? []
   const past = ended.map((version) => infoOf(key, version)!)
+
   const [last] = ended
   const marker: DeleteMarker | undefined = last && {
     key,
@@ -73,6 +77,7 @@ export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | Del
     writtenMs: last.untilMs,
     isDeleteMarker: true,
   }
+
   const latest = objectIn(key, row) ?? marker
   return latest ? [latest, ...past] : []
 }
@@ -83,15 +88,23 @@ export async function putsFor(
   { names, directory, row, impliedBy }: Place,
   item: StoredItem | undefined,
 ): Promise<Put[]> {
-  if (impliedBy) return [item ? { names, item, before: null } : { names: names.slice(0, -1), item, before: impliedBy }]
+  if (impliedBy) {
+    if (item) return [{ names, item, before: null }]
+    // Deleting an implied marker deletes its empty directory.
+    return [{ names: names.slice(0, -1), item, before: impliedBy }]
+  }
+
   const name = names.at(-1)!
   const [first, ...others] = filesIn(name, row)
   const stored = item?.type === 'file' && first ? { ...item, mode: modeAfter(first.item) } : item
   const put: Put = { names, item: stored, before: first ? tagOf(first) : null }
-  if (item || others.length === 0) return item || objectIn(name, row) ? [put] : []
+  if (item) return [put]
+  if (others.length === 0) return objectIn(name, row) ? [put] : []
+
   // Move conflict copies to their own rows first, or one would take over the name and the object would still exist.
   const losers = new Set(others.map(tagOf))
-  const copies = (await nodes.related.shown(directory!, [name])).filter((shown) => losers.has(tagOf(shown)))
+  const related = await nodes.related.shown(directory!, [name])
+  const copies = related.filter((shown) => losers.has(tagOf(shown)))
   const moves = copies.map((copy) => ({
     names: [...names.slice(0, -1), copy.name],
     item: copy.item,

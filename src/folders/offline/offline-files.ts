@@ -3,8 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
-import { whileActive } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { codecs } from '../../core/block.ts'
 import type { Losses } from '../../core/ports.ts'
@@ -64,6 +63,7 @@ export class OfflineFiles implements FolderDisk {
     this.#id = id
     this.#only = only?.includes(wholeFolder) ? undefined : only
     this.#stops = [deps.state.onChange(() => this.#wake()), deps.store.onLost?.(() => this.#checkAll())]
+
     const onWork = (wake: () => void): void => {
       this.#wake = wake
     }
@@ -77,8 +77,10 @@ export class OfflineFiles implements FolderDisk {
     const missing: DiskStatus['missing'] = { files: this.#missing.size, bytes: this.#missingBytes }
     if (this.#missing.size > this.#due.size) {
       missing.why = this.#fetchError ? sentenceOf(this.#fetchError) : 'no reachable machine has their content'
-      missing.cause = ['DISK_FULL', 'STORE_FULL'].includes(codeOf(this.#fetchError) ?? '') ? 'full' : 'other'
+      const code = codeOf(this.#fetchError)
+      missing.cause = code === 'DISK_FULL' || code === 'STORE_FULL' ? 'full' : 'other'
     }
+
     const state = isWriting ? 'writing' : 'watching'
     return { ...noDisk.status(), state, isWriting, missing, writeError: this.#writeError }
   }
@@ -108,20 +110,24 @@ export class OfflineFiles implements FolderDisk {
 
   async #step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
-    if (this.#isBehind)
+    if (this.#isBehind) {
       await this.#follow(signal).catch((error: unknown) => {
         this.#writeError = error
         throw error
       })
+    }
+
     if (this.#missing.size === 0) {
       this.#retry.attempts = 0
       return whileActive(offlineLimits.retry.mostMs)
     }
+
     if (this.#due.size === 0) {
       if (clock.monotonicMs() < this.#retry.atMs) return whileActive(this.#retry.atMs - clock.monotonicMs())
       this.#retry.attempts++
       await this.scan()
     }
+
     await this.#fetchSome(signal)
     this.#retry.atMs = clock.monotonicMs() + backOffMs(this.#retry.attempts + 1, offlineLimits.retry)
     return { next: 'now' }
@@ -132,10 +138,14 @@ export class OfflineFiles implements FolderDisk {
     await this.#followRenames()
     const selection = new Selection(this.#only)
     const before = this.#needsCheck ? undefined : this.#followed
+
     // Unset until the end, so that everything is checked again after a failure.
     this.#followed = undefined
     this.#needsCheck = false
-    if (!before) for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
+    if (!before) {
+      for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
+    }
+
     const roots = before?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
     const enters = (path: string): boolean => selection.has(path)
     for await (const { path, item } of wantedBetween(nodes, before?.top, state.top, enters)) {
@@ -145,6 +155,7 @@ export class OfflineFiles implements FolderDisk {
       roots.set(path, kept?.cid)
       this.#setMissing(path, kept?.sizeBytes)
     }
+
     await roots.save(cid)
     this.#followed = { root, top: state.top, roots }
     this.#writeError = undefined
@@ -154,8 +165,10 @@ export class OfflineFiles implements FolderDisk {
     const { keeper, store } = this.#deps
     const only = this.#only ?? []
     const renamed = await keeper.renamed(only, offlineState(store.pins, this.#id))
-    const added = [...new Set(renamed).difference(new Set(only))].slice(0, folderLimits.subpathsMax - only.length)
+    const unselected = new Set(renamed).difference(new Set(only))
+    const added = [...unselected].slice(0, folderLimits.subpathsMax - only.length)
     if (added.length === 0) return
+
     const next = parseSelection([...only, ...added])!
     await keeper.keep(next)
     this.#only = next
@@ -164,8 +177,10 @@ export class OfflineFiles implements FolderDisk {
 
   #setMissing(path: string, sizeBytes: number | undefined): void {
     this.#missingBytes += (sizeBytes ?? 0) - (this.#missing.get(path) ?? 0)
-    if (sizeBytes === undefined) for (const all of [this.#missing, this.#due]) all.delete(path)
-    else {
+    if (sizeBytes === undefined) {
+      this.#missing.delete(path)
+      this.#due.delete(path)
+    } else {
       this.#missing.set(path, sizeBytes)
       this.#due.add(path)
     }
@@ -176,27 +191,33 @@ export class OfflineFiles implements FolderDisk {
     const files = this.#nextBatch()
     using lease = store.lease('files for offline use')
     await using writer = store.writer(lease)
+
     // `touch` protects a block from a garbage collection that began before the block's root was saved.
     const lackingBytes = async (cid: CID, sizeBytes: number): Promise<number> => {
       signal.throwIfAborted()
       if (store.isReference?.(cid) || !writer.touch(cid)) return Math.max(1, sizeBytes)
+
       const node = cid.code === codecs.raw ? undefined : unixfsOf(await store.get(cid))
+      if (node?.type !== 'file') return 0
+
       let sum = 0
-      if (node?.type === 'file')
-        for (const [at, link] of node.links.entries()) sum += await lackingBytes(link.cid, node.linkSizes[at]!)
+      for (const [at, link] of node.links.entries()) sum += await lackingBytes(link.cid, node.linkSizes[at]!)
       return sum
     }
-    const check = async (some: Missing[]): Promise<Missing[]> => {
+
+    /** Marks the complete files as stored, and returns the others with the sizes that they lack. */
+    const check = async (candidates: Missing[]): Promise<Missing[]> => {
       const rest: Missing[] = []
-      for (const file of some) {
+      for (const file of candidates) {
         const sizeBytes = await lackingBytes(file.cid, file.sizeBytes).catch(() => file.sizeBytes || 1)
         if (sizeBytes > 0) rest.push({ ...file, sizeBytes })
         else this.#setMissing(file.path, undefined)
       }
       return rest
     }
+
     const lacking = await check(files)
-    if (lacking[0])
+    if (lacking[0]) {
       try {
         using _claim = await room?.claim(lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
         const cids = lacking.map(({ cid }) => cid)
@@ -206,6 +227,7 @@ export class OfflineFiles implements FolderDisk {
       } catch (error) {
         this.#fetchError = error
       }
+    }
     for (const { path } of await check(lacking)) this.#due.delete(path)
     await writer.flush({ signal })
   }

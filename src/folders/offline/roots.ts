@@ -36,8 +36,10 @@ export class OfflineRoots {
 
   set(path: string, cid: CID | undefined): void {
     const at = listOf(path)
-    if (cid) this.#lists[at]!.set(path, Buffer.from(cid.bytes).toString('base64'))
-    if (cid || this.#lists[at]!.delete(path)) this.#changed.add(at)
+    const list = this.#lists[at]!
+    if (cid) list.set(path, Buffer.from(cid.bytes).toString('base64'))
+    else if (!list.delete(path)) return
+    this.#changed.add(at)
   }
 
   /** Stores the changed lists as roots. It also keeps the map of `state`, to compare the next state with. */
@@ -45,6 +47,7 @@ export class OfflineRoots {
     const { pins } = this.#store
     using lease = this.#store.lease('files for offline use')
     await using writer = this.#store.writer(lease)
+
     const roots = new Map([['state', state]])
     for (const at of this.#changed) {
       const cids = [...this.#lists[at]!.values()].sort().map(cidOf)
@@ -53,6 +56,7 @@ export class OfflineRoots {
       roots.set(`${at}`, block?.cid)
     }
     await writer.flush()
+
     const changed = [...roots].filter(([name, cid]) => `${pins.kept(this.#prefix + name)}` !== `${cid}`)
     const edits = changed.map(([name, root]) => ({ name: this.#prefix + name, root, metadataOnly: name === 'state' }))
     if (edits.length > 0) await pins.change({ edits, reason: { kind: 'cache' } })

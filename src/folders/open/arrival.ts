@@ -9,6 +9,14 @@ import { times } from '../../core/times.ts'
 import { folderLimits } from '../limits.ts'
 import type { FolderRecords } from '../registry/records.ts'
 
+/** Handles a failed lookup as one that found nothing, unless the caller has aborted. */
+function unlessAborted(signal: AbortSignal): () => undefined {
+  return () => {
+    signal.throwIfAborted()
+    return undefined
+  }
+}
+
 export class Arrival {
   readonly #clock: Clock
   readonly #sinceMs: number
@@ -65,7 +73,8 @@ export class Arrival {
     signal: AbortSignal,
   ): Promise<PeerId[]> {
     if (this.#waitedMs >= folderLimits.firstHeadMs) return []
-    const known = await records.get(name, { signal }).catch(() => void signal.throwIfAborted())
+
+    const known = await records.get(name, { signal }).catch(unlessAborted(signal))
     if (!known?.origin?.hasEntries || known.authors.includes(membership.self)) return []
     return known.authors.filter((peer) => membership.member(peer)?.liveness === 'alive')
   }
@@ -91,16 +100,20 @@ export async function untilListed(
   folder: Listing,
   { signal = new AbortController().signal }: Abortable,
 ): Promise<void> {
-  const unlessAborted = (): undefined => void signal.throwIfAborted()
-  const { authors = [], origin } = (await records.get(folder.options.name, { signal }).catch(unlessAborted)) ?? {}
+  const known = await records.get(folder.options.name, { signal }).catch(unlessAborted(signal))
+  const { authors = [], origin } = known ?? {}
   const isOnline = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'alive'
+
   // The sharing machine has no head until it has read its first files, and never has one if all are ignored.
   const untilMs = clock.monotonicMs() + (origin?.hasEntries ? folderLimits.firstHeadMs : 0)
+
   for (;;) {
-    const gaps = await folder.mergeHeads(signal).catch(unlessAborted)
+    const gaps = await folder.mergeHeads(signal).catch(unlessAborted(signal))
     const awaitsFirstHead = folder.state.root === '' && clock.monotonicMs() < untilMs && authors.some(isOnline)
     const isScanning = gaps?.scanning.some((peer) => authors.includes(peer))
-    if (authors.includes(folder.self) || !(awaitsFirstHead || isScanning)) return
+    if (authors.includes(folder.self)) return
+    if (!awaitsFirstHead && !isScanning) return
+
     await sleep(clock, times.folderBusyMs, signal)
   }
 }

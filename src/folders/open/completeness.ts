@@ -69,7 +69,8 @@ export class Completeness extends WakeableWorker {
 
   /** Why files may be missing from the list now. Undefined if it is whole. */
   async why(signal: AbortSignal): Promise<string | undefined> {
-    return (await this.#gap(signal))?.why
+    const gap = await this.#gap(signal)
+    return gap?.why
   }
 
   /** Waits briefly for the whole list, unless there is a file at `names`. Returns the error to throw if it is not whole. */
@@ -148,7 +149,10 @@ export class Completeness extends WakeableWorker {
     if (state.cid) return undefined
 
     const isArriving = options.path !== undefined && !arrival.isComplete
-    if (!isArriving && (await this.#folder.awaitedAuthors(signal)).length === 0) return undefined
+    if (!isArriving) {
+      const authors = await this.#folder.awaitedAuthors(signal)
+      if (authors.length === 0) return undefined
+    }
     return { why: `${lacks}: the list has not arrived on this machine`, isClosing: !options.isPaused }
   }
 

@@ -33,12 +33,14 @@ export class ContentFetcher implements BlockReader {
 
   /** One block, from the store or from other machines. Throws what fetching throws. */
   async get(cid: CID, options: Abortable = {}): Promise<Block> {
-    return (await this.#here(cid, options)) ?? (await this.#use(cid, (session) => session.get(cid, options)))
+    const here = await this.#here(cid, options)
+    return here ?? (await this.#use(cid, (session) => session.get(cid, options)))
   }
 
   async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
     const here = await this.#here(cid, options)
     if (here) return await work(here)
+
     await this.#use(cid, async (session) => {
       if (session.use) await session.use(cid, work, options)
       else await work(await session.get(cid, options))
@@ -49,7 +51,11 @@ export class ContentFetcher implements BlockReader {
   async #here(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
     const { readable = this.#deps.store } = this.#deps.store
     if (!readable.has(cid)) return undefined
-    return await readable.get(cid, { signal }).catch(() => void signal?.throwIfAborted())
+
+    return await readable.get(cid, { signal }).catch(() => {
+      signal?.throwIfAborted()
+      return undefined
+    })
   }
 
   /** Fetches all blocks of the content into the store. Throws what fetching throws. */
@@ -66,10 +72,10 @@ export class ContentFetcher implements BlockReader {
   /** Fetches several contents in one batch, which fails if any is unavailable. */
   async fetchAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
     const cids = all.filter((cid) => this.mayLack(cid))
-    if (cids.length > 0)
-      await this.#use(cids[0]!, (session) =>
-        session.fetchAll(cids, { ...options, copiesReferences: options.isKept !== false }),
-      )
+    if (cids.length === 0) return
+
+    const copiesReferences = options.isKept !== false
+    await this.#use(cids[0]!, (session) => session.fetchAll(cids, { ...options, copiesReferences }))
   }
 
   /** Like `fetchAll`, but tries every content before it throws the first error. */
@@ -79,15 +85,17 @@ export class ContentFetcher implements BlockReader {
     } catch {
       signal?.throwIfAborted()
     }
+
     await using lanes = new Lanes(folderLimits.fetchesInFlight, { signal })
     let failure: unknown
-    for (const cid of cids)
+    for (const cid of cids) {
       await lanes.start(async () => {
         await this.fetchDag(cid, { signal: lanes.signal }).catch((error: unknown) => {
           lanes.signal.throwIfAborted()
           failure ??= error
         })
       })
+    }
     await lanes.idle()
     if (failure) throw failure
   }
@@ -97,6 +105,7 @@ export class ContentFetcher implements BlockReader {
     const open = this.#open ?? this.#begin(cid)
     this.#open = open
     open.users++
+
     try {
       return await work(open.session)
     } catch (error) {
@@ -105,9 +114,11 @@ export class ContentFetcher implements BlockReader {
       throw error
     } finally {
       open.users--
-      if (this.#open !== open && open.users === 0) await end(open)
-      else if (open.users === 0)
-        this.#cancelClose = this.#deps.clock.timer(folderLimits.sessionMs, () => void this.close())
+      if (open.users === 0) {
+        const isShared = this.#open === open
+        if (isShared) this.#cancelClose = this.#deps.clock.timer(folderLimits.sessionMs, () => void this.close())
+        else await end(open)
+      }
     }
   }
 

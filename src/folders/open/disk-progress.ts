@@ -56,9 +56,11 @@ export class DiskProgress {
     const { roots } = this.#deps
     const known = [present, roots.next].find((cid) => cid?.toString() === root)
     if (!known) return
+
     await roots.keepDone(known)
     this.#isUnsure = false
     if (known.equals(this.target)) this.#listed.clear()
+
     // Forget the edited paths only if the written state is still the present one. Otherwise some of the edits may
     // belong to a later state.
     if (known === present) this.#edited.clear()
@@ -67,9 +69,11 @@ export class DiskProgress {
   async *#wanted(top: State['top'], { isAll, enters, signal }: ChangesOptions): AsyncGenerator<Wanted> {
     const { nodes, roots, breaks, topOf } = this.#deps
     const done = isAll ? undefined : roots.done
+
     try {
       const before = done && (await topOf(done))
-      const pair = { before, now: top, edited: isAll ? [] : this.#edited.union(this.#listed), enters }
+      const edited = isAll ? [] : this.#edited.union(this.#listed)
+      const pair = { before, now: top, edited, enters }
       for await (const wanted of wantedAfterEdits(nodes, pair)) {
         await breaks.due({ signal })
         if (this.#listed.size < folderLimits.changedPathsMax) this.#listed.add(wanted.path)

@@ -70,7 +70,9 @@ export class Lag implements Disposable {
   noteHead({ peer, root, edits = Number.POSITIVE_INFINITY }: Head): void {
     if (!this.#forwarded) return
 
-    if (edits > editsIn(this.#folder.state.state.vector) && !this.#folder.state.remote.has(root)) this.#resume()
+    const { state, remote } = this.#folder.state
+    const hasNewEdits = edits > editsIn(state.vector) && !remote.has(root)
+    if (hasNewEdits) this.#resume()
     else if (peer === this.#forwarded.peer) this.#extend()
   }
 

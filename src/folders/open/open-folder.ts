@@ -123,10 +123,12 @@ export class OpenFolder implements AsyncDisposable {
     this.writers = parts.writers
     this.completeness = new Completeness(deps, this)
     this.retention = new Retention(deps, options)
+
     this.#heads = parts.heads
     this.#scope = parts.scope
     this.activity = deps.activities && this.#scope.use(deps.activities.members.dependent())
     this.state.onChange(() => this.activity?.note())
+
     this.#subscriber = new HeadSubscriber(deps, this, parts.heads, this.#ids)
     this.replication = this.#scope.use(new FolderReplication(this, deps))
     this.lag = this.#scope.use(new Lag(deps, this, this.replication.set))
@@ -149,6 +151,8 @@ export class OpenFolder implements AsyncDisposable {
     let folder: OpenFolder | undefined
     const sources = () => peersOf(deps.membership, folder?.lag.likelySources([...heads.values()]) ?? heads.values())
     const isSafe = async (state: State) => (await folder?.replication.isSafe(state)) ?? false
+
+    // Open the state.
     const writers = before?.writers.reopened(options) ?? new Writers(deps, options)
     if (isNew) writers.confirm()
     const id = options.isView ? viewStateId(options.id) : options.id
@@ -159,30 +163,39 @@ export class OpenFolder implements AsyncDisposable {
       { ...options, id, writers, policy, keeps: keepsOf(options) },
     )
     scope.defer(() => state.close())
-    const hasScanned = state.done !== undefined || state.state.vector.keys().some((one) => isDiskWriter(options, one))
+
+    // Decide whether the first scan has to wait for the others' state.
+    const hasScanned =
+      state.done !== undefined || state.state.vector.keys().some((writer) => isDiskWriter(options, writer))
     const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
     const arrival = new Arrival(deps.clock, isNew || hasScanned || hasArrived)
     const shared = new StateLookup(state, options.id, arrival, async (how) =>
       isNew ? undefined : untilListed(deps, folder!, how),
     )
-    const { path, isPaused } = options
+
+    // Open the disk.
+    const { path, only, isPaused } = options
     const room = deps.headroom?.roomOf(options.id)
     const keeper = selectionKeeper(deps, state, options)
     const activity = deps.activities && scope.use(deps.activities.disks.dependent())
-    const diskParts = { shared, keeper, room, activity, passed: deps.pins.passed }
-    const opened =
-      path === undefined
-        ? !options.only
-          ? noDisk
-          : scope.use(new OfflineFiles({ ...deps, state, sources, room, keeper }, options))
-        : scope.use(await deps.openDisk(state, { ...options, ...diskParts, mode, path, id: options.writer }))
-    if (path !== undefined || !options.only) await dropOfflineRoots(deps.store.pins, id)
-    const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
+    let disk = noDisk
+    if (path !== undefined) {
+      const diskParts = { shared, keeper, room, activity, passed: deps.pins.passed }
+      disk = scope.use(await deps.openDisk(state, { ...options, ...diskParts, mode, path, id: options.writer }))
+    } else if (only) {
+      disk = scope.use(new OfflineFiles({ ...deps, state, sources, room, keeper }, options))
+    }
+    if (path !== undefined || !only) await dropOfflineRoots(deps.store.pins, id)
+
+    if (deps.access === 'none') disk = pausedDisk(disk, revokedText)
+    else if (isPaused) disk = pausedDisk(disk)
+
     const parts = { state, disk, heads, arrival, writers, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
     folder.isKnown = before?.isKnown
     folder.#isLocal = isNew || state.cid !== undefined
     folder.follow([options.id, ...ids])
+
     if (isNew) await folder.#publishRules()
     if (!options.isView && deps.access !== 'none') folder.#start(activity)
     return folder
@@ -241,6 +254,7 @@ export class OpenFolder implements AsyncDisposable {
       if (this.#ids.has(id)) continue
       this.#ids.add(id)
       this.activity?.note()
+
       this.kept.follow(id)
       this.#scope.defer(
         this.#deps.records.onHead(id, (peer, head) => {
@@ -320,10 +334,12 @@ export class OpenFolder implements AsyncDisposable {
   async takeOver(signal: AbortSignal): Promise<boolean> {
     await this.mergeHeads(signal)
     if (!this.state.cid) return true
+
     const wait = (signal: AbortSignal): Promise<void> => this.replication.untilFetchable(signal)
     await withDeadline(this.#deps.clock, folderLimits.copiesStalledMs, 'grouping', wait, { signal }).catch(
       logged(this.#deps.log, 'group the blocks of a folder', signal),
     )
+
     await this.publishNow(signal)
     return Boolean(this.replication.head().grouped)
   }
@@ -351,7 +367,9 @@ export class OpenFolder implements AsyncDisposable {
   /** Calls `listener` when the folder closes, even if only to reopen with other options. The result unsubscribes. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener)
-    return () => void this.#closeListeners.delete(listener)
+    return () => {
+      this.#closeListeners.delete(listener)
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -386,20 +404,21 @@ export class OpenFolder implements AsyncDisposable {
 
   #start(diskActivity: Activity | undefined): void {
     const { name, mode, path, isPaused } = this.options
-    const repairing =
-      mode === 'receive' || this.access !== 'write' || path === undefined
-        ? []
-        : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
+    const repairsGit = mode !== 'receive' && this.access === 'write' && path !== undefined
+    const repairing = repairsGit ? [new GitRepairer({ ...this.#deps, state: this.state }, name)] : []
     const ofDisk = this.disk.workers.map((worker) =>
       this.#reporting(path === undefined ? worker : this.arrival.delaying(worker)),
     )
+
     const firstScan = this.completeness.isFirstScan ? [this.completeness] : []
     const active = isPaused ? [] : [...firstScan, ...this.replication.workers, ...this.kept.workers, ...repairing]
     const workers = [this.#subscriber, this.#publisher, ...active]
     const paced = this.disk === noDisk ? workers.map((worker) => this.lag.pacing(worker)) : workers
     runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, paced)
-    if (!isPaused)
-      runWorkers(this.#scope, { ...this.#deps, activity: path === undefined ? this.activity : diskActivity }, ofDisk)
+    if (isPaused) return
+
+    const activity = path === undefined ? this.activity : diskActivity
+    runWorkers(this.#scope, { ...this.#deps, activity }, ofDisk)
   }
 }
 

@@ -5,8 +5,9 @@ import type { BlockReader, Table } from '../../core/ports.ts'
 import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import { rowsAt } from '../map/paths.ts'
-import { departureOf, destinationsOf } from '../map/renames.ts'
+import { type Departure, departureOf, destinationsOf } from '../map/renames.ts'
 import { isShown } from '../map/shown.ts'
+import type { Row, Vector } from '../map/types.ts'
 import { type OpenFolderOptions, sameLocalOptions } from '../registry/open-options.ts'
 import { openRows, putOpenRow } from '../registry/open-rows.ts'
 import { readState, type SharedState } from '../state/state.ts'
@@ -28,6 +29,7 @@ export function selectionKeeper(
           'FOLDER_PAUSED',
           'the selected paths were not saved, because the folder is being reopened with other options',
         )
+
       await table.write([putOpenRow({ ...row, only })])
       options.only = only
     },
@@ -45,24 +47,41 @@ async function renamedSinceWritten(
   since: CID | undefined = roots.done,
 ): Promise<string[]> {
   if (!since || since.equals(cid)) return []
+
   // Garbage collection may have deleted that state, and renames cannot be traced without it.
   const written = await readState(store, since).catch(() => undefined)
   if (!written) return []
+
   const paths = selected.flatMap(spellingsOf)
   const rows = await rowsAt(nodes, state.top, new Set(paths.flatMap(prefixesOf)))
-  const departures = [...rows].flatMap(([path, row]) =>
-    row.past
-      // If a file exists at the old path again, the rename only made a backup and is not followed.
-      .filter(({ item, by }) => by && !hasSeen(written.vector, by) && (item.type === 'folder' || !isShown(row)))
-      .flatMap((version) => departureOf(row, version) ?? [])
-      .map((departure) => ({ path, ...departure })),
-  )
-  const moved = Map.groupBy(await destinationsOf(nodes, state.top, departures), ([{ path }]) => path)
-  const renamed = paths.flatMap((path) => {
+  const departures = [...rows].flatMap(([path, row]) => unseenDepartures(path, row, written.vector))
+  const destinations = await destinationsOf(nodes, state.top, departures)
+  const moved = Map.groupBy(destinations, ([{ path }]) => path)
+
+  // Each selected path follows its own rename, or else that of its nearest renamed ancestor.
+  const renamed: string[] = []
+  for (const path of paths) {
     const nearest = prefixesOf(path).findLast((prefix) => moved.has(prefix))
-    return nearest === undefined ? [] : moved.get(nearest)!.map(([, to]) => to.path + path.slice(nearest.length))
-  })
-  return Array.from(Map.groupBy(renamed, (path) => path.normalize()).values(), ([first]) => first!)
+    if (nearest === undefined) continue
+    for (const [, to] of moved.get(nearest)!) renamed.push(to.path + path.slice(nearest.length))
+  }
+
+  const spellings = Map.groupBy(renamed, (path) => path.normalize())
+  return Array.from(spellings.values(), ([first]) => first!)
+}
+
+/** The possible renames away from a path that a state with the vector `seen` does not have. */
+function unseenDepartures(path: string, row: Row, seen: Vector): (Departure & { path: string })[] {
+  const departures: (Departure & { path: string })[] = []
+  for (const version of row.past) {
+    if (!version.by || hasSeen(seen, version.by)) continue
+    // If a file exists at the old path again, the rename only made a backup and is not followed.
+    if (version.item.type !== 'folder' && isShown(row)) continue
+
+    const departure = departureOf(row, version)
+    if (departure) departures.push({ path, ...departure })
+  }
+  return departures
 }
 
 /** The most Unicode spellings of a path that are tried. Each name with an accent doubles their number. */

@@ -17,8 +17,10 @@ export function parseSelection(subpaths: readonly string[]): string[] | undefine
   if (!Array.isArray(subpaths) || subpaths.some((subpath) => typeof subpath !== 'string'))
     throw refusal('the selection must be a list of paths')
   if (subpaths.length === 0) throw refusal(`select at least one path; ${syncAdvice.closeInstead}`)
+
   const paths = new Set(subpaths.map(parseSubpath))
   if (paths.has('')) return undefined
+
   const outermost = [...paths].filter((path) => !parentsOf(path).some((parent) => paths.has(parent)))
   if (outermost.length > folderLimits.subpathsMax)
     throw refusal(`at most ${folderLimits.subpathsMax} paths can be selected; select their parent directories instead`)
@@ -27,15 +29,17 @@ export function parseSelection(subpaths: readonly string[]): string[] | undefine
 
 function parseSubpath(subpath: string): string {
   if (subpath === '') throw refusal("a selected path is empty; '.' is the whole folder")
-  const shown = `'${subpath.length > 80 ? `${subpath.slice(0, 80)}…` : subpath}'`
+
+  const shortened = subpath.length > 80 ? `${subpath.slice(0, 80)}…` : subpath
+  const shown = `'${shortened}'`
   if (subpath.startsWith('/'))
     throw refusal(`${shown} is absolute; give a path from the top of the folder, such as 2026/summer`)
+
   const names = subpath.split('/').filter((name) => name !== '' && name !== '.')
   if (names.includes('..')) throw refusal(`${shown} contains '..'; give a path from the top of the folder`)
-  if (
-    names.length > folderLimits.levelsMax ||
-    !names.every((name) => isName(name) && name.length <= limits.nameUnitsMax)
-  )
+
+  const isValid = (name: string): boolean => isName(name) && name.length <= limits.nameUnitsMax
+  if (names.length > folderLimits.levelsMax || !names.every(isValid))
     throw refusal(`${shown} cannot be a path in a folder`)
   return names.join('/')
 }
@@ -69,6 +73,7 @@ async function spellingOf(
   const [typed, ...rest] = path.split('/')
   const forms = formsOf(typed!)
   const shown = await nodes.shownAtAll(top, forms)
+
   const found: { path: string; exists: boolean }[] = []
   // A directory can exist in several forms, each with other contents.
   for (const name of forms.filter((form) => shown.has(form))) {

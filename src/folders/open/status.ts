@@ -59,96 +59,110 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   const mayBeWithheld = ({ peer, root, acceptsPushes }: Head): boolean =>
     acceptsPushes !== undefined && !root.equals(state.cid) && !folder.isAway(peer)
   if (folder.others.some(mayBeWithheld)) await folder.replication.requestCheckpoint(options)
+
   const others = folder.others.filter(({ keeps }) => keeps !== 'nothing')
   const { top } = state.state
-  const on = disk.status()
-  const behind = [behindHere(folder, on)].filter((one) => one !== undefined)
+  const checks = disk.status()
+
+  const here = behindHere(folder, checks)
+  const behind = here ? [here] : []
   for (const head of others) {
-    const one = await behindOf(folder, head, options)
-    if (one) behind.push(one)
+    const there = await behindOf(folder, head, options)
+    if (there) behind.push(there)
   }
+
   const conflicts = await copiesIn(state.nodes, top, folderLimits.conflictsShown)
-  const isCalm = behind.length === 0 && !on.pending && !on.deselecting
-  const keepsAll = opened.path !== undefined && !opened.only && !opened.lean
+
   const isBehind = (machine: PeerId | undefined): boolean => behind.some(({ peer }) => peer === machine)
+  const keepsAll = opened.path !== undefined && !opened.only && !opened.lean
+  const holders = others.filter(({ peer, keeps }) => keeps !== 'files' && !isBehind(peer)).map(({ peer }) => peer)
+  if (keepsAll && !isBehind(undefined)) holders.unshift(self)
+
   return {
     name: opened.name,
     path: opened.path,
     mode: folder.access === 'write' ? opened.mode : 'receive',
     cid: top?.unixfsRoot,
-    state:
-      on.state === 'paused' || on.failure !== undefined || folder.isKnown === false
-        ? 'paused'
-        : !isCalm
-          ? 'syncing'
-          : conflicts.length > 0 || on.held
-            ? 'conflicts'
-            : 'in step',
-    why:
-      on.why ??
-      on.failure ??
-      (folder.isKnown === false
-        ? unknown
-        : on.isDeleting
-          ? 'files were deleted here; the deletions are shared once no more files are being deleted'
-          : on.pending
-            ? 'files that changed here are still being written or read'
-            : on.held && heldSummary(opened.name, on.held)),
+    state: syncStateOf(folder, checks, { isAnyBehind: behind.length > 0, hasConflicts: conflicts.length > 0 }),
+    why: reasonOf(folder, checks),
     files: top?.files ?? 0,
     bytes: top?.bytes ?? 0,
-    extraBytes: on.extraBytes,
+    extraBytes: checks.extraBytes,
     machines: others.length + (opened.path === undefined ? 0 : 1),
-    holders: [
-      ...(keepsAll && !isBehind(undefined) ? [self] : []),
-      ...others.flatMap(({ peer, keeps }) => (keeps === 'files' || isBehind(peer) ? [] : [peer])),
-    ],
+    holders,
     behind,
-    problems: [...on.problems, ...heldProblems(on.held)],
-    checks: on,
+    problems: [...checks.problems, ...heldProblems(checks.held)],
+    checks,
     conflicts,
     changes: await changesIn(state.nodes, top, { most: folderLimits.changesShown }),
     replication: await folder.replication.status(options),
   }
 }
 
-function behindHere({ state, options }: OpenFolder, on: DiskStatus): Behind | undefined {
+function syncStateOf(
+  { isKnown }: OpenFolder,
+  disk: DiskStatus,
+  { isAnyBehind, hasConflicts }: { isAnyBehind: boolean; hasConflicts: boolean },
+): FolderStatus['state'] {
+  if (disk.state === 'paused' || disk.failure !== undefined || isKnown === false) return 'paused'
+  if (isAnyBehind || disk.pending || disk.deselecting) return 'syncing'
+  if (hasConflicts || disk.held) return 'conflicts'
+  return 'in step'
+}
+
+function reasonOf({ isKnown, options }: OpenFolder, disk: DiskStatus): string | undefined {
+  const trouble = disk.why ?? disk.failure
+  if (trouble !== undefined) return trouble
+
+  if (isKnown === false) return unknown
+  if (disk.isDeleting) return 'files were deleted here; the deletions are shared once no more files are being deleted'
+  if (disk.pending) return 'files that changed here are still being written or read'
+  return disk.held && heldSummary(options.name, disk.held)
+}
+
+function behindHere({ state, options }: OpenFolder, disk: DiskStatus): Behind | undefined {
   if (options.path === undefined && !options.only) return undefined
+
   const here = { machine: 'this machine', peer: undefined }
   if (options.isPaused) return { ...here, files: undefined, bytes: undefined, why: 'it is paused' }
-  const { files, bytes, why } = on.missing
-  if (options.path === undefined)
-    return files > 0 || on.isWriting
-      ? { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
-      : undefined
+
+  const { files, bytes, why } = disk.missing
+  if (options.path === undefined) {
+    if (files === 0 && !disk.isWriting) return undefined
+    return { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
+  }
+
   // Count this machine as behind until the scan ends, since any file may have changed while the peer was stopped.
-  if (on.state === 'scanning') return { ...here, files, bytes, why: 'its directory is being scanned' }
+  if (disk.state === 'scanning') return { ...here, files, bytes, why: 'its directory is being scanned' }
+
   // Nothing needs writing if there is no state, or if the folder is send-only.
   const isWritten = state.root === '' || options.mode === 'send' || state.done === state.root
-  return files > 0 || !isWritten
-    ? {
-        ...here,
-        files,
-        bytes,
-        why: why ?? (on.state === 'paused' ? 'it is paused' : 'files are being written to its directory'),
-      }
-    : undefined
+  if (files === 0 && isWritten) return undefined
+
+  const usualReason = disk.state === 'paused' ? 'it is paused' : 'files are being written to its directory'
+  return { ...here, files, bytes, why: why ?? usualReason }
 }
 
 async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Promise<Behind | undefined> {
   const { state } = folder
   const { machine, peer, root, files, bytes, why, trouble } = head
   if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
-  if (root.toString() === state.root || peer === folder.replication.pushes.author)
+
+  const hasPresentState = root.toString() === state.root || peer === folder.replication.pushes.author
+  if (hasPresentState)
     return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing the files to its disk' } : undefined
+
   // Comparing would fetch the other machine's state, which a paused or revoked folder must not do.
   if (folder.options.isPaused || folder.access === 'none') return undefined
+
   try {
     state.remote.requireSound(root)
-    const its = await readState(state.reader, root, options)
+    const theirs = await readState(state.reader, root, options)
     // Compare writes, not CIDs: machines with different software or clocks may keep different earlier versions.
-    const hasSameWrites = includes(its, state.state) && includes(state.state, its)
+    const hasSameWrites = includes(theirs, state.state) && includes(state.state, theirs)
     if (hasSameWrites && files === 0) return undefined
-    const lacks = await difference(state, its.top)
+
+    const lacks = await difference(state, theirs.top)
     const away = folder.isAway(peer) ? 'is offline, and ' : ''
     return { machine, peer, ...lacks, why: why ?? `it ${away}has not received the latest changes yet` }
   } catch {
@@ -159,10 +173,10 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
 
 async function difference(
   { nodes, state }: OpenFolder['state'],
-  its: Directory | undefined,
+  theirs: Directory | undefined,
 ): Promise<{ files: number; bytes: number }> {
   const lacks = { files: 0, bytes: 0 }
-  for await (const { item } of wantedBetween(nodes, its, state.top)) {
+  for await (const { item } of wantedBetween(nodes, theirs, state.top)) {
     if (item?.type === 'folder') continue
     lacks.files++
     lacks.bytes += item?.sizeBytes ?? 0

@@ -29,18 +29,24 @@ export async function costOf(
   options: Abortable = {},
 ): Promise<Cost> {
   const cost = { sharedBytes: 0, copiedBytes: 0, referencedBytes: 0, versionsBytes: 0 }
-  for await (const rows of nodes.groups(directory?.names))
+  for await (const rows of nodes.groups(directory?.names)) {
     for (const [, row] of rows) {
       options.signal?.throwIfAborted()
+
       const counted = new Set<string>()
-      for (const entry of row.live)
+      for (const entry of row.live) {
         for await (const { cid, length } of blocksOf(store, entry, counted)) cost[kindOf(store, cid)] += length
-      for (const entry of row.past)
-        for await (const { cid, length } of blocksOf(store, entry, counted))
+      }
+      for (const entry of row.past) {
+        for await (const { cid, length } of blocksOf(store, entry, counted)) {
           if (!store.isReference?.(cid)) cost.versionsBytes += length
+        }
+      }
+
       const below = await costOf({ nodes, store }, row.below, options)
       for (const name of Object.keys(cost) as (keyof Cost)[]) cost[name] += below[name]
     }
+  }
   return cost
 }
 
@@ -56,18 +62,23 @@ export async function snapshotBytes(
 ): Promise<number> {
   const counted = new Set<string>()
   let bytes = 0
-  for (const snapshot of snapshots)
+  for (const snapshot of snapshots) {
     try {
       for await (const { entry, present } of onlyIn(nodes, snapshot, now)) {
         options.signal?.throwIfAborted()
-        for (const other of present ? [...present.live, ...present.past] : [])
-          await Array.fromAsync(blocksOf(store, other, counted))
-        for await (const { cid, length } of blocksOf(store, entry, counted))
+
+        // Mark the blocks of the path's own files and versions as counted, so that only the others add to the sum.
+        const others = present ? [...present.live, ...present.past] : []
+        for (const other of others) await Array.fromAsync(blocksOf(store, other, counted))
+
+        for await (const { cid, length } of blocksOf(store, entry, counted)) {
           if (!store.isReference?.(cid)) bytes += length
+        }
       }
     } catch {
       options.signal?.throwIfAborted()
     }
+  }
   return bytes
 }
 
@@ -83,9 +94,11 @@ async function* blocksOf(
   counted: Set<string>,
 ): AsyncGenerator<{ cid: CID; length: number }> {
   if (item.type !== 'file' || !store.has(item.cid)) return
+
   const whole = [{ cid: item.cid, length: item.sizeBytes }]
   try {
-    for await (const leaf of item.cid.code === codecs.raw ? whole : leavesOf(store, item.cid, { skipRaw: true })) {
+    const leaves = item.cid.code === codecs.raw ? whole : leavesOf(store, item.cid, { skipRaw: true })
+    for await (const leaf of leaves) {
       if (counted.has(leaf.cid.toString()) || !store.has(leaf.cid)) continue
       counted.add(leaf.cid.toString())
       yield leaf

@@ -26,7 +26,9 @@ export class HistoryBudget implements Worker {
 
   onWork(wake: () => void): void {
     const { state, retention } = this.#folder
-    state.onChange(() => void (retention.historyMaxBytes !== undefined && wake()))
+    state.onChange(() => {
+      if (retention.historyMaxBytes !== undefined) wake()
+    })
     retention.onChange = wake
   }
 
@@ -38,24 +40,33 @@ export class HistoryBudget implements Worker {
     const { clock, rights = equalRights, membership } = this.#deps
     const { state, retention, options } = this.#folder
     const idle: StepResult = whileActive(folderLimits.spaceRecheckMs)
+
     const budgetBytes = retention.historyMaxBytes
     if (budgetBytes === undefined || !may(rights, membership.self, 'purgeVersions')) return idle
     if (this.#checked?.state === state.state && this.#checked.budgetBytes === budgetBytes) return idle
+
     const startMs = clock.monotonicMs()
     const measured = state.state
     if (startMs < this.#dueMs) return { next: 'later', delayMs: this.#dueMs - startMs }
-    const going = overBudget(await historyOfFolder(this.#folder, { signal }), budgetBytes)
+
+    const history = await historyOfFolder(this.#folder, { signal })
+    const going = overBudget(history, budgetBytes)
     const endMs = clock.monotonicMs()
     this.#dueMs = endMs + Math.max(folderLimits.echoMs, (endMs - startMs) / timeShare)
+
     if (going.size > 0) {
-      if (!(await this.#folder.kept.watch.allowsRemoval(signal)))
-        return { next: 'later', delayMs: folderLimits.retryMs }
+      const mayRemove = await this.#folder.kept.watch.allowsRemoval(signal)
+      if (!mayRemove) return { next: 'later', delayMs: folderLimits.retryMs }
+
       // Read the setting again before purging: the budget may have been raised while this machine was offline.
-      if (!(await this.#folder.refresh(signal))) return idle
+      const isCertain = await this.#folder.refresh(signal)
+      if (!isCertain) return idle
       if (retention.historyMaxBytes !== budgetBytes) return { next: 'now' }
+
       await state.purge([], { only: ({ dot }) => going.has(keyOfDot(dot)), signal })
       if (rights.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
     }
+
     this.#checked = { state: measured, budgetBytes }
     return idle
   }

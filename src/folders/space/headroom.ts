@@ -36,6 +36,14 @@ interface HeadroomDeps extends Pick<Headroom, 'space' | 'collect'> {
  */
 const replicasWaitMs = 5_000
 
+function diskFull(space: DiskSpace): FilesError {
+  const why =
+    space.reserveBytes === undefined
+      ? `the disk with potluck's home directory is full, apart from a reserve of ${formatSize(reserveOf(space))}`
+      : `the peer's disks are full or missing; ${diskAdvice.seeStates}`
+  return new FilesError('DISK_FULL', why)
+}
+
 export class Headroom {
   /** By folder ID, the size of the last claim that was refused. */
   readonly refused = new Map<string, number>()
@@ -75,22 +83,21 @@ export class Headroom {
     let bytes = mostBytes
     const isFresh = this.#clock.monotonicMs() - this.#estimate.atMs < times.spaceKnownMs
     if (!isFresh || bytes > this.#spareBytes / 2) await this.#read()
+
+    // If the estimate does not fit, try in turn the exact size, waiting for replicas, and a garbage collection.
     if (bytes > this.#spareBytes) bytes = await exactBytes()
-    if (bytes > Math.max(0, this.#spareBytes) && this.#replicaBytes > 0) {
+    if (!this.#fits(bytes) && this.#replicaBytes > 0) {
       await this.#awaitReplicas()
       bytes = await exactBytes()
     }
-    if (bytes > Math.max(0, this.#spareBytes)) await this.#collectFor(bytes)
-    if (bytes > Math.max(0, this.#spareBytes)) {
+    if (!this.#fits(bytes)) await this.#collectFor(bytes)
+
+    if (!this.#fits(bytes)) {
       this.refused.set(id, bytes)
       this.refusals.emit()
-      const space = await this.space()
-      const why =
-        space.reserveBytes === undefined
-          ? `the disk with potluck's home directory is full, apart from a reserve of ${formatSize(reserveOf(space))}`
-          : `the peer's disks are full or missing; ${diskAdvice.seeStates}`
-      throw new FilesError('DISK_FULL', why)
+      throw diskFull(await this.space())
     }
+
     this.#estimate.spareBytes -= bytes
     this.#claimedBytes += bytes
     const pending = this.#pending.add(bytes)
@@ -99,6 +106,10 @@ export class Headroom {
       pending[Symbol.dispose]()
     }
     return { [Symbol.dispose]: release }
+  }
+
+  #fits(bytes: number): boolean {
+    return bytes <= Math.max(0, this.#spareBytes)
   }
 
   get #replicaBytes(): number {
@@ -125,6 +136,7 @@ export class Headroom {
   async #collectFor(bytes: number): Promise<void> {
     const lackingBytes = Math.max(bytes - this.#spareBytes, limits.blockBytesMax)
     if (!this.#collecting && this.#store.garbage().bytes < lackingBytes) return
+
     this.#collecting ??= this.#store.gc().finally(() => {
       this.#collecting = undefined
     })

@@ -32,26 +32,34 @@ const known = new WeakMap<State, HistorySize>()
 export async function historyOfFolder({ state: shared }: Source, options: Abortable): Promise<HistorySize> {
   const { nodes, reader, state } = shared
   if (known.has(state)) return known.get(state)!
+
   const sinceMs = state.top?.oldestMs ?? Number.POSITIVE_INFINITY
   const rows = await Array.fromAsync(rowsSince(nodes, state.top, sinceMs))
+
   // Do not count content that is still current. A rename or a restore leaves a version whose content is current under
   // another name, or in a later entry.
   const counted = new Set(rows.flatMap(([, { live }]) => live.flatMap(contentOf)))
+
   // Also count the S3 versions that clients have deleted, which are still kept as history.
-  for await (const [, row] of rowsSince(nodes, state.bucket, state.bucket?.oldestMs ?? Number.POSITIVE_INFINITY)) {
+  const bucketSinceMs = state.bucket?.oldestMs ?? Number.POSITIVE_INFINITY
+  for await (const [, row] of rowsSince(nodes, state.bucket, bucketSinceMs)) {
     const path = row.live.length === 0 && pathOfVersion(row.past[0]!)
     if (path) rows.push([path, row])
   }
+
   const files: FileHistory[] = []
   for (const [path, row] of rows) {
     options.signal?.throwIfAborted()
     if (row.past.every((version) => contentOf(version).every((key) => counted.has(key)))) continue
+
     const versions = await versionsOf(reader, row, counted, options)
     files.push({ path, bytes: versions.reduce((sum, { bytes }) => sum + bytes, 0), versions })
   }
   files.sort((a, b) => b.bytes - a.bytes || (a.path < b.path ? -1 : 1))
-  known.set(state, { bytes: files.reduce((sum, { bytes }) => sum + bytes, 0), files })
-  return known.get(state)!
+
+  const size = { bytes: files.reduce((sum, { bytes }) => sum + bytes, 0), files }
+  known.set(state, size)
+  return size
 }
 
 /**
@@ -60,15 +68,19 @@ export async function historyOfFolder({ state: shared }: Source, options: Aborta
  */
 export function overBudget({ bytes, files }: HistorySize, budgetBytes: number): Set<string> {
   const going = new Set<string>()
-  const left = files.map((file) => ({ bytes: file.bytes, versions: file.versions.filter((one) => one.bytes > 0) }))
-  for (let totalBytes = bytes; totalBytes > budgetBytes; ) {
-    const [largest] = left
-    const oldest = largest!.versions.pop()!
+  const left = files.map((file) => ({ bytes: file.bytes, versions: file.versions.filter(({ bytes }) => bytes > 0) }))
+
+  let totalBytes = bytes
+  while (totalBytes > budgetBytes) {
+    const largest = left.shift()!
+    const oldest = largest.versions.pop()!
     going.add(oldest.key)
     totalBytes -= oldest.bytes
-    largest!.bytes -= oldest.bytes
-    const at = left.findIndex((other, index) => index > 0 && other.bytes <= largest!.bytes)
-    left.splice((at < 0 ? left.length : at) - 1, 0, left.shift()!)
+    largest.bytes -= oldest.bytes
+
+    // Put the file back, so that the largest history stays first.
+    const at = left.findIndex((other) => other.bytes <= largest.bytes)
+    left.splice(at < 0 ? left.length : at, 0, largest)
   }
   return going
 }
@@ -83,11 +95,19 @@ async function* rowsSince(
   above = '',
 ): AsyncGenerator<[path: string, row: Row]> {
   if (!directory || directory.latestMs < sinceMs) return
-  for await (const rows of nodes.groupsWhere(directory.names, ({ latestMs }) => latestMs >= sinceMs))
+  for await (const rows of nodes.groupsWhere(directory.names, ({ latestMs }) => latestMs >= sinceMs)) {
     for (const [name, row] of rows) {
       if (row.past.length > 0 || row.live.some(({ atMs }) => atMs >= sinceMs)) yield [above + name, row]
       yield* rowsSince(nodes, row.below, sinceMs, `${above}${name}/`)
     }
+  }
+}
+
+/** Adds a key to a set. False if the set had it already. */
+function addNew(keys: Set<string>, key: string): boolean {
+  const before = keys.size
+  keys.add(key)
+  return keys.size > before
 }
 
 async function versionsOf(
@@ -101,15 +121,20 @@ async function versionsOf(
     if (item.type !== 'file') return 0
     const whole = [{ cid: item.cid, length: item.sizeBytes }]
     const leaves = item.cid.code === codecs.raw ? whole : leavesOf(reader, item.cid, { ...options, skipRaw: true })
+
     let bytes = 0
-    for await (const { cid, length } of leaves) if (seen.size < seen.add(keyOfBlock(cid)).size) bytes += length
+    for await (const { cid, length } of leaves) {
+      if (addNew(seen, keyOfBlock(cid))) bytes += length
+    }
     return bytes
   }
+
   for (const entry of live) await newBytes(entry)
   const versions: FileHistory['versions'] = []
   for (const version of past) {
-    const isNew = contentOf(version).some((key) => counted.size < counted.add(key).size)
-    versions.push({ key: keyOfDot(version.dot), bytes: isNew ? await newBytes(version) : 0 })
+    const isNew = contentOf(version).some((key) => addNew(counted, key))
+    const bytes = isNew ? await newBytes(version) : 0
+    versions.push({ key: keyOfDot(version.dot), bytes })
   }
   return versions
 }

@@ -64,7 +64,9 @@ export class SpaceWatch implements Worker {
 
   onWork(wake: () => void): void {
     // Wake this worker only if it is idle. While a folder waits for space, it polls anyway.
-    this.#headroom.refusals.add(() => void (this.#isIdle && wake()))
+    this.#headroom.refusals.add(() => {
+      if (this.#isIdle) wake()
+    })
   }
 
   status(): string {
@@ -74,31 +76,31 @@ export class SpaceWatch implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { refused } = this.#headroom
     const open = this.#folders.all()
+
     // Clear only this watch's own folders: each private folder has a separate `SpaceWatch`, and all share `refused`.
     const ids = new Set(open.map(({ options }) => options.id))
     for (const closed of this.#ids.difference(ids)) refused.delete(closed)
     this.#ids = ids
-    for (const folder of open.filter(
-      ({ options }) => !options.isPaused && (options.isShort || refused.has(options.id)),
-    ))
+
+    const lackSpace = open.filter(({ options }) => !options.isPaused && (options.isShort || refused.has(options.id)))
+    for (const folder of lackSpace) {
       await this.#check(folder, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         this.#log.debug(`the space for ${folder.options.name} could not be checked: ${sentenceOf(error)}`)
       })
+    }
+
     this.#isIdle = ids.isDisjointFrom(refused)
     if (!this.#isIdle) return { next: 'later', delayMs: times.fullDiskPollMs }
     if (!this.#folders.all().some(({ options }) => options.isShort))
       return { next: 'later', delayMs: folderLimits.spaceRecheckMs }
+
     // Request garbage collection repeatedly: blocks are released group by group as proofs arrive, and a disk that
     // still has its reserve does not trigger one itself.
     this.#headroom.collect()
-    return {
-      next: 'later',
-      delayMs: backOffMs(++this.#collections, {
-        firstMs: times.collectSoonMs,
-        mostMs: 6 * folderLimits.spaceRecheckMs,
-      }),
-    }
+    this.#collections++
+    const waits = { firstMs: times.collectSoonMs, mostMs: 6 * folderLimits.spaceRecheckMs }
+    return { next: 'later', delayMs: backOffMs(this.#collections, waits) }
   }
 
   /**
@@ -111,19 +113,17 @@ export class SpaceWatch implements Worker {
     signal: AbortSignal,
   ): Promise<boolean> {
     const { failure, missing, pending, state: doing } = disk.status()
-    if (
-      state.roots.keeps !== 'all' ||
-      (doing !== 'scanning' && !pending && failure === undefined && missing.files === 0)
-    ) {
+    const isSettled = doing !== 'scanning' && !pending && failure === undefined && missing.files === 0
+    if (state.roots.keeps !== 'all' || isSettled) {
       this.#headroom.refused.delete(id)
       this.#triedWith.delete(id)
       return true
     }
-    if (
-      spareBytes < this.#headroom.refused.get(id)! ||
-      spareBytes < (this.#triedWith.get(id) ?? 0) + limits.blockBytesMax
-    )
-      return false
+
+    const neededBytes = this.#headroom.refused.get(id)!
+    const triedBytes = this.#triedWith.get(id) ?? 0
+    if (spareBytes < neededBytes || spareBytes < triedBytes + limits.blockBytesMax) return false
+
     this.#triedWith.set(id, spareBytes)
     await disk.scan({ signal })
     return true
@@ -134,9 +134,12 @@ export class SpaceWatch implements Worker {
     const { refused } = this.#headroom
     const space = await this.#headroom.space()
     if (refused.has(id) && (await this.#retryIfRoom(folder, spareOf(space), signal))) return
+
     const currentBytes = folder.state.state.top?.bytes ?? 0
     if (isShort && !fitsAgain({ currentBytes, historyBytes: 0 }, space)) return
-    const sizes = { currentBytes, historyBytes: (await historyOfFolder(folder, { signal })).bytes }
+
+    const history = await historyOfFolder(folder, { signal })
+    const sizes = { currentBytes, historyBytes: history.bytes }
     if (isShort) {
       if (fitsAgain(sizes, space)) await this.#folders.configure(name, { lean: false, isShort: false }, { signal })
     } else if (isHistoryToBlame(sizes, space) && (await folder.replication.isOnAnotherMachine())) {
