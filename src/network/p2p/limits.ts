@@ -116,14 +116,6 @@ export const networkLimits = {
   dhtDialedPerDistance: 4,
   /** Lookups of this peer's own DHT position after startup, or after the routing table was empty. */
   neighbourLookups: 2,
-  /** Provider records that this peer stores for all peers. At some 150 bytes each, that is about 150 MB of disk. */
-  dhtRecordsMax: 1_000_000,
-  /** Provider records stored for one peer, so that a single peer cannot fill our disk. */
-  dhtRecordsPerPeerMax: 200_000,
-  /** Multiplies both limits in a private network, where a hub indexes every root of every member. */
-  dhtRecordsPrivateFactor: 10,
-  /** Provider records that a private network's peer counts at the start, at some 10 µs each. */
-  dhtRecordsCountedAtStart: 8_192,
   /** Keys announced to a server before it must answer: some 150 KB, far below what it buffers (4 MiB). */
   dhtBatchKeys: 1_000,
   /** Maximum size of a DHT response: enough for 40 peers with many addresses. */

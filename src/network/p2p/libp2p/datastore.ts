@@ -1,7 +1,7 @@
 // libp2p's datastore over a Table, so that the peer store and the records of the DHT survive a restart. libp2p writes
 // all the time, and all of it can be learned from other peers again, so writes are batched about once a second. While
 // this peer is idle, peer store updates wait longer. A crash loses the pending writes. Untrusted peers control the
-// data, so the numbers of values, peers and records are limited.
+// data, so the numbers of values and peers are limited here, and that of provider records by a quota.
 import { NotFoundError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { BaseDatastore } from 'datastore-core'
@@ -11,15 +11,18 @@ import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { ActivityDeps } from '../../../core/activities.ts'
-import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
-import { rowAfter } from '../../../core/rows.ts'
+import {
+  ProviderRecordQuota,
+  providerOf,
+  providerRecordPrefixes,
+  unnamedProvider,
+} from '../dht/provider-record-limits.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 
 const peersPrefix = '/peers/'
-const recordPrefixes = ['/dht/provider/', '/lan-dht/provider/']
 const valuePrefixes = ['/dht/record/', '/lan-dht/record/']
-export const dhtPrefixes = [...recordPrefixes, ...valuePrefixes]
+export const dhtPrefixes = [...providerRecordPrefixes, ...valuePrefixes]
 
 /** The peer store's entry for this peer lists the protocols of its last run, and only the open network has this one. */
 export function lastRanOpen(table: Table, self: string): boolean {
@@ -41,23 +44,21 @@ export class TableDatastore extends BaseDatastore {
   readonly #clock: Clock
   readonly #log: Log
   readonly #activity: DatastoreDeps['activity']
-  #stopWaiting: (() => void) | undefined
+
   /** Writes that are not in the table yet. An undefined value is a deletion. */
   #pending = new Map<string, Uint8Array | undefined>()
   #pendingBytes = 0
+  /** The batch that `#flushing` is writing. */
   #writing = new Map<string, Uint8Array | undefined>()
   #flushing: Promise<void> | undefined
   #cancelTimer: (() => void) | undefined
+  #stopWaitingForResume: (() => void) | undefined
+
   /** Keys of known peers, least recently updated first. */
   readonly #peers = new Lru<string, true>(networkLimits.peersKnownMax)
   /** Keys of values kept for the DHT, those stored longest ago first. */
   readonly #values = new Lru<string, true>(networkLimits.dhtValuesMax)
-  /** The number of DHT provider records per provider. */
-  readonly #records = new Map<string, number>()
-  #recordsInAll = 0
-  /** The first provider record that has not been counted. In a private network, new records continue the count. */
-  #uncounted: string | undefined = recordPrefixes[0]
-  readonly #recordsFactor: number
+  readonly #providerRecords: ProviderRecordQuota
   #isClosed = false
 
   private constructor(deps: DatastoreDeps) {
@@ -66,17 +67,18 @@ export class TableDatastore extends BaseDatastore {
     this.#clock = deps.clock
     this.#log = deps.log
     this.#activity = deps.activity
-    this.#recordsFactor = deps.isPrivate ? networkLimits.dhtRecordsPrivateFactor : 1
+    this.#providerRecords = new ProviderRecordQuota(deps.table, { isPrivate: deps.isPrivate === true })
   }
 
   static open(deps: DatastoreDeps): TableDatastore {
     const datastore = new TableDatastore(deps)
-    for (const [key] of within(deps.table, peersPrefix)) datastore.#peers.set(key, true)
-    for (const prefix of valuePrefixes) for (const [key] of within(deps.table, prefix)) datastore.#values.set(key, true)
 
-    // Strangers must not get past the limits while the count is incomplete.
-    do datastore.#countMore(networkLimits.dhtRecordsCountedAtStart)
-    while (!deps.isPrivate && datastore.#uncounted !== undefined)
+    for (const [key] of within(deps.table, peersPrefix)) datastore.#peers.set(key, true)
+    for (const prefix of valuePrefixes) {
+      for (const [key] of within(deps.table, prefix)) datastore.#values.set(key, true)
+    }
+    datastore.#providerRecords.load()
+
     return datastore
   }
 
@@ -86,26 +88,16 @@ export class TableDatastore extends BaseDatastore {
       throw new Error(
         `a value of ${value.byteLength} bytes is over the limit of ${networkLimits.datastoreValueBytesMax}`,
       )
-    const owner = recordOwner(name)
-    if (owner !== undefined && this.#valueOf(name) === undefined) {
-      this.#countMore(limits.rowsPerSlice)
-      if (!this.#hasRoom(owner))
-        throw new Error(`no more records are taken from ${owner}: the limit on DHT provider records is reached`)
-      if (this.#isCounted(name)) this.#count(owner, 1)
-    }
-    if (name.startsWith(peersPrefix)) {
-      for (const [forgotten] of this.#peers.set(name, true)) this.#set(forgotten, undefined)
-    }
-    if (isValue(name)) {
-      for (const [forgotten] of this.#values.set(name, true)) this.#set(forgotten, undefined)
-    }
+
+    const provider = providerOf(name)
+    if (provider !== undefined && !this.#isStored(name)) this.#providerRecords.admit(name, provider)
+    if (name.startsWith(peersPrefix)) this.#makeRoom(this.#peers, name)
+    if (isValue(name)) this.#makeRoom(this.#values, name)
+
     this.#set(name, value)
     this.#pendingBytes += value.byteLength
-    if (
-      this.#pending.size >= networkLimits.datastorePendingMax ||
-      this.#pendingBytes >= networkLimits.datastorePendingBytes
-    )
-      await this.flush()
+
+    if (this.#isBatchFull()) await this.flush()
     return key
   }
 
@@ -116,24 +108,30 @@ export class TableDatastore extends BaseDatastore {
   }
 
   override async has(key: Key): Promise<boolean> {
-    return this.#valueOf(key.toString()) !== undefined
+    return this.#isStored(key.toString())
   }
 
   override async delete(key: Key): Promise<void> {
     const name = key.toString()
-    const owner = recordOwner(name)
-    if (owner !== undefined && this.#valueOf(name) !== undefined && this.#isCounted(name)) this.#count(owner, -1)
+
+    const provider = providerOf(name)
+    if (provider !== undefined && this.#isStored(name)) this.#providerRecords.release(name, provider)
     this.#peers.delete(name)
     this.#values.delete(name)
+
     this.#set(name, undefined)
   }
 
   override async *_all({ prefix = '' }: Query): AsyncGenerator<Pair> {
-    const fresh = new Map([...this.#writing, ...this.#pending].filter(([name]) => name.startsWith(prefix)))
-    for (const [name, value] of within(this.#table, prefix))
-      if (!fresh.has(name) && this.#isOfUse(name)) yield { key: new Key(name, false), value }
-    for (const [name, value] of fresh)
+    const unwritten = new Map([...this.#writing, ...this.#pending].filter(([name]) => name.startsWith(prefix)))
+
+    for (const [name, value] of within(this.#table, prefix)) {
+      if (!unwritten.has(name) && this.#isOfUse(name)) yield { key: new Key(name, false), value }
+    }
+
+    for (const [name, value] of unwritten) {
       if (value !== undefined && this.#isOfUse(name)) yield { key: new Key(name, false), value }
+    }
   }
 
   override async *_allKeys({ prefix = '' }: KeyQuery): AsyncGenerator<Key> {
@@ -144,9 +142,12 @@ export class TableDatastore extends BaseDatastore {
   async flush(): Promise<void> {
     await this.#flushing
     if (this.#pending.size === 0 || this.#isClosed) return
+
     this.#cancelTimer?.()
-    this.#stopWaiting?.()
-    this.#cancelTimer = this.#stopWaiting = undefined
+    this.#stopWaitingForResume?.()
+    this.#cancelTimer = undefined
+    this.#stopWaitingForResume = undefined
+
     this.#flushing ??= this.#write().finally(() => {
       this.#flushing = undefined
     })
@@ -163,10 +164,12 @@ export class TableDatastore extends BaseDatastore {
     this.#writing = this.#pending
     this.#pending = new Map()
     this.#pendingBytes = 0
+
     try {
-      await this.#table.write(
-        [...this.#writing].map(([key, value]) => (value === undefined ? { delete: key } : { put: key, value })),
+      const changes = [...this.#writing].map(([key, value]) =>
+        value === undefined ? { delete: key } : { put: key, value },
       )
+      await this.#table.write(changes)
     } catch (error) {
       this.#log.warn(`the data about other peers could not be written: ${sentenceOf(error)}`)
     } finally {
@@ -174,14 +177,26 @@ export class TableDatastore extends BaseDatastore {
     }
   }
 
+  /** Marks `name` as the most recent key, and deletes the entries that this evicts. */
+  #makeRoom(keys: Lru<string, true>, name: string): void {
+    for (const [evicted] of keys.set(name, true)) this.#set(evicted, undefined)
+  }
+
+  #isBatchFull(): boolean {
+    const { datastorePendingMax, datastorePendingBytes } = networkLimits
+    return this.#pending.size >= datastorePendingMax || this.#pendingBytes >= datastorePendingBytes
+  }
+
   #set(name: string, value: Uint8Array | undefined): void {
     this.#pending.set(name, value)
+
     // Every DHT lookup updates address timestamps in the peer store. That is not worth waking a disk, so while this
     // peer is idle, schedule the flush for when it becomes active again.
     if (this.#activity?.isIdle && name.startsWith(peersPrefix)) {
-      this.#stopWaiting ??= this.#activity.onResume(() => void this.flush())
+      this.#stopWaitingForResume ??= this.#activity.onResume(() => void this.flush())
       return
     }
+
     this.#cancelTimer ??= this.#clock.timer(networkTimes.datastoreDelayMs, () => {
       this.#cancelTimer = undefined
       void this.flush()
@@ -194,53 +209,22 @@ export class TableDatastore extends BaseDatastore {
     return this.#table.get(name)
   }
 
+  #isStored(name: string): boolean {
+    return this.#valueOf(name) !== undefined
+  }
+
   // Hides the records of providers that the peer store has evicted: kad-dht would fail every request for their keys.
   #isOfUse(name: string): boolean {
-    const owner = recordOwner(name)
-    if (owner === undefined || owner === anybody) return true
+    const provider = providerOf(name)
+    if (provider === undefined || provider === unnamedProvider) return true
+
     try {
-      return this.#valueOf(peersPrefix + peerIdFromString(owner).toCID()) !== undefined
+      return this.#isStored(peersPrefix + peerIdFromString(provider).toCID())
     } catch {
       return false
     }
   }
-
-  #hasRoom(owner: string): boolean {
-    return (
-      this.#recordsInAll < this.#recordsFactor * networkLimits.dhtRecordsMax &&
-      (this.#records.get(owner) ?? 0) < this.#recordsFactor * networkLimits.dhtRecordsPerPeerMax
-    )
-  }
-
-  #isCounted(name: string): boolean {
-    return this.#uncounted === undefined || name < this.#uncounted
-  }
-
-  #countMore(limit: number): void {
-    for (const prefix of recordPrefixes) {
-      const to = `${prefix}\uffff`
-      if (this.#uncounted === undefined || this.#uncounted > to) continue
-
-      const from = this.#uncounted.startsWith(prefix) ? this.#uncounted : prefix
-      const rows = [...this.#table.range({ from, to, limit })]
-      for (const [name] of rows) this.#count(recordOwner(name) ?? anybody, 1)
-      if (rows.length < limit) continue
-
-      this.#uncounted = rowAfter(rows.at(-1)![0])
-      return
-    }
-    this.#uncounted = undefined
-  }
-
-  #count(owner: string, by: 1 | -1): void {
-    const count = (this.#records.get(owner) ?? 0) + by
-    if (count > 0) this.#records.set(owner, count)
-    else this.#records.delete(owner)
-    this.#recordsInAll += by
-  }
 }
-
-const anybody = 'anybody'
 
 /** Entries whose key starts with the prefix: keys are ASCII, so all of them come before the prefix and U+FFFF. */
 function within(table: Table, prefix: string): Iterable<[key: string, value: Uint8Array]> {
@@ -249,10 +233,4 @@ function within(table: Table, prefix: string): Iterable<[key: string, value: Uin
 
 function isValue(name: string): boolean {
   return valuePrefixes.some((prefix) => name.startsWith(prefix))
-}
-
-/** The provider named in a provider record's key, or `anybody` if it names none. Undefined for other keys. */
-function recordOwner(name: string): string | undefined {
-  const [, kind, owner] = /^\/(?:lan-)?dht\/(provider)\/[^/]+(?:\/([^/]+))?$/.exec(name) ?? []
-  return kind === undefined ? undefined : (owner ?? anybody)
 }

@@ -22,6 +22,7 @@ import { limitRoutingTable } from '../dht/routing-table.ts'
 import { ipnsValidator } from '../dht/values.ts'
 import { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
+import { gossipsubParameters } from '../gossip/gossipsub-parameters.ts'
 import { peerIdOf, privateKeyOf } from '../identity.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 import { Neighborhood } from '../neighborhood.ts'
@@ -87,33 +88,106 @@ export interface Node {
   announceOnly(addresses: Multiaddr[]): Promise<void>
 }
 
-export async function createNode(
-  deps: { datastore: TableDatastore; signer: Signer; clock: Clock; random: Random; log: Log },
-  options: NodeOptions,
-): Promise<Node> {
-  const { identity, listen, keyring, upnp = false, announce = [], version = 'unreleased' } = options
-  const { datastore } = deps
+interface NodeDeps {
+  datastore: TableDatastore
+  signer: Signer
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<Node> {
+  const { identity, keyring, announce = [] } = options
+  const { clock, log } = deps
   const kads = keyring ? privateKads.map((kad) => ({ ...kad, clientMode: keyring.isStorage })) : openKads
-  const direct = directTransports(deps, options)
-  const { tcp, webSocket, rendezvous } = direct
+
+  const { door, tcp, webSocket, rendezvous } = directTransports(deps, options)
   const ownCopy = new OwnCopy(deps, identity)
-  const order: DialOrder = new DialOrder({ clock: deps.clock, isConnected: (peer) => transports.isConnected(peer) })
+  const order: DialOrder = new DialOrder({ clock, isConnected: (peer) => transports.isConnected(peer) })
   const transports = createTransports(
-    { ...deps, order, rendezvous },
+    { order, rendezvous, clock, log },
     { self: peerIdOf(identity), private: keyring !== undefined, announce },
   )
-  const neighborhood = new Neighborhood(deps)
-  const dialing = (one: Transport): Transport =>
-    withDialOrder(order, keyring ? one : withCheckedNames(neighborhood, one))
-  const node = await createLibp2p({
+  const neighborhood = new Neighborhood({ clock })
+
+  const libp2p = await configureLibp2p(deps, options, {
+    kads,
+    tcp,
+    webSocket,
+    rendezvous,
+    transports,
+    order,
+    ownCopy,
+    neighborhood,
+  })
+  const node = libp2p as unknown as Libp2p
+
+  keyring?.apply()
+  skipRepeatedMerges(node, clock)
+
+  const { circuit, components } = transports.made()
+  ownCopy.attach(components.transportManager, () => node.getMultiaddrs())
+  node.addEventListener('self:peer:update', () => ownCopy.moved())
+
+  const services = node.services as unknown as Record<string, Kad> & { gossip: Gossip; identify: Identify }
+  const { gossip } = services
+  const dhts = kads.map(({ protocol, datastorePrefix: prefix }) => ({ protocol, prefix, kad: services[protocol]! }))
+  await checkInternals({
+    logger: libp2p.logger,
+    upgrader: components.upgrader,
+    kads: dhts.map(({ kad }) => kad),
+    gossip,
+  })
+  for (const dht of dhts) adjustDht({ node, neighborhood, clock, log }, dht)
+
+  return {
+    node,
+    gossip,
+    identify: (connection) => services.identify.identify(connection),
+    dhts,
+    circuit,
+    components,
+    door,
+    tcp,
+    webSocket,
+    rendezvous,
+    ownCopy,
+    neighborhood,
+    confirmed: transports.confirmed,
+    announce: () => pushAddresses(node),
+    announceOnly: (addresses) => {
+      transports.announceOnly(addresses)
+      return pushAddresses(node)
+    },
+  }
+}
+
+/** The parts of potluck that are plugged into libp2p. */
+interface Modules extends Pick<Node, 'tcp' | 'webSocket' | 'rendezvous' | 'ownCopy' | 'neighborhood'> {
+  kads: KadInit[]
+  transports: ReturnType<typeof createTransports>
+  order: DialOrder
+}
+
+function configureLibp2p(deps: NodeDeps, options: NodeOptions, modules: Modules) {
+  const { datastore } = deps
+  const { identity, listen, keyring, upnp = false, version = 'unreleased' } = options
+  const { kads, tcp, webSocket, rendezvous, transports, order, ownCopy, neighborhood } = modules
+
+  const withDialRules = (transport: Transport): Transport => {
+    const checked = keyring ? transport : withCheckedNames(neighborhood, transport)
+    return withDialOrder(order, checked)
+  }
+
+  return createLibp2p({
     start: false,
     privateKey: privateKeyOf(identity),
     nodeInfo: { name: 'potluck', version, userAgent: `potluck/${version}` },
     addresses: { listen, announceFilter: transports.announced },
     datastore,
     transports: [
-      (components) => dialing(tcp.attach(components)),
-      () => dialing(webSocket),
+      (components) => withDialRules(tcp.attach(components)),
+      () => withDialRules(webSocket),
       transports.transport,
       (components) => rendezvous.attach(components),
     ],
@@ -127,42 +201,17 @@ export async function createNode(
     peerStore: keyring ? lastingPeers : { ...lastingPeers, addressFilter: believedAddresses(neighborhood, transports) },
     services: servicesOf(kads, deps, { upnp }),
   })
-  keyring?.apply()
-  skipRepeatedMerges(node as unknown as Libp2p, deps.clock)
-  const { circuit, components } = transports.made()
-  ownCopy.attach(components.transportManager, () => node.getMultiaddrs())
-  node.addEventListener('self:peer:update', () => ownCopy.moved())
-  const services = node.services as unknown as Record<string, Kad> & { gossip: Gossip; identify: Identify }
-  const { gossip } = services
-  const dhts = kads.map(({ protocol, datastorePrefix: prefix }) => ({ protocol, prefix, kad: services[protocol]! }))
-  await checkInternals({ logger: node.logger, upgrader: components.upgrader, kads: dhts.map(({ kad }) => kad), gossip })
-  for (const dht of dhts)
-    adjustDht({ node: node as unknown as Libp2p, neighborhood, clock: deps.clock, log: deps.log }, dht)
-  return {
-    node: node as unknown as Libp2p,
-    gossip,
-    identify: (connection) => services.identify.identify(connection),
-    dhts,
-    circuit,
-    components,
-    ...direct,
-    ownCopy,
-    neighborhood,
-    confirmed: transports.confirmed,
-    announce: () => pushAddresses(node as unknown as Libp2p),
-    announceOnly: (addresses) => {
-      transports.tell(addresses)
-      return pushAddresses(node as unknown as Libp2p)
-    },
-  }
 }
 
 function adjustDht(deps: { node: Libp2p; neighborhood: Neighborhood; clock: Clock; log: Log }, dht: DhtNetwork): void {
   acceptAllMultihashes(dht.kad.rpc)
-  if (dht.protocol !== privateDhtProtocol) return void fitToOpenNetwork(deps, dht)
 
-  skipRepeatedPeers(dht.kad.network, deps.clock)
-  limitRoutingTable(deps, dht.kad)
+  if (dht.protocol === privateDhtProtocol) {
+    skipRepeatedPeers(dht.kad.network, deps.clock)
+    limitRoutingTable(deps, dht.kad)
+  } else {
+    fitToOpenNetwork(deps, dht)
+  }
 }
 
 // libp2p measures an address's age from when it was first seen, so by default a DHT server forgets a provider's
@@ -183,18 +232,23 @@ function believedAddresses(
 
 /** Creates the transports that need no relay, and the door that they share. */
 function directTransports(
-  given: { clock: Clock; random: Random; log: Log },
+  { clock, random, log }: NodeDeps,
   { identity, certificate = noCertificate, proxies = [] }: NodeOptions,
 ): Pick<Node, 'door' | 'tcp' | 'webSocket' | 'rendezvous'> {
-  const deps = { ...given, door: new Door(given, identity) }
-  const tcp = new TcpTransport(deps)
+  const door = new Door({ clock, log }, identity)
+
+  const tcp = new TcpTransport({ random, door })
   const webSocket = new WebSocketTransport({
-    ...deps,
+    door,
     handshakes: tcp.handshakes,
     certificate,
-    proxies: new Proxies(proxies, deps.log),
+    proxies: new Proxies(proxies, log),
+    clock,
+    log,
   })
-  return { door: deps.door, tcp, webSocket, rendezvous: new RendezvousTransport(deps, identity) }
+  const rendezvous = new RendezvousTransport({ door, clock, log }, identity)
+
+  return { door, tcp, webSocket, rendezvous }
 }
 
 async function noCertificate(): Promise<never> {
@@ -210,7 +264,7 @@ function servicesOf(
     identify: identify({ timeout: networkTimes.identifyMs }),
     identifyPush: identifyPush({ timeout: networkTimes.identifyMs }),
     ping: ping(pingOptions),
-    gossip: gossipsub(gossipOptions),
+    gossip: gossipsub(gossipsubParameters),
     ...(upnp && { portMapping: portMapping(deps) }),
     ...Object.fromEntries(kads.map((init) => [init.protocol, kadDHT(withIpns(init, deps))])),
   }
@@ -284,17 +338,3 @@ const openKads: KadInit[] = [
   // The public DHT switches to server mode once this peer has a public address.
   { ...anyKad, protocol: '/ipfs/kad/1.0.0', datastorePrefix: '/dht' },
 ]
-
-const gossipOptions = {
-  allowPublishToZeroTopicPeers: true,
-  fallbackToFloodsub: false,
-  // A message arrives from each mesh peer, and by default every copy's signature is checked. Gossipsub remembers this
-  // ID only for a valid message, so a forgery cannot suppress one.
-  fastMsgIdFn: ({ from, signature }: { from?: Uint8Array; signature?: Uint8Array }): string =>
-    Buffer.concat([from, signature].filter((part) => part !== undefined)).toString('latin1'),
-  maxInboundDataLength: networkLimits.gossipPacketBytesMax,
-  // This resets the stream. Messages are dropped earlier (gossip/send-queues.ts), so only control traffic can reach it.
-  maxOutboundBufferSize: networkLimits.gossipQueueBytesMax + networkLimits.gossipPacketBytesMax,
-  // Do not penalize peers that share an IP address: many peers on one machine, or behind one NAT, are normal here.
-  scoreParams: { IPColocationFactorWeight: 0 },
-}

@@ -32,37 +32,52 @@ export function createTransports(
   options: { self: PeerId; private: boolean; announce: readonly string[] },
 ) {
   const { self } = options
-  let set = options.announce.map((address) => multiaddr(address))
+  /** The addresses to announce instead of the detected ones, if there are any. */
+  let configured = options.announce.map((address) => multiaddr(address))
+  /** Set once libp2p has called `transport`. */
   let made: { circuit: CircuitTransport; components: Libp2pComponents } | undefined
   const confirmed: Multiaddr[] = []
+
+  const transport = (components: Libp2pComponents): CircuitTransport => {
+    const circuit = withDialOrder(deps.order, new CircuitTransport(components, deps))
+    made = { circuit, components }
+    return circuit
+  }
+
+  const isConnected = (peer: PeerId): boolean => {
+    const connections = made?.components.connectionManager.getConnections(libp2pPeerId(peer)) ?? []
+    return connections.length > 0
+  }
+
+  const announced = (believed: Multiaddr[]): Multiaddr[] => {
+    const throughRelays = made?.circuit.addresses() ?? []
+    const relayed = [...throughRelays, ...deps.rendezvous.addresses()]
+    if (configured.length > 0) return announcedAddresses({ believed: configured, relayed }, self)
+
+    // libp2p announces a public address only after AutoNAT has verified it. A cluster may have no peer that can do
+    // that, and WebSocket addresses are never verified, so these listen addresses are added here.
+    const all = made?.components.transportManager.getAddrs() ?? []
+    const listening = options.private ? all : all.filter(isWebSocket)
+    return announcedAddresses({ believed, confirmed, listening, relayed }, self)
+  }
+
   return {
     confirmed,
     /** Announces these addresses instead of the detected ones. An empty list restores the detected ones. */
-    tell: (addresses: Multiaddr[]) => {
-      set = addresses
+    announceOnly: (addresses: Multiaddr[]) => {
+      configured = addresses
     },
     made: () => made!,
-    isConnected: (peer: PeerId) =>
-      (made?.components.connectionManager.getConnections(libp2pPeerId(peer)).length ?? 0) > 0,
-    transport: (components: Libp2pComponents) => {
-      const circuit = withDialOrder(deps.order, new CircuitTransport(components, deps))
-      made = { circuit, components }
-      return circuit
-    },
-    announced: (believed: Multiaddr[]) => {
-      const relayed = [...(made?.circuit.addresses() ?? []), ...deps.rendezvous.addresses()]
-      if (set.length > 0) return announcedAddresses({ believed: set, confirmed: [], listening: [], relayed }, self)
-      // libp2p announces a public address only after AutoNAT has verified it. A cluster may have no peer that can do
-      // that, and WebSocket addresses are never verified, so these listen addresses are added here.
-      const all = made?.components.transportManager.getAddrs() ?? []
-      const listening = options.private ? all : all.filter(isWebSocket)
-      return announcedAddresses({ believed, confirmed, listening, relayed }, self)
-    },
+    isConnected,
+    transport,
+    announced,
   }
 }
 
+/** Makes a transport report to `order` which addresses have worked and which have failed. */
 export function withDialOrder<T extends Transport>(order: DialOrder, transport: T): T {
   const dial = transport.dial.bind(transport)
+
   transport.dial = async (address, options) => {
     try {
       const connection = await dial(address, options)
@@ -73,17 +88,20 @@ export function withDialOrder<T extends Transport>(order: DialOrder, transport: 
       throw error
     }
   }
+
   return transport
 }
 
 /** Makes a transport of the open network check DNS names before it dials them. */
 export function withCheckedNames<T extends Transport>(neighborhood: Neighborhood, transport: T): T {
   const dial = transport.dial.bind(transport)
+
   transport.dial = async (address, options) => {
     neighborhood.requireRealName(address)
     const checking = { ...options, lookup: neighborhood.lookup }
     return await dial(address, checking)
   }
+
   return transport
 }
 

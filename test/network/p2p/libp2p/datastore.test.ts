@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { Key } from 'interface-datastore'
 import { Activity } from '../../../../src/base/activity.ts'
 import { lineLog, silentLog } from '../../../../src/base/log.ts'
+import { providerRecordLimits } from '../../../../src/network/p2p/dht/provider-record-limits.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
 import { TableDatastore } from '../../../../src/network/p2p/libp2p/datastore.ts'
 import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
@@ -102,7 +103,7 @@ test('the least recently updated peer is evicted when there are too many', async
 test('no peer can fill the disk with records, whichever provider it names', async () => {
   const [greedy, modest] = [peerIdOf(newIdentity()), peerIdOf(newIdentity())]
   const table = new MemoryTable()
-  const full = networkLimits.dhtRecordsPerPeerMax
+  const full = providerRecordLimits.perPeerMax
   await table.write(
     Array.from({ length: full - 1 }, (_, index) => ({ put: `/dht/provider/key${index}/${greedy}`, value })),
   )
@@ -123,7 +124,7 @@ test('no peer can fill the disk with records, whichever provider it names', asyn
 
 test('a hub of a private network takes more records from a member, and does not read them all to start', async (t) => {
   const [member, table] = [peerIdOf(newIdentity()), new MemoryTable()]
-  const length = networkLimits.dhtRecordsPerPeerMax
+  const length = providerRecordLimits.perPeerMax
   await table.write(Array.from({ length }, (_, index) => ({ put: `/dht/provider/key${index}/${member}`, value })))
 
   const range = t.mock.method(table, 'range')
@@ -131,7 +132,7 @@ test('a hub of a private network takes more records from a member, and does not 
   const reads = range.mock.calls.filter((call) => call.arguments[0].from.startsWith('/dht/provider/'))
   assert.deepEqual(
     reads.map((call) => call.arguments[0].limit),
-    [networkLimits.dhtRecordsCountedAtStart],
+    [providerRecordLimits.countedAtStart],
   )
 
   // These complete the count.
