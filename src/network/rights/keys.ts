@@ -3,6 +3,7 @@
 // still a reader, so a revocation needs no agreement on a new key: the next writer creates one.
 
 import type { Clock } from '../../base/clock.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
@@ -15,20 +16,30 @@ import { getsKeys, kitsAdmitted } from './kits.ts'
 import type { Ledger } from './ledger.ts'
 import { ledgerLimits, ledgerTimes } from './limits.ts'
 import { levelIn, readersIn, type State } from './state.ts'
-import { folderIdOf, type Statement } from './statement.ts'
+import { type Content, folderIdOf, type Statement } from './statement.ts'
+
+/** A key, and the machines that have received it. */
+interface HeldKey {
+  key: FolderKey
+  holders: ReadonlySet<PeerId>
+}
 
 /** The keys that one recipient can decrypt, and the machines that have received each. */
 export class KeyRing {
   readonly #self: PeerId
   readonly #envelopes: Pick<Envelopes, 'open'>
-  readonly #keys = new Map<string, FolderKey>()
+  /** The keys of all folders, by key ID. */
+  readonly #keysById = new Map<string, FolderKey>()
+  /** The same keys, by folder and key ID. */
+  readonly #keysByFolder = new Map<string, Map<string, FolderKey>>()
   /**
    * The machines that have received each key, by folder and key ID, in the order of the ledger. Overruled statements
    * count too, since their recipients still know the keys.
    */
   readonly #holders = new Map<string, Map<string, Set<PeerId>>>()
-  readonly #names = new Map<string, Uint8Array>()
-  readonly #read = new Set<string>()
+  /** Each folder's name, encrypted with its first key. */
+  readonly #sealedNames = new Map<string, Uint8Array>()
+  readonly #readStatementIds = new Set<string>()
 
   constructor(self: PeerId, envelopes: Pick<Envelopes, 'open'>) {
     this.#self = self
@@ -38,14 +49,15 @@ export class KeyRing {
   read(statements: readonly Statement[]): void {
     for (const statement of statements) {
       const { id, author, content } = statement
-      if (this.#read.has(id)) continue
-      this.#read.add(id)
-      if (content.kind === 'share') this.#names.set(folderIdOf(statement), content.name)
+      if (this.#readStatementIds.has(id)) continue
+      this.#readStatementIds.add(id)
+
+      if (content.kind === 'share') this.#sealedNames.set(folderIdOf(statement), content.name)
       if (content.kind !== 'keys') continue
-      const holders = this.#holders.get(content.folder) ?? new Map<string, Set<PeerId>>()
-      this.#holders.set(content.folder, holders)
-      const peers = [author, ...content.envelopes.map(({ to }) => to)]
-      for (const keyId of content.ids) holders.set(keyId, new Set([...(holders.get(keyId) ?? []), ...peers]))
+
+      const recipients = content.envelopes.map(({ to }) => to)
+      this.#noteHolders(content.folder, content.ids, [author, ...recipients])
+
       const own = content.envelopes.find(({ to }) => to === this.#self)
       if (own) this.take(content.folder, own.sealed)
     }
@@ -57,35 +69,40 @@ export class KeyRing {
    */
   take(folder: string, envelope: Uint8Array): void {
     const secrets = this.#envelopes.open(envelope, contextOf(folder)) ?? new Uint8Array(0)
-    const keys = Array.from(
-      { length: Math.floor(secrets.byteLength / folderKeyBytes) },
-      (_, at) => new FolderKey(secrets.slice(at * folderKeyBytes, (at + 1) * folderKeyBytes)),
-    )
+    const keys = splitKeys(secrets)
     if (!keys[0] || keys[0].id !== this.firstIdOf(folder)) return
-    for (const key of keys) this.#keys.set(`${folder} ${key.id}`, key).set(key.id, key)
+
+    const folderKeys = this.#keysByFolder.get(folder) ?? new Map<string, FolderKey>()
+    this.#keysByFolder.set(folder, folderKeys)
+
+    for (const key of keys) {
+      folderKeys.set(key.id, key)
+      this.#keysById.set(key.id, key)
+    }
   }
 
   /** Encrypts this key ring's keys of a folder for `to`, in the format of `take`. Undefined without the first key. */
   envelopeFor(to: PeerId, folder: string, envelopes: Pick<Envelopes, 'seal'>): Uint8Array | undefined {
-    const first = this.#keys.get(`${folder} ${this.firstIdOf(folder)}`)
+    const first = this.#keyOf(folder, this.firstIdOf(folder))
     if (!first) return undefined
+
     const keys = new Set([first, ...this.held(folder).map(({ key }) => key)])
-    return envelopes.seal(to, Buffer.concat(Array.from(keys, ({ secret }) => secret)), contextOf(folder))
+    return envelopes.seal(to, joinKeys([...keys]), contextOf(folder))
   }
 
   firstIdOf(folder: string): string | undefined {
-    return keyIdIn(this.#names.get(folder) ?? new Uint8Array(0))
+    return keyIdIn(this.#sealedNames.get(folder) ?? new Uint8Array(0))
   }
 
   byId(keyId: string): FolderKey | undefined {
-    return this.#keys.get(keyId)
+    return this.#keysById.get(keyId)
   }
 
   /**
    * The key that `sealed` was encrypted with. It must belong to `folder`, so a writer cannot use another folder's key.
    */
   keyFor(folder: string, sealed: Uint8Array): FolderKey | undefined {
-    return this.#keys.get(`${folder} ${keyIdIn(sealed)}`)
+    return this.#keyOf(folder, keyIdIn(sealed))
   }
 
   open(folder: string, sealed: Uint8Array): Uint8Array | undefined {
@@ -93,7 +110,7 @@ export class KeyRing {
   }
 
   nameOf(folder: string): string | undefined {
-    const sealed = this.#names.get(folder)
+    const sealed = this.#sealedNames.get(folder)
     const name = sealed && this.open(folder, sealed)
     return name && Buffer.from(name).toString()
   }
@@ -101,7 +118,9 @@ export class KeyRing {
   /** Whether the folder could have this name. Without the folder's key, only the lengths can be compared. */
   mayHaveName(folder: string, name: string): boolean {
     const known = this.nameOf(folder)
-    return known ? known === name : this.#names.get(folder)?.byteLength === sealingBytes + Buffer.byteLength(name)
+    if (known) return known === name
+
+    return this.#sealedNames.get(folder)?.byteLength === sealingBytes + Buffer.byteLength(name)
   }
 
   /**
@@ -111,21 +130,58 @@ export class KeyRing {
    */
   rejected(state: State, folder: string): Set<string> {
     const readers = readersIn(state, folder)
-    const lacking = [...(this.#holders.get(folder) ?? [])].filter(([keyId]) => !this.#keys.has(`${folder} ${keyId}`))
-    const isCurrent = readers.length > 0 && !lacking.some(([, holders]) => readers.some((peer) => holders.has(peer)))
-    return new Set(isCurrent ? lacking.map(([keyId]) => keyId) : [])
+    if (readers.length === 0) return new Set()
+
+    const rejected = new Set<string>()
+    for (const [keyId, holders] of this.#holders.get(folder) ?? []) {
+      if (this.#keyOf(folder, keyId)) continue
+      if (readers.some((reader) => holders.has(reader))) return new Set()
+
+      rejected.add(keyId)
+    }
+    return rejected
   }
 
-  /** This key ring's keys of a folder, oldest first, each with the machines that have received it (`holders`). */
-  held(folder: string): { key: FolderKey; holders: ReadonlySet<PeerId> }[] {
-    return [...(this.#holders.get(folder) ?? [])].flatMap(([keyId, holders]) => {
-      const key = this.#keys.get(`${folder} ${keyId}`)
-      return key ? [{ key, holders }] : []
-    })
+  /** This key ring's keys of a folder, oldest first. */
+  held(folder: string): HeldKey[] {
+    const held: HeldKey[] = []
+    for (const [keyId, holders] of this.#holders.get(folder) ?? []) {
+      const key = this.#keyOf(folder, keyId)
+      if (key) held.push({ key, holders })
+    }
+    return held
+  }
+
+  #keyOf(folder: string, keyId: string | undefined): FolderKey | undefined {
+    if (keyId === undefined) return undefined
+    return this.#keysByFolder.get(folder)?.get(keyId)
+  }
+
+  #noteHolders(folder: string, keyIds: readonly string[], peers: readonly PeerId[]): void {
+    const holders = this.#holders.get(folder) ?? new Map<string, Set<PeerId>>()
+    this.#holders.set(folder, holders)
+
+    for (const keyId of keyIds) {
+      const known = holders.get(keyId) ?? []
+      holders.set(keyId, new Set([...known, ...peers]))
+    }
   }
 }
 
 const contextOf = (folder: string): Uint8Array => Buffer.from(`potluck folder keys 1\n${folder}`)
+
+/** The content of an envelope: the keys' secrets, one after the other. */
+function joinKeys(keys: readonly FolderKey[]): Uint8Array {
+  return Buffer.concat(keys.map(({ secret }) => secret))
+}
+
+function splitKeys(secrets: Uint8Array): FolderKey[] {
+  const keys: FolderKey[] = []
+  for (let at = 0; at + folderKeyBytes <= secrets.byteLength; at += folderKeyBytes) {
+    keys.push(new FolderKey(secrets.slice(at, at + folderKeyBytes)))
+  }
+  return keys
+}
 
 /**
  * The recipients of a folder's keys: its readers, their recovery keys, and the recovery kits that they made or
@@ -133,9 +189,17 @@ const contextOf = (folder: string): Uint8Array => Buffer.from(`potluck folder ke
  */
 export function recipientsIn(state: State, folder: string): PeerId[] {
   const readers = readersIn(state, folder)
-  const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => readers.includes(owner))
-  const kits = [...state.kits.values()].filter((kit) => getsKeys(state, kit, folder))
-  return [...new Set([...readers, ...recovery.map(([key]) => key), ...kits.map(({ key }) => key)])]
+  const recipients = new Set(readers)
+
+  for (const [recoveryKey, owner] of state.folders.get(folder)?.recovery ?? []) {
+    if (readers.includes(owner)) recipients.add(recoveryKey)
+  }
+
+  for (const kit of state.kits.values()) {
+    if (getsKeys(state, kit, folder)) recipients.add(kit.key)
+  }
+
+  return [...recipients]
 }
 
 /**
@@ -144,23 +208,36 @@ export function recipientsIn(state: State, folder: string): PeerId[] {
  * yet.
  */
 function admittedSince(statements: readonly Statement[], folder: string, keyId: string): Set<PeerId> {
-  const made = statements.find(
+  const creation = statements.find(
     ({ content }) => content.kind === 'keys' && content.folder === folder && content.ids.includes(keyId),
   )
-  const earlier = new Set(made?.parents)
-  for (const { id, parents } of statements.toReversed())
-    if (earlier.has(id)) for (const parent of parents) earlier.add(parent)
+  const knownToCreator = ancestorsOf(creation, statements)
+
   const granted = new Set<PeerId>()
-  const since = new Set<PeerId>()
+  const raisedSince = new Set<PeerId>()
   for (const { id, content } of statements) {
     const isGrant = content.kind === 'access' && content.folder === folder && ['write', 'read'].includes(content.level)
     const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
+
     if (isGrant) granted.add(content.peer)
-    if ((isGrant || isPromotion) && !earlier.has(id)) since.add(content.peer)
+    if ((isGrant || isPromotion) && !knownToCreator.has(id)) raisedSince.add(content.peer)
   }
-  const sharer = statements.filter((statement) => folderIdOf(statement) === folder).map(({ author }) => author)
-  const readers = { ever: granted.union(new Set(sharer)), since: since.intersection(granted) }
-  return readers.since.union(kitsAdmitted(statements, earlier, readers))
+
+  const sharers = statements.filter((statement) => folderIdOf(statement) === folder).map(({ author }) => author)
+  const readers = { ever: granted.union(new Set(sharers)), since: raisedSince.intersection(granted) }
+  const kits = kitsAdmitted(statements, knownToCreator, readers)
+
+  return readers.since.union(kits)
+}
+
+/** The IDs of the statements that `statement` builds on. In `statements`, parents come first. */
+function ancestorsOf(statement: Statement | undefined, statements: readonly Statement[]): Set<string> {
+  const ancestors = new Set(statement?.parents)
+  for (const { id, parents } of statements.toReversed()) {
+    if (!ancestors.has(id)) continue
+    for (const parent of parents) ancestors.add(parent)
+  }
+  return ancestors
 }
 
 export interface FolderKeysDeps {
@@ -186,6 +263,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     super(deps.self, deps.envelopes)
     this.#deps = deps
     this.#changedMs = deps.clock.monotonicMs()
+
     this.read(deps.ledger.all())
     this.#stop = deps.ledger.onChange(() => {
       this.read(deps.ledger.all())
@@ -214,22 +292,28 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   async step(): Promise<StepResult> {
     const { ledger, self, clock } = this.#deps
     let delayMs: number = ledgerTimes.idleMs
+
     for (const folder of this.#readable()) {
-      const turnMs = (1 + readersIn(ledger.state, folder).indexOf(self)) * ledgerTimes.handOutMs
-      const waitMs = this.#changedMs + turnMs - clock.monotonicMs()
+      const place = 1 + readersIn(ledger.state, folder).indexOf(self)
+      const dueMs = this.#changedMs + place * ledgerTimes.handOutMs
+      const waitMs = dueMs - clock.monotonicMs()
+
       if (waitMs > 0) delayMs = Math.min(delayMs, waitMs)
       else await this.handOut(folder)
     }
+
     return { next: 'later', delayMs }
   }
 
   /** Makes a private folder that only this machine reads, and returns its ID. Throws ROLE_REFUSED. */
   create(name: string): Promise<string> {
     const { ledger, random } = this.#deps
+
     return this.#turns.run(async () => {
       const key = new FolderKey(random.bytes(folderKeyBytes))
       const shared = await ledger.record(() => ({ kind: 'share', name: key.seal(Buffer.from(name)) }), quietly)
       const folder = folderIdOf(shared!)
+
       await this.#send(folder, [key], recipientsIn(ledger.state, folder))
       return folder
     })
@@ -238,10 +322,14 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   /** The key for new writes. Throws ROLE_REFUSED if this machine is not a reader. */
   async current(folder: string): Promise<FolderKey> {
     const { ledger, random } = this.#deps
+
     const renew = async (): Promise<void> => {
       if (this.#usable(folder)) return
-      await this.#send(folder, [new FolderKey(random.bytes(folderKeyBytes))], recipientsIn(ledger.state, folder))
+
+      const key = new FolderKey(random.bytes(folderKeyBytes))
+      await this.#send(folder, [key], recipientsIn(ledger.state, folder))
     }
+
     // Check again after creating a key: a revocation that arrives while the key is being stored can make it unusable.
     for (;;) {
       const key = this.#usable(folder)
@@ -253,25 +341,31 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   /** Sends each recipient the folder's keys that this machine has and the recipient lacks. */
   handOut(folder: string): Promise<void> {
     return this.#turns.run(async () => {
-      const lackedBy = (peer: PeerId): FolderKey[] =>
-        this.held(folder).flatMap(({ key, holders }) => (holders.has(peer) ? [] : [key]))
       const recipients = recipientsIn(this.#deps.ledger.state, folder)
-      for (const peers of Map.groupBy(recipients, (peer) =>
-        lackedBy(peer)
-          .map(({ id }) => id)
-          .join(),
-      ).values())
-        await this.#send(folder, lackedBy(peers[0]!), peers)
+
+      // Recipients that lack the same keys share a statement.
+      const groups = Map.groupBy(recipients, (peer) => idsOf(this.#lackedBy(peer, folder)).join())
+      for (const peers of groups.values()) {
+        await this.#send(folder, this.#lackedBy(peers[0]!, folder), peers)
+      }
     })
   }
 
+  #lackedBy(peer: PeerId, folder: string): FolderKey[] {
+    const lacked = this.held(folder).filter(({ holders }) => !holders.has(peer))
+    return lacked.map(({ key }) => key)
+  }
+
+  /** The newest key that no machine outside the folder's recipients can have. */
   #usable(folder: string): FolderKey | undefined {
     const { ledger, self } = this.#deps
     if (levelIn(ledger.state, folder, self) === 'none')
       throw new CoreError('ROLE_REFUSED', 'this machine no longer has access to the private folder')
+
     const recipients = new Set(recipientsIn(ledger.state, folder))
-    const isSafe = ({ key, holders }: { key: FolderKey; holders: ReadonlySet<PeerId> }): boolean =>
+    const isSafe = ({ key, holders }: HeldKey): boolean =>
       holders.isSubsetOf(recipients) && this.#admittedSince(folder, key.id).isSubsetOf(recipients)
+
     return this.held(folder).findLast(isSafe)?.key
   }
 
@@ -286,24 +380,37 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     return [...ledger.state.folders.keys()].filter((folder) => levelIn(ledger.state, folder, self) !== 'none')
   }
 
+  /** Records the keys, sealed for each of the peers, in as many statements as the ledger's limits require. */
   async #send(folder: string, keys: readonly FolderKey[], peers: readonly PeerId[]): Promise<void> {
-    const { ledger, envelopes } = this.#deps
     const { keysMax, envelopesMax } = ledgerLimits
+    // Every envelope begins with the folder's first key (see `take`), which uses up one place.
     const firstKey = this.byId(this.firstIdOf(folder) ?? '') ?? keys[0]!
-    for (let first = 0; first < keys.length; first += keysMax - 1)
-      for (let at = 0; at < peers.length; at += envelopesMax) {
-        const some = [...new Set([firstKey, ...keys.slice(first, first + keysMax - 1)])]
-        const secrets = Buffer.concat(some.map(({ secret }) => secret))
-        await ledger.record(() => {
-          const recipients = recipientsIn(ledger.state, folder)
-          const sealed = peers
-            .slice(at, at + envelopesMax)
-            .filter((to) => recipients.includes(to))
-            .map((to) => ({ to, sealed: envelopes.seal(to, secrets, contextOf(folder)) }))
-          return { kind: 'keys', folder, ids: some.map(({ id }) => id), envelopes: sealed }
-        }, quietly)
+
+    for (const furtherKeys of chunksOf(keys, keysMax - 1)) {
+      const keyBatch = [...new Set([firstKey, ...furtherKeys])]
+
+      for (const peerBatch of chunksOf(peers, envelopesMax)) {
+        await this.#deps.ledger.record(() => this.#keysContent(folder, keyBatch, peerBatch), quietly)
       }
+    }
   }
+
+  /** Seals the keys for those of the peers that are still recipients. */
+  #keysContent(folder: string, keys: readonly FolderKey[], peers: readonly PeerId[]): Content {
+    const { ledger, envelopes } = this.#deps
+    const recipients = recipientsIn(ledger.state, folder)
+    const secrets = joinKeys(keys)
+
+    const sealed = peers
+      .filter((to) => recipients.includes(to))
+      .map((to) => ({ to, sealed: envelopes.seal(to, secrets, contextOf(folder)) }))
+
+    return { kind: 'keys', folder, ids: idsOf(keys), envelopes: sealed }
+  }
+}
+
+function idsOf(keys: readonly FolderKey[]): string[] {
+  return keys.map(({ id }) => id)
 }
 
 /** Options that make `ledger.record` return without sending the statement. The ledger's worker sends it later. */

@@ -35,6 +35,9 @@ export interface LedgerLinks {
   push(): Promise<void>
 }
 
+/** The outcome of verifying a statement. */
+type Checked = { kind: 'added'; statement: Statement } | { kind: 'known' } | { kind: 'refused'; reason: string }
+
 const prefix = 'ledger/'
 /** The table key of a statement. Keys are numbered, since parents must be read before their children. */
 const rowOf = (at: number): string => prefix + String(at).padStart(6, '0')
@@ -57,10 +60,11 @@ export class Ledger implements Rights {
   constructor(deps: LedgerDeps) {
     this.#deps = deps
     this.#listeners = new Listeners(deps.log, 'the ledger')
+
     for (const [row, bytes] of deps.table.range({ from: prefix, to: 'ledger0' })) {
       this.#nextRow = Number(row.slice(prefix.length)) + 1
-      const refusal = this.#check(this.#graph, bytes)
-      if (typeof refusal === 'string') deps.log.warn(`a stored statement about rights is not used: ${refusal}`)
+      const checked = this.#check(this.#graph, bytes)
+      if (checked.kind === 'refused') deps.log.warn(`a stored statement about rights is not used: ${checked.reason}`)
     }
   }
 
@@ -90,7 +94,10 @@ export class Ledger implements Rights {
   }
 
   wasAdmin(peer: PeerId, atMs: number): boolean {
-    return this.roleOf(peer) === 'admin' || atMs < (this.state.machines?.get(peer)?.adminUntilMs ?? 0)
+    if (this.roleOf(peer) === 'admin') return true
+
+    const adminUntilMs = this.state.machines?.get(peer)?.adminUntilMs ?? 0
+    return atMs < adminUntilMs
   }
 
   /** True if the peer is a storage machine now, and has not been a member or admin since the wall time `atMs`. */
@@ -110,11 +117,12 @@ export class Ledger implements Rights {
   /** The IDs of the private folders that only the given machines read. */
   soleReaderOf(...peers: PeerId[]): string[] {
     const present = this.hasRoles ? this.admitted() : (this.links?.roster().present ?? [])
-    const isAlone = (id: string): boolean =>
-      readersIn(this.state, id).every((reader) => peers.includes(reader) || !present.includes(reader))
-    return [...this.state.folders.keys()].filter(
-      (id) => peers.some((peer) => levelIn(this.state, id, peer) !== 'none') && isAlone(id),
-    )
+    const isOtherPresent = (reader: PeerId): boolean => !peers.includes(reader) && present.includes(reader)
+
+    return [...this.state.folders.keys()].filter((id) => {
+      const isReadByPeers = peers.some((peer) => levelIn(this.state, id, peer) !== 'none')
+      return isReadByPeers && !readersIn(this.state, id).some(isOtherPresent)
+    })
   }
 
   heads(): string[] {
@@ -133,6 +141,7 @@ export class Ledger implements Rights {
   /** Makes all present members admins, unless roles are in use already. */
   async found(): Promise<void> {
     const { self } = this.#deps.signer
+
     await this.record(() => {
       const { present = [], former = [] } = this.links?.roster() ?? {}
       const admins = [self, ...present.filter((peer) => peer !== self)]
@@ -147,9 +156,9 @@ export class Ledger implements Rights {
 
   /** Throws ROLE_REFUSED unless this machine currently has the right to record `content`. */
   requireValid(content: Content): void {
-    const refusal = this.#graph
-      .copy()
-      .add(signStatement(this.#deps.signer, { parents: this.heads(), atMs: 0, content }))
+    const statement = signStatement(this.#deps.signer, { parents: this.heads(), atMs: 0, content })
+
+    const refusal = this.#graph.copy().add(statement)
     if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
   }
 
@@ -159,17 +168,22 @@ export class Ledger implements Rights {
    */
   async record(decide: () => Content | undefined, { isPushed = true } = {}): Promise<Statement | undefined> {
     const { signer, clock } = this.#deps
+
     const statement = await this.#turns.run(async () => {
       const content = decide()
       if (!content) return undefined
+
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const signed = signStatement(signer, { parents: this.heads(), atMs, content })
+
       const graph = this.#graph.copy()
       const refusal = this.#excess(graph, signer.self) ?? graph.add(signed)
       if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
+
       await this.#commit(graph, [signed])
       return signed
     })
+
     if (statement && isPushed) await this.links?.push()
     return statement
   }
@@ -182,12 +196,14 @@ export class Ledger implements Rights {
     return this.#turns.run(async () => {
       const graph = this.#graph.copy()
       const news: Statement[] = []
+
       for (const bytes of given) {
-        const result = this.#check(graph, bytes, from)
-        if (typeof result === 'string')
-          this.#deps.log.debug(`a statement about rights from ${from} was dropped: ${result}`)
-        else if (result) news.push(result)
+        const checked = this.#check(graph, bytes, from)
+        if (checked.kind === 'added') news.push(checked.statement)
+        if (checked.kind === 'refused')
+          this.#deps.log.debug(`a statement about rights from ${from} was dropped: ${checked.reason}`)
       }
+
       if (news.length > 0 && accepts(graph.state)) await this.#commit(graph, news)
     })
   }
@@ -197,30 +213,42 @@ export class Ledger implements Rights {
     if (!this.isEmpty) await this.links?.syncWith(peer, options)
   }
 
-  /** Verifies a statement and adds it to `graph`. Returns it, or undefined if it was known, or why it was refused. */
-  #check(graph: Graph, bytes: Uint8Array, from?: PeerId): Statement | string | undefined {
+  /** Verifies a statement and adds it to `graph`. */
+  #check(graph: Graph, bytes: Uint8Array, from?: PeerId): Checked {
     try {
       const statement = decodeStatement(bytes)
-      if (graph.has(statement.id)) return undefined
-      if (!isSigned(this.#deps.signer, statement)) return 'its author has not signed it'
-      const refusal = this.#excess(graph, statement.author === from ? from : undefined) ?? graph.add(statement)
-      return refusal ? refusals[refusal] : statement
+      if (graph.has(statement.id)) return { kind: 'known' }
+      if (!isSigned(this.#deps.signer, statement)) return { kind: 'refused', reason: 'its author has not signed it' }
+
+      // The limit per member applies only if the author itself delivers the statement.
+      const limitedAuthor = statement.author === from ? from : undefined
+      const refusal = this.#excess(graph, limitedAuthor) ?? graph.add(statement)
+      if (refusal) return { kind: 'refused', reason: refusals[refusal] }
+
+      return { kind: 'added', statement }
     } catch (error) {
-      return sentenceOf(error)
+      return { kind: 'refused', reason: sentenceOf(error) }
     }
   }
 
+  /** Refuses a further statement if the ledger is full, or if `author` is no admin and has reached its own limit. */
   #excess(graph: Graph, author: PeerId | undefined): 'too many' | undefined {
-    if (graph.size >= ledgerLimits.statementsMax) return 'too many'
-    if (!author || graph.size < ledgerLimits.statementsPerMemberMax || this.roleOf(author) === 'admin') return undefined
+    const { statementsMax, statementsPerMemberMax } = ledgerLimits
+    if (graph.size >= statementsMax) return 'too many'
+    if (graph.size < statementsPerMemberMax) return undefined
+    if (!author || this.roleOf(author) === 'admin') return undefined
+
     const own = graph.statements().filter((statement) => statement.author === author)
-    return own.length >= ledgerLimits.statementsPerMemberMax ? 'too many' : undefined
+    return own.length >= statementsPerMemberMax ? 'too many' : undefined
   }
 
   /** Stores statements before they take effect, so that a restart cannot restore a revoked right. */
   async #commit(graph: Graph, news: readonly Statement[]): Promise<void> {
-    for (const some of chunksOf(news, limits.tableBatchMax))
-      await this.#deps.table.write(some.map(({ bytes }) => ({ put: rowOf(this.#nextRow++), value: bytes })))
+    for (const batch of chunksOf(news, limits.tableBatchMax)) {
+      const rows = batch.map(({ bytes }) => ({ put: rowOf(this.#nextRow++), value: bytes }))
+      await this.#deps.table.write(rows)
+    }
+
     this.#graph = graph
     this.#listeners.emit()
   }

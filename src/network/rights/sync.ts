@@ -66,7 +66,9 @@ export class LedgerSync extends WakeableWorker {
   }
 
   status(): string {
-    return `has ${counted(this.#deps.ledger.all().length, 'statement')} about rights; ${counted(this.#behind().length, 'connected machine')} may lack some`
+    const statements = counted(this.#deps.ledger.all().length, 'statement')
+    const machines = counted(this.#behind().length, 'connected machine')
+    return `has ${statements} about rights; ${machines} may lack some`
   }
 
   /** Forgets a peer's sync state when it connects or disconnects: it may have been restored or upgraded. */
@@ -85,38 +87,55 @@ export class LedgerSync extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const nowMs = this.#deps.clock.monotonicMs()
     let delayMs: number = ledgerTimes.retry.mostMs
+
     for (const peer of this.#behind()) {
-      const waitMs = (this.#retries.get(peer)?.dueMs ?? nowMs) - nowMs
+      const dueMs = this.#retries.get(peer)?.dueMs ?? nowMs
+      const waitMs = dueMs - nowMs
       if (waitMs > 0) delayMs = Math.min(delayMs, waitMs)
-      else void this.#attempt(peer, signal)
+      else this.#attempt(peer, signal)
     }
+
     return { next: 'later', delayMs }
   }
 
   async push(): Promise<void> {
-    const all = (signal: AbortSignal): Promise<unknown> =>
+    const { clock, log } = this.#deps
+    const syncAll = (signal: AbortSignal): Promise<unknown> =>
       Promise.allSettled(this.#behind().map((peer) => this.syncWith(peer, { signal })))
-    await withDeadline(this.#deps.clock, ledgerTimes.pushMs, 'sending a change of rights', all).catch(
-      logged(this.#deps.log, 'send a change of rights'),
+
+    await withDeadline(clock, ledgerTimes.pushMs, 'sending a change of rights', syncAll).catch(
+      logged(log, 'send a change of rights'),
     )
   }
 
+  /** Exchanges statements until both ledgers have the same heads. Throws NOT_ADMITTED if they do not converge. */
   async syncWith(peer: PeerId, options: Abortable): Promise<void> {
     const { ledger, calls } = this.#deps
     const ask = async (request: Parameters<typeof requests.encode>[0]): Promise<ReturnType<typeof answers.decode>> =>
       answers.decode(await calls().call(peer, requests.encode(request), options))
-    for (let round = 0, before = ''; round < ledgerLimits.roundsMax; round++) {
+
+    let lastSizes: { theirs: number; ours: number } | undefined
+    for (let round = 0; round < ledgerLimits.roundsMax; round++) {
       const heads = ledger.heads()
-      const { ids: theirs } = await ask({ kind: 'compare', heads })
-      if (!theirs) return void this.#synced.set(peer, heads.join())
-      const known = new Set(theirs)
-      const all = ledger.all()
-      if (before === `${known.size} ${all.length}`) break
-      before = `${known.size} ${all.length}`
-      const missing = this.#mayRead(peer) ? all.filter(({ id }) => !known.has(id)) : []
-      const wanted = [...known.difference(new Set(all.map(({ id }) => id)))]
-      await this.#take((await ask({ kind: 'exchange', statements: fitting(missing), wanted })).statements, peer)
+      const comparison = await ask({ kind: 'compare', heads })
+      if (!comparison.ids) {
+        this.#synced.set(peer, heads.join())
+        return
+      }
+
+      const theirIds = new Set(comparison.ids)
+      const ours = ledger.all()
+      const isStuck = lastSizes?.theirs === theirIds.size && lastSizes.ours === ours.length
+      if (isStuck) break
+      lastSizes = { theirs: theirIds.size, ours: ours.length }
+
+      const ourIds = new Set(ours.map(({ id }) => id))
+      const offered = this.#mayRead(peer) ? ours.filter(({ id }) => !theirIds.has(id)) : []
+      const wanted = [...theirIds.difference(ourIds)]
+      const answer = await ask({ kind: 'exchange', statements: fitting(offered), wanted })
+      await this.#take(answer.statements, peer)
     }
+
     throw new CoreError('NOT_ADMITTED', `${peer} and this machine do not agree on who has which rights`)
   }
 
@@ -130,19 +149,25 @@ export class LedgerSync extends WakeableWorker {
   async #answer(bytes: Uint8Array, from: PeerId): Promise<Uint8Array> {
     const { ledger } = this.#deps
     const request = requests.decode(bytes)
+
     if (request.kind === 'compare') {
       const isSame = request.heads.join() === ledger.heads().join()
-      return answers.encode({ ids: isSame ? undefined : ledger.all().map(({ id }) => id), statements: [] })
+      const ownIds = isSame ? undefined : ledger.all().map(({ id }) => id)
+      return answers.encode({ ids: ownIds, statements: [] })
     }
+
     await this.#take(request.statements, from)
+
     const wanted = new Set(this.#mayRead(from) ? request.wanted : [])
-    return answers.encode({ ids: undefined, statements: fitting(ledger.all().filter(({ id }) => wanted.has(id))) })
+    const given = ledger.all().filter(({ id }) => wanted.has(id))
+    return answers.encode({ ids: undefined, statements: fitting(given) })
   }
 
   /** Whether a peer may receive statements. With roles, a former member may too, so that it learns of its removal. */
   #mayRead(peer: PeerId): boolean {
     const { ledger, membership } = this.#deps
     if (!ledger.hasRoles) return membership.proven(peer)
+
     const isNamed = ({ content }: Statement): boolean => content.kind === 'role' && content.peer === peer
     return ledger.standingOf(peer) !== undefined || ledger.all().some(isNamed)
   }
@@ -151,23 +176,28 @@ export class LedgerSync extends WakeableWorker {
     const { ledger, membership, admission, network } = this.#deps
     if (given.length === 0 || ledger.standingOf(from) === 'forgotten') return
     if (ledger.hasRoles || membership.proven(from)) return await ledger.learn(given, from)
+
     // If our own proof does not verify, this is a storage machine that has lost its catalog, and with it the ledger. It
     // has no key with which to check the sender, so accept the statements only if they give it the storage role.
     const own = admission.proof()
     const isStorage = (state: State): boolean => roleIn(state, network.self) === 'storage'
     if (own && !admission.proves(network.self, own)) return await ledger.learn(given, from, isStorage)
+
     // A machine that was offline when roles were introduced, and was then forgotten, cannot check the sender either. So
     // accept statements from any known member, but only if they say that this machine was forgotten.
     const isForgotten = (state: State): boolean => state.machines?.get(network.self)?.standing === 'forgotten'
     if (membership.member(from)?.state === 'joined') await ledger.learn(given, from, isForgotten)
   }
 
+  /** The connected peers that may lack statements and can be sent them. */
   #behind(): PeerId[] {
     const { ledger, network } = this.#deps
     if (ledger.isEmpty) return []
+
     const heads = ledger.heads().join()
     const isBehind = (peer: PeerId): boolean =>
       this.#synced.get(peer) !== heads && !this.#outdated.has(peer) && this.#mayRead(peer)
+
     return network
       .connected()
       .map(({ peer }) => peer)
@@ -175,37 +205,50 @@ export class LedgerSync extends WakeableWorker {
       .sort()
   }
 
-  #attempt(peer: PeerId, signal: AbortSignal): Promise<void> {
-    const { clock, log, onOutdated } = this.#deps
-    const failed = (error: unknown): void => {
-      const failures = (this.#retries.get(peer)?.failures ?? 0) + 1
-      this.#retries.set(peer, { failures, dueMs: clock.monotonicMs() + backOffMs(failures, ledgerTimes.retry) })
-      log.debug(`rights were not compared with ${peer}: ${sentenceOf(error)}`)
-      // Treat a peer without the protocol as outdated only once it has proved its membership. Before that, it may still
-      // be starting and not have registered the protocol yet.
-      if (codeOf(error) !== 'PROTOCOL_UNSUPPORTED' || !this.#deps.membership.proven(peer)) return
+  /** Syncs with a peer in the background, unless that is already under way. */
+  #attempt(peer: PeerId, signal: AbortSignal): void {
+    if (this.#running.has(peer)) return
+
+    const running = this.syncWith(peer, { signal })
+      .then(
+        () => {
+          this.#retries.delete(peer)
+        },
+        (error) => this.#noteFailure(peer, error),
+      )
+      .finally(() => {
+        this.#running.delete(peer)
+        this.wake()
+      })
+    this.#running.set(peer, running)
+  }
+
+  #noteFailure(peer: PeerId, error: unknown): void {
+    const { clock, log, membership, onOutdated } = this.#deps
+
+    const failures = (this.#retries.get(peer)?.failures ?? 0) + 1
+    const dueMs = clock.monotonicMs() + backOffMs(failures, ledgerTimes.retry)
+    this.#retries.set(peer, { failures, dueMs })
+    log.debug(`rights were not compared with ${peer}: ${sentenceOf(error)}`)
+
+    // Treat a peer without the protocol as outdated only once it has proved its membership. Before that, it may still
+    // be starting and not have registered the protocol yet.
+    if (codeOf(error) === 'PROTOCOL_UNSUPPORTED' && membership.proven(peer)) {
       this.#outdated.add(peer)
       onOutdated()
     }
-    const running =
-      this.#running.get(peer) ??
-      this.syncWith(peer, { signal })
-        .then(() => void this.#retries.delete(peer), failed)
-        .finally(() => {
-          this.#running.delete(peer)
-          this.wake()
-        })
-    this.#running.set(peer, running)
-    return running
   }
 }
 
 /** The leading statements that fit in one message. Parents come first, so the receiver can apply all of them. */
 function fitting(all: readonly Statement[]): Uint8Array[] {
+  const encoded: Uint8Array[] = []
   let roomBytes: number = ledgerLimits.exchangeBytesMax
-  const end = all.findIndex(({ bytes }) => {
+
+  for (const { bytes } of all) {
     roomBytes -= bytes.byteLength
-    return roomBytes < 0
-  })
-  return all.slice(0, end < 0 ? undefined : end).map(({ bytes }) => bytes)
+    if (roomBytes < 0) break
+    encoded.push(bytes)
+  }
+  return encoded
 }
