@@ -52,8 +52,10 @@ export class Door {
    */
   handle(service: string, handler: DoorHandler, { isForGuests = false } = {}): () => void {
     if (this.#services.has(service)) throw new Error(`${service} already has a handler`)
+
     const entry: Service = { handler, isForGuests, visitors: new Set() }
     this.#services.set(service, entry)
+
     return () => {
       if (this.#services.get(service) === entry) this.#services.delete(service)
       for (const socket of entry.visitors) socket.abort(dropped('the service has ended'))
@@ -66,10 +68,12 @@ export class Door {
    */
   async intercept(socket: MultiaddrConnection, site?: string): Promise<boolean> {
     if (this.#services.size === 0) return false
+
     const first = await withDeadline(this.#deps.clock, networkTimes.handshakeMs, 'a handshake', () =>
       peekFirstByte(socket),
     )
     if (first !== greeting[0]) return false
+
     this.#serve(socket, site ?? siteOf(socket.remoteAddr)).catch((error) => {
       this.#deps.log.debug(`a non-member connection from ${socket.remoteAddr} was dropped: ${sentenceOf(error)}`)
       socket.abort(error)
@@ -81,8 +85,10 @@ export class Door {
   async receive(channel: Channel, site?: string): Promise<void> {
     const socket = new Tunnel(channel, 'inbound')
     const closed = new Promise((resolve) => socket.addEventListener('close', resolve))
-    if (!(await this.intercept(socket, site)))
-      socket.abort(dropped('the forwarded connection is not a request that this peer serves'))
+
+    const isServed = await this.intercept(socket, site)
+    if (!isServed) socket.abort(dropped('the forwarded connection is not a request that this peer serves'))
+
     await closed
   }
 
@@ -90,12 +96,14 @@ export class Door {
     const { clock } = this.#deps
     const closed = new AbortController()
     const { signal } = closed
+
     const leave = this.#waiting.enter(socket, site)
     const cancel = clock.timer(doorLimits.acceptMs, () => socket.abort(dropped('its request was not accepted in time')))
     const stopWaiting = () => {
       leave()
       cancel()
     }
+
     const onClose = () => {
       stopWaiting()
       this.#accepted.delete(socket)
@@ -103,14 +111,20 @@ export class Door {
       for (const { visitors } of this.#services.values()) visitors.delete(socket)
       closed.abort(dropped('the connection closed'))
     }
-    if (socket.status !== 'open') return onClose()
+    if (socket.status !== 'open') {
+      onClose()
+      return
+    }
     socket.addEventListener('close', onClose)
+
     const { peer, muxer } = await openSession(socket, { identity: this.#identity, clock, signal })
     const stream = await abortable(onlyStream(muxer, socket), signal)
     stream.protocol = await multistream.handle(stream, [...this.#services.keys()], { signal })
+
     const service = this.#services.get(stream.protocol)
     if (!service || signal.aborted) throw dropped('the service has ended')
     service.visitors.add(socket)
+
     const channel = new StreamChannel(stream, peer, { clock })
     const accept = (): void => {
       signal.throwIfAborted()
@@ -122,8 +136,10 @@ export class Door {
 
     if (service.isForGuests && !signal.aborted) {
       const drop = (): void => socket.abort(dropped('the visit is over'))
-      signal.addEventListener('abort', clock.timer(doorLimits.acceptMs, drop))
+      const cancelDrop = clock.timer(doorLimits.acceptMs, drop)
+      signal.addEventListener('abort', cancelDrop)
     }
+
     // The visitor closes the socket: closing it here could discard data that it has not read yet.
     await channel.close({ signal })
   }
@@ -145,6 +161,7 @@ export class Door {
 function peekFirstByte(socket: MultiaddrConnection): Promise<number | undefined> {
   const raw = rawStream(socket)
   const { onData } = raw
+
   return new Promise((resolve) => {
     socket.addEventListener('close', () => resolve(undefined), { once: true })
     raw.onData = (data) => {
@@ -155,12 +172,15 @@ function peekFirstByte(socket: MultiaddrConnection): Promise<number | undefined>
   })
 }
 
+/** Resolves with the visitor's first stream. A second one ends the connection. */
 function onlyStream(muxer: StreamMuxer, socket: MultiaddrConnection): Promise<Stream> {
   return new Promise((resolve) => {
     let streams = 0
-    const onStream = (stream: Stream) =>
-      streams++ === 0 ? resolve(stream) : socket.abort(dropped('the remote peer opened a second stream'))
-    muxer.addEventListener('stream', ({ detail }) => onStream(detail))
+    muxer.addEventListener('stream', ({ detail: stream }) => {
+      streams++
+      if (streams === 1) resolve(stream)
+      else socket.abort(dropped('the remote peer opened a second stream'))
+    })
   })
 }
 

@@ -49,7 +49,8 @@ export function forwardVisitors({ node, network, door, clock }: ForwardDeps): ()
 
     underWay++
     try {
-      await join(visitor, await network.open(peer, [forwardedProtocol], { signal }), { clock, signal })
+      const target = await network.open(peer, [forwardedProtocol], { signal })
+      await join(visitor, target, { clock, signal })
     } finally {
       underWay--
     }
@@ -145,20 +146,21 @@ async function readText(channel: Channel, signal: AbortSignal): Promise<string> 
   return Buffer.from(frame ?? []).toString()
 }
 
+/** Gives the visitor the go-ahead, then copies bytes in both directions until both have ended. */
 async function join(
   visitor: Channel,
   target: Channel,
   { clock, rateLimit, signal }: { clock: Clock; rateLimit?: GuestTerms['rateLimit']; signal: AbortSignal },
 ): Promise<void> {
   const copy = async (from: Channel, to: Channel): Promise<void> => {
-    for (let pieces = await from.read({ signal }); pieces; pieces = await from.read({ signal }))
+    for (let pieces = await from.read({ signal }); pieces; pieces = await from.read({ signal })) {
       for (const part of inParts(pieces, () => doorLimits.forwardedBytesMax)) {
-        await rateLimit?.forGuests.take(
-          part.reduce((sum, { byteLength }) => sum + byteLength, 0),
-          { signal },
-        )
+        const partBytes = part.reduce((sum, { byteLength }) => sum + byteLength, 0)
+        await rateLimit?.forGuests.take(partBytes, { signal })
         await to.write(part, { signal })
       }
+    }
+
     await to.close({ signal })
   }
 
@@ -179,6 +181,7 @@ async function join(
  */
 export async function askToForward(channel: Channel, peer: PeerId, signal: AbortSignal): Promise<void> {
   await channel.write([frameOf([Buffer.from(peer)])], { signal })
-  if (!(await channel.read({ signal })))
-    throw new NetError('PROTOCOL_UNSUPPORTED', 'the member does not forward to that peer')
+
+  const answer = await channel.read({ signal })
+  if (!answer) throw new NetError('PROTOCOL_UNSUPPORTED', 'the member does not forward to that peer')
 }

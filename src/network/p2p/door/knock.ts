@@ -46,21 +46,27 @@ export async function knock({ clock, log }: { clock: Clock; log: Log }, options:
   const address = parseAddress(options.address)
   if (relayOfAddress(address) !== undefined)
     throw new NetError('ADDRESS_INVALID', `'${address}' leads through a relay; use a direct address of the machine`)
+
   const isPunched = isRendezvous(address.toString())
+  const limitMs = isPunched ? doorLimits.knockMs + rendezvousLimits.attemptMs : doorLimits.knockMs
+
   let socket: Socket | undefined
   const open = async (signal: AbortSignal) => {
-    socket = await (isPunched ? visit(clock, address, signal) : dial(address, signal))
+    socket = isPunched ? await visit(clock, address, signal) : await dial(address, signal)
     return await openChannel(socket, { ...options, clock, signal }, peerOfAddress(address))
   }
-  const limitMs = doorLimits.knockMs + (isPunched ? rendezvousLimits.attemptMs : 0)
+
   try {
     return await withDeadline(clock, limitMs, 'connecting', open, options)
   } catch (error) {
     socket?.abort(error as Error)
     options.signal?.throwIfAborted()
+
     log.debug(`connecting from outside the cluster to ${address} failed: ${sentenceOf(error)}`)
-    if (error instanceof NetError)
-      throw new NetError(error.code, `cannot use ${isPunched ? 'the rendezvous' : address}: ${error.message}`)
+    if (error instanceof NetError) {
+      const route = isPunched ? 'the rendezvous' : address
+      throw new NetError(error.code, `cannot use ${route}: ${error.message}`)
+    }
     throw new NetError('DIAL_FAILED', dialFailure(error, `${address}`).message, { retryable: true, cause: error })
   }
 }
@@ -75,22 +81,31 @@ export async function knockThrough(
   { peer, route = forwardService, ...options }: KnockOptions & { peer: PeerId; route?: string },
 ): Promise<Channel> {
   const { clock } = deps
+
   for (let tries = 1; ; tries++) {
-    let [outer, isForwarded]: [Channel | undefined, boolean] = [undefined, false]
+    let toMember: Channel | undefined
+    let isForwarded = false
+
     const open = async (signal: AbortSignal): Promise<Channel> => {
-      await askToForward(outer!, peer, signal)
+      const channel = toMember!
+      await askToForward(channel, peer, signal)
       isForwarded = true
-      outer!.followReader?.()
-      return await openChannel(new Tunnel(outer!, 'outbound'), { ...options, clock, signal }, peer)
+
+      channel.followReader?.()
+      return await openChannel(new Tunnel(channel, 'outbound'), { ...options, clock, signal }, peer)
     }
+
     try {
-      outer = await knock(deps, { ...options, service: route })
+      toMember = await knock(deps, { ...options, service: route })
       return await withDeadline(clock, doorLimits.knockMs, 'connecting through another member', open, options)
     } catch (error) {
-      outer?.abort(error as Error)
-      if (isForwarded || codeOf(error) !== 'PROTOCOL_UNSUPPORTED') throw error
+      toMember?.abort(error as Error)
+
+      const hasMemberDeclined = !isForwarded && codeOf(error) === 'PROTOCOL_UNSUPPORTED'
+      if (!hasMemberDeclined) throw error
       if (tries >= doorLimits.forwardTries)
         throw new NetError('DIAL_FAILED', `${options.address} answers, but cannot forward to that machine`)
+
       await sleep(clock, doorLimits.forwardRetryMs, options.signal)
     }
   }
@@ -102,8 +117,10 @@ type Socket = MultiaddrConnection & { end(): void }
 /** Opens a raw socket. libp2p's TCP transport returns its upgrader's result, so it gets a pass-through upgrader. */
 async function dial(address: Multiaddr, signal: AbortSignal): Promise<Socket> {
   if (isWebSocket(address)) return await dialWebSocket(address, signal)
+
   const upgrader = { upgradeOutbound: async (socket: MultiaddrConnection) => socket } as unknown as Upgrader
   const socket: Connection = await tcp()({ logger: defaultLogger() }).dial(address, { upgrader, signal })
+
   const plain = gatherReads(coalesceWrites(socket as unknown as MultiaddrConnection))
   return Object.assign(plain, { end: () => void socketOf(plain).end() })
 }
@@ -114,18 +131,24 @@ async function openChannel(
   expected: PeerId | undefined,
 ): Promise<Channel> {
   const { peer, muxer, hasUnsent } = await openSession(socket, { identity, clock, signal })
-  if (peer !== (expected ?? peer))
+  if (expected !== undefined && peer !== expected)
     throw new NetError('DIAL_FAILED', 'another peer answers there (its PeerId is different)')
+
   const stream = await muxer.createStream({ signal })
   stream.protocol = await multistream.select(stream, [service], { signal }).catch((cause: Error) => {
     if (cause.name !== 'UnsupportedProtocolError') throw cause
     throw new NetError('PROTOCOL_UNSUPPORTED', 'it accepts no such requests from outside its cluster', { cause })
   })
+
   const channel = new StreamChannel(stream, peer, { clock })
-  const end = (): void => {
-    if (socket.status === 'open' && hasUnsent()) clock.timer(doorLimits.flushPollMs, end)
+  const endWhenFlushed = (): void => {
+    if (socket.status === 'open' && hasUnsent()) clock.timer(doorLimits.flushPollMs, endWhenFlushed)
     else socket.end()
   }
-  stream.addEventListener('close', ({ error }) => (error ? socket.abort(error) : end()))
+  stream.addEventListener('close', ({ error }) => {
+    if (error) socket.abort(error)
+    else endWhenFlushed()
+  })
+
   return channel
 }

@@ -36,15 +36,18 @@ export async function openSession(
   { identity, clock, signal }: { identity: Uint8Array; clock: Clock; signal: AbortSignal },
 ): Promise<Session> {
   await exchangeGreetings(socket, signal)
+
   const privateKey = privateKeyOf(identity)
   // Noise needs the upgrader only to negotiate a multiplexer, which is fixed here.
   const components = { privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: defaultLogger() }
   const noise = leanNoise({ prologueBytes: greeting })(components as unknown as NoiseComponents)
+
   const options = { signal, skipStreamMuxerNegotiation: true }
-  const secured = await (socket.direction === 'inbound'
-    ? noise.secureInbound(socket, options)
-    : noise.secureOutbound(socket, options))
-  const muxer = withBackpressure(yamuxWithWindows(), { clock })(undefined).createStreamMuxer(secured.connection)
+  const isInbound = socket.direction === 'inbound'
+  const secured = isInbound ? await noise.secureInbound(socket, options) : await noise.secureOutbound(socket, options)
+
+  const muxerFactory = withBackpressure(yamuxWithWindows(), { clock })(undefined)
+  const muxer = muxerFactory.createStreamMuxer(secured.connection)
   const hasUnsent = () => secured.connection.writeBufferLength + socket.writeBufferLength > 0
   return { peer: remotePeerOf(secured), muxer, hasUnsent }
 }
@@ -53,6 +56,7 @@ async function exchangeGreetings(socket: MultiaddrConnection, signal: AbortSigna
   const stream = byteStream(socket)
   try {
     await stream.write(Uint8Array.from(greeting), { signal })
+
     // Check the first byte separately: a refusal is shorter than the greeting, so reading all of it could hang.
     for (const expected of [greeting.subarray(0, 1), greeting.subarray(1)]) {
       const received = await stream.read({ bytes: expected.byteLength, signal })
@@ -62,5 +66,6 @@ async function exchangeGreetings(socket: MultiaddrConnection, signal: AbortSigna
     signal.throwIfAborted()
     throw new NetError('PROTOCOL_UNSUPPORTED', 'it accepts no requests from outside its cluster', { cause })
   }
+
   stream.unwrap()
 }

@@ -76,10 +76,13 @@ export function decodeGuestTicket(pasted: string): GuestTicket {
   const [first, ...others] = starts.map(({ 0: prefix, 1: version, index }) => {
     if (version !== '1') throw invalid('this ticket has a newer format: update potluck on this machine')
 
-    const body = bodyAtStart(text.slice(index + prefix.length), domain)
+    const rest = text.slice(index + prefix.length)
+    const body = bodyAtStart(rest, domain)
     if (!body) throw invalid('this ticket is damaged or not complete: copy all of it again')
-    if (/^[\w-]+\/\S/.test(text.slice(index + prefix.length)))
-      throw invalid('a ticket takes no path: leave out what follows it')
+
+    const hasPath = /^[\w-]+\/\S/.test(rest)
+    if (hasPath) throw invalid('a ticket takes no path: leave out what follows it')
+
     return tickets.decode(body)
   })
 

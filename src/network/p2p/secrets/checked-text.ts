@@ -15,11 +15,15 @@ export function withChecksum(body: Uint8Array, domain: string): string {
 export function bodyAtStart(text: string, domain: string): Uint8Array | undefined {
   // Typography turns `-` or `--` into a dash, and some programs add a hyphen where they wrap a line.
   const repairs = [text.replace(/—/g, '--'), text.replace(/[–—]/g, '--'), text, text.replace(/-[\r\n]/g, '\n')]
+
   for (const repaired of new Set(repairs)) {
+    const pieces = repaired.replace(/[\p{Pd}−]/gu, '-').matchAll(/[\w-]+/g)
+
     let joined = ''
-    for (const [piece] of repaired.replace(/[\p{Pd}−]/gu, '-').matchAll(/[\w-]+/g)) {
+    for (const [piece] of pieces) {
       joined += piece
       if (joined.length > rotationLimits.inviteCharactersMax) break
+
       const body = checkedBody(joined, domain)
       if (body) return body
     }
@@ -30,9 +34,13 @@ export function bodyAtStart(text: string, domain: string): Uint8Array | undefine
 function checkedBody(text: string, domain: string): Uint8Array | undefined {
   const bytes = Buffer.from(text, 'base64url')
   const body = new Uint8Array(bytes.subarray(0, -checksumBytes))
+
   // Node's decoder ignores the unused bits of the last character. Encode again and compare, to detect damage there.
-  const whole = bytes.toString('base64url') === text && bytes.byteLength > checksumBytes
-  return whole && checksumOf(body, domain).equals(bytes.subarray(-checksumBytes)) ? body : undefined
+  const isWhole = bytes.toString('base64url') === text && bytes.byteLength > checksumBytes
+  if (!isWhole) return undefined
+
+  const checksum = bytes.subarray(-checksumBytes)
+  return checksumOf(body, domain).equals(checksum) ? body : undefined
 }
 
 function checksumOf(body: Uint8Array, domain: string): Buffer {

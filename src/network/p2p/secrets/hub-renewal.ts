@@ -65,15 +65,19 @@ export function renewed(
   { from, known, nowMs }: { from: PeerId; known: readonly PeerId[]; nowMs: number },
 ): Secrets {
   if (held.current.kind !== 'hub') throw refused('this peer is not a hub, so it does not accept hub keys')
-  if (!known.includes(from) && !held.previous[0]?.members.includes(from))
-    throw refused(`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
+
+  const isTrusted = known.includes(from) || held.previous[0]?.members.includes(from)
+  if (!isTrusted) throw refused(`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
+
   // An equal generation is accepted: after concurrent rotations, members send the winning key last.
   if (generation < held.generation || sameBytes(networkKey, held.current.bytes)) return held
   if (generation > held.generation + rotationLimits.generationsAheadMax)
     throw refused("the new key was refused: it is too many generations ahead of this hub's key")
+
   const untilMs = Math.round(nowMs) + times.rotationOverlapMs
   const replaced = { secret: held.current.bytes, untilMs, members, bootstrap: true, ...(storage && { storage }) }
   const previous = held.previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
+
   return {
     current: { kind: 'hub', bytes: networkKey },
     generation,
@@ -85,17 +89,21 @@ export function renewed(
 /** On a hub: accepts new keys. Returns a function that stops serving. */
 export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<void>> {
   const { network, clock, log, secrets, adopt, known } = deps
+
   return network.handle(protocol, { streamsMax: limits.hubStreamsMax }, async (channel) => {
     const read = (signal: AbortSignal) =>
       new ByteReader((options) => channel.read(options)).frame(rotationLimits.hubKeyBytesMax, { signal })
     const request = await withDeadline(clock, times.askMs, 'receiving a new key', read)
+
     const held = secrets()
     if (!request || !held) return
+
     const next = renewed(held, renewals.decode(request), { from: channel.peer, known, nowMs: clock.nowMs() })
     if (next !== held) {
       await adopt(next)
       log.info(`this hub has the new key of its cluster (generation ${next.generation}), from ${channel.peer}`)
     }
+
     await channel.write([varintBytes(1)])
     await channel.close()
   })
@@ -131,11 +139,15 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     const { network, membership, isForgotten, log } = this.#deps
     const renewal = this.#renewal()
     if (!renewal) return { next: 'later', delayMs: times.rotationOverlapMs }
+
     let missed = 0
     for (const { peer, protocols } of network.connected()) {
-      if (!protocols.includes(protocol) || membership.proven(peer) || isForgotten(peer)) continue
+      const isHub = protocols.includes(protocol) && !membership.proven(peer)
+      if (!isHub || isForgotten(peer)) continue
+
       const acknowledged = this.#acknowledged.get(peer)
       if (acknowledged && sameBytes(acknowledged, renewal.networkKey)) continue
+
       try {
         await this.#send(peer, renewal, { signal })
         this.#acknowledged.set(peer, renewal.networkKey)
@@ -145,6 +157,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
         log.debug(`the hub ${peer} did not take the new key: ${sentenceOf(error)}`)
       }
     }
+
     return { next: 'later', delayMs: missed > 0 ? rotationLimits.offerMs : times.rotationOverlapMs }
   }
 
@@ -154,11 +167,18 @@ export class HubRenewal extends WakeableWorker implements Disposable {
 
   /** The renewal to send. Undefined without a rotation, if it excluded a peer, or if this peer lacks the secret. */
   #renewal(): Renewal | undefined {
-    const { rotation: signed, current, generation } = this.#deps.secrets() ?? {}
-    const rotation = signed && decodeRotation(signed)
-    if (!rotation || rotation.excluded.length > 0 || current?.kind !== 'member') return undefined
-    const { members, roles } = rotation
-    return { generation: generation!, networkKey: keysOf(current).networkKey, members, storage: roles?.storage }
+    const secrets = this.#deps.secrets()
+    if (!secrets?.rotation || secrets.current.kind !== 'member') return undefined
+
+    const rotation = decodeRotation(secrets.rotation)
+    if (!rotation || rotation.excluded.length > 0) return undefined
+
+    return {
+      generation: secrets.generation,
+      networkKey: keysOf(secrets.current).networkKey,
+      members: rotation.members,
+      storage: rotation.roles?.storage,
+    }
   }
 
   async #send(hub: PeerId, renewal: Renewal, options: Abortable): Promise<void> {
@@ -167,11 +187,13 @@ export class HubRenewal extends WakeableWorker implements Disposable {
       const channel = await this.#deps.network.open(hub, [protocol], { signal })
       try {
         await channel.write([varintBytes(bytes.byteLength), bytes], { signal })
-        await new ByteReader((each) => channel.read(each)).varint({ signal })
+        const acknowledgment = new ByteReader((readOptions) => channel.read(readOptions))
+        await acknowledgment.varint({ signal })
       } finally {
         channel.abort(new Error('the key update has ended'))
       }
     }
+
     await withDeadline(this.#deps.clock, times.askMs, `sending the new key to the hub ${hub}`, send, options)
   }
 }

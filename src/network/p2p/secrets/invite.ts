@@ -83,6 +83,7 @@ export function encodeTicket({ addresses: all, networkKey, zone, further, cluste
   // Never leave the list empty: the addresses also identify the issuer.
   const addresses = shown.length > 0 ? shown : all
   const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
+
   const body = tickets.encode({
     ...rest,
     addresses,
@@ -92,13 +93,16 @@ export function encodeTicket({ addresses: all, networkKey, zone, further, cluste
     further: further?.length ? further : undefined,
     networkKey: isRelayed ? networkKey : undefined,
   })
+
   return `potluck2-${textOfBody(body)}`
 }
 
 function addressesToShow(all: readonly string[]): string[] {
   const addresses = all.filter((address) => !isRendezvous(address))
   const reachable = addresses.filter((address) => !isLoopback(address))
-  return (reachable.length > 0 ? reachable : addresses).slice(0, limits.inviteAddressesMax)
+  const shown = reachable.length > 0 ? reachable : addresses
+
+  return shown.slice(0, limits.inviteAddressesMax)
 }
 
 /**
@@ -107,6 +111,7 @@ function addressesToShow(all: readonly string[]): string[] {
 export function encodeInvite({ key, generation, addresses, zone, further = [] }: Invite): string {
   const shown = addressesToShow(addresses)
   const field = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
+
   const body = dagCbor.encode({
     addresses: shown,
     ...field,
@@ -114,6 +119,8 @@ export function encodeInvite({ key, generation, addresses, zone, further = [] }:
     ...(zone && { zone }),
     ...(further.length > 0 && { further }),
   })
+
+  // Throws if the joining machine could not read the invite.
   decodeBody(key.kind, body)
   return `${prefixes[key.kind]}1-${textOfBody(body)}`
 }
@@ -130,19 +137,34 @@ const prefixes = { member: 'potluck', hub: 'potluckhub' }
 /** Reads the invite in a line or a pasted message. Throws INVITE_INVALID with what is wrong with it. */
 export function decodeInvite(message: string): Invite | Ticket {
   if (message.length > limits.inviteMessageCharactersMax) throw invalid(tooLong)
+
   const text = withoutMarkup(message)
-  const starts = [...text.matchAll(/[Pp]otluck(hub)?(\d+)\s*[\p{Pd}−](?!…|\.\.\.|')/gu)]
+  const starts = [...text.matchAll(inviteStart)]
   if (starts.length > rotationLimits.invitesInMessageMax) throw invalid(several)
-  const [first, ...others] = starts.map(({ 0: prefix, 1: hub, 2: version, index }) => {
-    if (version === '2' && !hub) return tickets.decode(findBody(text.slice(index + prefix.length)))
-    if (version !== '1') throw invalid(`this invite has format version ${version}: update potluck on this machine`)
-    return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
-  })
-  if (!first && hasTicket(text)) throw invalid(ticketAdvice.notAnInvite)
-  if (!first)
+
+  const [first, ...others] = starts.map((start) => decodeAt(text, start))
+  if (!first) {
+    if (hasTicket(text)) throw invalid(ticketAdvice.notAnInvite)
     throw invalid(`this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; ${inviteAdvice.print}`)
+  }
+
   if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
   return first
+}
+
+/** An invite's prefix, with any kind of dash. One that is followed by an ellipsis or a quote only mentions invites. */
+const inviteStart = /[Pp]otluck(hub)?(\d+)\s*[\p{Pd}−](?!…|\.\.\.|')/gu
+
+/** Decodes the invite that begins at a match of `inviteStart`. */
+function decodeAt(text: string, start: RegExpExecArray): Invite | Ticket {
+  const [prefix, hub, version] = start
+  const rest = text.slice(start.index + prefix.length)
+
+  if (version === '2' && !hub) return tickets.decode(findBody(rest))
+  if (version !== '1') throw invalid(`this invite has format version ${version}: update potluck on this machine`)
+
+  const kind = hub ? 'hub' : 'member'
+  return decodeBody(kind, findBody(rest))
 }
 
 const lineOf = (invite: Invite | Ticket): string => ('token' in invite ? encodeTicket(invite) : encodeInvite(invite))
@@ -151,7 +173,8 @@ const tooLong = 'this text is too long to be an invite'
 const several = 'this text has several invites: paste only the one to use'
 
 function findBody(text: string): Uint8Array {
-  if (/^[\w-]*/.exec(text)![0].length > rotationLimits.inviteCharactersMax) throw invalid(tooLong)
+  const firstWord = /^[\w-]*/.exec(text)![0]
+  if (firstWord.length > rotationLimits.inviteCharactersMax) throw invalid(tooLong)
 
   const body = bodyAtStart(text, domain)
   if (!body) throw invalid('this invite is damaged or not complete: copy all of it again, or send it as a file')
@@ -161,12 +184,15 @@ function findBody(text: string): Uint8Array {
 function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
   const { secret, networkKey, addresses, zone, further, generation = 0 } = dagCbor.decode<Record<string, unknown>>(body)
   const key = kind === 'hub' ? networkKey : secret
-  const listed = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')
-  const counted = Number.isSafeInteger(generation) && (generation as number) >= 0
-  if (!(key instanceof Uint8Array) || key.byteLength !== secretBytes || !listed || !counted)
+
+  const isKeyValid = key instanceof Uint8Array && key.byteLength === secretBytes
+  const areAddressesValid = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')
+  const isGenerationValid = Number.isSafeInteger(generation) && (generation as number) >= 0
+  if (!isKeyValid || !areAddressesValid || !isGenerationValid)
     throw invalid(
       'this invite was made by another program: its secret, addresses or rotation count are missing or invalid',
     )
+
   return {
     key: { kind, bytes: key },
     generation: generation as number,

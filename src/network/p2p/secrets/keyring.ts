@@ -73,12 +73,9 @@ export class Keyring implements Admission {
   apply(): void {
     const components = this.#components
     if (!components) return
-    this.close()
-    const ends = this.#valid.list().flatMap(({ old }) => old?.untilMs ?? [])
-    if (ends.length > 0) {
-      const delayMs = Math.min(...ends) - this.#clock.nowMs()
-      this.#cancelTimer = this.#clock.timer(Math.min(delayMs, times.rotationOverlapMs), () => this.apply())
-    }
+
+    this.#scheduleNextExpiry()
+
     // The order matters: a dialer proposes the newest secret first.
     const encrypters = components.upgrader.getConnectionEncrypters()
     encrypters.clear()
@@ -120,7 +117,9 @@ export class Keyring implements Admission {
   seal(topic: string, plain: Uint8Array): Uint8Array {
     const { gossipKey } = this.#valid.current.keys
     if (!gossipKey) throw new NetError('NOT_A_MEMBER', 'a hub or storage machine cannot send broadcasts')
-    return seal(gossipKey, this.#random.bytes(12), { topic, from: this.#self }, plain)
+
+    const nonce = this.#random.bytes(12)
+    return seal(gossipKey, nonce, { topic, from: this.#self }, plain)
   }
 
   /**
@@ -129,11 +128,23 @@ export class Keyring implements Admission {
    */
   unseal(topic: string, from: PeerId, sealed: Uint8Array): Uint8Array | undefined {
     for (const { keys, old } of this.#valid.list()) {
-      if (!keys.gossipKey || (old && !old.members.has(from))) continue
+      const admitsAuthor = !old || old.members.has(from)
+      if (!keys.gossipKey || !admitsAuthor) continue
+
       const plain = unseal(keys.gossipKey, { topic, from }, sealed)
       if (plain) return plain
     }
     return undefined
+  }
+
+  #scheduleNextExpiry(): void {
+    this.#cancelTimer()
+
+    const expiriesMs = this.#valid.list().flatMap(({ old }) => old?.untilMs ?? [])
+    if (expiriesMs.length === 0) return
+
+    const delayMs = Math.min(...expiriesMs) - this.#clock.nowMs()
+    this.#cancelTimer = this.#clock.timer(Math.min(delayMs, times.rotationOverlapMs), () => this.apply())
   }
 
   #encrypter(secret: ValidSecret, components: NoiseComponents): ConnectionEncrypter {
@@ -142,13 +153,16 @@ export class Keyring implements Admission {
       onlooker: this.#onlooker,
       offersAes: hasAesInstructions(),
     })(components)
+
     const checked = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
       if (this.#valid.connects(secret, remotePeerOf(secured))) return secured
+
       const refusal = new NetError('OTHER_NETWORK', 'not admitted: the remote peer uses a secret that was replaced')
       stream.abort(refusal)
       throw refusal
     }
+
     return {
       protocol: securityProtocol(secret.keys.keyId),
       secureInbound: (stream, options) => checked(stream, plain.secureInbound(stream, options)),

@@ -51,11 +51,13 @@ export function signRotation(signer: Signer, rotation: Rotation): Uint8Array {
 export function openRotation(signer: Signer, signed: Uint8Array): Rotation {
   const { body, signature, storageSignature = new Uint8Array(0) } = signedMessage.decode(signed)
   const rotation = bodyMessage.decode(body)
+
   const hasTwoForms = rotation.roles && !rotation.secretHash
   const isSigned =
     signer.verify(rotation.by, toSign(body), signature) &&
     (!hasTwoForms || signer.verify(rotation.by, toSign(storageBodyOf(rotation)), storageSignature))
   if (!isSigned) throw new NetError('ROTATION_REFUSED', 'this new secret is not signed by the member who made it')
+
   return rotation
 }
 
@@ -78,7 +80,9 @@ export function storageFormOf(signed: Uint8Array): Uint8Array | undefined {
   const { body, storageSignature: signature } = signedMessage.decode(signed)
   const rotation = bodyMessage.decode(body)
   if (rotation.secretHash) return signed
-  return signature && signedMessage.encode({ body: storageBodyOf(rotation), signature, storageSignature: undefined })
+  if (!signature) return undefined
+
+  return signedMessage.encode({ body: storageBodyOf(rotation), signature, storageSignature: undefined })
 }
 
 function storageBodyOf(rotation: Rotation): Uint8Array {

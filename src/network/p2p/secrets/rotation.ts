@@ -120,11 +120,16 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   async open(): Promise<void> {
     const answer = (request: Uint8Array, from: PeerId) => this.#answer(request, from)
     this.#calls = await openCalls(this.#deps, { protocol, answer })
+
     const stopPeers = this.#deps.network.onPeer(({ peer, connected }) => {
+      if (!connected) return
+
       // Offer the secret again to a peer that reconnects: it may have been restored from a backup with an older one.
-      if (connected && (this.#upToDate.delete(peer) || this.#ledger.hasRoles)) this.wake()
+      const wasUpToDate = this.#upToDate.delete(peer)
+      if (wasUpToDate || this.#ledger.hasRoles) this.wake()
     })
     const stopLedger = this.#ledger.onChange(() => this.wake())
+
     this.#stopListening = () => {
       stopPeers()
       stopLedger()
@@ -137,9 +142,11 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    */
   async rotate(request: RotateRequest, options: Abortable = {}): Promise<Rotated> {
     const rotation = await this.#inTurn(() => this.#begin(request))
+
     const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
     const reached = await this.#offerAll(others, options)
     this.wake()
+
     const missed = others.filter((peer) => !reached.includes(peer))
     return { generation: rotation.generation, reached, missed }
   }
@@ -151,16 +158,19 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const request = this.#toRepeat ?? (this.#isRepairDue() ? { exclude: [], keepsTickets: true } : undefined)
-    this.#toRepeat = undefined
-    if (request && may(this.#ledger, this.#deps.network.self, 'replaceSecret')) await this.rotate(request, { signal })
-    const waiting = this.#waiting()
     const { membership, network } = this.#deps
+
+    const request = this.#takeDueRequest()
+    if (request && may(this.#ledger, network.self, 'replaceSecret')) await this.rotate(request, { signal })
+
+    const waiting = this.#waiting()
     const proven = waiting.filter((peer) => membership.proven(peer))
     await this.#offerAll(proven, { signal })
+
     const isArriving = ({ peer }: { peer: PeerId }): boolean => waiting.includes(peer) && !proven.includes(peer)
     if (this.#ledger.hasRoles && network.connected().some(isArriving))
       return { next: 'later', delayMs: rotationLimits.arrivalMs }
+
     const isBusy = waiting.length > 0 || this.#mismatchSinceMs !== undefined
     return { next: 'later', delayMs: isBusy ? rotationLimits.offerMs : times.rotationOverlapMs }
   }
@@ -168,9 +178,19 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopListening()
     await this.#calls?.[Symbol.asyncDispose]()
+
     // Wait for a running change and refuse new ones: the caller may install another cluster's secret next.
     this.#isClosed = true
     await this.#turns.run(async () => {})
+  }
+
+  /** The rotation that this peer has to make without being asked, if any. */
+  #takeDueRequest(): RotateRequest | undefined {
+    const repeated = this.#toRepeat
+    this.#toRepeat = undefined
+    if (repeated) return repeated
+
+    return this.#isRepairDue() ? { exclude: [], keepsTickets: true } : undefined
   }
 
   /**
@@ -179,56 +199,75 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    */
   #isRepairDue(): boolean {
     const { membership, clock } = this.#deps
-    const held = this.#held()
-    const others = this.#ledger.admitted().filter((peer) => peer !== membership.self)
-    const isMismatch =
-      held?.current.kind === 'member' &&
-      may(this.#ledger, membership.self, 'replaceSecret') &&
-      (needsReplacing(this.#ledger, rotationOf(held), this.#waiting().length > 0) ||
-        this.#refused.values().some((generation) => generation >= held.generation))
+    const isMismatch = this.#isMismatch()
     const nowMs = clock.monotonicMs()
+    const others = this.#ledger.admitted().filter((peer) => peer !== membership.self)
     const isCutOff = others.length > 0 && !others.some((peer) => membership.proven(peer))
-    this.#mismatchSinceMs = isMismatch ? (isCutOff ? nowMs : (this.#mismatchSinceMs ?? nowMs)) : undefined
-    return nowMs - (this.#mismatchSinceMs ?? nowMs) >= rotationLimits.repairDelayMs
+
+    if (!isMismatch) this.#mismatchSinceMs = undefined
+    else if (isCutOff) this.#mismatchSinceMs = nowMs
+    else this.#mismatchSinceMs ??= nowMs
+
+    const mismatchMs = nowMs - (this.#mismatchSinceMs ?? nowMs)
+    return mismatchMs >= rotationLimits.repairDelayMs
+  }
+
+  /** Whether this peer may replace the secret, and either the roles or a refused rotation call for that. */
+  #isMismatch(): boolean {
+    const held = this.#held()
+    if (held?.current.kind !== 'member') return false
+    if (!may(this.#ledger, this.#deps.membership.self, 'replaceSecret')) return false
+
+    if (needsReplacing(this.#ledger, rotationOf(held), this.#waiting().length > 0)) return true
+    return this.#refused.values().some((generation) => generation >= held.generation)
   }
 
   async #begin({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
     const { membership, random, clock, signer } = this.#deps
     const held = this.#held()
     const ledger = this.#ledger
+
     requireRight(ledger, membership.self, 'replaceSecret')
     if (held?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
     if (exclude.includes(membership.self)) throw refused(`a peer cannot exclude itself; ${memberAdvice.leave}`)
-    const members = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
-    const all = (ledger.hasRoles ? ledger.admitted() : members.map(({ peer }) => peer)).filter(
-      (peer) => !exclude.includes(peer),
-    )
+
+    const present = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
+    const candidates = ledger.hasRoles ? ledger.admitted() : present.map(({ peer }) => peer)
+    const recipients = candidates.filter((peer) => !exclude.includes(peer))
     const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
+
     const generation = Math.max(held.generation, ...this.#refused.values()) + 1
-    const ticketsSince = (keepsTickets ? rotationOf(held)?.roles?.ticketsSince : undefined) ?? generation
+    const keptTicketsSince = keepsTickets ? rotationOf(held)?.roles?.ticketsSince : undefined
+    const ticketsSince = keptTicketsSince ?? generation
+
     const rotation: Rotation = {
       by: membership.self,
       generation,
       secret: newSecret(random),
-      members: all.filter((peer) => !isStorage(peer)),
-      ...(ledger.hasRoles && { roles: { storage: all.filter(isStorage), ticketsSince } }),
+      members: recipients.filter((peer) => !isStorage(peer)),
+      ...(ledger.hasRoles && { roles: { storage: recipients.filter(isStorage), ticketsSince } }),
       excluded: exclude,
       startedMs: Math.round(clock.nowMs()),
     }
+
     await this.#adopt(held, rotation, signRotation(signer, rotation))
     return rotation
   }
 
   async #adopt(held: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {
     const receivers = this.#receivers(rotation)
-    const next = rotated(held, rotation, signed, Math.round(this.#deps.clock.nowMs()), receivers)
+    const nowMs = Math.round(this.#deps.clock.nowMs())
+    const next = rotated(held, rotation, signed, nowMs, receivers)
     const only = rotation.excluded.length > 0 ? receivers : undefined
     await this.#deps.adopt(next, { only })
+
     this.#upToDate.clear()
     this.#mismatchSinceMs = undefined
+
     const lost = rotationOf(held)
     if (lost?.by === this.#deps.network.self) this.#toRepeat = leftUndone(lost, rotation) ?? this.#toRepeat
+
     this.#deps.log.info(`the cluster has a new secret (generation ${rotation.generation}), made by ${rotation.by}`)
     this.wake()
   }
@@ -236,37 +275,54 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   async #answer(request: Uint8Array, from: PeerId): Promise<Uint8Array> {
     if (!this.#deps.membership.proven(from))
       throw new NetError('NOT_A_MEMBER', 'only members receive the cluster secret', { retryable: true })
+
     const { have: theirs, take } = offers.decode(request)
     if (take) {
       await this.#consider(take)
       return encodeOffer({})
     }
+
     if (!theirs) throw refused('received an invalid update of the cluster secret')
+    return this.#answerRank(theirs, from)
+  }
+
+  /** Asks for the peer's rotation if it outranks ours, or gives it ours if that outranks the peer's. */
+  #answerRank(theirs: Rank, from: PeerId): Uint8Array {
     const held = this.#held()
     if (!held) return encodeOffer({})
+
     const own = ownRank(held)
     if (outranks(theirs, own)) return encodeOffer({ want: true })
-    if (!outranks(own, theirs)) this.#upToDate.add(from)
-    const given = outranks(own, theirs) && this.#rotationFor(from)
-    return encodeOffer(given ? { take: given } : {})
+
+    if (outranks(own, theirs)) {
+      const signed = this.#rotationFor(from)
+      return signed ? encodeOffer({ take: signed }) : encodeOffer({})
+    }
+
+    this.#upToDate.add(from)
+    return encodeOffer({})
   }
 
   /** Adopts a rotation if it is newer, valid, and meant for this peer. Throws ROTATION_REFUSED. */
   #consider(signed: Uint8Array): Promise<void> {
     return this.#inTurn(async () => {
       const { membership, signer, network } = this.#deps
+
       const rotation = openRotation(signer, signed)
       const held = this.#held()
       if (!held || held.current.kind === 'hub')
         throw refused('this peer is not a member, so it does not accept cluster secrets')
       if (!outranks(rankOf(rotation), ownRank(held))) return
+
       if (rotation.generation > held.generation + rotationLimits.generationsAheadMax)
         throw refused("the new cluster secret was refused: it is too many generations ahead of this peer's")
       if (!this.#ledger.hasRoles && !membership.member(rotation.by))
         throw refused(`${rotation.by}, who made this secret, is not a known member`)
+
       this.#noteFormerAdmin(rotation, held)
       const refusal = refusalOf(this.#ledger, rotation, network.self)
       if (refusal) throw refused(refusal)
+
       await this.#adopt(held, rotation, signed)
     })
   }
@@ -277,8 +333,9 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    */
   #noteFormerAdmin({ by, generation }: Rotation, held: Secrets): void {
     const isFormer = this.#ledger.roleOf(by) !== 'admin' && this.#ledger.wasAdmin(by, 0)
-    if (!isFormer || this.#refused.has(by) || generation > held.generation + rotationLimits.generationsSkippedMax)
-      return
+    const isTooFarAhead = generation > held.generation + rotationLimits.generationsSkippedMax
+    if (!isFormer || this.#refused.has(by) || isTooFarAhead) return
+
     this.#refused.set(by, generation)
     this.wake()
   }
@@ -287,7 +344,10 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   async #offerAll(peers: readonly PeerId[], options: Abortable): Promise<PeerId[]> {
     const reached: PeerId[] = []
     await eachOf(peers, rotationLimits.callsMax, async (peer) => {
-      if (!options.signal?.aborted && (await this.#offer(peer, options))) reached.push(peer)
+      if (options.signal?.aborted) return
+
+      const isReached = await this.#offer(peer, options)
+      if (isReached) reached.push(peer)
     })
     return reached
   }
@@ -295,16 +355,21 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   async #offer(peer: PeerId, options: Abortable): Promise<boolean> {
     const calls = this.#calls
     if (!calls || !this.#rotationFor(peer)) return false
+
     try {
       // Sync the ledger first. The peer needs the roles to check the rotation's author, and to know to whom it may pass
       // the secret on.
       if (this.#ledger.hasRoles) await this.#ledger.syncWith(peer, options)
+
       const held = this.#held()
       const signed = this.#rotationFor(peer)
       if (!held || !signed) return false
-      const { want, take } = offers.decode(await calls.call(peer, encodeOffer({ have: ownRank(held) }), options))
+
+      const answer = await calls.call(peer, encodeOffer({ have: ownRank(held) }), options)
+      const { want, take } = offers.decode(answer)
       if (take) await this.#consider(take)
       else if (want) await calls.call(peer, encodeOffer({ take: signed }), options)
+
       this.#upToDate.add(peer)
       return true
     } catch (error) {
@@ -317,11 +382,18 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   #waiting(): PeerId[] {
     const held = this.#held()
     const nowMs = this.#deps.clock.nowMs()
-    if (!held?.rotation || !held.previous.some(({ untilMs }) => untilMs > nowMs)) return []
+    if (!held?.rotation) return []
+
+    const isPreviousValid = held.previous.some(({ untilMs }) => untilMs > nowMs)
+    if (!isPreviousValid) return []
+
     const rotation = rotationOf(held)
-    const receivers = rotation ? this.#receivers(rotation) : []
-    const canGive = (peer: PeerId): boolean => !rotation?.secretHash || this.#ledger.roleOf(peer) === 'storage'
-    return receivers.filter((peer) => peer !== this.#deps.network.self && !this.#upToDate.has(peer) && canGive(peer))
+    if (!rotation) return []
+
+    // A storage machine has only the storage form of the rotation, which is of no use to other roles.
+    const canGive = (peer: PeerId): boolean => !rotation.secretHash || this.#ledger.roleOf(peer) === 'storage'
+    const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
+    return others.filter((peer) => !this.#upToDate.has(peer) && canGive(peer))
   }
 
   /**
@@ -330,18 +402,27 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    */
   #receivers({ members, excluded, roles }: Rotation): readonly PeerId[] {
     if (!this.#ledger.hasRoles) return [...members, ...(roles?.storage ?? [])]
+
     return this.#ledger
       .admitted()
       .filter((peer) => !excluded.includes(peer))
       .slice(0, limits.membersMax)
   }
 
+  /** The current rotation, signed, in the form that the peer may have. Undefined if this peer has none to give it. */
   #rotationFor(peer: PeerId): Uint8Array | undefined {
     const signed = this.#held()?.rotation
-    const rotation = signed && decodeRotation(signed)
-    const form = rotation && formFor(this.#ledger, rotation, peer)
-    if (form === 'storage') return storageFormOf(signed!)
-    return form && !rotation?.secretHash ? signed : undefined
+    if (!signed) return undefined
+
+    const rotation = decodeRotation(signed)
+    if (!rotation) return undefined
+
+    const form = formFor(this.#ledger, rotation, peer)
+    if (!form) return undefined
+    if (form === 'storage') return storageFormOf(signed)
+
+    const hasSecret = !rotation.secretHash
+    return hasSecret ? signed : undefined
   }
 
   #held(): Secrets | undefined {

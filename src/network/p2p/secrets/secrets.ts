@@ -105,8 +105,11 @@ export function inviteLine(
       'NOT_A_MEMBER',
       `a hub cannot create invites for members because it has no cluster secret; ${inviteAdvice.createOnMember}`,
     )
-  const bytes = hub ? keysOf(current).networkKey : current.bytes
-  return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, ...rest })
+
+  const key: Invite['key'] = hub
+    ? { kind: 'hub', bytes: keysOf(current).networkKey }
+    : { kind: 'member', bytes: current.bytes }
+  return encodeInvite({ key, generation, ...rest })
 }
 
 /** The key that a rotation brings. */
@@ -127,9 +130,12 @@ export function rotated(
 ): Secrets {
   const current = keyOfRotation(rotation)
   const excludes = rotation.excluded.length > 0
+
   // An author whose clock is ahead must not extend the old secret's lifetime.
-  const untilMs =
-    Math.min(nowMs, rotation.startedMs) + (excludes ? rotationLimits.exclusionOverlapMs : times.rotationOverlapMs)
+  const startedMs = Math.min(nowMs, rotation.startedMs)
+  const overlapMs = excludes ? rotationLimits.exclusionOverlapMs : times.rotationOverlapMs
+  const untilMs = startedMs + overlapMs
+
   const members = new Set(receivers)
   const narrowed = secrets.previous.map((previous) => ({
     ...previous,
@@ -138,21 +144,20 @@ export function rotated(
     bootstrap: previous.bootstrap && !excludes,
   }))
   const replaced = { secret: secrets.current.bytes, untilMs, members: receivers, bootstrap: !excludes }
-  return {
-    current,
-    generation: rotation.generation,
-    rotation: signed,
-    previous: [replaced, ...narrowed]
-      .filter(({ untilMs }) => untilMs > nowMs)
-      .slice(0, limits.secretsKeptMax)
-      .map((previous) => converted(previous, secrets.current.kind, current.kind)),
-  }
+
+  const previous = [replaced, ...narrowed]
+    .filter((secret) => secret.untilMs > nowMs)
+    .slice(0, limits.secretsKeptMax)
+    .map((secret) => converted(secret, secrets.current.kind, current.kind))
+
+  return { current, generation: rotation.generation, rotation: signed, previous }
 }
 
 /** A previous secret after the kind of the current key has changed. A storage machine keeps only network keys. */
 function converted(previous: PreviousSecret, from: ClusterKey['kind'], to: ClusterKey['kind']): PreviousSecret {
   if (from === to) return previous
   if (to === 'member') return { ...previous, kind: 'storage' }
+
   const { kind = from, ...rest } = previous
   return { ...rest, secret: keysOf({ kind, bytes: previous.secret }).networkKey }
 }
@@ -187,6 +192,7 @@ export const peers = (what: string) => list(what, peerId, limits.membersMax)
 export function withoutNulls<T extends object>(shape: Shape<T>): Shape<Optional<T>> {
   const defined = (map: unknown) =>
     Object.fromEntries(Object.entries(map as object).filter(([, value]) => value !== null && value !== undefined))
+
   return {
     pack: (value) => defined(shape.pack(value as T)),
     read: (packed, refuse) => defined(shape.read(packed, refuse)) as Optional<T>,
@@ -223,7 +229,9 @@ const stored = message(
 /** The bytes of `cluster.key`. */
 export function encodeSecrets(secrets: Secrets): Uint8Array {
   const { current, generation, rotation, previous } = secrets
-  if (current.kind === 'member' && generation === 0 && previous.length === 0) return current.bytes
+  const isBareSecret = current.kind === 'member' && generation === 0 && previous.length === 0
+  if (isBareSecret) return current.bytes
+
   const body = stored.encode({ ...current, generation, rotation: rotation ?? null, previous })
   return new Uint8Array(Buffer.concat([tag, body]))
 }
@@ -232,6 +240,7 @@ export function encodeSecrets(secrets: Secrets): Uint8Array {
 export function decodeSecrets(encoded: Uint8Array): Secrets {
   if (encoded.byteLength === secretBytes) return secretsOf({ kind: 'member', bytes: encoded })
   if (!sameBytes(encoded.subarray(0, tag.byteLength), tag)) throw damaged()
+
   const { kind, bytes, generation, rotation, previous } = stored.decode(encoded.subarray(tag.byteLength))
   return { current: { kind, bytes }, generation, rotation: rotation ?? undefined, previous }
 }

@@ -55,8 +55,11 @@ export class ValidSecrets implements Admission {
 
   /** Whether the peer may connect with this secret now. If so, records it as the newest secret that both have. */
   connects({ keys, old }: ValidSecret, peer: PeerId): boolean {
-    const known = !old || old.members.has(peer) || (old.bootstrap && this.#bootstrap.has(peer))
-    if (!known || (old && this.#clock.nowMs() >= old.untilMs)) return false
+    if (old) {
+      const isListed = old.members.has(peer) || (old.bootstrap && this.#bootstrap.has(peer))
+      if (!isListed || this.#clock.nowMs() >= old.untilMs) return false
+    }
+
     this.#metWith.set(peer, keys.keyId)
     return true
   }
@@ -68,22 +71,31 @@ export class ValidSecrets implements Admission {
   proof(to?: PeerId): Uint8Array | undefined {
     // A storage machine has no member key. Other peers admit it by the ledger and ignore its proof.
     if (this.#secrets.current.kind === 'storage') return new Uint8Array(limits.proofBytes)
-    const common = to && this.#metWith.get(to)
-    const first = (keyId: string) => (keyId === common ? 0 : 1)
-    const proofs = this.list()
-      .toSorted((a, b) => first(a.keys.keyId) - first(b.keys.keyId))
-      .flatMap(({ keys }) => (keys.memberKey ? [memberProof(keys.memberKey, this.#self)] : []))
+
+    const commonKeyId = to && this.#metWith.get(to)
+    const rank = ({ keys }: ValidSecret): number => (keys.keyId === commonKeyId ? 0 : 1)
+    const ordered = this.list().toSorted((a, b) => rank(a) - rank(b))
+
+    const proofs: Uint8Array[] = []
+    for (const { keys } of ordered) {
+      if (keys.memberKey) proofs.push(memberProof(keys.memberKey, this.#self))
+    }
+
     return proofs.length > 0 ? new Uint8Array(Buffer.concat(proofs)) : undefined
   }
 
   proves(peer: PeerId, proof: Uint8Array): boolean {
     const { byteLength } = proof
     if (byteLength % limits.proofBytes !== 0 || byteLength > limits.proofsBytesMax) return false
+
+    // Every part is checked against every secret, so that the time taken does not show which one matched.
     let proven = false
     for (const { keys, old } of this.list()) {
       const admitted = keys.memberKey !== undefined && (old === undefined || old.members.has(peer))
+
       for (let at = 0; at < byteLength; at += limits.proofBytes) {
-        const matches = provesMember(keys.memberKey ?? nobodysKey, peer, proof.subarray(at, at + limits.proofBytes))
+        const part = proof.subarray(at, at + limits.proofBytes)
+        const matches = provesMember(keys.memberKey ?? nobodysKey, peer, part)
         proven ||= admitted && matches
       }
     }
