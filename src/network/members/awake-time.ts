@@ -45,19 +45,23 @@ export class AwakeTime {
     const now = { nowMs: wallMs, monotonicMs: clockMs }
     const { jumpMs, lateMs } = gapBetween(this.#last, now, this.#dueMs)
     this.#last = now
+
     const isLate = lateMs > memberTimes.timerLateMs
     const slept = Math.max(lateMs, jumpMs) >= times.sleptMs
     const isBehind = isLate && !this.#isBehind && !slept
     this.#isBehind = isBehind
+
     if (isLate && (slept || isBehind)) {
       this.#missedMs += lateMs
       this.#nowMs -= lateMs
     }
     if (isBehind) this.#dueMs = clockMs + memberTimes.timerLateMs
+
     if (slept) return 'slept'
 
     this.lag.note(lateMs, clockMs)
-    return isBehind ? 'behind' : isLate ? 'late' : 'punctual'
+    if (isBehind) return 'behind'
+    return isLate ? 'late' : 'punctual'
   }
 
   /** Sets the time of the next tick, given in awake time. Does nothing after a `behind` tick, which sets it itself. */

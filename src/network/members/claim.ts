@@ -79,6 +79,7 @@ function markedAddresses({ addresses, presence, knowsPresence }: Claim): string[
 function unmarked(addresses: readonly string[]): Pick<Claim, 'addresses' | 'presence' | 'knowsPresence'> {
   const mark = addresses.at(-1)
   if (!mark?.startsWith(presenceMark)) return { addresses: [...addresses] }
+
   const presence = presences.find((word) => mark === presenceMark + word)
   return { addresses: addresses.slice(0, -1), knowsPresence: true, ...(presence && { presence }) }
 }
@@ -86,6 +87,7 @@ function unmarked(addresses: readonly string[]): Pick<Claim, 'addresses' | 'pres
 /** Signs a claim of this peer. */
 export function signClaim(signer: Signer, claim: Claim): ClaimEntry {
   if (!isZone(claim.zone)) throw refuse('a bad zone')
+
   const bytes = signBody(signer, bodies.encode({ kind: 'claim', ...claim, addresses: markedAddresses(claim) }))
   return { kind: 'claim', peer: claim.peer, author: claim.peer, claim, bytes, id: idOf(bytes) }
 }
@@ -101,15 +103,19 @@ export function signNotice(signer: Signer, peer: PeerId): NoticeEntry {
 export function decodeEntry(encoded: Uint8Array): Entry {
   const [signed] = signedEntries.decode(encoded)
   const body = bodies.decode(signed)
+
   // Require the canonical encoding, so that the same content cannot appear as many different genuine entries.
   if (!isCanonical(signed, bodies.encode(body), { mayGrow: body.kind === 'claim' })) throw refuse('a bad form')
+
   // Copy the bytes, since a view would keep the whole message in memory.
   const bytes = new Uint8Array(encoded)
   const id = idOf(bytes)
   if (body.kind === 'forgotten') return { ...body, bytes, id }
+
   const { kind, ...fields } = body
   const claim = { ...fields, ...unmarked(fields.addresses) }
   if (!isZone(claim.zone)) throw refuse('a bad zone')
+
   return { kind, peer: claim.peer, author: claim.peer, claim, bytes, id }
 }
 
@@ -120,8 +126,11 @@ export function decodeEntry(encoded: Uint8Array): Entry {
 function isCanonical(signed: Uint8Array, known: Uint8Array, { mayGrow }: { mayGrow: boolean }): boolean {
   if (sameBytes(known, signed)) return true
   if (!mayGrow) return false
-  const [fields, knownFields] = [decodeCbor(signed), decodeCbor(known)] as [unknown[], unknown[]]
-  return sameBytes(encodeCbor([...knownFields, ...fields.slice(knownFields.length)]), signed)
+
+  const fields = decodeCbor(signed) as unknown[]
+  const knownFields = decodeCbor(known) as unknown[]
+  const appended = fields.slice(knownFields.length)
+  return sameBytes(encodeCbor([...knownFields, ...appended]), signed)
 }
 
 /** True if a decoded entry has its author's valid signature. */
@@ -133,12 +142,16 @@ export function isGenuine(signer: Signer, { author, bytes }: Entry): boolean {
 /** A zone is one to 64 bytes of printable text without spaces at its ends. */
 export function isZone(zone: string): boolean {
   const bytes = Buffer.byteLength(zone)
-  return bytes > 0 && bytes <= limits.zoneBytesMax && zone === zone.trim() && /^[^\p{C}\p{Zl}\p{Zp}]+$/u.test(zone)
+  if (bytes === 0 || bytes > limits.zoneBytesMax) return false
+
+  const isPrintable = /^[^\p{C}\p{Zl}\p{Zp}]+$/u.test(zone)
+  return isPrintable && zone === zone.trim()
 }
 
 function signBody(signer: Signer, body: Uint8Array): Uint8Array {
+  const signature = signer.sign(Buffer.concat([domain, body]))
   // Copy the result, since the encoder may return a slice of a shared buffer.
-  return new Uint8Array(signedEntries.encode([body, signer.sign(Buffer.concat([domain, body]))]))
+  return new Uint8Array(signedEntries.encode([body, signature]))
 }
 
 /** The ID of an encoded entry: a truncated hash of its bytes. */

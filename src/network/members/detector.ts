@@ -43,6 +43,8 @@ interface Watched {
 }
 
 interface Probe {
+  /** Identifies the probe in events and actions. */
+  number: number
   peer: PeerId
   phase: 'direct' | 'indirect'
   startMs: number
@@ -130,9 +132,11 @@ export class Detector {
   on(event: DetectorEvent, nowMs: number): DetectorAction[] {
     this.#clockMs = nowMs
     this.#time.advance(nowMs)
+
     if (event.kind === 'tick') this.#onTick(nowMs, event)
     else this.#take(event)
     this.#time.schedule(this.#soonestMs())
+
     const actions = this.#actions
     this.#actions = []
     return actions
@@ -142,7 +146,10 @@ export class Detector {
     if ('probe' in event) {
       const probe = this.#probes.get(event.probe)
       if (probe) this.#takeResult(event, probe)
-    } else if (event.kind === 'roster') this.#onRoster(event.peers, event.incarnation)
+      return
+    }
+
+    if (event.kind === 'roster') this.#onRoster(event.peers, event.incarnation)
     else if (event.kind === 'member') this.#onClaim(event.peer, event.incarnation)
     else if (event.kind === 'opinion') this.#onOpinion(event.opinion)
     else if (event.kind === 'heard') this.#onHeard(event.peer, event.tookMs)
@@ -151,45 +158,72 @@ export class Detector {
   }
 
   #takeResult(event: Extract<DetectorEvent, { probe: number }>, probe: Probe): void {
-    if (event.kind === 'dialing') {
-      if (!probe.isDialing) probe.deadlineMs += memberTimes.probeDialMs
-      probe.isDialing = true
-    } else if (event.kind === 'answered' || (event.kind === 'helped' && event.reached)) {
-      this.#succeed(event.probe, probe)
-    } else if (event.kind === 'unreachable') {
-      probe.isUnreachable = true
-      if (this.#nowMs - probe.startMs < memberTimes.probeDirectMs) this.#watched.get(probe.peer)!.isRefusing = true
-      if (probe.phase === 'direct') this.#askHelpers(event.probe, probe)
-      else this.#failIfAllReported(event.probe, probe)
-    } else {
-      if (event.reached === false) probe.nacks++
-      else probe.silences++
-      this.#failIfAllReported(event.probe, probe)
+    if (event.kind === 'dialing') this.#onDialing(probe)
+    else if (event.kind === 'answered') this.#succeed(probe)
+    else if (event.kind === 'unreachable') this.#onUnreachable(probe)
+    else this.#onHelped(probe, event.reached)
+  }
+
+  #onDialing(probe: Probe): void {
+    if (!probe.isDialing) probe.deadlineMs += memberTimes.probeDialMs
+    probe.isDialing = true
+  }
+
+  #onUnreachable(probe: Probe): void {
+    probe.isUnreachable = true
+
+    const hasFailedAtOnce = this.#nowMs - probe.startMs < memberTimes.probeDirectMs
+    if (hasFailedAtOnce) this.#watched.get(probe.peer)!.isRefusing = true
+
+    if (probe.phase === 'direct') this.#askHelpers(probe)
+    else this.#failIfAllReported(probe)
+  }
+
+  /** `reached` is the helper's report. It is undefined if the helper did not answer. */
+  #onHelped(probe: Probe, reached: boolean | undefined): void {
+    if (reached) {
+      this.#succeed(probe)
+      return
     }
+
+    if (reached === false) probe.nacks++
+    else probe.silences++
+    this.#failIfAllReported(probe)
   }
 
   // --- Time.
 
   #onTick(clockMs: number, { wallMs, isIdle = false }: DetectorEvent & { kind: 'tick' }): void {
     const punctuality = this.#time.tick(clockMs, wallMs)
+
     if (this.#isIdle && !isIdle) this.#nextRoundMs = Math.min(this.#nextRoundMs, this.#nowMs)
     this.#isIdle = isIdle
+
     if (punctuality === 'slept') {
       this.#wake()
       return
     }
+
     if (punctuality !== 'punctual') this.#worsen(1)
     if (punctuality === 'behind' || this.#isInGrace) return
-    if (this.#graceUntilMs > Number.NEGATIVE_INFINITY) this.#endGrace()
-    this.#expire()
+
+    const hasGraceRunOut = this.#graceUntilMs > Number.NEGATIVE_INFINITY
+    if (hasGraceRunOut) this.#endGrace()
+
+    this.#expireProbes()
+    this.#expireSuspicions()
     if (this.#nowMs >= this.#nextRoundMs) this.#round()
   }
 
   #soonestMs(): number {
     if (this.#isInGrace) return this.#graceUntilMs
+
     let soonestMs = this.#nextRoundMs
     for (const { deadlineMs } of this.#probes.values()) soonestMs = Math.min(soonestMs, deadlineMs)
-    for (const peer of this.#suspects) soonestMs = Math.min(soonestMs, this.#endOfSuspicion(this.#watched.get(peer)))
+    for (const peer of this.#suspects) {
+      const endMs = this.#endOfSuspicion(this.#watched.get(peer))
+      soonestMs = Math.min(soonestMs, endMs)
+    }
     return soonestMs
   }
 
@@ -207,7 +241,10 @@ export class Detector {
   #endGrace(): void {
     this.#graceUntilMs = Number.NEGATIVE_INFINITY
     this.#nextRoundMs = Math.max(this.#nextRoundMs, this.#nowMs)
-    for (const { suspicion } of this.#watched.values()) if (suspicion) suspicion.startMs = this.#nowMs
+
+    for (const { suspicion } of this.#watched.values()) {
+      if (suspicion) suspicion.startMs = this.#nowMs
+    }
   }
 
   #worsen(by: number): void {
@@ -226,14 +263,16 @@ export class Detector {
 
   /** How long a phase of a probe lasts, given its length between healthy members. */
   #phaseMs(peer: PeerId, healthyMs: number): number {
-    return healthyMs * (this.#health + 1) + memberLimits.lagsPerProbe * this.#lagOf(this.#watched.get(peer))
+    const allowanceMs = memberLimits.lagsPerProbe * this.#lagOf(this.#watched.get(peer))
+    return healthyMs * (this.#health + 1) + allowanceMs
   }
 
   // --- Probes.
 
   #round(): void {
-    this.#nextRoundMs =
-      this.#nowMs + (this.#isIdle ? memberTimes.idleProbeMs : memberTimes.probeEveryMs * (this.#health + 1))
+    const periodMs = this.#isIdle ? memberTimes.idleProbeMs : memberTimes.probeEveryMs * (this.#health + 1)
+    this.#nextRoundMs = this.#nowMs + periodMs
+
     const busy = new Set([...this.#probes.values()].map(({ peer }) => peer))
     const isDue = (peer: PeerId) => this.neighbours.has(peer) && !busy.has(peer) && !this.#dead.has(peer)
     for (const peer of this.#rounds.next(memberLimits.probesPerPeriod, isDue)) this.#probe(peer)
@@ -241,9 +280,12 @@ export class Detector {
 
   #probe(peer: PeerId): void {
     if (this.#probes.size >= memberLimits.probesInFlightMax) return
+
     const number = this.#nextProbe++
     const withinMs = this.#phaseMs(peer, memberTimes.probeDirectMs)
+
     this.#probes.set(number, {
+      number,
       peer,
       phase: 'direct',
       startMs: this.#nowMs,
@@ -254,53 +296,62 @@ export class Detector {
       nacks: 0,
       silences: 0,
     })
+
     this.#actions.push({ kind: 'ping', probe: number, peer, withinMs })
   }
 
-  #askHelpers(number: number, probe: Probe): void {
+  #askHelpers(probe: Probe): void {
     const isFit = (peer: PeerId) =>
       peer !== probe.peer && this.neighbours.has(peer) && this.#watched.get(peer)?.liveness === 'alive'
     const helpers = this.#rounds.sample(memberLimits.probeHelpers, isFit)
+
     const withinMs = this.#phaseMs(probe.peer, memberTimes.probeIndirectMs)
-    Object.assign(probe, { phase: 'indirect', helpers: helpers.length, deadlineMs: this.#nowMs + withinMs })
-    if (helpers.length > 0) this.#actions.push({ kind: 'ask', probe: number, peer: probe.peer, helpers, withinMs })
-    else this.#failIfAllReported(number, probe)
+    probe.phase = 'indirect'
+    probe.helpers = helpers.length
+    probe.deadlineMs = this.#nowMs + withinMs
+
+    if (helpers.length === 0) this.#failIfAllReported(probe)
+    else this.#actions.push({ kind: 'ask', probe: probe.number, peer: probe.peer, helpers, withinMs })
   }
 
-  #failIfAllReported(number: number, probe: Probe): void {
+  #failIfAllReported(probe: Probe): void {
     const haveAllReported = probe.nacks + probe.silences >= probe.helpers
-    if (probe.phase === 'indirect' && probe.isUnreachable && haveAllReported) this.#fail(number, probe)
+    if (probe.phase === 'indirect' && probe.isUnreachable && haveAllReported) this.#fail(probe)
   }
 
-  #succeed(number: number, { peer }: Probe): void {
+  #succeed({ number, peer }: Probe): void {
     this.#probes.delete(number)
     this.#worsen(-1)
     this.#onHeard(peer)
   }
 
-  #fail(number: number, { peer, helpers, nacks }: Probe): void {
+  #fail({ number, peer, helpers, nacks }: Probe): void {
     this.#probes.delete(number)
+
     // If the helpers did not answer either, the fault is probably with this peer.
     this.#worsen(helpers === 0 ? 1 : helpers - nacks)
-    this.#suspect({
-      peer,
-      incarnation: this.#watched.get(peer)?.incarnation ?? 0,
-      liveness: 'suspect',
-      from: this.#self,
-    })
+
+    const incarnation = this.#watched.get(peer)?.incarnation ?? 0
+    this.#suspect({ peer, incarnation, liveness: 'suspect', from: this.#self })
   }
 
-  #expire(): void {
-    for (const [number, probe] of this.#probes) {
+  #expireProbes(): void {
+    for (const probe of this.#probes.values()) {
       if (probe.deadlineMs > this.#nowMs) continue
-      if (probe.phase === 'direct') this.#askHelpers(number, probe)
-      else this.#fail(number, probe)
+
+      if (probe.phase === 'direct') this.#askHelpers(probe)
+      else this.#fail(probe)
     }
+  }
+
+  #expireSuspicions(): void {
     for (const peer of [...this.#suspects]) {
       const watched = this.#watched.get(peer)!
       if (this.#endOfSuspicion(watched) > this.#nowMs) continue
+
       const urgent = watched.accusers.has(this.#self)
       this.#setLiveness(peer, watched, 'dead')
+
       const opinion: Opinion = { peer, incarnation: watched.doubted, liveness: 'dead', from: this.#self }
       this.#actions.push({ kind: 'spread', opinion, urgent })
     }
@@ -318,7 +369,10 @@ export class Detector {
 
   #onRoster(peers: ReadonlyMap<PeerId, number>, incarnation: number): void {
     this.#incarnation = incarnation
-    for (const peer of this.#watched.keys()) if (!peers.has(peer)) this.#onMember(peer, undefined)
+
+    for (const peer of this.#watched.keys()) {
+      if (!peers.has(peer)) this.#onMember(peer, undefined)
+    }
     for (const [peer, known] of peers) this.#onMember(peer, known)
   }
 
@@ -336,17 +390,23 @@ export class Detector {
   }
 
   #unwatch(peer: PeerId): void {
-    if (!this.#watched.delete(peer)) return
+    const wasWatched = this.#watched.delete(peer)
+    if (!wasWatched) return
+
     this.#neighbours = undefined
     this.#suspects.delete(peer)
     this.#dead.delete(peer)
     this.#rounds.remove(peer)
-    for (const [number, probe] of this.#probes) if (probe.peer === peer) this.#probes.delete(number)
+
+    for (const [number, probe] of this.#probes) {
+      if (probe.peer === peer) this.#probes.delete(number)
+    }
   }
 
   #watch(peer: PeerId, incarnation: number): void {
     this.#rounds.add(peer)
     this.#neighbours = undefined
+
     this.#watched.set(peer, {
       incarnation,
       liveness: 'alive',
@@ -371,6 +431,7 @@ export class Detector {
   #onHeard(peer: PeerId, tookMs = 0): void {
     const watched = this.#watched.get(peer)
     if (!watched) return
+
     watched.heardMs = this.#nowMs
     watched.lag.note(tookMs, this.#clockMs)
     this.#setLiveness(peer, watched, 'alive')
@@ -378,55 +439,72 @@ export class Detector {
 
   #onLost(peer: PeerId): void {
     if (!this.neighbours.has(peer) || this.#dead.has(peer) || this.#isInGrace) return
-    for (const probe of this.#probes.values()) if (probe.peer === peer) return
-    this.#probe(peer)
+
+    const isBeingProbed = this.#probes.values().some((probe) => probe.peer === peer)
+    if (!isBeingProbed) this.#probe(peer)
   }
 
   #onOpinion(opinion: Opinion): void {
     const { peer, incarnation, liveness, from } = opinion
     if (peer === this.#self) {
-      // Refute only a suspicion of our current incarnation. A higher incarnation is either forged, or dates from before
-      // our disk was lost. member-list.ts handles the second case when our old signed claim arrives.
-      if (incarnation !== this.#incarnation) return
-      // We may really have been slow, so raise the local health multiplier, but only once per incarnation.
-      if (incarnation > this.#doubted) this.#worsen(1)
-      this.#doubted = Math.max(this.#doubted, incarnation)
-      this.#actions.push({ kind: 'refute', incarnation })
+      this.#onAccused(incarnation)
       return
     }
+
     const watched = this.#watched.get(peer)
     // Accept an opinion only about the member's current incarnation. Opinions are unsigned, and the member could not
     // refute one about an incarnation that it never claimed.
     if (!watched || incarnation !== watched.incarnation || watched.liveness === 'dead') return
     if (from === this.#self || this.#isInGrace) return
+
+    // A report of a death counts only as a suspicion if the member was just heard, or if lag may explain it.
     const wasHeard = this.#nowMs - watched.heardMs < 2 * memberTimes.probeEveryMs
     if (liveness === 'suspect' || wasHeard || this.#lagOf(watched) > 0) {
       this.#suspect({ ...opinion, liveness: 'suspect' })
       return
     }
+
     this.#doubt(watched, incarnation, from)
     this.#setLiveness(peer, watched, 'dead')
     this.#actions.push({ kind: 'spread', opinion, urgent: false })
+  }
+
+  /** Handles another member's opinion that this peer is suspect or dead. */
+  #onAccused(incarnation: number): void {
+    // Refute only a suspicion of our current incarnation. A higher incarnation is either forged, or dates from before
+    // our disk was lost. member-list.ts handles the second case when our old signed claim arrives.
+    if (incarnation !== this.#incarnation) return
+
+    // We may really have been slow, so raise the local health multiplier, but only once per incarnation.
+    if (incarnation > this.#doubted) this.#worsen(1)
+    this.#doubted = Math.max(this.#doubted, incarnation)
+
+    this.#actions.push({ kind: 'refute', incarnation })
   }
 
   #suspect(opinion: Opinion): void {
     const { peer, incarnation, from } = opinion
     const watched = this.#watched.get(peer)
     if (!watched || watched.liveness === 'dead') return
+
     const isNew = this.#doubt(watched, incarnation, from)
     if (watched.liveness === 'alive') {
       // Ignore a repeated accusation that direct contact has since disproved, unless our own probe failed.
       if (!isNew && from !== this.#self) return
+
       const accusers = new Set([from])
       watched.suspicion = { startMs: this.#nowMs, accusers, wanted: confirmationsWanted(this.living) }
       this.#setLiveness(peer, watched, 'suspect')
     } else {
-      const { accusers, wanted } = watched.suspicion!
-      if (accusers.has(from) || accusers.size > wanted) return
-      watched.suspicion!.accusers = new Set([...accusers, from])
+      const suspicion = watched.suspicion!
+      if (suspicion.accusers.has(from) || suspicion.accusers.size > suspicion.wanted) return
+
+      suspicion.accusers = new Set([...suspicion.accusers, from])
     }
+
     // A broadcast costs every member time, so a suspicion that lag may explain travels only with the probes.
-    this.#actions.push({ kind: 'spread', opinion, urgent: from === this.#self && this.#lagOf(watched) === 0 })
+    const urgent = from === this.#self && this.#lagOf(watched) === 0
+    this.#actions.push({ kind: 'spread', opinion, urgent })
   }
 
   /** Records an accusation. True if it is this accuser's first about this incarnation. */
@@ -435,6 +513,7 @@ export class Detector {
       watched.doubted = incarnation
       watched.accusers.clear()
     }
+
     const isNew = !watched.accusers.has(from)
     if (watched.accusers.size < limits.membersMax) watched.accusers.add(from)
     return isNew
@@ -444,14 +523,19 @@ export class Detector {
     const isRevived = watched.liveness === 'dead' && liveness === 'alive'
     const wasOnlySlow = !watched.isRefusing && this.#nowMs - watched.diedMs < memberTimes.falseAlarmWithinMs
     if (isRevived && wasOnlySlow) watched.lag.assume(memberTimes.assumedLagMs, this.#clockMs)
+
     if (liveness === 'dead') watched.diedMs = this.#nowMs
+    if (liveness === 'alive') watched.isRefusing = false
+    if (liveness !== 'suspect') watched.suspicion = undefined
 
     this.#suspects.delete(peer)
-    if (this.#dead.delete(peer) !== (liveness === 'dead')) this.#neighbours = undefined
     if (liveness === 'suspect') this.#suspects.add(peer)
-    else watched.suspicion = undefined
-    if (liveness === 'dead') this.#dead.add(peer)
-    if (liveness === 'alive') watched.isRefusing = false
+
+    const wasDead = this.#dead.delete(peer)
+    const isDead = liveness === 'dead'
+    if (isDead) this.#dead.add(peer)
+    if (isDead !== wasDead) this.#neighbours = undefined
+
     if (watched.liveness === liveness) return
     watched.liveness = liveness
     this.#actions.push({ kind: 'liveness', peer, liveness })

@@ -21,11 +21,14 @@ export class Duplicates {
   noteUnknownClaim(claim: Claim, nowMs: number): { claims: boolean; isNews: boolean } {
     this.#outbidAtMs = this.#outbidAtMs.filter((ms) => nowMs - ms < memberTimes.outbidWithinMs)
     if (this.#outbidAtMs.length >= memberLimits.outbidsMax) return { claims: false, isNews: false }
+
     this.#outbidAtMs.push(nowMs)
     if (this.#outbidAtMs.length < memberLimits.outbidsMax) return { claims: true, isNews: false }
+
     const isNews = this.duplicate(nowMs) === undefined
     const place = `zone '${claim.zone}', ${claim.addresses[0] ?? 'no address'}`
     this.#duplicate = { place, untilMs: nowMs + 2 * memberTimes.outbidWithinMs }
+
     // Outbid one last time, so that the other machine also sees `outbidsMax` unknown claims and warns its user.
     return { claims: true, isNews }
   }

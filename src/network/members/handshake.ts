@@ -74,9 +74,12 @@ export class Handshakes extends WakeableWorker {
   }
 
   status(): string {
-    const missing = this.#missing(new Set(this.#deps.network.connected().map(({ peer }) => peer))).length
+    const connected = new Set(this.#deps.network.connected().map(({ peer }) => peer))
+    const missing = this.#missing(connected).length
+
     const met = `connected to ${counted(this.#proven.size, 'member')}`
-    return missing === 0 ? met : `${met}; ${counted(missing, 'is', 'are')} not connected`
+    if (missing === 0) return met
+    return `${met}; ${counted(missing, 'is', 'are')} not connected`
   }
 
   /** True for a member that was last seen to have another secret. */
@@ -106,7 +109,10 @@ export class Handshakes extends WakeableWorker {
    * proofs of peers that are no longer admitted.
    */
   retryAll(): void {
-    for (const peer of this.#proven.keys()) if (!this.#deps.memberList.isAdmitted(peer)) this.#proven.delete(peer)
+    for (const peer of this.#proven.keys()) {
+      if (!this.#deps.memberList.isAdmitted(peer)) this.#proven.delete(peer)
+    }
+
     this.#tries.clear()
     this.wake()
   }
@@ -121,23 +127,34 @@ export class Handshakes extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { network, clock, memberList } = this.#deps
     if (!memberList.own || memberList.own.state === 'left') return { next: 'later', delayMs: times.redialMostMs }
+
     const connections = network.connected()
     const connected = new Set(connections.map(({ peer }) => peer))
-    const strangers = connections.filter(({ peer, protocols }) => {
-      if (this.#proven.has(peer) || memberList.isForgotten(peer)) return false
-      return protocols.length === 0 || protocols.includes(protocol)
-    })
-    const wanted = [...strangers.map(({ peer }) => peer), ...this.#missing(connected)]
-    for (const peer of this.#tries.keys()) if (!wanted.includes(peer)) this.#tries.delete(peer)
+    const unproven = connections.filter(({ peer, protocols }) => this.#needsHandshake(peer, protocols))
+    const wanted = [...unproven.map(({ peer }) => peer), ...this.#missing(connected)]
+
+    for (const peer of this.#tries.keys()) {
+      if (!wanted.includes(peer)) this.#tries.delete(peer)
+    }
+
     const nowMs = clock.monotonicMs()
     let soonestMs = nowMs + times.redialMostMs
     for (const peer of wanted) {
-      const dueMs = this.#tries.get(peer)?.dueMs ?? nowMs
       if (this.#running.has(peer)) continue
+
+      const dueMs = this.#tries.get(peer)?.dueMs ?? nowMs
+      const hasDialSlot = this.#running.size < limits.dialsInBackgroundMax
       if (dueMs > nowMs) soonestMs = Math.min(soonestMs, dueMs)
-      else if (connected.has(peer) || this.#running.size < limits.dialsInBackgroundMax) void this.#try(peer, signal)
+      else if (connected.has(peer) || hasDialSlot) void this.#try(peer, signal)
     }
+
     return { next: 'later', delayMs: soonestMs - nowMs }
+  }
+
+  /** Whether a connected peer may be a member and has yet to prove it. Its protocols are empty until it is identified. */
+  #needsHandshake(peer: PeerId, protocols: readonly string[]): boolean {
+    if (this.#proven.has(peer) || this.#deps.memberList.isForgotten(peer)) return false
+    return protocols.length === 0 || protocols.includes(protocol)
   }
 
   /** Dials if necessary and performs the handshake. Concurrent callers share one attempt and its error. */
@@ -147,6 +164,7 @@ export class Handshakes extends WakeableWorker {
       running = new SharedWork((signal) => this.#shakeHands(peer, { signal }))
       this.#running.set(peer, running)
     }
+
     const handshake = running
     return handshake.wait(options).finally(() => {
       if (handshake.isOver && this.#running.get(peer) === handshake) this.#running.delete(peer)
@@ -166,6 +184,7 @@ export class Handshakes extends WakeableWorker {
         if (missed.length > 0) await sleep(clock, times.redialFirstMs, signal)
       }
     }
+
     await withDeadline(clock, memberTimes.suspicionAfterSleepMs, 'connecting to members again', all, options).catch(
       logged(this.#deps.log, 'reconnect to members', options.signal),
     )
@@ -175,12 +194,14 @@ export class Handshakes extends WakeableWorker {
   async #connectEach(peers: PeerId[], signal: AbortSignal): Promise<PeerId[]> {
     const { clock } = this.#deps
     const missed: PeerId[] = []
+
     await eachOf(peers, limits.dialsInBackgroundMax, async (peer) => {
       const connect = (limit: AbortSignal) => this.connect(peer, { signal: limit })
       await withDeadline(clock, times.callMs, 'connecting to a member', connect, { signal }).catch(() =>
         missed.push(peer),
       )
     })
+
     return missed
   }
 
@@ -192,24 +213,31 @@ export class Handshakes extends WakeableWorker {
     const own = admission.proof(from)
     if (!own || !memberList.own) throw notJoined()
     if (!admission.proves(from, joinedProof(proof))) throw notProven(from)
+
     const entry = memberList.entries.get(from)
     const notice = entry?.kind === 'forgotten' ? entry.bytes : undefined
     if (!notice) this.#markProven(from, proof)
+
     return answers.hello.encode({ ...splitProof(own), digest: memberList.digest, notice })
   }
 
   async #shakeHands(peer: PeerId, options: Abortable): Promise<void> {
-    const { admission, network, memberList, calls, reconcile } = this.#deps
+    const { admission, memberList, calls, reconcile } = this.#deps
     if (!admission.proof() || !memberList.own) throw notJoined()
-    if (!network.connected().some((other) => other.peer === peer)) await this.#dial(peer, options)
+    if (!this.#isConnected(peer)) await this.#dial(peer, options)
+
     const proof = admission.proof(peer)
     if (!proof) throw notJoined()
+
     const request = requests.encode({ kind: 'hello', ...splitProof(proof) })
     // Wait long: an overloaded member answers the request anyway, and a repetition only adds to its queue.
-    const hello = answers.hello.decode(await calls().call(peer, request, { ...options, timeoutMs: times.stallMs }))
+    const answer = await calls().call(peer, request, { ...options, timeoutMs: times.stallMs })
+    const hello = answers.hello.decode(answer)
     if (!admission.proves(peer, joinedProof(hello))) throw notProven(peer)
+
     if (hello.notice) memberList.learn([hello.notice], peer)
     if (!memberList.own || memberList.isForgotten(peer)) return
+
     this.#markProven(peer, hello)
     if (!sameBytes(hello.digest, memberList.digest)) await reconcile(peer, options)
   }
@@ -232,10 +260,15 @@ export class Handshakes extends WakeableWorker {
 
   #markProven(peer: PeerId, { more }: Proof): void {
     // The connection may have closed after the last message.
-    if (!this.#deps.network.connected().some((other) => other.peer === peer)) return
+    if (!this.#isConnected(peer)) return
+
     this.#proven.set(peer, { isOlder: more === undefined })
     this.#tries.delete(peer)
     this.#deps.onProven(peer)
+  }
+
+  #isConnected(peer: PeerId): boolean {
+    return this.#deps.network.connected().some((connection) => connection.peer === peer)
   }
 
   async #try(peer: PeerId, signal: AbortSignal): Promise<void> {
@@ -247,6 +280,7 @@ export class Handshakes extends WakeableWorker {
       const redial = { firstMs: times.redialFirstMs, mostMs: times.redialMostMs }
       const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, redial), random)
       this.#tries.set(peer, { failures, dueMs })
+
       if (!signal.aborted) log.debug(`could not connect to ${peer} as a member: ${sentenceOf(error)}`)
     }
     // Other peers may be waiting for a free dial slot.

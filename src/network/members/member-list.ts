@@ -51,18 +51,24 @@ export class MemberList {
   readonly #stop = new AbortController()
   #fields: ClaimFields
   #entries: EntryMap = new Map()
+  #hasWarnedFull = false
+
+  // Caches, derived from the entries.
   #claims: readonly ClaimEntry[] | undefined
   #ids: Set<string> | undefined
   #view: View | undefined
   #digest: Uint8Array | undefined
-  #onNews: OnNews = () => {}
+
   readonly #unsaved = new Map<PeerId, Entry>()
   #saving: Promise<void> | undefined
+
   readonly #claimTurns = new Turns()
-  #isFull = false
   #refutedMs = Number.NEGATIVE_INFINITY
   readonly #duplicates = new Duplicates()
+  /** The incarnation above which this peer last claimed, to outbid an unknown claim of its own. */
   #outbidding = 0
+
+  #onNews: OnNews = () => {}
   #onDuplicate = () => {}
 
   constructor(deps: MemberListDeps, fields: ClaimFields) {
@@ -74,6 +80,7 @@ export class MemberList {
   load(): void {
     const { table, log } = this.#deps
     const entries: Entry[] = []
+
     for (const [key, bytes] of table.range({ from: prefix, to: `${prefix}~` })) {
       try {
         entries.push(this.#verified(decodeEntry(bytes)))
@@ -81,6 +88,7 @@ export class MemberList {
         log.warn(`the stored entry of member ${key.slice(prefix.length)} is damaged: ${sentenceOf(error)}`)
       }
     }
+
     this.#ids = undefined
     this.#setEntries(merge(this.#entries, entries).map, { view: true })
   }
@@ -144,7 +152,9 @@ export class MemberList {
   isAdmitted(peer: PeerId): boolean {
     const { admissions, signer } = this.#deps
     if (!admissions?.hasRoles) return true
-    return peer === signer.self ? !this.isForgotten(peer) : admissions.roleOf(peer) !== undefined
+
+    if (peer === signer.self) return !this.isForgotten(peer)
+    return admissions.roleOf(peer) !== undefined
   }
 
   /** Applies a change of the ledger. Returns true if the view changed as a result. */
@@ -181,29 +191,43 @@ export class MemberList {
   /** Merges the new, correctly signed entries and returns them. Malformed and forged ones are dropped. */
   learn(encoded: Iterable<Uint8Array>, by?: PeerId): Entry[] {
     const entries: Entry[] = []
+
     for (const bytes of encoded) {
       // Most received entries are already known, and need no decoding.
       if (this.ids.has(idOf(bytes))) continue
+
       try {
         const entry = decodeEntry(bytes)
-        // Compare first: checking a signature costs a hundred times as much.
-        if (!isNews(this.#entries, entry)) {
-          if (!this.#entries.has(entry.peer)) this.#warnFull(entry)
-          continue
-        }
-        if (!this.#isAllowed(entry)) continue
-        this.#verified(entry)
-        if (entry.kind === 'claim' && entry.peer === this.#deps.signer.self) this.#onUnknownOwnClaim(entry.claim)
-        else entries.push(entry)
+        if (this.#accepts(entry)) entries.push(entry)
       } catch (error) {
         this.#deps.log.debug(sentenceOf(error))
       }
     }
     if (entries.length === 0) return entries
+
     const news = this.#merge(entries, by)
     for (const entry of news) this.#unsaved.set(entry.peer, entry)
     if (news.length > 0) void this.save()
+
     return news
+  }
+
+  /** Whether to merge a received entry. A claim in our own name is outbid instead. Throws CLAIM_INVALID if forged. */
+  #accepts(entry: Entry): boolean {
+    // Compare first: checking a signature costs a hundred times as much.
+    if (!isNews(this.#entries, entry)) {
+      if (!this.#entries.has(entry.peer)) this.#warnFull(entry)
+      return false
+    }
+
+    if (!this.#isAllowed(entry)) return false
+    this.#verified(entry)
+
+    if (entry.kind === 'claim' && entry.peer === this.#deps.signer.self) {
+      this.#onUnknownOwnClaim(entry.claim)
+      return false
+    }
+    return true
   }
 
   /** Signs a claim with the changed fields, stores it and notifies the listener. Throws NOT_JOINED if forgotten. */
@@ -221,16 +245,21 @@ export class MemberList {
    * Throws MEMBER_UNKNOWN, FORGET_SELF.
    */
   async forget(peer: PeerId): Promise<void> {
-    const { signer, table } = this.#deps
+    const { signer, table, admissions } = this.#deps
     if (peer === signer.self)
       throw new MembersError('FORGET_SELF', `a member cannot forget itself: ${memberAdvice.leaveOrForgetElsewhere}`)
     if (this.isForgotten(peer)) return
-    if (!this.#entries.has(peer) && !this.#deps.admissions?.standingOf(peer))
+
+    const isKnown = this.#entries.has(peer) || admissions?.standingOf(peer)
+    if (!isKnown)
       throw new MembersError('MEMBER_UNKNOWN', `${peer} is not a member of this cluster; ${memberAdvice.list}`)
-    if (this.#deps.admissions?.hasRoles) return await this.#deps.admissions.assign(peer, 'forgotten')
+
+    if (admissions?.hasRoles) return await admissions.assign(peer, 'forgotten')
+
     const notice = signNotice(signer, peer)
     await table.write([{ put: prefix + peer, value: notice.bytes }])
     this.#merge([notice], undefined)
+
     // Store the notice again, since a concurrent save of the peer's claim may have overwritten it.
     this.#unsaved.set(peer, notice)
     await this.save()
@@ -256,10 +285,13 @@ export class MemberList {
     while (this.#unsaved.size > 0) {
       const batch = [...this.#unsaved.values()]
       this.#unsaved.clear()
+
       try {
         await this.#deps.table.write(batch.map(({ peer, bytes }) => ({ put: prefix + peer, value: bytes })))
       } catch (error) {
-        for (const entry of batch) if (!this.#unsaved.has(entry.peer)) this.#unsaved.set(entry.peer, entry)
+        for (const entry of batch) {
+          if (!this.#unsaved.has(entry.peer)) this.#unsaved.set(entry.peer, entry)
+        }
         this.#failed(error)
         return
       }
@@ -270,8 +302,10 @@ export class MemberList {
     const { clock } = this.#deps
     const { own } = this
     if (!own || own.incarnation > incarnation) return
+
     const waitMs = this.#refutedMs + memberTimes.refuteEveryMs - clock.monotonicMs()
     if (waitMs > 0) await sleep(clock, waitMs, this.#stop.signal)
+
     await this.#claimNow({}, incarnation)
     this.#refutedMs = clock.monotonicMs()
   }
@@ -280,9 +314,11 @@ export class MemberList {
     const { signer, table } = this.#deps
     const { self } = signer
     if (this.isForgotten(self)) throw new MembersError('NOT_JOINED', 'this peer was forgotten by its cluster')
+
     const fields = { ...this.#fields, ...change }
     const incarnation = Math.max(this.own?.incarnation ?? 0, above) + 1
     const entry = signClaim(signer, { peer: self, incarnation, ...fields, knowsPresence: true })
+
     await table.write([{ put: prefix + self, value: entry.bytes }])
     this.#fields = fields
     this.#merge([entry], undefined)
@@ -291,11 +327,14 @@ export class MemberList {
   #merge(entries: Entry[], by: PeerId | undefined): Entry[] {
     const { map, news } = merge(this.#entries, entries)
     if (news.length === 0) return news
+
     const view = news.some((entry) => changesView(this.#entries.get(entry.peer), entry))
     for (const { id, peer } of news) {
-      this.#ids?.delete(this.#entries.get(peer)?.id ?? '')
+      const replaced = this.#entries.get(peer)
+      if (replaced) this.#ids?.delete(replaced.id)
       this.#ids?.add(id)
     }
+
     this.#setEntries(map, { view })
     this.#onNews({ entries: news, by, view })
     return news
@@ -318,9 +357,11 @@ export class MemberList {
     const { clock, log } = this.#deps
     // Ignore a claim that is already being outbid, since it may arrive more than once.
     if (claim.incarnation <= this.#outbidding) return
-    const { claims, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
+
+    const { claims: mustOutbid, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
     if (isNews) this.#reportDuplicate()
-    if (!claims) return
+    if (!mustOutbid) return
+
     log.info(
       `this peer has been a member before: the cluster has a membership entry for it (number ${claim.incarnation}) that its home directory lacks; replacing the entry with a newer one`,
     )
@@ -339,11 +380,13 @@ export class MemberList {
   }
 
   #warnFull({ peer }: Entry): void {
-    const { log } = this.#deps
     // Warn only once, since the rejected entry keeps arriving.
-    if (!this.#isFull)
-      log.warn(`this cluster has reached its member limit, so ${peer} was not added; ${memberAdvice.forgetLost}`)
-    this.#isFull = true
+    if (this.#hasWarnedFull) return
+    this.#hasWarnedFull = true
+
+    this.#deps.log.warn(
+      `this cluster has reached its member limit, so ${peer} was not added; ${memberAdvice.forgetLost}`,
+    )
   }
 
   #failed(error: unknown): void {
@@ -355,22 +398,31 @@ export class MemberList {
 export function claimedAddresses(addresses: string[]): string[] {
   const bare = addresses.map(withoutPeerId)
   const fit = [...new Set(bare)].filter((address) => address.length <= limits.addressCharactersMax).sort()
+
   // potluck before 0.5.0 cannot dial WebSocket, so all WebSocket addresses but the first are ranked last.
-  const spare = new Set(bare.filter((address) => /\/wss?(\/|$)/.test(address)).slice(1))
-  const rank = (one: string): number => (isRendezvous(one) ? 0 : spare.has(one) ? 3 : isLoopback(one) ? 2 : 1)
+  const webSockets = bare.filter((address) => /\/wss?(\/|$)/.test(address))
+  const spareWebSockets = new Set(webSockets.slice(1))
+
+  const rank = (address: string): number => {
+    if (isRendezvous(address)) return 0
+    if (spareWebSockets.has(address)) return 3
+    return isLoopback(address) ? 2 : 1
+  }
+
   // The last slot is reserved for the address that encodes presence (see claim.ts).
   return fit.sort((a, b) => rank(a) - rank(b)).slice(0, memberLimits.claimAddressesMax - 1)
 }
 
 /** The claims in a table, for use while no peer runs. Their signatures are not checked again. */
 export function storedClaims(table: Table): Claim[] {
-  return [...table.range({ from: prefix, to: `${prefix}~` })].flatMap(([, bytes]) => {
+  const claims: Claim[] = []
+  for (const [, bytes] of table.range({ from: prefix, to: `${prefix}~` })) {
     try {
       const entry = decodeEntry(bytes)
-      return entry.kind === 'claim' ? [entry.claim] : []
+      if (entry.kind === 'claim') claims.push(entry.claim)
     } catch {
       // `MemberList.load` reports a damaged entry at the next start.
-      return []
     }
-  })
+  }
+  return claims
 }

@@ -51,9 +51,11 @@ export interface MembersOptions {
 export async function openMembers(deps: MembersDeps, options: MembersOptions): Promise<Members> {
   const { zone, capacity } = options
   checkOptions(zone, capacity)
+
   const addresses = claimedAddresses(deps.network.addresses())
   const presence = options.presence || undefined
   const list = new MemberList(deps, { state: 'joined', zone, capacity, addresses, presence })
+
   const members = new Members(deps, list)
   await members.open()
   return members
@@ -84,7 +86,9 @@ export class Members implements Membership, AsyncDisposable {
   /** The last warning logged. Several members often cause the same one, which is not repeated. */
   #warned: string | undefined
   #wasLeaving = false
+  /** The duplicate that was known when `#listed` was built. */
   #listedDuplicate: string | undefined
+  /** A cache of `#listing`. */
   #listed: ReadonlyMap<PeerId, Member> | undefined
 
   constructor(deps: MembersDeps, memberList: MemberList) {
@@ -92,28 +96,43 @@ export class Members implements Membership, AsyncDisposable {
     this.#deps = deps
     this.#listeners = new Listeners(deps.log, 'members')
     this.#memberList = memberList
+
+    const { network, broadcast, admission, activity, clock, random, log } = deps
     const calls = () => this.#calls!
-    this.#reconciling = new Reconciling({ ...deps, calls, memberList, proven: () => this.#handshakes.provenPeers() })
-    this.#handshakes = new Handshakes({
-      ...deps,
+
+    this.#reconciling = new Reconciling({
       calls,
+      network,
+      random,
+      log,
       memberList,
+      proven: () => this.#handshakes.provenPeers(),
+    })
+
+    this.#handshakes = new Handshakes({
+      calls,
+      network,
+      admission,
+      memberList,
+      clock,
+      random,
+      log,
       neighbours: () => this.#probing.neighbours,
       onProven: (peer) => this.#probing.heard(peer),
-      onOtherSecret: (peer) => {
-        const sentence = sentenceOfTrouble(this.#troubleOf(peer)!)
-        if (sentence !== this.#warned) deps.log.warn(sentence)
-        this.#warned = sentence
-        this.#listed = undefined
-      },
+      onOtherSecret: (peer) => this.#onOtherSecret(peer),
       reconcile: (peer, options) => this.#reconciling.with(peer, options),
     })
+
     this.#probing = new Probing(
       {
-        ...deps,
         calls,
+        broadcast,
         memberList,
         handshakes: this.#handshakes,
+        activity,
+        clock,
+        random,
+        log,
         onLiveness: () => this.#changed({ view: false }),
         onLatency: () => {
           this.#listed = undefined
@@ -121,14 +140,17 @@ export class Members implements Membership, AsyncDisposable {
       },
       { self: this.self },
     )
+
     this.workers = [this.#handshakes, this.#probing, this.#reconciling]
   }
 
   async open(): Promise<void> {
     const { admission, broadcast, network, openCalls } = this.#deps
     await using scope = new Scope()
+
     this.#memberList.listen(this.#onNews, () => this.#changed({ view: false }))
     scope.defer(() => this.#memberList.close())
+
     if (admission.proof()) {
       this.#memberList.load()
       this.#wasLeaving = this.#memberList.own?.state === 'leaving'
@@ -137,14 +159,15 @@ export class Members implements Membership, AsyncDisposable {
       if (this.standing === 'member') await this.#memberList.claim({})
       else this.#deps.log.warn(this.status())
     }
-    this.#calls = scope.use(
-      await openCalls({ protocol, answer: (request, from) => this.#answer(requests.decode(request), from) }),
-    )
+
+    const answer: AnswerCall = (request, from) => this.#answer(requests.decode(request), from)
+    this.#calls = scope.use(await openCalls({ protocol, answer }))
     scope.defer(() => this.#probing.close())
     scope.defer(network.onPeer((event) => this.#onPeer(event)))
     if (this.#deps.admissions) scope.defer(this.#deps.admissions.onChange(() => this.#readmit()))
     // A hub must not read this topic, so it does not subscribe, and therefore does not forward it either.
     if (admission.proof()) scope.defer(broadcast.subscribe(topic, ({ from, bytes }) => this.#onGossip(from, bytes)))
+
     const opened = scope.move()
     this.#scope.defer(() => opened.close())
     if (this.#memberList.own) this.#publishOwn()
@@ -175,7 +198,10 @@ export class Members implements Membership, AsyncDisposable {
 
   claims(isHidden?: (peer: PeerId) => boolean): Uint8Array[] {
     const { entries } = this.#memberList
-    return claimsToAttach(isHidden ? new Map(entries.entries().filter(([peer]) => !isHidden(peer))) : entries)
+    if (!isHidden) return claimsToAttach(entries)
+
+    const visible = new Map(entries.entries().filter(([peer]) => !isHidden(peer)))
+    return claimsToAttach(visible)
   }
 
   learn(claims: Uint8Array[]): boolean {
@@ -233,7 +259,8 @@ export class Members implements Membership, AsyncDisposable {
 
   /** The peers that were forgotten while the cluster had no roles. */
   formerPeers(): PeerId[] {
-    return [...this.#memberList.entries.values()].flatMap(({ kind, peer }) => (kind === 'forgotten' ? [peer] : []))
+    const notices = [...this.#memberList.entries.values()].filter(({ kind }) => kind === 'forgotten')
+    return notices.map(({ peer }) => peer)
   }
 
   /** A problem with this peer's own membership that the user must fix. */
@@ -274,8 +301,13 @@ export class Members implements Membership, AsyncDisposable {
   async move({ zone, capacity, ...options }: MembersOptions): Promise<void> {
     const presence = options.presence || undefined
     checkOptions(zone, capacity)
+
     const { own } = this.#memberList
-    if (!own || (own.zone === zone && own.capacity === capacity && own.presence === presence)) return
+    if (!own) return
+
+    const isUnchanged = own.zone === zone && own.capacity === capacity && own.presence === presence
+    if (isUnchanged) return
+
     await this.#memberList.claim({ zone, capacity, presence })
     await this.#reconcileWithSome()
   }
@@ -317,25 +349,29 @@ export class Members implements Membership, AsyncDisposable {
 
   /** Reconciles directly with a few members, since gossip may be lost and a peer that stops cannot repeat it. */
   async #reconcileWithSome(): Promise<void> {
+    const { clock, log } = this.#deps
+
     // A peer that has left no longer monitors members, so it assumes that all are alive.
     const isAlive = (peer: PeerId) => (this.#probing.livenessOf(peer) ?? 'alive') === 'alive'
-    const peers = this.#handshakes.provenPeers().filter(isAlive)
-    const some = peers.slice(0, memberLimits.probeHelpers)
-    const tell = (signal: AbortSignal) =>
-      Promise.allSettled(some.map((peer) => this.#reconciling.with(peer, { signal })))
+    const chosen = this.#handshakes.provenPeers().filter(isAlive).slice(0, memberLimits.probeHelpers)
+
+    const reconcile = (signal: AbortSignal) =>
+      Promise.allSettled(chosen.map((peer) => this.#reconciling.with(peer, { signal })))
     await withDeadline(
-      this.#deps.clock,
+      clock,
       memberTimes.leaveNoticeMs,
       'sending a membership change to other members',
-      tell,
-    ).catch(() => this.#deps.log.debug('some members did not confirm a membership change in time'))
+      reconcile,
+    ).catch(() => log.debug('some members did not confirm a membership change in time'))
   }
 
   async #answer(request: Request, from: PeerId): Promise<Uint8Array> {
     if (request.kind === 'hello') return this.#handshakes.answer(request, from)
     if (!this.proven(from))
       throw new MembersError('NOT_PROVEN', 'request refused: the sender has not proven its membership')
+
     if (request.kind === 'ping') return this.#probing.answerPing(request.rumours, from)
+
     this.#probing.heard(from)
     if (request.kind === 'ask') return await this.#probing.answerAsk(request)
     if (request.kind === 'compare') return this.#reconciling.answerCompare(request.digest)
@@ -344,6 +380,7 @@ export class Members implements Membership, AsyncDisposable {
 
   #onGossip(from: PeerId, bytes: Uint8Array): void {
     if (!this.#memberList.own || this.#memberList.isForgotten(from) || !this.#memberList.isAdmitted(from)) return
+
     try {
       this.#probing.receiveRumours(rumours.decode(bytes))
     } catch (error) {
@@ -366,16 +403,28 @@ export class Members implements Membership, AsyncDisposable {
       this.#handshakes.requireProof(peer)
       if (peer === this.self && this.#calls) this.#deps.log.warn(this.status())
     }
+
     // Do not spread entries learned by comparing lists, which others already know, except the sender's own claim.
     this.#probing.listChanged(entries, { isTold: ({ peer }) => by === undefined || peer === by })
+
     // Broadcast entries that we signed or received from their subject. Other members only piggyback them on probes.
-    const first = entries.filter(({ author, peer }) => author === this.self || peer === by)
-    if (this.#calls && first.length > 0) this.#probing.publish(first)
+    const firstHand = entries.filter(({ author, peer }) => author === this.self || peer === by)
+    if (this.#calls && firstHand.length > 0) this.#probing.publish(firstHand)
+
     this.#changed({ view })
+  }
+
+  #onOtherSecret(peer: PeerId): void {
+    const sentence = sentenceOfTrouble(this.#troubleOf(peer)!)
+    if (sentence !== this.#warned) this.#deps.log.warn(sentence)
+
+    this.#warned = sentence
+    this.#listed = undefined
   }
 
   #readmit(): void {
     if (!this.#deps.admissions?.hasRoles) return
+
     const view = this.#memberList.readmit()
     this.#probing.feedRoster()
     this.#handshakes.retryAll()
@@ -397,6 +446,7 @@ export class Members implements Membership, AsyncDisposable {
     const { duplicate } = this.#memberList
     if (duplicate !== this.#listedDuplicate) this.#listed = undefined
     this.#listedDuplicate = duplicate
+
     this.#listed ??= new Map(this.#memberList.claims().map((entry) => [entry.peer, this.#memberOf(entry)]))
     return this.#listed
   }
@@ -404,6 +454,7 @@ export class Members implements Membership, AsyncDisposable {
   #memberOf({ peer, claim }: ClaimEntry): Member {
     const trouble = this.#troubleOf(peer)
     if (peer === this.self) return { ...claim, liveness: 'alive', trouble }
+
     // Members that have left are not monitored, and count as dead.
     const liveness = this.#probing.livenessOf(peer) ?? 'dead'
     return { ...claim, liveness, latencyMs: this.#probing.latencyOf(peer), trouble }
@@ -419,7 +470,7 @@ export class Members implements Membership, AsyncDisposable {
 
     const claims = this.#memberList.claims()
     const refusing = claims.find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
-    if (refusing) return this.#otherSecret(refusing.peer, false)
+    if (refusing) return this.#otherSecret(refusing.peer, { isMet: false })
 
     const closing = claims.find(({ peer }) => this.#handshakes.keepsHangingUp(peer))
     return closing && hangsUp(closing.peer, this.#roleToRestore(this.self))
@@ -428,11 +479,13 @@ export class Members implements Membership, AsyncDisposable {
   #troubleOf(peer: PeerId): Trouble | undefined {
     if (peer === this.self) return this.#duplicateTrouble()
     if (!this.#handshakes.hasOtherSecret(peer)) return undefined
-    return this.#otherSecret(peer, this.#handshakes.provenPeers().length > 0)
+    return this.#otherSecret(peer, { isMet: this.#handshakes.provenPeers().length > 0 })
   }
 
-  #otherSecret(peer: PeerId, isMet: boolean): Trouble {
-    return otherSecret(peer, { isMet, role: this.#roleToRestore(isMet ? peer : this.self) })
+  /** `isMet` is true if some member accepts this peer. Then it is the other peer that has to join again. */
+  #otherSecret(peer: PeerId, { isMet }: { isMet: boolean }): Trouble {
+    const outsider = isMet ? peer : this.self
+    return otherSecret(peer, { isMet, role: this.#roleToRestore(outsider) })
   }
 
   #roleToRestore(peer: PeerId): string | undefined {

@@ -27,21 +27,27 @@ export function compareEntries(a: Entry, b: Entry): number {
 export function isNews(map: EntryMap, entry: Entry): boolean {
   const known = map.get(entry.peer)
   if (known) return compareEntries(entry, known) > 0
-  const most = entry.kind === 'claim' ? limits.membersMax : limits.forgottenMax
+
+  const kindMax = entry.kind === 'claim' ? limits.membersMax : limits.forgottenMax
   // Counting by kind is slow, and unnecessary in the usual case of a short list.
-  return map.size < most || [...map.values()].filter(({ kind }) => kind === entry.kind).length < most
+  if (map.size < kindMax) return true
+
+  const sameKind = [...map.values()].filter(({ kind }) => kind === entry.kind)
+  return sameKind.length < kindMax
 }
 
 /** Returns the merged list and the entries that changed it. If none did, the list is the same object. */
 export function merge(map: EntryMap, entries: Iterable<Entry>): { map: EntryMap; news: Entry[] } {
   const merged = new Map(map)
   const news = new Map<PeerId, Entry>()
+
   for (const entry of entries) {
     if (!isNews(merged, entry)) continue
     merged.set(entry.peer, entry)
     news.set(entry.peer, entry)
   }
   if (news.size === 0) return { map, news: [] }
+
   const isInOrder = merged.size === map.size
   return { map: isInOrder ? merged : inOrder(map, merged), news: [...news.values()] }
 }
@@ -54,22 +60,29 @@ export function claimsOf(map: EntryMap): ClaimEntry[] {
 /** The view from which the ring is computed: all members in the state `joined`. */
 export function viewOf(map: EntryMap): View {
   const joined = claimsOf(map).filter(({ claim }) => claim.state === 'joined')
+
   // Mark sleepers only if all members know the `presence` setting. A member that runs an older potluck would otherwise
   // choose different voters and holders than the rest.
   const isUnderstood = joined.every(({ claim }) => claim.knowsPresence)
   const members = joined.map(({ claim: { peer, zone, capacity, presence } }): RingMember => {
-    return Object.freeze({ peer, zone, capacity, ...(isUnderstood && presence === 'sometimes' && { sleeps: true }) })
+    const sleeps = isUnderstood && presence === 'sometimes'
+    return Object.freeze({ peer, zone, capacity, ...(sleeps && { sleeps }) })
   })
+
   return Object.freeze({ epoch: epochOf(members), members: Object.freeze(members) })
 }
 
 /** True if replacing `known` with `entry` changes the view. */
 export function changesView(known: Entry | undefined, entry: Entry): boolean {
-  const [before, after] = [known, entry].map((one) => {
-    return one?.kind === 'claim' && one.claim.state === 'joined' ? one.claim : undefined
-  })
+  const before = joinedClaimOf(known)
+  const after = joinedClaimOf(entry)
+
   const fields = ['peer', 'zone', 'capacity', 'presence', 'knowsPresence'] as const
   return fields.some((field) => before?.[field] !== after?.[field])
+}
+
+function joinedClaimOf(entry: Entry | undefined): ClaimEntry['claim'] | undefined {
+  return entry?.kind === 'claim' && entry.claim.state === 'joined' ? entry.claim : undefined
 }
 
 /** A 32-byte hash of a list, by which members check whether their lists are equal. */
@@ -82,11 +95,17 @@ export function digestOf(map: EntryMap): Uint8Array {
 function inOrder(map: EntryMap, merged: EntryMap): EntryMap {
   const added = [...merged.keys()].filter((peer) => !map.has(peer)).sort()
   const ordered = new Map<PeerId, Entry>()
+  const append = (peer: PeerId) => ordered.set(peer, merged.get(peer)!)
+
   let next = 0
   for (const peer of map.keys()) {
-    while (next < added.length && added[next]! < peer) ordered.set(added[next]!, merged.get(added[next++]!)!)
-    ordered.set(peer, merged.get(peer)!)
+    while (next < added.length && added[next]! < peer) {
+      append(added[next]!)
+      next++
+    }
+    append(peer)
   }
-  while (next < added.length) ordered.set(added[next]!, merged.get(added[next++]!)!)
+  for (const peer of added.slice(next)) append(peer)
+
   return ordered
 }

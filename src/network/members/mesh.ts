@@ -8,6 +8,8 @@
 import type { PeerId } from '../../core/peer.ts'
 import { memberLimits } from './limits.ts'
 
+const fullCircle = 2 ** 32
+
 /**
  * The union of two sets of neighbours of `self`: among the live members, so that they stay connected to each other, and
  * among all members, so that the return of a dead member is noticed.
@@ -21,25 +23,41 @@ export function neighboursOf(self: PeerId, others: readonly PeerId[], dead: Read
 /** The neighbours of `self` among `others`, which must contain neither `self` nor duplicates. */
 export function neighboursAmong(self: PeerId, others: readonly PeerId[]): Set<PeerId> {
   if (others.length <= memberLimits.meshFullMax) return new Set(others)
-  const seed = seedOf(self)
+
+  const ownSeed = seedOf(self)
   const seeds = others.map(seedOf)
   const chosen = new Set<PeerId>()
+
   for (let circle = 0; circle < memberLimits.meshCircles; circle++) {
-    const start = placeOf(seed, circle)
-    let next = 0
-    let last = 0
-    let nextSteps = Number.POSITIVE_INFINITY
-    let lastSteps = Number.NEGATIVE_INFINITY
+    const start = placeOf(ownSeed, circle)
+
+    // Going around the circle from `self`, its neighbours are the first member and the last one.
+    const first = { peer: others[0]!, distance: Number.POSITIVE_INFINITY }
+    const last = { peer: others[0]!, distance: Number.NEGATIVE_INFINITY }
+
     for (let at = 0; at < others.length; at++) {
       const peer = others[at]!
-      let steps = (placeOf(seeds[at]!, circle) - start) >>> 0
+      let distance = (placeOf(seeds[at]!, circle) - start) >>> 0
       // Members with the same position are ordered by ID.
-      if (steps === 0 && peer < self) steps = 2 ** 32
-      if (steps < nextSteps || (steps === nextSteps && peer < others[next]!)) [next, nextSteps] = [at, steps]
-      if (steps > lastSteps || (steps === lastSteps && peer > others[last]!)) [last, lastSteps] = [at, steps]
+      if (distance === 0 && peer < self) distance = fullCircle
+
+      const isFirst = distance < first.distance || (distance === first.distance && peer < first.peer)
+      if (isFirst) {
+        first.peer = peer
+        first.distance = distance
+      }
+
+      const isLast = distance > last.distance || (distance === last.distance && peer > last.peer)
+      if (isLast) {
+        last.peer = peer
+        last.distance = distance
+      }
     }
-    chosen.add(others[next]!).add(others[last]!)
+
+    chosen.add(first.peer)
+    chosen.add(last.peer)
   }
+
   return chosen
 }
 

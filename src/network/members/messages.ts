@@ -55,7 +55,7 @@ export type Opinion = TypeOf<typeof opinion>
 export type Rumour = Opinion | Uint8Array
 const rumour: Shape<Rumour> = {
   pack: (value) => (value instanceof Uint8Array ? value : opinion.pack(value)),
-  read: (packed, refuse) => (packed instanceof Uint8Array ? entry : opinion).read(packed, refuse),
+  read: (packed, refuse) => (packed instanceof Uint8Array ? entry.read(packed, refuse) : opinion.read(packed, refuse)),
 }
 const listOfRumours = list('list of rumours', rumour, memberLimits.rumoursMax)
 /** Truncates the list on encoding to the length that receivers accept. */
@@ -120,8 +120,9 @@ export const answers = {
 export const rumours = message(someRumours, bounds)
 
 /** Bytes that a rumour takes in a message. */
-export function sizeOf(one: Rumour): number {
-  return rumours.encode([one]).byteLength - 1
+export function sizeOf(update: Rumour): number {
+  const listHeaderBytes = 1
+  return rumours.encode([update]).byteLength - listHeaderBytes
 }
 
 function refuse(what: string): MembersError {

@@ -45,6 +45,7 @@ export class Probing implements Worker {
   readonly #loggedAway = new Set<PeerId>()
   readonly #stop = new AbortController()
   readonly #until = { signal: this.#stop.signal }
+  /** The number of pings under way on behalf of other members. */
   #forOthers = 0
   #stopListening: (() => void) | undefined
   #wake = () => {}
@@ -63,16 +64,20 @@ export class Probing implements Worker {
   status(): string {
     const { memberList } = this.#deps
     if (!memberList.own || memberList.own.state === 'left') return 'not needed: this peer is not a member'
-    const peers = memberList
+
+    const watched = memberList
       .claims()
       .filter(({ peer, claim }) => claim !== memberList.own && this.#detector.livenessOf(peer))
-    const alive = peers.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
-    return `${alive} of ${counted(peers.length, 'other member is', 'other members are')} online; ${counted(this.pendingUpdates, 'update')} to pass on`
+    const alive = watched.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
+
+    const others = counted(watched.length, 'other member is', 'other members are')
+    return `${alive} of ${others} online; ${counted(this.pendingUpdates, 'update')} to pass on`
   }
 
   async step(): Promise<StepResult> {
     const { clock } = this.#deps
     this.#feed({ kind: 'tick', wallMs: clock.nowMs(), isIdle: this.#deps.activity?.isIdle === true })
+
     // Wait at least 1 ms. Rounding can leave the detector's time just short of the deadline, and a shorter wait would
     // end before the clock advances, which loops forever under a virtual clock.
     return { next: 'later', delayMs: Math.max(1, this.#detector.dueMs - clock.monotonicMs()) }
@@ -101,10 +106,15 @@ export class Probing implements Worker {
 
   /** Updates the monitored members, and queues the new entries that `isTold` selects for piggybacking. */
   listChanged(news: Entry[], { isTold }: { isTold: (entry: Entry) => boolean }): void {
-    const { memberList } = this.#deps
-    for (const entry of news) if (isTold(entry)) this.#rumours.addEntry(entry)
-    if (news.some(({ peer }) => peer === this.#self)) this.feedRoster()
-    else if (isActive(memberList.own)) for (const { peer } of news) this.#feedMember(peer)
+    for (const entry of news) {
+      if (isTold(entry)) this.#rumours.addEntry(entry)
+    }
+
+    if (news.some(({ peer }) => peer === this.#self)) {
+      this.feedRoster()
+    } else if (isActive(this.#deps.memberList.own)) {
+      for (const { peer } of news) this.#feedMember(peer)
+    }
   }
 
   /** Broadcasts entries to all members. */
@@ -123,10 +133,14 @@ export class Probing implements Worker {
   /** Processes the rumours received from a member. */
   receiveRumours(rumours: readonly Rumour[]): void {
     const { memberList } = this.#deps
-    memberList.learn(rumours.filter((rumour) => rumour instanceof Uint8Array))
-    for (const rumour of rumours)
-      if (!(rumour instanceof Uint8Array) && !memberList.isForgotten(rumour.from))
-        this.#feed({ kind: 'opinion', opinion: rumour })
+
+    const entries = rumours.filter((rumour) => rumour instanceof Uint8Array)
+    memberList.learn(entries)
+
+    for (const rumour of rumours) {
+      if (rumour instanceof Uint8Array || memberList.isForgotten(rumour.from)) continue
+      this.#feed({ kind: 'opinion', opinion: rumour })
+    }
   }
 
   answerPing(rumours: readonly Rumour[], from: PeerId): Uint8Array {
@@ -139,19 +153,17 @@ export class Probing implements Worker {
 
   async answerAsk({ peer, withinMs }: Request & { kind: 'ask' }): Promise<Uint8Array> {
     const { clock } = this.#deps
-    if (this.#detector.livenessOf(peer) === undefined || this.#forOthers >= memberLimits.probesForOthersMax)
-      return answers.ask.encode({ isReached: false })
+    const isWatched = this.#detector.livenessOf(peer) !== undefined
+    const isBusy = this.#forOthers >= memberLimits.probesForOthersMax
+    if (!isWatched || isBusy) return answers.ask.encode({ isReached: false })
+
     this.#forOthers++
     try {
       // Leave time for our answer to reach the requester before its deadline.
       const limitMs = Math.min(withinMs, times.callMs) * 0.8
-      await withDeadline(
-        clock,
-        limitMs,
-        'a ping on behalf of another member',
-        () => this.#ping(peer, { limitMs }),
-        this.#until,
-      )
+      const ping = () => this.#ping(peer, { limitMs })
+      await withDeadline(clock, limitMs, 'a ping on behalf of another member', ping, this.#until)
+
       return answers.ask.encode({ isReached: true })
     } catch (error) {
       return answers.ask.encode({ isReached: isAnswer(error) })
@@ -167,7 +179,9 @@ export class Probing implements Worker {
 
   #feed(event: DetectorEvent): void {
     const dueMs = this.#detector.dueMs
-    for (const action of this.#detector.on(event, this.#deps.clock.monotonicMs())) this.#do(action)
+    const actions = this.#detector.on(event, this.#deps.clock.monotonicMs())
+    for (const action of actions) this.#do(action)
+
     // Wake the worker if the next tick is now due sooner. A tick needs no wake-up: it comes from `step`, which returns
     // the new due time itself.
     if (event.kind !== 'tick' && this.#detector.dueMs < dueMs) this.#wake()
@@ -177,11 +191,12 @@ export class Probing implements Worker {
   feedRoster(): void {
     const { memberList } = this.#deps
     const { own } = memberList
-    const watched = isActive(own)
-      ? memberList.claims().filter(({ peer, claim }) => peer !== this.#self && isActive(claim))
-      : []
+
+    const claims = isActive(own) ? memberList.claims() : []
+    const watched = claims.filter(({ peer, claim }) => peer !== this.#self && isActive(claim))
     const peers = new Map(watched.map(({ peer, claim }) => [peer, claim.incarnation]))
     if (peers.size === 0) this.#latencies.clear()
+
     this.#feed({ kind: 'roster', peers, incarnation: own?.incarnation ?? 0 })
   }
 
@@ -189,21 +204,31 @@ export class Probing implements Worker {
     const claim = this.#deps.memberList.claimOf(peer)
     const incarnation = isActive(claim) ? claim.incarnation : undefined
     if (incarnation === undefined) this.#latencies.delete(peer)
+
     this.#feed({ kind: 'member', peer, incarnation })
   }
 
   #do(action: DetectorAction): void {
-    const { memberList, onLiveness } = this.#deps
-    if (action.kind === 'ping') void this.#probe(action)
-    else if (action.kind === 'ask') for (const helper of action.helpers) void this.#ask(helper, action)
-    else if (action.kind === 'refute') memberList.refute(action.incarnation)
-    else if (action.kind === 'redial') void this.#redial()
-    else if (action.kind === 'spread') {
-      this.#rumours.addOpinion(action.opinion)
-      if (action.urgent) this.#publish([action.opinion])
-    } else {
-      this.#logLiveness(action)
-      onLiveness()
+    switch (action.kind) {
+      case 'ping':
+        void this.#probe(action)
+        break
+      case 'ask':
+        for (const helper of action.helpers) void this.#ask(helper, action)
+        break
+      case 'refute':
+        this.#deps.memberList.refute(action.incarnation)
+        break
+      case 'redial':
+        void this.#redial()
+        break
+      case 'spread':
+        this.#rumours.addOpinion(action.opinion)
+        if (action.urgent) this.#publish([action.opinion])
+        break
+      case 'liveness':
+        this.#logLiveness(action)
+        this.#deps.onLiveness()
     }
   }
 
@@ -225,11 +250,14 @@ export class Probing implements Worker {
       this.#feed({ kind: 'answered', probe })
     } catch (error) {
       if (this.#stop.signal.aborted || codeOf(error) === 'TIMED_OUT') return
+
       if (isAnswer(error)) {
         // The member is alive but no longer accepts us as proven. Repeat the handshake before the next probe.
         this.#feed({ kind: 'answered', probe })
         this.#deps.handshakes.requireProof(peer)
-      } else this.#feed({ kind: 'unreachable', probe })
+      } else {
+        this.#feed({ kind: 'unreachable', probe })
+      }
     }
   }
 
@@ -237,8 +265,10 @@ export class Probing implements Worker {
     const { handshakes, clock, calls } = this.#deps
     if (!handshakes.proven(peer)) {
       onDial?.()
-      await this.#shakeHands(peer, memberTimes.probeDialMs + memberLimits.lagsPerProbe * this.lagMs)
+      const dialMs = memberTimes.probeDialMs + memberLimits.lagsPerProbe * this.lagMs
+      await this.#shakeHands(peer, dialMs)
     }
+
     const startMs = clock.monotonicMs()
     const request = requests.encode({ kind: 'ping', rumours: this.#newsFor(peer) })
     const answer = await calls().call(peer, request, { ...this.#until, timeoutMs: limitMs })
@@ -253,6 +283,7 @@ export class Probing implements Worker {
   async #ask(helper: PeerId, { probe, peer, withinMs }: DetectorAction & { kind: 'ask' }): Promise<void> {
     const { handshakes, calls } = this.#deps
     let reached: boolean | undefined
+
     try {
       if (!handshakes.proven(helper)) await this.#shakeHands(helper, withinMs)
       const request = requests.encode({ kind: 'ask', peer, withinMs: Math.round(withinMs) })
@@ -262,6 +293,7 @@ export class Probing implements Worker {
     } catch {
       if (this.#stop.signal.aborted) return
     }
+
     this.#feed({ kind: 'helped', probe, reached })
   }
 

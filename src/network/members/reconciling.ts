@@ -39,28 +39,31 @@ export class Reconciling implements Worker {
   }
 
   status(): string {
-    return `knows ${counted(this.#deps.memberList.entries.size, 'peer')}; compared member lists ${counted(this.#compared, 'time')} since the start`
+    const peers = counted(this.#deps.memberList.entries.size, 'peer')
+    return `knows ${peers}; compared member lists ${counted(this.#compared, 'time')} since the start`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { memberList, network, random, proven } = this.#deps
+
     const { own } = memberList
     const addresses = claimedAddresses(network.addresses())
-    if (own && own.state !== 'left' && own.addresses.join() !== addresses.join()) await memberList.claim({ addresses })
+    const hasMoved = own && own.state !== 'left' && own.addresses.join() !== addresses.join()
+    if (hasMoved) await memberList.claim({ addresses })
     await memberList.save()
+
     this.#waitedMs += memberTimes.addressesPollMs
     if (this.#waitedMs >= memberTimes.reconcileEveryMs) {
       this.#waitedMs = 0
+
       const peers = proven()
       const peer = peers[Math.floor(random.unit() * peers.length)]
       if (peer !== undefined) await this.with(peer, { signal }).catch((error: unknown) => this.#failed(peer, error))
     }
+
     // Jitter of 25%, so that members which started together do not all compare at once.
-    return {
-      next: 'later',
-      delayMs: memberTimes.addressesPollMs * (0.75 + 0.5 * random.unit()),
-      idleMs: memberTimes.idleProbeMs,
-    }
+    const jitter = 0.75 + 0.5 * random.unit()
+    return { next: 'later', delayMs: memberTimes.addressesPollMs * jitter, idleMs: memberTimes.idleProbeMs }
   }
 
   // No retry is needed, since the next round picks a member again.
@@ -72,26 +75,34 @@ export class Reconciling implements Worker {
   async with(peer: PeerId, options: Abortable): Promise<void> {
     const { memberList } = this.#deps
     const calls = this.#deps.calls()
+
     const compare = requests.encode({ kind: 'compare', digest: memberList.digest })
-    const theirs = new Set(answers.compare.decode(await calls.call(peer, compare, options)).ids)
+    const comparison = answers.compare.decode(await calls.call(peer, compare, options))
     this.#compared++
-    if (theirs.size === 0) return
-    const entries = this.#entriesBut(theirs)
-    const wanted = [...theirs].filter((id) => !memberList.ids.has(id))
+
+    const theirIds = new Set(comparison.ids)
+    if (theirIds.size === 0) return
+
+    const entries = this.#entriesBut(theirIds)
+    const wanted = [...theirIds].filter((id) => !memberList.ids.has(id))
     if (entries.length === 0 && wanted.length === 0) return
+
     const exchange = requests.encode({ kind: 'exchange', entries, wanted })
-    memberList.learn(answers.exchange.decode(await calls.call(peer, exchange, options)).entries, peer)
+    const answer = answers.exchange.decode(await calls.call(peer, exchange, options))
+    memberList.learn(answer.entries, peer)
   }
 
   answerCompare(digest: Uint8Array): Uint8Array {
     const { memberList } = this.#deps
-    return answers.compare.encode({ ids: sameBytes(digest, memberList.digest) ? [] : [...memberList.ids] })
+    const isSame = sameBytes(digest, memberList.digest)
+    return answers.compare.encode({ ids: isSame ? [] : [...memberList.ids] })
   }
 
   answerExchange({ entries, wanted }: Request & { kind: 'exchange' }, from: PeerId): Uint8Array {
     const { memberList } = this.#deps
     const ids = new Set(wanted)
     const given = [...memberList.entries.values()].filter(({ id }) => ids.has(id))
+
     memberList.learn(entries, from)
     return answers.exchange.encode({ entries: fitting(given) })
   }
@@ -104,12 +115,15 @@ export class Reconciling implements Worker {
 
 /** The encodings of the leading entries that fit in `bytesMax`. */
 export function fitting(entries: readonly Entry[], bytesMax: number = memberLimits.exchangeBytesMax): Uint8Array[] {
-  let room = bytesMax
-  const encoded = entries.map(({ bytes }) => bytes)
-  return encoded.filter(({ byteLength }) => {
-    room -= byteLength
-    return room >= 0
-  })
+  const encoded: Uint8Array[] = []
+  let roomBytes = bytesMax
+
+  for (const { bytes } of entries) {
+    roomBytes -= bytes.byteLength
+    if (roomBytes < 0) break
+    encoded.push(bytes)
+  }
+  return encoded
 }
 
 /** The entries to attach to another component's request, claims first. Reconciliation delivers any that do not fit. */

@@ -35,10 +35,12 @@ export class Rumours {
   }
 
   addEntry(entry: Entry): void {
+    // The entry supersedes opinions about earlier incarnations of its peer.
     for (const [key, { about, incarnation }] of this.#carried) {
       if (about !== entry.peer || incarnation === undefined) continue
       if (entry.kind === 'forgotten' || incarnation < entry.claim.incarnation) this.#delete(key)
     }
+
     const sizeBytes = entry.bytes.byteLength + 3
     if (sizeBytes > memberLimits.rumourBytesMax) return
     this.#add(entry.peer, { about: entry.peer, incarnation: undefined, rumour: entry.bytes, sizeBytes, sent: 0 })
@@ -46,22 +48,27 @@ export class Rumours {
 
   /** The updates for the next message, least often sent first. `living` is the number of live members. */
   pick(living: number): Rumour[] {
-    const most = memberLimits.rumourRounds * Math.ceil(Math.log2(living + 1))
+    const sendsMax = memberLimits.rumourRounds * Math.ceil(Math.log2(living + 1))
     const picked = this.#leastSent()
+
     for (const [key, carried] of picked) {
       this.#delete(key)
-      if (carried.sent + 1 < most) this.#add(key, { ...carried, sent: carried.sent + 1 })
+      const sent = carried.sent + 1
+      if (sent < sendsMax) this.#add(key, { ...carried, sent })
     }
+
     return picked.map(([, { rumour }]) => rumour)
   }
 
   #leastSent(): [string, Carried][] {
     const picked: [string, Carried][] = []
     let room = memberLimits.rumourBytesMax
+
     for (const level of this.#bySendCount) {
       for (const [key, carried] of level) {
         // An update that does not fit keeps its place for the next message.
         if (carried.sizeBytes > room) return picked
+
         room -= carried.sizeBytes
         picked.push([key, carried])
       }
@@ -71,17 +78,24 @@ export class Rumours {
 
   #add(key: string, carried: Carried): void {
     this.#delete(key)
+
     this.#carried.set(key, carried)
     this.#bySendCount[carried.sent] ??= new Map()
     this.#bySendCount[carried.sent]!.set(key, carried)
-    if (this.#carried.size <= memberLimits.rumoursMax) return
-    const [mostSent] = this.#bySendCount.findLast(({ size }) => size > 0)!.keys()
-    this.#delete(mostSent!)
+
+    if (this.#carried.size > memberLimits.rumoursMax) this.#dropMostSent()
+  }
+
+  #dropMostSent(): void {
+    const mostSent = this.#bySendCount.findLast(({ size }) => size > 0)!
+    const [key] = mostSent.keys()
+    this.#delete(key!)
   }
 
   #delete(key: string): void {
     const carried = this.#carried.get(key)
     if (!carried) return
+
     this.#carried.delete(key)
     this.#bySendCount[carried.sent]!.delete(key)
   }
