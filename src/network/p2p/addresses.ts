@@ -13,16 +13,21 @@ const example = '/ip4/192.168.1.20/tcp/4101/p2p/12D3KooW…'
 /** Parses a multiaddr that a person typed. Throws ADDRESS_INVALID. */
 export function parseAddress(text: string): Multiaddr {
   const shown = text.length > 120 ? `${text.slice(0, 120)}…` : text
+
   let address: Multiaddr
   try {
     address = multiaddr(text.trim())
   } catch {
     throw new NetError('ADDRESS_INVALID', `'${shown}' is not a multiaddr; one looks like ${example}`)
   }
+
   if (isRendezvous(address.toString())) return address
+
   // A dnsaddr name stands for addresses that are looked up when it is dialed.
-  if (!address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr'))
+  const isDialable = address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr')
+  if (!isDialable)
     throw new NetError('ADDRESS_INVALID', `'${shown}' has no TCP port, and potluck speaks TCP; write ${example}`)
+
   return address
 }
 
@@ -60,6 +65,7 @@ export function splitCircuit(address: Multiaddr): { relay: Multiaddr; peer: Peer
   const peer = /^\/p2p\/([^/]+)$/.exec(tail)?.[1]
   if (peer === undefined || more.length > 0 || relayOfAddress(address) === undefined)
     throw new NetError('ADDRESS_INVALID', `'${address}' does not lead through one relay to a peer`)
+
   return { relay: multiaddr(relay), peer: peer as PeerId }
 }
 
@@ -81,6 +87,7 @@ export function isLoopbackAddress(address: Multiaddr): boolean {
  */
 export function reachableFrom(remote: Multiaddr, announced: readonly Multiaddr[]): Multiaddr[] {
   if (isLoopbackAddress(remote)) return [...announced]
+
   const isNear = isLocalAddress(remote)
   return announced.filter((address) => !isLoopbackAddress(address) && (isNear || !isLocalAddress(address)))
 }
@@ -105,12 +112,23 @@ export function ipOfAddress(address: Multiaddr): string | undefined {
  * (the largest block that providers usually assign to one customer). A relayed address belongs to the relay's site.
  */
 export function siteOf(address: Multiaddr): string {
-  const ip = address.getComponents()[0]?.value ?? ''
-  if (!ip.includes(':')) return ip
+  const host = address.getComponents()[0]?.value ?? ''
+  if (!host.includes(':')) return host
+
+  return ipv6GroupsOf(host).slice(0, 3).join(':')
+}
+
+/** The eight groups of an IPv6 address, with `::` written out. */
+function ipv6GroupsOf(ip: string): string[] {
+  const groupsIn = (text: string): string[] => text.split(':').filter(Boolean)
+
   const [before = '', after] = ip.split('::')
-  const [first, last] = [before, after ?? ''].map((half) => half.split(':').filter(Boolean))
-  const zeros = after === undefined ? 0 : 8 - first!.length - last!.length
-  return [...first!, ...Array(zeros).fill('0'), ...last!].slice(0, 3).join(':')
+  const leading = groupsIn(before)
+  if (after === undefined) return leading
+
+  const trailing = groupsIn(after)
+  const zeros = Array<string>(8 - leading.length - trailing.length).fill('0')
+  return [...leading, ...zeros, ...trailing]
 }
 
 /** IP address and TCP port at the start of an address; undefined if it has none, or goes through a relay. */
@@ -118,6 +136,7 @@ export function tcpEndpoint(address: Multiaddr): { host: string; port: number } 
   const [ip, tcp, ...rest] = address.getComponents()
   if (ip?.name !== 'ip4' && ip?.name !== 'ip6') return undefined
   if (tcp?.name !== 'tcp' || rest.some(({ name }) => name !== 'p2p')) return undefined
+
   const port = Number(tcp.value)
   return ip.value && port > 0 ? { host: ip.value, port } : undefined
 }
@@ -132,10 +151,12 @@ export function dialableAddresses(peer: PeerId, texts: Iterable<string>): Multia
   const found = new Map<string, Multiaddr>()
   for (const text of texts) {
     if (found.size >= limits.addressesPerPeerMax) break
+
     try {
       const address = parseAddress(text)
       const named = peerOfAddress(address)
       if (named !== undefined && named !== peer) continue
+
       const whole = named === undefined ? address.encapsulate(`/p2p/${peer}`) : address
       found.set(whole.toString(), whole)
     } catch {

@@ -78,13 +78,16 @@ export class StreamChannel implements Channel {
     this.#clock = clock
     this.#unreadMost = unreadMost
     this.#connection = connection
+
     channels.set(stream, this)
     this.#ended = stream.remoteWriteStatus === 'closed' && stream.status === 'open'
+
     stream.addEventListener('message', this.#onMessage)
     stream.addEventListener('remoteCloseWrite', this.#onEnd)
     stream.addEventListener('close', this.#onClose)
-    if (stream.status !== 'open')
-      this.#break(stream.status === 'reset' ? broken({ name: 'StreamResetError' }) : connectionLost())
+
+    if (stream.status === 'reset') this.#break(broken({ name: 'StreamResetError' }))
+    else if (stream.status !== 'open') this.#break(connectionLost())
   }
 
   get protocol(): string {
@@ -101,7 +104,10 @@ export class StreamChannel implements Channel {
 
   async write(pieces: Uint8Array[], { signal }: Abortable = {}): Promise<void> {
     signal?.throwIfAborted()
-    const isFirst = this.#writesWaiting++ === 0
+
+    const isFirst = this.#writesWaiting === 0
+    this.#writesWaiting++
+
     const turn = isFirst ? this.#sendAll(pieces, signal) : this.#lastWrite.then(() => this.#sendAll(pieces, signal))
     this.#lastWrite = turn.catch(handledElsewhere)
     await turn
@@ -109,6 +115,7 @@ export class StreamChannel implements Channel {
 
   async read({ signal }: Abortable = {}): Promise<Uint8Array[] | undefined> {
     signal?.throwIfAborted()
+
     for (;;) {
       if (this.#unread.length === 0) this.#resume()
       if (this.#unread.length > 0) return this.#takeUnread()
@@ -121,6 +128,7 @@ export class StreamChannel implements Channel {
   async close({ signal }: Abortable = {}): Promise<void> {
     await abortable(this.#lastWrite, signal)
     if (this.#broken) throw this.#broken
+
     this.#isClosing = true
     try {
       await this.#stream.close(signal ? { signal } : {})
@@ -134,7 +142,10 @@ export class StreamChannel implements Channel {
   // its streams as if they were complete.
   resetUnlessClosed(): void {
     const close = this.#stream.close.bind(this.#stream)
-    this.#stream.close = async (options) => (this.#isClosing ? await close(options) : this.abort(connectionLost()))
+    this.#stream.close = async (options) => {
+      if (this.#isClosing) await close(options)
+      else this.abort(connectionLost())
+    }
   }
 
   followReader(): void {
@@ -160,6 +171,7 @@ export class StreamChannel implements Channel {
         this.#send(part)
         begun = true
       }
+
       if (this.#stream.writableNeedsDrain) await this.#waitForReader(signal)
     } catch (error) {
       if (begun && signal?.aborted) this.abort(signal.reason)
@@ -172,30 +184,42 @@ export class StreamChannel implements Channel {
   /** Waits for the stream to drain and adapts the part size. Aborts the channel if the reader stalls. */
   async #waitForReader(signal: AbortSignal | undefined): Promise<void> {
     const startMs = this.#clock.monotonicMs()
-    let waitingBytes = this.#stream.writeBufferLength
-    let cancel = () => {}
-    const watch = () => {
-      cancel = this.#clock.timer(times.stallMs, () => {
-        const takenBytes = waitingBytes - this.#stream.writeBufferLength
-        if (takenBytes < limits.stallBytes) return this.abort(notTaken())
-        waitingBytes -= takenBytes
-        watch()
-      })
-    }
-    if (!this.#followers) watch()
+
+    const stopWatching = this.#followers ? undefined : this.#watchForStall()
     try {
       while (this.#stream.writableNeedsDrain) await this.#drained(signal)
     } finally {
-      cancel()
+      stopWatching?.()
     }
+
     const wasQuick = this.#clock.monotonicMs() - startMs < quicklyMs
     this.#partBytes = wasQuick
       ? Math.min(this.#partBytes * 2, partBytes.most)
       : Math.max(this.#partBytes / 2, partBytes.least)
   }
 
+  /** Aborts the channel if the reader takes almost nothing for `times.stallMs`. Returns a function that stops this. */
+  #watchForStall(): () => void {
+    let waitingBytes = this.#stream.writeBufferLength
+
+    const check = (): void => {
+      const takenBytes = waitingBytes - this.#stream.writeBufferLength
+      if (takenBytes < limits.stallBytes) {
+        this.abort(notTaken())
+        return
+      }
+
+      waitingBytes -= takenBytes
+      cancel = this.#clock.timer(times.stallMs, check)
+    }
+
+    let cancel = this.#clock.timer(times.stallMs, check)
+    return () => cancel()
+  }
+
   #send(pieces: Uint8Array[]): void {
     if (this.#broken) throw this.#broken
+
     try {
       // Send the pieces as one list, so that a small header travels in the same frame as the data after it.
       this.#stream.send(new Uint8ArrayList(...pieces))
@@ -223,7 +247,12 @@ export class StreamChannel implements Channel {
         stop()
         reject(signal?.reason)
       }
-      if (this.#broken) return reject(this.#broken)
+
+      if (this.#broken) {
+        reject(this.#broken)
+        return
+      }
+
       this.#stream.addEventListener('drain', onDrain)
       this.#stream.addEventListener('close', onClose)
       signal?.addEventListener('abort', onAbort)
@@ -232,6 +261,7 @@ export class StreamChannel implements Channel {
 
   #arrival(signal: AbortSignal | undefined): Promise<void> {
     if (this.#onArrival) throw new Error('a channel has one reader at a time')
+
     return new Promise((resolve, reject) => {
       const stop = () => {
         this.#onArrival = undefined
@@ -245,6 +275,7 @@ export class StreamChannel implements Channel {
         stop()
         resolve()
       }
+
       signal?.addEventListener('abort', onAbort)
     })
   }
@@ -253,6 +284,7 @@ export class StreamChannel implements Channel {
     const taken = this.#unread
     this.#unread = []
     this.#unreadBytes = 0
+
     // Resume now, so that more data can arrive while the caller processes these pieces.
     this.#resume()
     this.#grantWindow()
@@ -283,6 +315,7 @@ export class StreamChannel implements Channel {
 
   #resume(): void {
     if (this.#stream.readStatus !== 'paused') return
+
     try {
       this.#stream.resume()
     } catch {
@@ -293,8 +326,10 @@ export class StreamChannel implements Channel {
   #onMessage = ({ data }: StreamMessageEvent) => {
     if (data instanceof Uint8Array) this.#unread.push(data)
     else for (const piece of data) this.#unread.push(piece)
+
     this.#unreadBytes += data.byteLength
     this.#receivedBytes += data.byteLength
+
     this.#grantWindow()
     if (this.#unreadBytes > this.#unreadMost) queueMicrotask(this.#pauseIfFull)
     this.#onArrival?.()

@@ -18,11 +18,13 @@ const info = new TextEncoder().encode('potluck envelope 1')
 export function envelopesOf(identity: Uint8Array, random: Random): Envelopes {
   const seed = privateKeyOf(identity).raw.subarray(0, 32)
   let own: X25519KeyPair | undefined
+
   return {
     seal(to, plain, context) {
       const id = libp2pPeerId(to)
       if (id.type !== 'Ed25519')
         throw new NetError('IDENTITY_INVALID', `cannot encrypt for ${to}: it is not an Ed25519 identity`)
+
       return hpkeSeal(x25519PublicOfEd25519(id.publicKey.raw), plain, { info, aad: context }, random)
     },
     open(sealed, context) {

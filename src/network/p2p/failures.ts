@@ -37,14 +37,16 @@ const namedReasons: Record<string, string> = {
  */
 export function dialFailure(error: unknown, target: string): NetError {
   const reasons = flatten(error).map(dialReason)
+
   const answers = reasons.filter((reason) => !notAboutPeer.has(reason))
-  const otherNetwork = answers.length > 0 && answers.every((reason) => reason === otherNetworkReason)
-  if (otherNetwork)
+  const isOtherNetwork = answers.length > 0 && answers.every((reason) => reason === otherNetworkReason)
+  if (isOtherNetwork)
     return new NetError(
       'OTHER_NETWORK',
       `${target}: that peer belongs to another private network (or to none); joining its network requires its invite`,
       { cause: error },
     )
+
   const shown = [...new Set(reasons)].slice(0, 3).join('; ') || 'no usable address is known for that peer'
   return new NetError('DIAL_FAILED', `could not connect to ${target}: ${shown}`, { retryable: true, cause: error })
 }
@@ -65,13 +67,16 @@ const notAboutPeer = new Set([...Object.values(plainReasons), 'no answer in time
 // libp2p's upgrader keeps only the message of a handshake error, so this has to match on the text.
 function dialReason(error: unknown): string {
   const { name = '', message = '' } = error as Error
+
   // Report a failed DNS query as a failed lookup. Its error code describes the DNS server, not the peer.
-  if ((error as NodeJS.ErrnoException).syscall === 'queryTxt' && codeOf(error) !== 'ENOTFOUND')
-    return plainReasons.EAI_AGAIN!
+  const isFailedQuery = (error as NodeJS.ErrnoException).syscall === 'queryTxt' && codeOf(error) !== 'ENOTFOUND'
+  if (isFailedQuery) return plainReasons.EAI_AGAIN!
+
   if (/could not negotiate|not admitted/.test(message)) return otherNetworkReason
   if (/does not match expected remote identity key/.test(message)) return anotherPeer
   if (/dial self/i.test(message)) return itself
   if (name === 'EncryptionFailedError' || name === 'MuxerUnavailableError') return handshakeReason(message)
+
   return plainReasons[codeOf(error) ?? ''] ?? namedReasons[name] ?? sentenceOf(error)
 }
 
@@ -84,26 +89,34 @@ function handshakeReason(message: string): string {
 function flatten(error: unknown): unknown[] {
   const { errors, cause } = error as { errors?: unknown[]; cause?: unknown }
   if (Array.isArray(errors) && errors.length > 0) return errors.flatMap(flatten)
+
   // Errors of sockets come wrapped, and only the innermost has the code.
-  if (codeOf(error) === undefined && cause !== undefined && codeOf(cause) !== undefined) return [cause]
-  return [error]
+  const isWrapper = codeOf(error) === undefined && cause !== undefined && codeOf(cause) !== undefined
+  return isWrapper ? [cause] : [error]
 }
 
 /** The error of a failed listen: PORT_IN_USE or LISTEN_FAILED, naming the address. */
 export function listenFailure(error: unknown, listen: string[]): NetError {
   const { message } = error as Error
-  const [, port] = /EADDRINUSE[^\n]*:(\d+)/.exec(message) ?? []
+
+  const port = /EADDRINUSE[^\n]*:(\d+)/.exec(message)?.[1]
   if (port !== undefined)
     return new NetError(
       'PORT_IN_USE',
       `port ${port} is in use by another program; stop that one, or listen elsewhere (--listen /ip4/0.0.0.0/tcp/0 takes a free port)`,
       { retryable: true, cause: error },
     )
+
   const code = Object.keys(plainReasons).find((known) => message.includes(known))
-  const why = code ? plainReasons[code] : sentenceOf(error).trim().split('\n').at(-1)?.trim()
+  const why = code ? plainReasons[code] : lastLineOf(sentenceOf(error))
   const advice = code === 'EACCES' ? '; ports below 1024 need privileges, so use a higher one or a reverse proxy' : ''
+
   // libp2p lists each address that failed on a line of its own.
   const failed = listen.filter((address) => message.includes(`\n  ${address}: `))
   const named = failed.length > 0 ? failed : listen
   return new NetError('LISTEN_FAILED', `could not listen on ${named.join(', ')}: ${why}${advice}`, { cause: error })
+}
+
+function lastLineOf(text: string): string | undefined {
+  return text.trim().split('\n').at(-1)?.trim()
 }

@@ -22,7 +22,7 @@ import { bareAddress, dialableAddresses, isAddress, parseAddress, peerOfAddress,
 import { AutoDialer } from './connections/auto-dial.ts'
 import { closeIdleConnections } from './connections/close-idle.ts'
 import { limitConnections } from './connections/limit.ts'
-import { type DhtNetwork, Libp2pDht } from './dht/dht.ts'
+import { Libp2pDht } from './dht/dht.ts'
 import { SelfLookup } from './dht/self-lookup.ts'
 import type { Door } from './door/door.ts'
 import { forwardGuests, forwardVisitors } from './door/forward.ts'
@@ -145,78 +145,143 @@ export interface Host extends AsyncDisposable {
   readonly loops: readonly WorkerLoop[]
 }
 
+/** The libp2p node with its parts, and the components that are built around it before it starts. */
+interface Stack extends Node {
+  /** Undefined in the open network. */
+  keyring: Keyring | undefined
+  network: Libp2pNetwork
+  autoDialer: AutoDialer
+  dht: Libp2pDht
+  /** The addresses on which the node listens. */
+  listening(): Multiaddr[]
+}
+
+/** The stack, and the components that are added once the node runs. */
+interface StartedHost {
+  stack: Stack
+  signer: Signer
+  envelopes: Envelopes
+  broadcast: GossipBroadcast
+  reachable: Reachable
+  /** Closing it stops the host. */
+  scope: Scope
+}
+
 /**
  * Starts the host. Throws ADDRESS_INVALID, IDENTITY_INVALID, SECRET_INVALID, PORT_IN_USE, LISTEN_FAILED.
  * Bootstrap peers are dialed in the background, so it succeeds even if none of them answers.
  */
 export async function openHost(deps: HostDeps, options: HostOptions): Promise<Host> {
-  const { clock, log } = deps
-  for (const address of [...options.listen, ...options.bootstrap, ...(options.announce ?? [])]) parseAddress(address)
+  const { clock, random, log, activity } = deps
+  const addresses = [...options.listen, ...options.bootstrap, ...(options.announce ?? [])]
+  for (const address of addresses) parseAddress(address)
+
   const keyring = keyringOf(deps, options)
   await using scope = new Scope()
   scope.defer(() => keyring?.close())
-  const datastore = TableDatastore.open({ ...deps, table: deps.datastore, isPrivate: keyring !== undefined })
+
+  const datastore = TableDatastore.open({
+    table: deps.datastore,
+    clock,
+    log,
+    activity,
+    isPrivate: keyring !== undefined,
+  })
   scope.defer(() => datastore.close())
+
   const signer = new Ed25519Signer(options.identity)
-  const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
-  const { node, gossip, dhts, ownCopy, rendezvous } = created
-  const listening = (): Multiaddr[] => created.components.transportManager.getAddrs()
-  const network = new Libp2pNetwork({ ...created, clock, log, ...(keyring && { listening }) })
-  const autoDialer = autoDialerOf({ ...deps, node, network }, options)
-  const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log, autoDialer })
+  const created = await createNode({ datastore, signer, clock, random, log }, { ...options, keyring })
+  const stack = buildStack(deps, options, { created, keyring, datastore })
+  const { node, network, gossip, identify, door, tcp, rendezvous, ownCopy } = stack
   scope.defer(() => rendezvous.change('off'))
   scope.defer(() => stopNode(node, clock, log))
-  if (keyring) scope.use(created.tcp.keepSlowHandshakes(clock))
-  if (keyring) scope.defer(forwardVisitors({ ...created, network, clock }))
-  if (keyring) await rendezvous.begin(options.rendezvous ?? 'off')
-  await startPunching({ ...created, clock, log }, scope)
+
+  if (keyring) {
+    scope.use(tcp.keepSlowHandshakes(clock))
+    scope.defer(forwardVisitors({ node, network, door, clock }))
+    await rendezvous.begin(options.rendezvous ?? 'off')
+  }
+
+  await startPunching({ node, tcp, clock, log }, scope)
   ownCopy.suspect(await formerAddresses(node, options))
   await deps.beforeStart?.(network)
-  await startNode(created, options.listen)
-  scope.defer(reopenGossipStreams({ ...created, clock, log }))
+
+  await startNode(stack, options.listen)
+
+  scope.defer(reopenGossipStreams({ node, gossip, identify, clock, log }))
   const broadcast = new GossipBroadcast({ gossip, clock, log, keyring })
-  const reachable = await keepReachable(
-    { ...deps, ...created, network, isChosen: (peer) => autoDialer.isHub(peer) },
-    { ...(options.relay ?? { alwaysRelay: false, relayRate: 0 }), private: keyring !== undefined },
-    scope,
-  )
-  scope.defer(forwardGuests({ ...created, network, clock }, reachable))
-  startAutoDialer({ ...deps, autoDialer, node, network, ownCopy, keyring, listening }, options, scope)
-  const protectedPeers = () =>
-    new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
-  const isUseful = (connection: Connection) => network.wasUseful(connection)
-  limitConnections({ node, most: options.connectionsMax, protectedPeers, isUseful, clock }, scope)
-  if (keyring) closeIdleConnections({ ...deps, ...created, autoDialer, reachable }, scope)
-  const selfLookup = new SelfLookup({ dht, self: node.peerId.toMultihash().bytes, clock })
+
+  const reachable = await startReachability(deps, options, stack, scope)
+  scope.defer(forwardGuests({ node, network, door, clock }, reachable))
+
+  startAutoDialer(deps, options, stack, scope)
+  startConnectionLimits(deps, options, { stack, reachable }, scope)
+
+  const selfLookup = new SelfLookup({ dht: stack.dht, self: node.peerId.toMultihash().bytes, clock })
   runWorkers(scope, deps, [selfLookup, ownCopy, gossipHeartbeat(gossip)])
-  const closing = scope.move()
+
+  const envelopes = envelopesOf(options.identity, random)
+  return hostOf({ stack, signer, envelopes, broadcast, reachable, scope: scope.move() }, log)
+}
+
+function buildStack(
+  deps: HostDeps,
+  options: HostOptions,
+  { created, keyring, datastore }: { created: Node; keyring: Keyring | undefined; datastore: TableDatastore },
+): Stack {
+  const { clock, log } = deps
+  const { node, components, neighborhood, ownCopy, dhts } = created
+
+  const listening = (): Multiaddr[] => components.transportManager.getAddrs()
+  const network = new Libp2pNetwork({
+    node,
+    ownCopy,
+    neighborhood,
+    components,
+    clock,
+    log,
+    ...(keyring && { listening }),
+  })
+  const autoDialer = autoDialerOf(deps, options, { node, network })
+  const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log, autoDialer })
+
+  return { ...created, keyring, network, autoDialer, dht, listening }
+}
+
+function hostOf({ stack, signer, envelopes, broadcast, reachable, scope }: StartedHost, log: Log): Host {
+  const { node, keyring, network, dht, door, rendezvous, ownCopy } = stack
+
   return {
     network,
     dht,
     broadcast,
     signer,
-    envelopes: envelopesOf(options.identity, deps.random),
-    door: created.door,
+    envelopes,
+    door,
     relayRate: reachable.rateLimit.forGuests,
-    neighborhood: keyring ? undefined : created.neighborhood,
+    neighborhood: keyring ? undefined : stack.neighborhood,
     admission: keyring ?? noAdmission,
     hubTokens: () => keyring?.hubTokens(),
     findPeer: (peer, options) => findPeer(node, peer, options),
     secrets: () => keyring?.secrets,
-    changeSecrets: (secrets, options) => keyring && changeKeys({ ...created, keyring, log }, secrets, options),
+    changeSecrets: (secrets, { only } = {}) => changeSecrets(stack, log, { secrets, only }),
     change: async ({ announce, relayRate, rendezvous: setting }) => {
       const addresses = announce.map(parseAddress)
       if (keyring && setting) await rendezvous.change(setting)
-      await created.announceOnly(addresses)
+
+      await stack.announceOnly(addresses)
       reachable.rateLimit.bytesPerSecond = relayRate
     },
-    status: () => statusOf({ network, dht, autoDialer, reachable, rendezvous, isOpen: !keyring }),
-    stayConnected: (targets) => stayConnected({ ...created, autoDialer }, targets) && reachable.hubsChanged(),
+    status: () => statusOf(stack, reachable),
+    stayConnected: (targets) => {
+      const hasNewTarget = stayConnected(stack, targets)
+      if (hasNewTarget) reachable.hubsChanged()
+    },
     reach: reachable.reach,
     onOwnCopy: (listen) => ownCopy.onDetected(listen),
     suspectCopyAt: (addresses) => ownCopy.suspect(dialableAddresses(network.self, addresses)),
     loops: reachable.loops,
-    [Symbol.asyncDispose]: () => closing.close(),
+    [Symbol.asyncDispose]: () => scope.close(),
   }
 }
 
@@ -226,15 +291,20 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
  */
 async function startNode({ node, components, webSocket }: Node, listen: string[]): Promise<void> {
   const transports = components.transportManager.getTransports()
-  const unserved = listen.find((text) => transports.every((one) => one.listenFilter([parseAddress(text)]).length === 0))
+  const hasTransport = (text: string): boolean =>
+    transports.some((transport) => transport.listenFilter([parseAddress(text)]).length > 0)
+
+  const unserved = listen.find((text) => !hasTransport(text))
   if (unserved)
     throw new NetError(
       'LISTEN_FAILED',
       `could not listen on ${unserved}: potluck listens only on IP addresses with TCP ports, optionally with /ws or /tls/ws`,
     )
-  const ports = listen.map((text) => /^.*\/tcp\/[1-9]\d*/.exec(text)?.[0])
-  const twice = ports.find((port, at) => port && listen[ports.indexOf(port)] !== listen[at])
-  if (twice) throw new NetError('LISTEN_FAILED', `could not listen twice on ${twice}: give WebSocket a port of its own`)
+
+  const shared = sharedPortIn(listen)
+  if (shared)
+    throw new NetError('LISTEN_FAILED', `could not listen twice on ${shared}: give WebSocket a port of its own`)
+
   try {
     await node.start()
     if (webSocket.failure) throw webSocket.failure.error
@@ -244,42 +314,47 @@ async function startNode({ node, components, webSocket }: Node, listen: string[]
   }
 }
 
+/** The first host and fixed TCP port that two different addresses have in common. */
+function sharedPortIn(addresses: readonly string[]): string | undefined {
+  const addressByPort = new Map<string, string>()
+
+  for (const address of addresses) {
+    const port = /^.*\/tcp\/[1-9]\d*/.exec(address)?.[0]
+    if (!port) continue
+
+    const earlier = addressByPort.get(port)
+    if (earlier !== undefined && earlier !== address) return port
+    addressByPort.set(port, address)
+  }
+  return undefined
+}
+
 function keyringOf(deps: HostDeps, { network, identity, bootstrap }: HostOptions): Keyring | undefined {
   if (network.kind === 'open') return undefined
+
   const known = bootstrap.flatMap((address) => peerOfAddress(parseAddress(address)) ?? [])
   return new Keyring(deps, { self: peerIdOf(identity), secrets: network.secrets, bootstrap: known })
 }
 
-function changeKeys(
-  { node, keyring, dhts, log }: { node: Libp2p; keyring: Keyring; dhts: DhtNetwork[]; log: Log },
-  secrets: Secrets,
-  { only }: Parameters<Host['changeSecrets']>[1] = {},
+function changeSecrets(
+  { node, keyring, dhts }: Stack,
+  log: Log,
+  { secrets, only }: { secrets: Secrets; only: readonly PeerId[] | undefined },
 ): void {
+  if (!keyring) return
+
   const wasStorage = keyring.isStorage
   keyring.change(secrets)
   if (only) closeOthers(node, new Set(only))
   if (keyring.isStorage === wasStorage) return
-  for (const { kad } of dhts)
-    kad
-      .setMode(keyring.isStorage ? 'client' : 'server')
-      .catch((error: unknown) => log.warn(`cannot change the mode of the DHT: ${sentenceOf(error)}`))
+
+  const mode = keyring.isStorage ? 'client' : 'server'
+  for (const { kad } of dhts) {
+    kad.setMode(mode).catch((error: unknown) => log.warn(`cannot change the mode of the DHT: ${sentenceOf(error)}`))
+  }
 }
 
-function statusOf({
-  network,
-  dht,
-  autoDialer,
-  reachable,
-  rendezvous,
-  isOpen,
-}: {
-  network: Network
-  dht: Libp2pDht
-  autoDialer: AutoDialer
-  reachable: Reachable
-  rendezvous: Node['rendezvous']
-  isOpen: boolean
-}): HostStatus {
+function statusOf({ keyring, network, dht, autoDialer, rendezvous }: Stack, reachable: Reachable): HostStatus {
   return {
     listening: network.addresses(),
     connections: network.connected().length,
@@ -287,7 +362,7 @@ function statusOf({
     relaying: reachable.relaying(),
     unreached: autoDialer.unreached(),
     // Report no refusals in the open network. It has no secret, and a peer that hangs up there may just be busy.
-    refusing: isOpen ? [] : autoDialer.refusing(),
+    refusing: keyring ? autoDialer.refusing() : [],
     clocksAheadMs: reachable.clocksAheadMs(),
     rendezvous: rendezvous.status(),
   }
@@ -300,25 +375,34 @@ function statusOf({
 async function formerAddresses(node: Libp2p, { bootstrap }: HostOptions): Promise<Multiaddr[]> {
   // The peer store throws for a peer that it does not know.
   const former = await node.peerStore.get(node.peerId).catch(() => undefined)
+
+  const stored = former?.addresses.map(({ multiaddr }) => multiaddr) ?? []
+
   const self = plainPeerId(node.peerId)
-  const told = bootstrap.map(parseAddress).filter((address) => peerOfAddress(address) === self)
-  return [...(former?.addresses.map(({ multiaddr }) => multiaddr) ?? []), ...told]
+  const configured = bootstrap.map(parseAddress).filter((address) => peerOfAddress(address) === self)
+
+  return [...stored, ...configured]
 }
 
 async function findPeer(node: Libp2p, peer: PeerId, { signal }: Abortable = {}): Promise<KnownPeer | undefined> {
   const id = libp2pPeerId(peer)
+
   // The peer store throws for a peer that it does not know.
   const stored = await node.peerStore.get(id).catch(() => undefined)
-  const known = withoutLoopback(stored?.addresses.map(({ multiaddr }) => multiaddr) ?? [])
-  const told = known.length > 0 ? known : await addressesInDht(node, id, { signal })
-  if (told.length === 0 && !stored) return undefined
-  const addresses = [...new Set(told.slice(0, limits.addressesPerPeerMax).map(bareAddress))]
+  const storedAddresses = stored?.addresses.map(({ multiaddr }) => multiaddr) ?? []
+
+  const known = withoutLoopback(storedAddresses)
+  const found = known.length > 0 ? known : await addressesInDht(node, id, { signal })
+  if (found.length === 0 && !stored) return undefined
+
+  const addresses = [...new Set(found.slice(0, limits.addressesPerPeerMax).map(bareAddress))]
   return { peer, addresses, protocols: stored?.protocols ?? [] }
 }
 
 async function addressesInDht(node: Libp2p, id: ReturnType<typeof libp2pPeerId>, { signal }: Abortable) {
   try {
-    return (await node.peerRouting.findPeer(id, signal ? { signal } : {})).multiaddrs
+    const found = await node.peerRouting.findPeer(id, signal ? { signal } : {})
+    return found.multiaddrs
   } catch {
     signal?.throwIfAborted()
     return []
@@ -326,70 +410,109 @@ async function addressesInDht(node: Libp2p, id: ReturnType<typeof libp2pPeerId>,
 }
 
 function closeOthers(node: Libp2p, kept: ReadonlySet<PeerId>): void {
-  for (const connection of node.getConnections())
-    if (!kept.has(remotePeerOf(connection)))
-      connection.abort(new NetError('OTHER_NETWORK', 'the remote peer is not a recipient of the new cluster secret'))
+  for (const connection of node.getConnections()) {
+    if (kept.has(remotePeerOf(connection))) continue
+    connection.abort(new NetError('OTHER_NETWORK', 'the remote peer is not a recipient of the new cluster secret'))
+  }
 }
 
-interface LocalParts extends Pick<Node, 'node' | 'ownCopy'> {
-  network: Network
-  keyring: Keyring | undefined
-  listening(): Multiaddr[]
+function startReachability(deps: HostDeps, options: HostOptions, stack: Stack, scope: Scope): Promise<Reachable> {
+  const { clock, random, log, activity } = deps
+  const { node, network, circuit, components, confirmed, announce, rendezvous, autoDialer, keyring } = stack
+  const isChosen = (peer: PeerId): boolean => autoDialer.isHub(peer)
+  const relay = options.relay ?? { alwaysRelay: false, relayRate: 0 }
+
+  return keepReachable(
+    { node, network, circuit, components, confirmed, announce, rendezvous, isChosen, clock, random, log, activity },
+    { ...relay, private: keyring !== undefined },
+    scope,
+  )
 }
 
-function startLocalDiscovery(deps: HostDeps & LocalParts, onPeer: (info: PeerInfo) => void, scope: Scope): void {
-  const { network, ownCopy, keyring, listening } = deps
+function startConnectionLimits(
+  { clock, log, activity }: HostDeps,
+  options: HostOptions,
+  { stack, reachable }: { stack: Stack; reachable: Reachable },
+  scope: Scope,
+): void {
+  const { node, network, gossip, dhts, autoDialer, keyring } = stack
+
+  const protectedPeers = (): Set<PeerId> => {
+    const members = keyring?.provenPeers() ?? []
+    return new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...members])
+  }
+  const isUseful = (connection: Connection) => network.wasUseful(connection)
+  limitConnections({ node, most: options.connectionsMax, protectedPeers, isUseful, clock }, scope)
+
+  if (keyring) closeIdleConnections({ node, gossip, dhts, autoDialer, reachable, clock, log, activity }, scope)
+}
+
+function startLocalDiscovery(deps: HostDeps, stack: Stack, onPeer: (info: PeerInfo) => void, scope: Scope): void {
+  const { clock, random, log } = deps
+  const { network, ownCopy, keyring, listening } = stack
+  const isConnected = (peer: PeerId): boolean => network.connected().some((other) => other.peer === peer)
+
   const discovery = new LocalDiscovery({
-    ...deps,
     services: () => servicesOf(keyring?.keyIds()),
     addresses: () => announcedAddresses({ listening: listening() }, network.self).map(String),
     onFound(info) {
       if (info.peer === network.self) ownCopy.suspect(dialableAddresses(info.peer, info.addresses))
-      else if (!network.connected().some(({ peer }) => peer === info.peer)) onPeer(info)
+      else if (!isConnected(info.peer)) onPeer(info)
     },
+    clock,
+    random,
+    log,
   })
   runWorkers(scope, deps, [scope.use(discovery)])
 }
 
 /** True if there is a new target. The user has chosen them, so their DNS names may stand for private addresses. */
-function stayConnected(
-  { neighborhood, autoDialer }: { neighborhood: Neighborhood; autoDialer: AutoDialer },
-  targets: readonly (string | PeerInfo)[],
-): boolean {
+function stayConnected({ neighborhood, autoDialer }: Stack, targets: readonly (string | PeerInfo)[]): boolean {
   const addresses = targets.flatMap((target) => (typeof target === 'string' ? target : target.addresses))
   for (const address of addresses.filter(isAddress)) neighborhood.trust(parseAddress(address))
 
   return autoDialer.stayConnected(targets)
 }
 
-function autoDialerOf(deps: HostDeps & Pick<LocalParts, 'node' | 'network'>, options: HostOptions): AutoDialer {
-  const { node, network, clock, random, log } = deps
+function autoDialerOf(
+  { clock, random, log }: HostDeps,
+  options: HostOptions,
+  { node, network }: Pick<Stack, 'node' | 'network'>,
+): AutoDialer {
   const isPrivate = options.network.kind === 'private'
-  // If the entry stays, the next dial is refused and removes it.
-  const onOtherNetwork = (peer: PeerId) => void node.peerStore.delete(libp2pPeerId(peer)).catch(() => {})
+  const connectionsWanted = isPrivate ? networkLimits.connectionsWantedPrivate : networkLimits.connectionsWanted
+
+  const onOtherNetwork = (peer: PeerId): void => {
+    node.peerStore.delete(libp2pPeerId(peer)).catch(removedAtNextDial)
+  }
+
   return new AutoDialer(
     { network, clock, random, log, onOtherNetwork },
-    {
-      bootstrap: options.bootstrap,
-      connectionsWanted: isPrivate ? networkLimits.connectionsWantedPrivate : networkLimits.connectionsWanted,
-    },
+    { bootstrap: options.bootstrap, connectionsWanted },
   )
 }
 
-function startAutoDialer(
-  deps: HostDeps & LocalParts & { autoDialer: AutoDialer },
-  options: HostOptions,
-  scope: Scope,
-): void {
-  const { node, autoDialer, log } = deps
+/** If the entry of a peer in another network stays in the peer store, the next dial is refused and removes it. */
+function removedAtNextDial(): void {}
+
+function startAutoDialer(deps: HostDeps, options: HostOptions, stack: Stack, scope: Scope): void {
+  const { node, autoDialer, keyring } = stack
   const [loop] = runWorkers(scope, deps, [autoDialer]) as [WorkerLoop]
-  const found = (id: { toString(): string }, addresses: string[]) => {
-    if (autoDialer.found({ peer: plainPeerId(id), addresses })) loop.wake()
+
+  const onDiscovered = (id: { toString(): string }, addresses: string[]): void => {
+    const isNew = autoDialer.found({ peer: plainPeerId(id), addresses })
+    if (isNew) loop.wake()
   }
-  if (options.mdns) startLocalDiscovery(deps, (info) => autoDialer.moved(info) && loop.wake(), scope)
+  const onLocalPeer = (info: PeerInfo): void => {
+    const hasNewAddresses = autoDialer.moved(info)
+    if (hasNewAddresses) loop.wake()
+  }
+
+  if (options.mdns) startLocalDiscovery(deps, stack, onLocalPeer, scope)
+
   node.addEventListener('peer:discovery', ({ detail }) => {
     // Ignore a peer without addresses. A failed dial creates a peer store entry, which libp2p reports as a discovery.
-    if (detail.multiaddrs.length > 0) found(detail.id, detail.multiaddrs.map(bareAddress))
+    if (detail.multiaddrs.length > 0) onDiscovered(detail.id, detail.multiaddrs.map(bareAddress))
   })
   node.addEventListener('peer:connect', ({ detail }) => {
     autoDialer.connected(plainPeerId(detail))
@@ -399,12 +522,15 @@ function startAutoDialer(
     autoDialer.disconnected(plainPeerId(detail))
     loop.wake()
   })
+
   void node.peerStore.all({ limit: networkLimits.discoveredMax }).then(
     (peers) => {
-      // In the open network, a peer that was never connected is only hearsay.
-      for (const { id, protocols } of peers) if (deps.keyring || protocols.length > 0) found(id, [])
+      for (const { id, protocols } of peers) {
+        // In the open network, a peer that was never connected is only hearsay.
+        if (keyring || protocols.length > 0) onDiscovered(id, [])
+      }
     },
-    (error) => log.warn(`the saved list of peers could not be read: ${sentenceOf(error)}`),
+    (error) => deps.log.warn(`the saved list of peers could not be read: ${sentenceOf(error)}`),
   )
 }
 
@@ -412,10 +538,12 @@ function startAutoDialer(
 async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {
   const limit = new AbortController()
   const stopping = node.stop()
+
   const givenUp = sleep(clock, times.stopMs * 0.6, limit.signal).catch(waitCancelled)
   await Promise.race([stopping, givenUp]).catch((error) =>
     log.debug(`could not stop the network cleanly: ${sentenceOf(error)}`),
   )
+
   limit.abort()
   for (const connection of node.getConnections()) connection.abort(new Error('this peer is stopping'))
 }

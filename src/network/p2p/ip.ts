@@ -6,8 +6,10 @@ import { networkInterfaces } from 'node:os'
 /** The networks of this machine. */
 export type Interfaces = () => string[]
 
-export const machineInterfaces: Interfaces = () =>
-  Object.values(networkInterfaces()).flatMap((all) => (all ?? []).flatMap(({ cidr }) => cidr ?? []))
+export const machineInterfaces: Interfaces = () => {
+  const addresses = Object.values(networkInterfaces()).flatMap((ofInterface) => ofInterface ?? [])
+  return addresses.flatMap(({ cidr }) => cidr ?? [])
+}
 
 export class IpNetworks {
   readonly #list = new BlockList()
@@ -54,8 +56,8 @@ export function isLocalIp(ip: string): boolean {
 /** Whether two IP addresses are in the same one of these networks. */
 export function shareNetwork(networks: readonly string[], a: string, b: string): boolean {
   return networks.some((network) => {
-    const one = new IpNetworks([network])
-    return one.has(a) && one.has(b)
+    const subnet = new IpNetworks([network])
+    return subnet.has(a) && subnet.has(b)
   })
 }
 

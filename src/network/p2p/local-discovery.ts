@@ -53,14 +53,31 @@ export function answersFor(service: string, instance: string, addresses: readonl
 /** The peers that a response names for these services, except the instance `own`. */
 export function peersIn(records: Answers, services: readonly string[], own: string): PeerInfo[] {
   const isWanted = ({ name, type }: Answers[number]): boolean => type === 'PTR' && services.includes(name)
-  if (!records.some(isWanted) || records.some(({ name }) => name.startsWith(`${own}.`))) return []
-  const addresses = records
-    .flatMap((record) => (record.type === 'TXT' ? [record.data].flat().map(String) : []))
-    .flatMap((text) => (text.startsWith(addressKey) ? [text.slice(addressKey.length)] : []))
-    .slice(0, limits.addressesPerPeerMax)
-    .filter(isAddress)
+  const isOwn = ({ name }: Answers[number]): boolean => name.startsWith(`${own}.`)
+  if (!records.some(isWanted) || records.some(isOwn)) return []
+
+  const addresses = addressesIn(records).slice(0, limits.addressesPerPeerMax).filter(isAddress)
   const byPeer = Map.groupBy(addresses, (address): PeerId | undefined => peerOfAddress(parseAddress(address)))
-  return [...byPeer].flatMap(([peer, some]) => (peer ? [{ peer, addresses: some.map(withoutPeerId) }] : []))
+
+  const peers: PeerInfo[] = []
+  for (const [peer, ofPeer] of byPeer) {
+    if (peer) peers.push({ peer, addresses: ofPeer.map(withoutPeerId) })
+  }
+  return peers
+}
+
+/** The addresses in the TXT records, unchecked. */
+function addressesIn(records: Answers): string[] {
+  const addresses: string[] = []
+  for (const record of records) {
+    if (record.type !== 'TXT') continue
+
+    const texts = [record.data].flat().map(String)
+    for (const text of texts) {
+      if (text.startsWith(addressKey)) addresses.push(text.slice(addressKey.length))
+    }
+  }
+  return addresses
 }
 
 interface Link extends LocalLink {
@@ -98,15 +115,8 @@ export class LocalDiscovery implements Worker, Disposable {
   async step(): Promise<StepResult> {
     this.#listener ??= this.#listen()
     this.#followInterfaces()
-    // One query per service, because earlier potluck versions read only the first question. The query includes this
-    // peer's own record as a known answer, which keeps it from answering itself.
-    for (const link of this.#links.values())
-      for (const name of this.#deps.services()) {
-        const query = { questions: [{ name, type: 'PTR' as const }], answers: answersFor(name, this.#instance, []) }
-        link.socket.query(query, (error) => {
-          link.failure = error?.message
-        })
-      }
+
+    for (const link of this.#links.values()) this.#query(link)
     return { next: 'later', delayMs: networkTimes.mdnsEveryMs, idleMs: times.idleDiscoveryMs }
   }
 
@@ -115,44 +125,75 @@ export class LocalDiscovery implements Worker, Disposable {
     for (const link of this.#links.values()) this.#close(link)
   }
 
+  // One query per service, because earlier potluck versions read only the first question. The query includes this
+  // peer's own record as a known answer, which keeps it from answering itself.
+  #query(link: Link): void {
+    for (const name of this.#deps.services()) {
+      const query = { questions: [{ name, type: 'PTR' as const }], answers: answersFor(name, this.#instance, []) }
+      link.socket.query(query, (error) => {
+        link.failure = error?.message
+      })
+    }
+  }
+
   #listen(): MulticastDNS {
     const socket = makeSocket()
+
     socket.on('response', (response) => this.#onResponse(response))
-    socket.on('query', (query, { address }) => {
-      const asked = this.#askedIn(query)
-      if (asked.length === 0) return
-      if (!this.#links.values().some((link) => link.hasSender(address))) this.#followInterfaces()
-      const all = [...this.#links.values()].filter(({ family }) => family === 'IPv4')
-      // Answer on the links that the sender is on. If there are none, answer on all IPv4 links: an mDNS reflector, or a
-      // second subnet on one cable, brings queries from unknown networks.
-      const near = all.filter((link) => link.hasSender(address))
-      for (const link of near.length > 0 ? near : all) this.#answer(link, asked)
-    })
+    socket.on('query', (query, { address }) => this.#onIpv4Query(query, address))
     socket.on('error', ({ message }) => {
       this.#deps.log.debug(`multicast DNS cannot listen: ${message}`)
       if (this.#listener === socket) this.#listener = undefined
       socket.destroy()
     })
+
     return socket
+  }
+
+  #onIpv4Query(query: QueryPacket, sender: string): void {
+    const asked = this.#askedIn(query)
+    if (asked.length === 0) return
+
+    const isOnKnownLink = this.#links.values().some((link) => link.hasSender(sender))
+    if (!isOnKnownLink) this.#followInterfaces()
+
+    // Answer on the links that the sender is on. If there are none, answer on all IPv4 links: an mDNS reflector, or a
+    // second subnet on one cable, brings queries from unknown networks.
+    const ipv4Links = [...this.#links.values()].filter(({ family }) => family === 'IPv4')
+    const senderLinks = ipv4Links.filter((link) => link.hasSender(sender))
+    const answering = senderLinks.length > 0 ? senderLinks : ipv4Links
+    for (const link of answering) this.#answer(link, asked)
   }
 
   #followInterfaces(): void {
     const wanted = localLinks(networkInterfaces(), { name: platform.name, isBridgePort })
-    for (const link of this.#links.values())
-      if (link.failure || !wanted.some(({ key }) => key === link.key)) this.#close(link)
-    for (const link of wanted) if (!this.#links.has(link.key)) this.#open(link)
+
+    for (const link of this.#links.values()) {
+      const isWanted = wanted.some(({ key }) => key === link.key)
+      if (link.failure || !isWanted) this.#close(link)
+    }
+
+    for (const link of wanted) {
+      if (!this.#links.has(link.key)) this.#open(link)
+    }
   }
 
   #open(local: LocalLink): void {
     const link: Link = { ...local, socket: makeSocket(local.options), asked: new Set() }
     const { key, socket, hasSender } = link
     this.#links.set(key, link)
+
     socket.on('error', ({ message }) => {
       link.failure = message
     })
+
     if (link.family === 'IPv4') return
-    socket.on('query', (query, { address }) => hasSender(address) && this.#answer(link, this.#askedIn(query)))
-    socket.on('response', (response, { address }) => hasSender(address) && this.#onResponse(response))
+    socket.on('query', (query, { address }) => {
+      if (hasSender(address)) this.#answer(link, this.#askedIn(query))
+    })
+    socket.on('response', (response, { address }) => {
+      if (hasSender(address)) this.#onResponse(response)
+    })
   }
 
   #close({ key, socket, cancelRest }: Link): void {
@@ -167,17 +208,22 @@ export class LocalDiscovery implements Worker, Disposable {
   }
 
   #askedIn({ questions = [], answers = [] }: QueryPacket): string[] {
-    if (answers.some((known) => known.type === 'PTR' && known.data.startsWith(`${this.#instance}.`))) return []
+    const isOwnQuery = answers.some((known) => known.type === 'PTR' && known.data.startsWith(`${this.#instance}.`))
+    if (isOwnQuery) return []
+
     return this.#deps.services().filter((service) => questions.some(({ name }) => name === service))
   }
 
   #answer(link: Link, services: readonly string[]): void {
     for (const service of services) link.asked.add(service)
     if (link.cancelRest || link.asked.size === 0) return
+
     const addresses = this.#deps.addresses()
-    if (addresses.length > 0)
+    if (addresses.length > 0) {
       for (const service of link.asked) link.socket.respond(answersFor(service, this.#instance, addresses))
+    }
     link.asked.clear()
+
     link.cancelRest = this.#deps.clock.timer(answerEveryMs, () => {
       link.cancelRest = undefined
       this.#answer(link, [])

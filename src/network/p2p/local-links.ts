@@ -19,22 +19,54 @@ export function localLinks(
   interfaces: NodeJS.Dict<NetworkInterfaceInfo[]>,
   system: { name: NodeJS.Platform; isBridgePort(name: string): boolean },
 ): LocalLink[] {
-  const hasIpv4 = Object.values(interfaces).some((all) => all?.some((one) => one.family === 'IPv4' && !one.internal))
-  return Object.entries(interfaces).flatMap(([name, entries = []]): LocalLink[] => {
-    const ipv4 = entries.find(({ family }) => family === 'IPv4')
-    if (ipv4 ? ipv4.internal && hasIpv4 : entries[0]?.internal !== false || system.isBridgePort(name)) return []
-    const subnets = new BlockList()
-    for (const { address, cidr, family } of entries)
-      if (cidr) subnets.addSubnet(address, Number(cidr.split('/')[1]), family === 'IPv4' ? 'ipv4' : 'ipv6')
+  const allAddresses = Object.values(interfaces).flatMap((addresses) => addresses ?? [])
+  const hasExternalIpv4 = allAddresses.some(({ family, internal }) => family === 'IPv4' && !internal)
+
+  const links: LocalLink[] = []
+  for (const [name, addresses = []] of Object.entries(interfaces)) {
+    const ipv4 = addresses.find(({ family }) => family === 'IPv4')
     if (ipv4) {
-      const hasSender = (address: string): boolean => subnets.check(address)
-      return [{ key: `${name} (${ipv4.address})`, family: 'IPv4', options: { interface: ipv4.address }, hasSender }]
+      const isUnneededLoopback = ipv4.internal && hasExternalIpv4
+      if (!isUnneededLoopback) links.push(ipv4Link(name, ipv4.address, subnetsOf(addresses)))
+      continue
     }
+
+    const isExternal = addresses[0]?.internal === false
+    if (!isExternal || system.isBridgePort(name)) continue
+
     // Windows names a scope by its number.
-    const scope = system.name === 'win32' ? entries.find(({ scopeid }) => scopeid)?.scopeid : name
-    const options: Options = { type: 'udp6', ip: 'ff02::fb', bind: '::', interface: `::%${scope}` }
-    const hasSender = (address: string): boolean =>
-      address.includes('%') ? address.endsWith(`%${scope}`) : subnets.check(address, 'ipv6')
-    return [{ key: `${name} (IPv6)`, family: 'IPv6', options, hasSender }]
-  })
+    const scope = system.name === 'win32' ? addresses.find(({ scopeid }) => scopeid)?.scopeid : name
+    links.push(ipv6Link(name, `%${scope}`, subnetsOf(addresses)))
+  }
+  return links
+}
+
+function ipv4Link(name: string, ownAddress: string, subnets: BlockList): LocalLink {
+  return {
+    key: `${name} (${ownAddress})`,
+    family: 'IPv4',
+    options: { interface: ownAddress },
+    hasSender: (address) => subnets.check(address),
+  }
+}
+
+/** `zone` is the suffix of the interface's link-local addresses, such as `%eth0`. */
+function ipv6Link(name: string, zone: string, subnets: BlockList): LocalLink {
+  return {
+    key: `${name} (IPv6)`,
+    family: 'IPv6',
+    options: { type: 'udp6', ip: 'ff02::fb', bind: '::', interface: `::${zone}` },
+    hasSender: (address) => (address.includes('%') ? address.endsWith(zone) : subnets.check(address, 'ipv6')),
+  }
+}
+
+function subnetsOf(addresses: readonly NetworkInterfaceInfo[]): BlockList {
+  const subnets = new BlockList()
+  for (const { address, cidr, family } of addresses) {
+    if (!cidr) continue
+
+    const prefixLength = Number(cidr.split('/')[1])
+    subnets.addSubnet(address, prefixLength, family === 'IPv4' ? 'ipv4' : 'ipv6')
+  }
+  return subnets
 }

@@ -66,7 +66,9 @@ export class Neighborhood {
     }
 
     const isItsRelay = sources.some((source) => ipOfAddress(source) === ipOfAddress(address))
-    return isNeighbor || isItsRelay || (!isLoopbackAddress(address) && this.isOnLink(address))
+    if (isNeighbor || isItsRelay) return true
+
+    return !isLoopbackAddress(address) && this.isOnLink(address)
   }
 
   /** Returns `believes` for the hub at a URL. */
@@ -74,6 +76,7 @@ export class Neighborhood {
     const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
     const ips = isIP(host) ? [host] : await this.#ipsOf(host).catch(useFallback)
     const sources = ips?.map(addressOfIp) ?? []
+
     return (address) => !isAddress(address) || this.believes(parseAddress(address), sources)
   }
 
@@ -85,7 +88,8 @@ export class Neighborhood {
 
   /** Those of the addresses behind a `/dnsaddr` name that may be dialed. */
   believedBehind(named: Multiaddr, found: Multiaddr[]): Multiaddr[] {
-    if (!this.#trusted.get(nameOf(named) ?? '')) return found.filter((address) => this.believes(address, []))
+    const isTrusted = this.#trusted.get(nameOf(named) ?? '')
+    if (!isTrusted) return found.filter((address) => this.believes(address, []))
 
     for (const address of found) this.trust(address)
     return found

@@ -1,7 +1,7 @@
 // The Network port over a libp2p node: connected peers, dialing, and streams as Channels. It has no queue: libp2p joins
 // dials to one peer, and limits connections and streams.
 
-import type { Connection, IdentifyResult, Libp2p, Peer } from '@libp2p/interface'
+import type { Connection, IdentifyResult, Libp2p, Peer, Stream } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import * as networkAdvice from '../../advice/network.ts'
@@ -48,6 +48,26 @@ interface PeerEvent {
   connected: boolean
 }
 
+interface NetworkDeps {
+  node: Libp2p
+  ownCopy?: Pick<OwnCopy, 'ask'>
+  neighborhood?: Neighborhood
+  /**
+   * Returns the listen addresses, and is given only in a private network. `addresses()` then includes them even if they
+   * are not announced.
+   */
+  listening?: () => Multiaddr[]
+  components?: { transportManager: TransportManager }
+  clock: Clock
+  log: Log
+}
+
+/** The protocols to propose on a new stream. If `isOptimistic`, there is one, and it is used without negotiation. */
+interface Proposal {
+  protocols: string[]
+  isOptimistic: boolean
+}
+
 export class Libp2pNetwork implements Network {
   readonly self: PeerId
   readonly #node: Libp2p
@@ -63,19 +83,7 @@ export class Libp2pNetwork implements Network {
   readonly #identified = new Map<PeerId, Identity>()
   readonly #useful = new WeakSet<Connection>()
 
-  /**
-   * `listening` returns the listen addresses, and is given only in a private network. `addresses()` then includes them
-   * even if they are not announced.
-   */
-  constructor(deps: {
-    node: Libp2p
-    ownCopy?: Pick<OwnCopy, 'ask'>
-    neighborhood?: Neighborhood
-    listening?: () => Multiaddr[]
-    components?: { transportManager: TransportManager }
-    clock: Clock
-    log: Log
-  }) {
+  constructor(deps: NetworkDeps) {
     this.#listening = deps.listening
     this.#node = deps.node
     this.#transports = deps.components?.transportManager
@@ -86,6 +94,7 @@ export class Libp2pNetwork implements Network {
     this.#listeners = new Listeners(deps.log, 'peers')
     this.#directListeners = new Listeners(deps.log, 'direct connections')
     this.self = plainPeerId(deps.node.peerId)
+
     this.#node.addEventListener('peer:identify', ({ detail }) => this.#onIdentify(detail))
     this.#node.addEventListener('connection:open', ({ detail }) => this.#onConnection(detail))
     this.#node.addEventListener('peer:update', ({ detail }) => this.#onUpdate(detail.peer))
@@ -93,20 +102,25 @@ export class Libp2pNetwork implements Network {
   }
 
   addresses(): string[] {
-    return announcedAddresses(
-      { believed: this.#node.getMultiaddrs(), listening: this.#listening?.() ?? [] },
-      this.self,
-    ).map(String)
+    const believed = this.#node.getMultiaddrs()
+    const listening = this.#listening?.() ?? []
+
+    return announcedAddresses({ believed, listening }, this.self).map(String)
   }
 
   connected(): Connected[] {
-    const first = new Map<PeerId, Connection>()
+    // Report one connection per peer: its first direct one, or else its first relayed one.
+    const reported = new Map<PeerId, Connection>()
     for (const connection of this.#node.getConnections()) {
+      if (connection.status !== 'open') continue
+
       const peer = remotePeerOf(connection)
-      const known = first.get(peer)
-      if (connection.status === 'open' && (!known || (!known.direct && connection.direct))) first.set(peer, connection)
+      const known = reported.get(peer)
+      const isBetter = !known || (connection.direct && !known.direct)
+      if (isBetter) reported.set(peer, connection)
     }
-    return [...first].map(([peer, { remoteAddr, direction, direct, rtt }]) => ({
+
+    return [...reported].map(([peer, { remoteAddr, direction, direct, rtt }]) => ({
       peer,
       addresses: this.#dialable(peer, { remoteAddr, direction }),
       remote: bareAddress(remoteAddr),
@@ -132,31 +146,40 @@ export class Libp2pNetwork implements Network {
    * different network.
    */
   async connect(target: string | PeerInfo, options: Abortable = {}): Promise<PeerId> {
-    if (typeof target !== 'string') return await this.#waitForIdentify(await this.#dial(target, options), options)
+    if (typeof target !== 'string') {
+      const connection = await this.#dial(target, options)
+      return await this.#waitForIdentify(connection, options)
+    }
+
     const address = parseAddress(target)
     this.#neighborhood?.trust(address)
-    const peer = peerOfAddress(address)
-    if (peer === this.self) {
-      const isCopy = (await this.#ownCopy?.ask(address, options.signal)) === 'copy'
-      const whose = isCopy
-        ? `answers as this peer itself: a copy of this peer's home directory is in use there; ${networkAdvice.seeDoctor}`
-        : 'is the address of this peer itself'
-      throw new NetError('DIAL_FAILED', `${target} ${whose}`)
+
+    if (peerOfAddress(address) === this.self) {
+      const answer = await this.#ownCopy?.ask(address, options.signal)
+      throw dialedSelf(target, { isCopy: answer === 'copy' })
     }
-    return await this.#waitForIdentify(await this.#dialAddresses([address], target, options), options)
+
+    const connection = await this.#dialAddresses([address], target, options)
+    return await this.#waitForIdentify(connection, options)
   }
 
   async open(peer: PeerId | PeerInfo, protocols: string[], options: Abortable = {}): Promise<Channel> {
     const info = typeof peer === 'string' ? { peer, addresses: [] } : peer
+    const negotiated: Proposal = { protocols, isOptimistic: false }
+
     const before = this.#best(libp2pPeerId(info.peer))
     const connection = await this.#dial(info, options)
+
     try {
-      const isNew = connection !== before && !connection.direct
-      return await this.#openOn(connection, isNew ? await this.#proposal(info.peer, protocols) : protocols, options)
+      const isNewRelayed = connection !== before && !connection.direct
+      const proposal = isNewRelayed ? await this.#proposal(info.peer, protocols) : negotiated
+      return await this.#openOn(connection, proposal, options)
     } catch (error) {
       // The connection may have died unnoticed. If it turns out to be closed, dial once more.
       if (options.signal?.aborted || connection.status === 'open') throw error
-      return await this.#openOn(await this.#dial(info, options), protocols, options)
+
+      const redialed = await this.#dial(info, options)
+      return await this.#openOn(redialed, negotiated, options)
     }
   }
 
@@ -170,18 +193,19 @@ export class Libp2pNetwork implements Network {
     { streamsMax }: HandlerOptions,
     handler: (channel: Channel) => Promise<void>,
   ): Promise<() => Promise<void>> {
-    await this.#node.handle(
-      protocol,
-      (stream, connection) => {
-        const channel = new StreamChannel(stream, remotePeerOf(connection), {
-          clock: this.#clock,
-          connection,
-          unreadMost: networkLimits.servedUnreadBytesMax,
-        })
-        void this.#serve(channel, handler)
-      },
-      { maxInboundStreams: streamsMax, maxOutboundStreams: networkLimits.streamsOutMax },
-    )
+    const onStream = (stream: Stream, connection: Connection): void => {
+      const channel = new StreamChannel(stream, remotePeerOf(connection), {
+        clock: this.#clock,
+        connection,
+        unreadMost: networkLimits.servedUnreadBytesMax,
+      })
+      void this.#serve(channel, handler)
+    }
+
+    await this.#node.handle(protocol, onStream, {
+      maxInboundStreams: streamsMax,
+      maxOutboundStreams: networkLimits.streamsOutMax,
+    })
     return () => this.#node.unhandle(protocol)
   }
 
@@ -199,12 +223,14 @@ export class Libp2pNetwork implements Network {
     const peer = remotePeerOf(connection)
     const done = Promise.withResolvers<void>()
     const onClose = () => done.reject(hungUp(peer))
+
     const stop = this.onPeer((event) => {
       if (event.peer === peer && event.connected) done.resolve()
     })
     // A peer that does not identify itself still counts as connected.
     const cancel = this.#clock.timer(networkTimes.handshakeMs, done.resolve)
     connection.addEventListener('close', onClose)
+
     try {
       if (connection.status !== 'open') throw hungUp(peer)
       if (!this.#identified.has(peer)) await abortable(done.promise, signal)
@@ -227,30 +253,28 @@ export class Libp2pNetwork implements Network {
 
   // Picks a protocol that the peer supported last time, for use without negotiation. That saves a slow round trip on a
   // new relayed connection, which is already known to be alive. If none is known, returns all for negotiation.
-  async #proposal(peer: PeerId, protocols: string[]): Promise<string[] | { optimistic: string }> {
+  async #proposal(peer: PeerId, protocols: string[]): Promise<Proposal> {
     // The peer store throws for a peer that it does not know.
     const stored = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
+
     const known = protocols.find((protocol) => stored?.protocols.includes(protocol))
-    return known === undefined ? protocols : { optimistic: known }
+    if (known === undefined) return { protocols, isOptimistic: false }
+    return { protocols: [known], isOptimistic: true }
   }
 
   async #openOn(
     connection: Connection,
-    asked: string[] | { optimistic: string },
+    { protocols, isOptimistic }: Proposal,
     options: Abortable,
   ): Promise<StreamChannel> {
-    const protocols = Array.isArray(asked) ? asked : [asked.optimistic]
-    const how = Array.isArray(asked) ? {} : optimistic
     const peer = remotePeerOf(connection)
+    const negotiation = isOptimistic ? optimistic : {}
+    const newStream = (signal: AbortSignal) =>
+      connection.newStream(protocols, { ...negotiation, signal, maxOutboundStreams: networkLimits.streamsOutMax })
+
     try {
-      const stream = await withDeadline(
-        this.#clock,
-        times.dialMs,
-        `opening a stream to ${peer}`,
-        (signal) =>
-          connection.newStream(protocols, { ...how, signal, maxOutboundStreams: networkLimits.streamsOutMax }),
-        options,
-      )
+      const stream = await withDeadline(this.#clock, times.dialMs, `opening a stream to ${peer}`, newStream, options)
+
       const channel = new StreamChannel(stream, peer, { clock: this.#clock, connection })
       stream.addEventListener('message', () => this.#useful.add(connection), { once: true })
       return channel
@@ -266,11 +290,13 @@ export class Libp2pNetwork implements Network {
     const id = libp2pPeerId(peer)
     const open = this.#best(id)
     if (open && !open.limits) return open
+
     // The peer store throws for a peer that it does not know.
     const stored = await this.#node.peerStore.get(id).catch(() => undefined)
     const known = stored?.addresses.map(({ multiaddr }) => multiaddr.toString()) ?? []
     const dialable = this.#withoutOwn(dialableAddresses(peer, [...addresses, ...known]))
     if (!open) return await this.#dialAddresses(dialable, peer, options)
+
     // The only connection goes through a relay that limits its data or duration. Try a direct dial, and fall back to
     // the relayed connection.
     const direct = dialable.filter((address) => relayOfAddress(address) === undefined)
@@ -294,25 +320,23 @@ export class Libp2pNetwork implements Network {
   // The best open connection to a peer: a direct one, else a relayed one without limits, else one with limits.
   #best(id: ReturnType<typeof libp2pPeerId>): Connection | undefined {
     const open = this.#node.getConnections(id).filter(({ status }) => status === 'open')
-    const rank = ({ direct, limits: most }: Connection) => (direct ? 0 : most ? 2 : 1)
-    return open.sort((a, b) => rank(a) - rank(b))[0]
+    return open.sort((a, b) => rankOf(a) - rankOf(b))[0]
   }
 
   async #dialAddresses(addresses: Multiaddr[], target: string, options: Abortable): Promise<Connection> {
     // Without an address the DHT is asked for one.
-    const queued = (signal: AbortSignal): Promise<Connection> =>
-      this.#node.dial(addresses.length > 0 ? addresses : libp2pPeerId(target as PeerId), { signal })
-    const extra = addresses
+    const dialQueued = (signal: AbortSignal): Promise<Connection> => {
+      const destination = addresses.length > 0 ? addresses : libp2pPeerId(target as PeerId)
+      return this.#node.dial(destination, { signal })
+    }
+
+    const singleDials = addresses
       .filter((address) => this.#transports && !isRendezvous(`${address}`))
       .map((address) => (signal: AbortSignal) => this.#dialAlone(address, signal))
+    const dial = (signal: AbortSignal) => overtake(this.#clock, dialQueued, singleDials, signal)
+
     try {
-      return await withDeadline(
-        this.#clock,
-        times.dialMs,
-        `connecting to ${target}`,
-        (signal) => overtake(this.#clock, queued, extra, signal),
-        options,
-      )
+      return await withDeadline(this.#clock, times.dialMs, `connecting to ${target}`, dial, options)
     } catch (error) {
       options.signal?.throwIfAborted()
       // The hang-up can arrive before libp2p has returned the connection.
@@ -338,8 +362,8 @@ export class Libp2pNetwork implements Network {
     const identity = this.#identified.get(peer)
     if (identity?.dialable?.remoteAddr === remoteAddr) return [...identity.dialable.addresses]
 
-    const told = reachableFrom(remoteAddr, identity?.addresses ?? [])
-    const all = direction === 'inbound' ? told : [remoteAddr, ...told]
+    const reported = reachableFrom(remoteAddr, identity?.addresses ?? [])
+    const all = direction === 'inbound' ? reported : [remoteAddr, ...reported]
     const addresses = [...new Set(all.map(bareAddress))].slice(0, limits.addressesPerPeerMax)
 
     if (identity) identity.dialable = { remoteAddr, addresses }
@@ -349,6 +373,7 @@ export class Libp2pNetwork implements Network {
   #onIdentify({ peerId: id, protocols, listenAddrs, signedPeerRecord }: IdentifyResult): void {
     // Identify may end after the connection did.
     if (this.#node.getConnections(id).length === 0) return
+
     const peer = plainPeerId(id)
     const known = this.#identified.has(peer)
     this.#identified.set(peer, { protocols, addresses: signedPeerRecord?.addresses ?? listenAddrs })
@@ -357,9 +382,10 @@ export class Libp2pNetwork implements Network {
 
   #onConnection(connection: Connection): void {
     this.#expectIdentity(connection)
+
     const others = this.#node.getConnections(connection.remotePeer).filter((other) => other !== connection)
-    if (!connection.direct || others.length === 0 || others.some(({ direct }) => direct)) return
-    this.#directListeners.emit(remotePeerOf(connection))
+    const wasOnlyRelayed = others.length > 0 && !others.some(({ direct }) => direct)
+    if (connection.direct && wasOnlyRelayed) this.#directListeners.emit(remotePeerOf(connection))
   }
 
   // Aborts the connection if identify does not complete in time. libp2p tries only once. After a failure the peer is
@@ -379,8 +405,22 @@ export class Libp2pNetwork implements Network {
   }
 
   #onDisconnect(peer: PeerId): void {
-    if (this.#identified.delete(peer)) this.#listeners.emit({ peer, connected: false })
+    const wasIdentified = this.#identified.delete(peer)
+    if (wasIdentified) this.#listeners.emit({ peer, connected: false })
   }
+}
+
+/** The lowest rank is the best. */
+function rankOf(connection: Connection): number {
+  if (connection.direct) return 0
+  return connection.limits ? 2 : 1
+}
+
+function dialedSelf(address: string, { isCopy }: { isCopy: boolean }): NetError {
+  const problem = isCopy
+    ? `answers as this peer itself: a copy of this peer's home directory is in use there; ${networkAdvice.seeDoctor}`
+    : 'is the address of this peer itself'
+  return new NetError('DIAL_FAILED', `${address} ${problem}`)
 }
 
 function hungUp(peer: string): NetError {

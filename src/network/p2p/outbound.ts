@@ -21,6 +21,7 @@ export interface OutboundHost extends AsyncDisposable {
 
 export async function openOutboundHost(deps: { clock: Clock; random: Random; log: Log }): Promise<OutboundHost> {
   const tcp = new TcpTransport(deps)
+
   const node = (await createLibp2p({
     privateKey: privateKeyOf(newIdentity()),
     nodeInfo: { name: 'potluck', version: '', userAgent: 'potluck' },
@@ -38,8 +39,9 @@ export async function openOutboundHost(deps: { clock: Clock; random: Random; log
     peerStore: { addressFilter: () => false },
     services: { identify: identify({ timeout: networkTimes.identifyMs }) },
   })) as unknown as Libp2p
+
   return {
-    network: new Libp2pNetwork({ ...deps, node }),
+    network: new Libp2pNetwork({ node, clock: deps.clock, log: deps.log }),
     async [Symbol.asyncDispose]() {
       for (const connection of node.getConnections()) connection.abort(new Error('the fetch has ended'))
       await node.stop()

@@ -36,8 +36,8 @@ export class OwnCopy extends WakeableWorker {
   /** By address: whether this process or a copy answered there. */
   readonly #answers = new Map<string, Answer>()
   #node: { transportManager: Pick<TransportManager, 'dial'>; own: () => readonly Multiaddr[] } | undefined
-  #detectedMs = Number.NEGATIVE_INFINITY
-  #detectedAt = ''
+  /** When and where a copy was last detected. */
+  #lastDetection = { atMs: Number.NEGATIVE_INFINITY, place: '' }
 
   constructor({ clock, log }: { clock: Clock; log: Log }, identity: Uint8Array) {
     super()
@@ -54,7 +54,7 @@ export class OwnCopy extends WakeableWorker {
 
   /** Calls `listen` with the location each time a copy is detected, and immediately if one was detected recently. */
   onDetected(listen: (place: string) => void): () => void {
-    if (this.#isDetected()) listen(this.#detectedAt)
+    if (this.#isDetected()) listen(this.#lastDetection.place)
     return this.#listeners.add(listen)
   }
 
@@ -67,8 +67,12 @@ export class OwnCopy extends WakeableWorker {
   /** Adds addresses to check for a copy: ones that this identity used before, or at which it was reported. */
   suspect(addresses: readonly Multiaddr[]): void {
     const own = new Set(this.#node?.own().map(bareAddress))
+
     for (const address of addresses.map(bareAddress)) {
-      if (own.has(address) || this.#places.has(address) || this.#places.size >= limits.addressesPerPeerMax) continue
+      const isKnown = own.has(address) || this.#places.has(address)
+      const isFull = this.#places.size >= limits.addressesPerPeerMax
+      if (isKnown || isFull) continue
+
       this.#places.add(address)
       this.wake()
     }
@@ -82,10 +86,13 @@ export class OwnCopy extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const relayed = this.#relayed()
     this.#relays = new Set(relayed)
+
     for (const place of [...this.#places, ...relayed]) {
       signal.throwIfAborted()
-      if ((await this.ask(multiaddr(place), signal)) === 'self') this.#places.delete(place)
+      const answer = await this.ask(multiaddr(place), signal)
+      if (answer === 'self') this.#places.delete(place)
     }
+
     return { next: 'later', delayMs: this.#isDetected() ? times.duplicateRecheckMs : networkTimes.copyCheckEveryMs }
   }
 
@@ -100,17 +107,13 @@ export class OwnCopy extends WakeableWorker {
     const place = bareAddress(address)
     const dial = (limit: AbortSignal) =>
       this.#node!.transportManager.dial(multiaddr(`${place}/p2p/${this.#self}`), { signal: limit })
+
     this.#answers.delete(place)
-    // The dial always fails, because libp2p rejects its own PeerId. By then `secured` has recorded the answer.
-    await withDeadline(
-      this.#clock,
-      times.dialMs,
-      'looking for a copy of this peer',
-      dial,
-      signal ? { signal } : {},
-      // The dial is expected to fail. What it found is in `#answers`.
-    ).catch(() => {})
+    await withDeadline(this.#clock, times.dialMs, 'looking for a copy of this peer', dial, { signal }).catch(
+      ownPeerIdRejected,
+    )
     signal?.throwIfAborted()
+
     const answer = this.#answers.get(place)
     this.#answers.delete(place)
     return answer
@@ -119,22 +122,26 @@ export class OwnCopy extends WakeableWorker {
   /** To be called with each connection that Noise has secured, before libp2p looks at it. */
   async secured({ connection, remotePeer }: SecuredConnection, stream: MessageStream): Promise<void> {
     if (plainPeerId(remotePeer) !== this.#self) return
+
     const signature = noiseSignatureOf(connection)
     if (!signature) return
+
     const answer = sameBytes(signature, await this.#signature) ? 'self' : 'copy'
     const remote = (stream as MessageStream & { remoteAddr?: Multiaddr }).remoteAddr
     const isDialed = stream.direction === 'outbound'
     if (remote && isDialed) this.#answers.set(bareAddress(remote), answer)
+
     if (answer === 'self') return
-    this.#detectedMs = this.#clock.monotonicMs()
-    this.#detectedAt = placeOf(remote)
-    this.#listeners.emit(this.#detectedAt)
+
+    this.#lastDetection = { atMs: this.#clock.monotonicMs(), place: placeOf(remote) }
+    this.#listeners.emit(this.#lastDetection.place)
+
     // Wait until the copy has read our identity and hung up. libp2p would close the connection too early for that.
     if (isDialed) await this.#closed(stream)
   }
 
   #isDetected(): boolean {
-    return this.#clock.monotonicMs() - this.#detectedMs < 2 * times.duplicateRecheckMs
+    return this.#clock.monotonicMs() - this.#lastDetection.atMs < 2 * times.duplicateRecheckMs
   }
 
   #closed(stream: MessageStream): Promise<void> {
@@ -148,7 +155,11 @@ export class OwnCopy extends WakeableWorker {
   }
 }
 
+/** The dial always fails, because libp2p rejects its own PeerId. By then `secured` has recorded the answer. */
+function ownPeerIdRejected(): void {}
+
 function placeOf(address: Multiaddr | undefined): string {
-  const ip = address && relayOfAddress(address) === undefined ? ipOfAddress(address) : undefined
+  const isDirect = address !== undefined && relayOfAddress(address) === undefined
+  const ip = isDirect ? ipOfAddress(address) : undefined
   return ip ?? 'reached through a relay'
 }

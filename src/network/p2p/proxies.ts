@@ -21,9 +21,7 @@ export class Proxies {
   /** `trusted` lists the proxies as IP addresses, or as networks such as 172.18.0.0/16. */
   constructor(trusted: readonly string[], log: Log = silentLog) {
     this.#log = log
-    this.#networks = new IpNetworks(
-      trusted.map((one) => (one.includes('/') ? one : `${one}/${one.includes(':') ? 128 : 32}`)),
-    )
+    this.#networks = new IpNetworks(trusted.map(asNetwork))
   }
 
   has(ip: string): boolean {
@@ -37,18 +35,31 @@ export class Proxies {
       if (isProxied && isLocalIp(ip)) this.#warnOnce(ip)
       return { ip, isProxied }
     }
+
     // A proxy appends the address that it saw. The client may have written everything before that.
-    const last = plainIp(String(headers['x-forwarded-for']).split(',').at(-1)!.trim())
-    return { ip: isIP(last) === 0 ? ip : last, isProxied: true }
+    const forwardedFor = String(headers['x-forwarded-for']).split(',')
+    const clientIp = plainIp(forwardedFor.at(-1)!.trim())
+    const isValid = isIP(clientIp) !== 0
+
+    return { ip: isValid ? clientIp : ip, isProxied: true }
   }
 
   #warnOnce(ip: string): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
+
     this.#log.warn(
       `${ip} acts as a reverse proxy, so all its clients count as one client for rate and connection limits; if it is yours, add it to the setting 'proxies'`,
     )
   }
+}
+
+/** Turns a single IP address into the network that has only that address. */
+function asNetwork(ipOrNetwork: string): string {
+  if (ipOrNetwork.includes('/')) return ipOrNetwork
+
+  const prefixLength = ipOrNetwork.includes(':') ? 128 : 32
+  return `${ipOrNetwork}/${prefixLength}`
 }
 
 /** Strips an IPv6 zone ID and the `::ffff:` prefix of mapped IPv4. The default covers sockets that have closed. */

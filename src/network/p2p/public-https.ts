@@ -21,15 +21,23 @@ const nat64 = new IpNetworks(['64:ff9b::/96'])
 export function isPublicIp(ip: string, interfaces: readonly string[] = machineInterfaces()): boolean {
   if (nat64.has(ip)) return isPublicIp(translatedIp(ip), interfaces)
 
-  const own = new IpNetworks(interfaces.map((cidr) => (cidr.includes(':') ? cidr : cidr.replace(/\d+$/, '32'))))
+  const own = new IpNetworks(interfaces.map(ownRangeOf))
   return !isLocalIp(ip) && !special.has(ip) && !own.has(ip)
+}
+
+/** The whole network of an IPv6 interface, but only the address of an IPv4 one. */
+function ownRangeOf(cidr: string): string {
+  return cidr.includes(':') ? cidr : cidr.replace(/\d+$/, '32')
 }
 
 /** The IPv4 address in the last 32 bits. */
 function translatedIp(ip: string): string {
-  const groups = new URL(`https://[${ip}]`).hostname.slice(1, -1).split(':').slice(-2)
-  const values = groups.map((group) => Number.parseInt(group || '0', 16))
-  return values.flatMap((value) => [value >> 8, value & 255]).join('.')
+  const normalized = new URL(`https://[${ip}]`).hostname.slice(1, -1)
+  const lastGroups = normalized.split(':').slice(-2)
+
+  const values = lastGroups.map((group) => Number.parseInt(group || '0', 16))
+  const octets = values.flatMap((value) => [value >> 8, value & 255])
+  return octets.join('.')
 }
 
 /** Idle connections are reused for a few seconds, and do not keep the process alive. */

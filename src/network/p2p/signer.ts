@@ -20,6 +20,7 @@ export class Ed25519Signer implements Signer {
     const { raw } = privateKeyOf(identity)
     const d = base64(raw.subarray(0, 32))
     const x = base64(raw.subarray(32, 64))
+
     this.self = peerIdOf(identity)
     this.#key = createPrivateKey({ key: { kty: 'OKP', crv: 'Ed25519', d, x }, format: 'jwk' })
   }
@@ -36,6 +37,7 @@ export class Ed25519Signer implements Signer {
   #keyOf(peer: PeerId): KeyObject | undefined {
     const known = this.#others.get(peer)
     if (known) return known
+
     const key = publicKeyOf(peer)
     if (key) this.#others.set(peer, key)
     return key
@@ -47,6 +49,7 @@ function publicKeyOf(peer: PeerId): KeyObject | undefined {
     const id = libp2pPeerId(peer)
     // Reject other encodings of the same ID: code that compares PeerIds as text would see a different peer.
     if (id.type !== 'Ed25519' || id.toString() !== peer) return undefined
+
     return createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x: base64(id.publicKey.raw) }, format: 'jwk' })
   } catch {
     return undefined

@@ -10,7 +10,7 @@ import type { Random } from '../../../base/random.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
-import type { Network } from '../../../core/ports.ts'
+import type { Connected, Network } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { isOwnAddress } from '../failures.ts'
@@ -32,7 +32,10 @@ interface Target {
   isSelf?: boolean
 }
 
+/** A discovered peer is given up after this many failed dials in a row. */
 const failuresMost = 8
+/** The shortest time between two steps. */
+const stepDelayMinMs = 100
 /**
  * Concurrent dials to bootstrap addresses and hubs. Dials to discovered peers have a separate limit, and libp2p allows
  * 100 in total.
@@ -66,23 +69,31 @@ export class AutoDialer extends WakeableWorker {
 
   /** Replaces the bootstrap addresses and hubs. True if there is a new one. */
   stayConnected(wanted: readonly (string | PeerInfo)[]): boolean {
-    const byKey = new Map(wanted.map((dial) => [typeof dial === 'string' ? dial : `hub ${dial.peer}`, dial]))
-    for (const [key, { isBootstrap }] of this.#targets) if (isBootstrap && !byKey.has(key)) this.#targets.delete(key)
-    const { size } = this.#targets
-    for (const [key, dial] of byKey) {
-      const peer = typeof dial === 'string' ? (/\/p2p\/([^/]+)$/.exec(dial)?.[1] as PeerId | undefined) : dial.peer
-      const known = this.#targets.get(key)
-      if (known) known.dial = dial
-      else if (peer !== this.#network.self)
-        this.#targets.set(key, { dial, peer, isBootstrap: true, failures: 0, dueMs: 0 })
+    const byKey = new Map(wanted.map((dial) => [bootstrapKeyOf(dial), dial]))
+
+    for (const [key, { isBootstrap }] of this.#targets) {
+      if (isBootstrap && !byKey.has(key)) this.#targets.delete(key)
     }
-    const hasNew = this.#targets.size > size
+
+    let hasNew = false
+    for (const [key, dial] of byKey) {
+      const known = this.#targets.get(key)
+      const peer = peerOf(dial)
+
+      if (known) {
+        known.dial = dial
+      } else if (peer !== this.#network.self) {
+        this.#targets.set(key, { dial, peer, isBootstrap: true, failures: 0, dueMs: 0 })
+        hasNew = true
+      }
+    }
+
     if (hasNew) this.wake()
     return hasNew
   }
 
   isHub(peer: PeerId): boolean {
-    return this.#targets.has(`hub ${peer}`)
+    return this.#targets.has(hubKeyOf(peer))
   }
 
   /** True until each bootstrap address and hub has answered or failed once. */
@@ -94,6 +105,7 @@ export class AutoDialer extends WakeableWorker {
   found(info: PeerInfo): boolean {
     if (info.peer === this.#network.self || this.#targets.has(info.peer)) return false
     if (this.#targets.size >= networkLimits.discoveredMax) return false
+
     this.#targets.set(info.peer, { dial: info, peer: info.peer, isBootstrap: false, failures: 0, dueMs: 0 })
     return true
   }
@@ -102,95 +114,141 @@ export class AutoDialer extends WakeableWorker {
   moved(info: PeerInfo): boolean {
     const target = this.#targets.get(info.peer)
     if (!target) return this.found(info)
+
     if (typeof target.dial === 'string' || target.dial.addresses.join() === info.addresses.join()) return false
-    Object.assign(target, { dial: info, failures: 0, dueMs: 0 })
+
+    target.dial = info
+    target.failures = 0
+    target.dueMs = 0
     return true
   }
 
   /** The last connection to a peer has closed: it is dialed again after a backoff. */
   disconnected(peer: PeerId): void {
     this.found({ peer, addresses: [] })
+
     const dueMs = this.#clock.monotonicMs() + this.#backOffMs(0)
-    for (const target of this.#targets.values()) if (target.peer === peer) Object.assign(target, { dueMs, failures: 0 })
+    for (const target of this.#targetsOf(peer)) {
+      target.dueMs = dueMs
+      target.failures = 0
+    }
   }
 
   /** Clears the backoff of a peer that has connected. It may have used a relay, so a direct dial is worth trying. */
   connected(peer: PeerId): void {
-    for (const target of this.#targets.values()) if (target.peer === peer) target.dueMs = 0
+    for (const target of this.#targetsOf(peer)) target.dueMs = 0
   }
 
   /** The PeerIds of the bootstrap peers and hubs, as far as they are known. */
   bootstrapPeers(): PeerId[] {
-    return [...this.#targets.values()].flatMap(({ isBootstrap, peer }) => (isBootstrap && peer ? [peer] : []))
+    const bootstrap = [...this.#targets.values()].filter(({ isBootstrap }) => isBootstrap)
+    return bootstrap.map(({ peer }) => peer).filter((peer) => peer !== undefined)
   }
 
   /** Bootstrap addresses whose peers answer, but accept no connection. */
   refusing(): string[] {
-    return [...this.#targets.values()].flatMap(({ dial, isRefused }) =>
-      typeof dial === 'string' && isRefused ? dial : [],
-    )
+    const refusing = [...this.#targets.values()].filter(({ isRefused }) => isRefused)
+    return addressesOf(refusing)
   }
 
   /** Bootstrap addresses whose last dial failed. */
   unreached(): string[] {
-    return [...this.#targets.values()].flatMap(({ dial, failures, isSelf }) =>
-      typeof dial === 'string' && failures > 0 && !isSelf ? dial : [],
-    )
+    return addressesOf(this.#failing())
   }
 
   status(): string {
     const connected = this.#network.connected().length
-    const waiting = [...this.#targets.values()].filter(({ failures, isSelf }) => failures > 0 && !isSelf).length
+    const waiting = this.#failing().length
+
     if (waiting === 0) return `connected to ${counted(connected, 'peer')}`
     return `connected to ${counted(connected, 'peer')}, trying ${waiting} that did not answer`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const connected = new Map(this.#network.connected().map(({ peer, relayed }) => [peer, { relayed }]))
-    const open: Target[] = []
+    const connected = new Map(this.#network.connected().map((connection) => [connection.peer, connection]))
+    const unconnected = this.#reviewTargets(connected)
+
+    // The longest-waiting targets come first, or dead addresses would be due again before a live one is dialed.
+    const nowMs = this.#clock.monotonicMs()
+    const due = unconnected
+      .filter((target) => target.dueMs <= nowMs && !this.#dialing.has(target))
+      .sort((a, b) => a.dueMs - b.dueMs)
+
+    const connectionsMissing = Math.max(0, this.#connectionsWanted - connected.size)
+    const discoveredDialsMax = Math.min(connectionsMissing, limits.dialsInBackgroundMax)
+    const bootstrap = this.#nextToDial(due, { isBootstrap: true, dialsMax: bootstrapDialsMax })
+    const discovered = this.#nextToDial(due, { isBootstrap: false, dialsMax: discoveredDialsMax })
+
+    // Not awaited: a dial that gets no answer must not hold up those that become due meanwhile.
+    for (const target of [...bootstrap, ...discovered]) void this.#dial(target, signal)
+
+    const laterMs = unconnected.map(({ dueMs }) => dueMs).filter((dueMs) => dueMs > nowMs)
+    const waitMs = Math.min(...laterMs) - this.#clock.monotonicMs()
+    const delayMs = Math.min(Math.max(waitMs, stepDelayMinMs), times.redialMostMs)
+    return { next: 'later', delayMs }
+  }
+
+  /** Returns the targets that lack a connection. The others are marked as reached or, if only discovered, removed. */
+  #reviewTargets(connected: ReadonlyMap<PeerId, Connected>): Target[] {
+    const unconnected: Target[] = []
+
     for (const [key, target] of this.#targets) {
       // A lone peer keeps trying its own name, which may gain the addresses of others.
       if (target.isSelf && connected.size > 0) continue
 
       const connection = target.peer && connected.get(target.peer)
-      if (!connection || (connection.relayed && needsDirectConnection(target))) open.push(target)
+      if (!connection || (connection.relayed && needsDirectConnection(target))) {
+        unconnected.push(target)
+        continue
+      }
+
       // The peer is connected, but its dial is still waiting for identify. `#dial` updates the target when it ends.
-      else if (this.#dialing.has(target)) continue
-      else if (target.isBootstrap) Object.assign(target, { failures: 0, wasTried: true })
-      else this.#targets.delete(key)
+      if (this.#dialing.has(target)) continue
+
+      if (target.isBootstrap) {
+        target.failures = 0
+        target.wasTried = true
+      } else {
+        this.#targets.delete(key)
+      }
     }
-    const room = Math.max(0, this.#connectionsWanted - connected.size)
-    const nowMs = this.#clock.monotonicMs()
-    // The longest-waiting targets come first, or dead addresses would be due again before a live one is dialed.
-    const due = open.filter((one) => one.dueMs <= nowMs && !this.#dialing.has(one)).sort((a, b) => a.dueMs - b.dueMs)
-    const next = (wantsBootstrap: boolean, most: number): Target[] => {
-      const isOfKind = ({ isBootstrap }: Target): boolean => isBootstrap === wantsBootstrap
-      return due.filter(isOfKind).slice(0, Math.max(0, most - [...this.#dialing].filter(isOfKind).length))
-    }
-    // Not awaited: a dial that gets no answer must not hold up those that become due meanwhile.
-    for (const target of [
-      ...next(true, bootstrapDialsMax),
-      ...next(false, Math.min(room, limits.dialsInBackgroundMax)),
-    ])
-      void this.#dial(target, signal)
-    const soonest = Math.min(...open.map(({ dueMs }) => dueMs).filter((dueMs) => dueMs > nowMs))
-    const delayMs = Math.min(Math.max(soonest - this.#clock.monotonicMs(), 100), times.redialMostMs)
-    return { next: 'later', delayMs }
+
+    return unconnected
+  }
+
+  /** The first due targets of one kind, as many as may be dialed beside those of that kind that are under way. */
+  #nextToDial(due: readonly Target[], { isBootstrap, dialsMax }: { isBootstrap: boolean; dialsMax: number }): Target[] {
+    const isOfKind = (target: Target): boolean => target.isBootstrap === isBootstrap
+    const underWay = [...this.#dialing].filter(isOfKind).length
+
+    return due.filter(isOfKind).slice(0, Math.max(0, dialsMax - underWay))
+  }
+
+  #targetsOf(peer: PeerId): Target[] {
+    return [...this.#targets.values()].filter((target) => target.peer === peer)
+  }
+
+  /** The targets whose last dial failed, other than by reaching this peer itself. */
+  #failing(): Target[] {
+    return [...this.#targets.values()].filter(({ failures, isSelf }) => failures > 0 && !isSelf)
   }
 
   async #dial(target: Target, signal: AbortSignal): Promise<void> {
     this.#dialing.add(target)
+
     try {
       target.peer = await this.#connect(target, signal)
       target.isSelf = false
       target.failures = 0
       target.isRefused = false
+
       // Remove a discovered peer once it is connected. `disconnected` adds it again when its connection closes.
       if (!target.isBootstrap) this.#targets.delete(target.peer)
       else target.dueMs = this.#clock.monotonicMs() + times.redialFirstMs
     } catch (error) {
       if (!signal.aborted) this.#failed(target, error)
     }
+
     target.wasTried = true
     this.#dialing.delete(target)
     this.wake()
@@ -204,22 +262,27 @@ export class AutoDialer extends WakeableWorker {
       return await Promise.any(addresses.map((address) => this.#network.connect(address, { signal })))
     } catch (error) {
       const { errors } = error as AggregateError
-      throw errors.find((one) => !isOwnAddress(one)) ?? errors[0]
+      throw errors.find((failure) => !isOwnAddress(failure)) ?? errors[0]
     }
   }
 
   #failed(target: Target, error: unknown): void {
     target.isSelf = target.peer === undefined && isOwnAddress(error)
 
-    const log = target.isBootstrap && target.failures === 0 && !target.isSelf ? this.#log.warn : this.#log.debug
-    log(`${target.isBootstrap ? 'bootstrap: ' : ''}${sentenceOf(error)}`)
+    const message = target.isBootstrap ? `bootstrap: ${sentenceOf(error)}` : sentenceOf(error)
+    const deservesWarning = target.isBootstrap && target.failures === 0 && !target.isSelf
+    if (deservesWarning) this.#log.warn(message)
+    else this.#log.debug(message)
+
     target.failures++
     target.isRefused = ['OTHER_NETWORK', 'HUNG_UP'].includes(codeOf(error) ?? '')
     target.dueMs = this.#clock.monotonicMs() + this.#backOffMs(target.failures)
+
     if (target.isBootstrap || target.peer === undefined) return
-    const otherNetwork = codeOf(error) === 'OTHER_NETWORK'
-    if (otherNetwork) this.#onOtherNetwork(target.peer)
-    if (otherNetwork || target.failures >= failuresMost) this.#targets.delete(target.peer)
+
+    const isOtherNetwork = codeOf(error) === 'OTHER_NETWORK'
+    if (isOtherNetwork) this.#onOtherNetwork(target.peer)
+    if (isOtherNetwork || target.failures >= failuresMost) this.#targets.delete(target.peer)
   }
 
   /** Exponential backoff up to about a minute, with jitter, so that peers do not all redial at once after an outage. */
@@ -227,6 +290,25 @@ export class AutoDialer extends WakeableWorker {
     const redial = { firstMs: times.redialFirstMs, mostMs: times.redialMostMs }
     return withJitter(backOffMs(failures + 1, redial), this.#random)
   }
+}
+
+/** The key of a bootstrap address or a hub among the targets. That of a discovered peer is its PeerId. */
+function bootstrapKeyOf(dial: Target['dial']): string {
+  return typeof dial === 'string' ? dial : hubKeyOf(dial.peer)
+}
+
+function hubKeyOf(peer: PeerId): string {
+  return `hub ${peer}`
+}
+
+function peerOf(dial: Target['dial']): PeerId | undefined {
+  if (typeof dial !== 'string') return dial.peer
+  return /\/p2p\/([^/]+)$/.exec(dial)?.[1] as PeerId | undefined
+}
+
+/** The bootstrap addresses among the targets. */
+function addressesOf(targets: readonly Target[]): string[] {
+  return targets.map(({ dial }) => dial).filter((dial) => typeof dial === 'string')
 }
 
 // True for a bootstrap peer with a direct address, which is dialed even while it is connected through a relay. It may

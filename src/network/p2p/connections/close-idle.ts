@@ -8,6 +8,7 @@ import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../../base/worker.ts'
+import type { ActivityDeps } from '../../../core/activities.ts'
 import { sha256 } from '../../../core/block.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
@@ -47,33 +48,43 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { connections, needed, close, clock } = this.#deps
+    const { connections, close, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const open = connections().filter(({ status }) => status === 'open')
-    const before = this.#usedMs
-    this.#usedMs = new Map(
-      open.map((connection) => [connection.id, isBusy(connection) ? nowMs : (before.get(connection.id) ?? nowMs)]),
-    )
+    this.#noteUse(open, nowMs)
+
+    const delayMs = networkTimes.idleConnectionsPollMs
     const surplus = open.length - networkLimits.connectionsKept
-    if (surplus > 0) {
-      const kept = needed()
-      const idle = open.filter(
-        (connection) =>
-          connection.direction === 'outbound' &&
-          connection.direct &&
-          nowMs - this.#usedMs.get(connection.id)! >= networkTimes.connectionIdleMs &&
-          !kept.has(connection.remotePeer.toString()),
-      )
-      idle.sort((a, b) => this.#usedMs.get(a.id)! - this.#usedMs.get(b.id)!)
-      const chosen = idle.slice(0, surplus)
-      this.#closed += chosen.length
-      await Promise.all(chosen.map((connection) => close(connection, signal)))
+    if (surplus <= 0) return { next: 'later', delayMs, idleMs: times.idlePollMs }
+
+    const chosen = this.#closable(open, nowMs).slice(0, surplus)
+    this.#closed += chosen.length
+    await Promise.all(chosen.map((connection) => close(connection, signal)))
+
+    return { next: 'later', delayMs, idleMs: undefined }
+  }
+
+  /** Updates the times of last use, and forgets the connections that have closed. */
+  #noteUse(open: readonly C[], nowMs: number): void {
+    const before = this.#usedMs
+    this.#usedMs = new Map()
+
+    for (const connection of open) {
+      const idleSinceMs = isBusy(connection) ? undefined : before.get(connection.id)
+      this.#usedMs.set(connection.id, idleSinceMs ?? nowMs)
     }
-    return {
-      next: 'later',
-      delayMs: networkTimes.idleConnectionsPollMs,
-      idleMs: surplus > 0 ? undefined : times.idlePollMs,
-    }
+  }
+
+  /** The connections that may be closed, those idle for longest first. */
+  #closable(open: readonly C[], nowMs: number): C[] {
+    const needed = this.#deps.needed()
+    const idleMsOf = ({ id }: C): number => nowMs - this.#usedMs.get(id)!
+
+    return open
+      .filter(({ direction, direct }) => direction === 'outbound' && direct)
+      .filter((connection) => idleMsOf(connection) >= networkTimes.connectionIdleMs)
+      .filter(({ remotePeer }) => !needed.has(remotePeer.toString()))
+      .sort((a, b) => idleMsOf(b) - idleMsOf(a))
   }
 }
 
@@ -86,41 +97,42 @@ export function isBusy({ streams }: Pick<ConnectionView, 'streams'>): boolean {
   return streams.some(({ protocol }) => !backgroundProtocol.test(protocol ?? ''))
 }
 
+interface CloseIdleDeps extends ActivityDeps {
+  node: Libp2p
+  gossip: Gossip
+  dhts: DhtNetwork[]
+  autoDialer: Pick<AutoDialer, 'bootstrapPeers'>
+  reachable: { relayPeers(): string[] }
+  clock: Clock
+  log: Log
+}
+
 /**
  * Closes surplus idle connections until the scope ends. It keeps the connections to bootstrap peers, to gossip's mesh
  * and to peers that the DHT needs. It also keeps the connections to this peer's relays and to peers that it relays for,
  * since even an idle one keeps a peer reachable.
  */
-export function closeIdleConnections(
-  deps: {
-    node: Libp2p
-    gossip: Gossip
-    dhts: DhtNetwork[]
-    autoDialer: Pick<AutoDialer, 'bootstrapPeers'>
-    reachable: { relayPeers(): string[] }
-    clock: Clock
-    log: Log
-  },
-  scope: Scope,
-): void {
+export function closeIdleConnections(deps: CloseIdleDeps, scope: Scope): void {
   const { node, gossip, dhts, autoDialer, reachable, clock } = deps
-  const own = sha256(node.peerId.toMultihash().bytes)
+  const ownPosition = sha256(node.peerId.toMultihash().bytes)
+
+  const neededBy = ({ kad }: DhtNetwork): string[] => {
+    const contacts = [...kad.routingTable.kb.toIterable()]
+    return [...neededContacts(ownPosition, contacts)]
+  }
   const needed = () =>
     new Set([
       ...autoDialer.bootstrapPeers(),
       ...reachable.relayPeers(),
       ...gossip.getTopics().flatMap((topic) => gossip.getMeshPeers(topic)),
-      ...dhts.flatMap(({ kad }) => [...neededContacts(own, [...kad.routingTable.kb.toIterable()])]),
+      ...dhts.flatMap(neededBy),
     ])
+
   const close = async (connection: Connection, signal: AbortSignal) => {
-    const closing = withDeadline(
-      clock,
-      times.stopMs,
-      'closing a connection',
-      (limit) => connection.close({ signal: limit }),
-      { signal },
-    )
+    const closeGently = (deadline: AbortSignal) => connection.close({ signal: deadline })
+    const closing = withDeadline(clock, times.stopMs, 'closing a connection', closeGently, { signal })
     await closing.catch((error) => connection.abort(error))
   }
+
   runWorkers(scope, deps, [new IdleCloser({ connections: () => node.getConnections(), needed, close, clock })])
 }

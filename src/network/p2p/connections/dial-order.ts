@@ -22,6 +22,19 @@ export interface DialOrderDeps {
   isConnected: (peer: PeerId) => boolean
 }
 
+/** Lower is tried earlier. */
+const ranks = {
+  onLink: 0,
+  publicIpv4OrName: 1,
+  publicIpv6: 1.5,
+  loopback: 2,
+  rendezvous: 2.5,
+  connectedRelay: 3,
+  otherRelay: 4,
+  privateElsewhere: 5,
+  failed: 6,
+}
+
 export class DialOrder {
   readonly #clock: Clock
   readonly #neighborhood: Neighborhood
@@ -48,25 +61,40 @@ export class DialOrder {
   /** Tie-breaker: addresses that never failed or that worked last come first, then the oldest failure. */
   #turnOf(address: Multiaddr): number {
     const text = address.toString()
-    return this.#lastWorked.peek(peerOfAddress(address)) === text ? -1 : (this.#failed.peek(text)?.atMs ?? -1)
+    const hasWorkedLast = this.#lastWorked.peek(peerOfAddress(address)) === text
+    if (hasWorkedLast) return -1
+
+    return this.#failed.peek(text)?.atMs ?? -1
   }
 
   /** Lower is tried earlier. */
   rank(address: Multiaddr): number {
-    const relay = relayOfAddress(address)
-    const isConnected = relay !== undefined && this.#isConnected(relay)
     const text = address.toString()
+
     // Give the rendezvous a fixed rank even after a failure, since it has its own backoff. Ranked behind the peer's
     // failed addresses, it might never be tried.
-    if (isRendezvous(text)) return 2.5
-    if (this.#hasFailed(text)) return 6
+    if (isRendezvous(text)) return ranks.rendezvous
+    if (this.#hasFailed(text)) return ranks.failed
+
+    const relay = relayOfAddress(address)
+    return relay === undefined ? this.#rankOfDirect(address) : this.#rankOfRelayed(text, relay)
+  }
+
+  #rankOfRelayed(address: string, relay: PeerId): number {
+    if (this.#isConnected(relay)) return ranks.connectedRelay
+
     // If dialing the relay itself has failed, so will every address that leads through it.
-    if (relay !== undefined && !isConnected && this.#hasFailed(text.split('/p2p-circuit')[0]!)) return 6
-    if (relay !== undefined) return isConnected ? 3 : 4
+    const relayAddress = address.split('/p2p-circuit')[0]!
+    return this.#hasFailed(relayAddress) ? ranks.failed : ranks.otherRelay
+  }
+
+  #rankOfDirect(address: Multiaddr): number {
     const ip = ipOfAddress(address)
-    if (ip === undefined || !isLocalIp(ip)) return ip?.includes(':') ? 1.5 : 1
-    if (isLoopbackAddress(address)) return 2
-    return this.#neighborhood.isOnLink(address) ? 0 : 5
+    if (ip === undefined) return ranks.publicIpv4OrName
+    if (!isLocalIp(ip)) return ip.includes(':') ? ranks.publicIpv6 : ranks.publicIpv4OrName
+    if (isLoopbackAddress(address)) return ranks.loopback
+
+    return this.#neighborhood.isOnLink(address) ? ranks.onLink : ranks.privateElsewhere
   }
 
   #hasFailed(address: string): boolean {
@@ -80,6 +108,7 @@ export class DialOrder {
       firstMs: networkTimes.failedAddressFirstMs,
       mostMs: networkTimes.failedAddressMostMs,
     })
+
     const atMs = this.#clock.monotonicMs()
     this.#failed.set(key, { failures, untilMs: atMs + waitMs, atMs })
   }

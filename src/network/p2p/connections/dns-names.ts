@@ -19,7 +19,7 @@ export async function addressesBehind(address: string): Promise<string[]> {
   const found = await dns.lookup(host, { all: true, family: Number(version) }).catch(() => [])
   if (found.length < 2) return [address]
 
-  return found.slice(0, addressesMax).map((one) => `/ip${one.family}/${one.address}/tcp/${port}`)
+  return found.slice(0, addressesMax).map((ip) => `/ip${ip.family}/${ip.address}/tcp/${port}`)
 }
 
 export async function lookUpIps(name: string): Promise<string[]> {
@@ -32,7 +32,7 @@ export function lookupWith(ipsOf: (name: string) => Promise<string[]>): LookupFu
   return (name, { family, all }, done) => {
     const answer = (ips: string[]): void => {
       const found = ips.map((address) => ({ address, family: isIP(address) }))
-      const fitting = found.filter((one) => !family || one.family === family)
+      const fitting = found.filter((ip) => !family || ip.family === family)
 
       if (!fitting[0]) done(new NetError('DIAL_FAILED', `${name} has no IPv${family} address`), [])
       else if (all) done(null, fitting)

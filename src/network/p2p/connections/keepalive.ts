@@ -50,20 +50,25 @@ export class Keepalive<C extends ConnectionView> implements Worker {
     const { connections, isVital, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const open = connections().filter(({ status }) => status === 'open')
-    const before = this.#sleep.take() ? undefined : this.#pingedMs
+
+    // After a sleep, every connection counts as never pinged.
+    const hasSlept = this.#sleep.take()
+    const before = hasSlept ? undefined : this.#pingedMs
     this.#pingedMs = new Map(open.map(({ id }) => [id, before?.get(id) ?? Number.NEGATIVE_INFINITY]))
+
     for (const connection of open) {
       if (this.#pinging.has(connection.id)) continue
+
       const everyMs = isVital(connection) ? networkTimes.pingVitalEveryMs : networkTimes.pingEveryMs
-      if (nowMs - this.#pingedMs.get(connection.id)! < everyMs) continue
+      const sinceLastMs = nowMs - this.#pingedMs.get(connection.id)!
+      if (sinceLastMs < everyMs) continue
+
       this.#pingedMs.set(connection.id, nowMs)
       void this.#ping(connection, signal)
     }
-    return {
-      next: 'later',
-      delayMs: networkTimes.pingPollMs,
-      idleMs: open.some(isVital) ? undefined : times.idleCheckMs,
-    }
+
+    const idleMs = open.some(isVital) ? undefined : times.idleCheckMs
+    return { next: 'later', delayMs: networkTimes.pingPollMs, idleMs }
   }
 
   /** Grows with the slowest round trip. Closing the connections of an overloaded peer only adds handshakes to its load. */
@@ -76,19 +81,14 @@ export class Keepalive<C extends ConnectionView> implements Worker {
   async #ping(connection: C, signal: AbortSignal): Promise<void> {
     const { isVital, ping, clock, log } = this.#deps
     const limitMs = isVital(connection) ? networkTimes.pingVitalMs : this.#patienceMs()
+    const pingOnce = (deadline: AbortSignal) => ping(connection, deadline)
+
     this.#pinging.add(connection.id)
     try {
-      connection.rtt = await withDeadline(
-        clock,
-        limitMs,
-        'waiting for the answer to a ping',
-        (each) => ping(connection, each),
-        {
-          signal,
-        },
-      )
+      connection.rtt = await withDeadline(clock, limitMs, 'waiting for the answer to a ping', pingOnce, { signal })
     } catch (error) {
       if (signal.aborted || connection.status !== 'open') return
+
       this.#closed++
       log.debug(`closing a connection that did not answer a ping: ${sentenceOf(error)}`)
       connection.abort(error as Error)

@@ -24,12 +24,21 @@ export interface Candidate {
 
 /** The connection to close when there are too many. Undefined only for an empty list. */
 export function toEvict<G extends Candidate>(candidates: readonly G[]): G | undefined {
-  const others = candidates.filter(({ isProtected }) => !isProtected)
+  const unprotected = candidates.filter(({ isProtected }) => !isProtected)
   // All are protected, so evict the newest.
-  if (others.length === 0) return candidates.toSorted((a, b) => a.ageMs - b.ageMs)[0]
-  const [largestSite] = [...Map.groupBy(others, ({ site }) => site).values()].sort((a, b) => b.length - a.length)
-  const crowd = largestSite!.length > networkLimits.connectionsPerSite ? largestSite! : others
+  if (unprotected.length === 0) return candidates.toSorted((a, b) => a.ageMs - b.ageMs)[0]
+
+  const largestSite = largestGroup(unprotected, ({ site }) => site)
+  const crowd = largestSite.length > networkLimits.connectionsPerSite ? largestSite : unprotected
+
+  // The least useful one, and among equals the oldest.
   return crowd.toSorted((a, b) => worth(a) - worth(b) || b.ageMs - a.ageMs)[0]
+}
+
+/** The items that share the most frequent key, in their order. Of equally large groups, the first one wins. */
+function largestGroup<T>(items: Iterable<T>, keyOf: (item: T) => string): T[] {
+  const groups = [...Map.groupBy(items, keyOf).values()]
+  return groups.sort((a, b) => b.length - a.length)[0] ?? []
 }
 
 function worth({ isUseful, isBusy, ageMs }: Candidate): number {
@@ -38,35 +47,40 @@ function worth({ isUseful, isBusy, ageMs }: Candidate): number {
   return ageMs < networkTimes.connectionIdleMs ? 1 : 0
 }
 
+interface LimitDeps {
+  node: Libp2p
+  most?: number | undefined
+  /** Peers whose connections are evicted last. */
+  protectedPeers: () => ReadonlySet<string>
+  isUseful: (connection: Connection) => boolean
+  clock: Clock
+}
+
 /** Keeps the number of connections within its limit until the scope ends. */
-export function limitConnections(
-  deps: {
-    node: Libp2p
-    most?: number | undefined
-    /** Peers whose connections are evicted last. */
-    protectedPeers: () => ReadonlySet<string>
-    isUseful: (connection: Connection) => boolean
-    clock: Clock
-  },
-  scope: Scope,
-): void {
+export function limitConnections(deps: LimitDeps, scope: Scope): void {
   const { node, most = networkLimits.connectionsMax, protectedPeers, isUseful, clock } = deps
   const openedMs = new WeakMap<Connection, number>()
+
   const onOpen = ({ detail }: CustomEvent<Connection>) => {
     openedMs.set(detail, clock.monotonicMs())
+
     const open = node.getConnections().filter(({ status }) => status === 'open')
     if (open.length <= most) return
-    const stay = protectedPeers()
+
+    const protectedNow = protectedPeers()
     const candidates = open.map((connection) => ({
       connection,
       site: siteOf(connection.remoteAddr),
-      isProtected: stay.has(connection.remotePeer.toString()),
+      isProtected: protectedNow.has(connection.remotePeer.toString()),
       isUseful: isUseful(connection),
       isBusy: isBusy(connection),
       ageMs: clock.monotonicMs() - (openedMs.get(connection) ?? 0),
     }))
-    toEvict(candidates)?.connection.abort(new NetError('STREAM_BROKEN', 'there are too many connections'))
+
+    const evicted = toEvict(candidates)
+    evicted?.connection.abort(new NetError('STREAM_BROKEN', 'there are too many connections'))
   }
+
   node.addEventListener('connection:open', onOpen)
   scope.defer(() => node.removeEventListener('connection:open', onOpen))
 }
@@ -87,31 +101,36 @@ export class HandshakeLimiter {
    */
   enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>, from = siteOf(socket.remoteAddr)): () => void {
     this.#waiting.set(socket, from)
-    if (this.#waiting.size > this.#most) {
-      const sites = [...Map.groupBy(this.#waiting, ([, site]) => site).values()]
-      const [[oldest]] = sites.sort((a, b) => b.length - a.length)[0]! as [[Pick<MultiaddrConnection, 'abort'>, string]]
-      this.#waiting.delete(oldest)
-      oldest.abort(new NetError('STREAM_BROKEN', 'there are too many handshakes'))
-    }
+    if (this.#waiting.size > this.#most) this.#evictOne()
+
     return () => this.#waiting.delete(socket)
+  }
+
+  #evictOne(): void {
+    const ofBusiestSite = largestGroup(this.#waiting, ([, site]) => site)
+    const [oldest] = ofBusiestSite[0]!
+
+    this.#waiting.delete(oldest)
+    oldest.abort(new NetError('STREAM_BROKEN', 'there are too many handshakes'))
   }
 }
 
+interface AdmittingDeps {
+  handshakes: HandshakeLimiter
+  door: { intercept(socket: MultiaddrConnection): Promise<boolean> } | undefined
+}
+
 /** Wraps an upgrader to limit inbound handshakes and to let the door intercept its visitors' sockets. */
-export function admitting(
-  upgrader: Upgrader,
-  {
-    handshakes,
-    door,
-  }: { handshakes: HandshakeLimiter; door: { intercept(socket: MultiaddrConnection): Promise<boolean> } | undefined },
-): Upgrader {
+export function admitting(upgrader: Upgrader, { handshakes, door }: AdmittingDeps): Upgrader {
   const upgradeInbound = async (socket: MultiaddrConnection, options: UpgraderOptions): Promise<void> => {
     const leave = handshakes.enter(socket)
     try {
-      if (!(await door?.intercept(socket))) await upgrader.upgradeInbound(socket, options)
+      const isVisitor = await door?.intercept(socket)
+      if (!isVisitor) await upgrader.upgradeInbound(socket, options)
     } finally {
       leave()
     }
   }
+
   return Object.create(upgrader, { upgradeInbound: { value: upgradeInbound } })
 }

@@ -3,6 +3,7 @@
 import type { Connection } from '@libp2p/interface'
 import { linkedController } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
+import { handledElsewhere } from '../../../base/failures.ts'
 import { networkTimes } from '../limits.ts'
 
 /** The delay between extra dials, so that usually only one of them opens a connection. */
@@ -21,6 +22,7 @@ export async function overtake(
   signal: AbortSignal,
 ): Promise<Connection> {
   const first = Promise.withResolvers<Connection>()
+
   // Only unfinished dials are kept here to be aborted later. Aborting a finished dial would destroy its socket.
   const running = new Set<AbortController>()
   const run = async (dial: Dial): Promise<void> => {
@@ -33,12 +35,16 @@ export async function overtake(
       detach()
     }
   }
+
   run(queued).catch(first.reject)
-  for (const [at, dial] of extra.entries())
-    run((each) => sleep(clock, networkTimes.dialAddressMs + (at + 1) * staggerMs, each).then(() => dial(each))).catch(
-      // The caller receives the error of the queued dial.
-      () => {},
-    )
+
+  for (const [at, dial] of extra.entries()) {
+    const delayMs = networkTimes.dialAddressMs + (at + 1) * staggerMs
+    const delayedDial: Dial = (dialSignal) => sleep(clock, delayMs, dialSignal).then(() => dial(dialSignal))
+    // The caller receives the error of the queued dial.
+    run(delayedDial).catch(handledElsewhere)
+  }
+
   try {
     return await first.promise
   } finally {

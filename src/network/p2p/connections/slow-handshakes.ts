@@ -43,9 +43,10 @@ export class SlowHandshakes implements Disposable {
     try {
       return await abortable(connection, signal)
     } catch (error) {
-      if (isAccepted && isTimeout(signal.reason) && this.#hasRoomFor(address))
-        this.#keep(address, { connection, controller })
+      const mayGoOn = isAccepted && isTimeout(signal.reason) && this.#hasRoomFor(address)
+      if (mayGoOn) this.#keep(address, { connection, controller })
       else if (signal.aborted) controller.abort(signal.reason)
+
       throw error
     }
   }

@@ -18,6 +18,7 @@ import { ByteReader } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import { merged } from '../../../base/merged.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { sha256 } from '../../../core/block.ts'
 import { dhtKeys, isSha256Key } from '../../../core/dht-key.ts'
 import { limits } from '../../../core/limits.ts'
@@ -72,7 +73,9 @@ export class Libp2pDht implements Dht {
   readonly watch: ServerWatch = {
     onChange: (listen) => {
       for (const { kad } of this.#networks) kad.routingTable.addEventListener('peer:add', listen)
-      this.#network.onPeer(({ peer }) => this.#foundIn.peek(peer) && listen())
+      this.#network.onPeer(({ peer }) => {
+        if (this.#foundIn.peek(peer)) listen()
+      })
     },
     isConnected: (server) => this.#node.getConnections(libp2pPeerId(server)).length > 0,
   }
@@ -102,9 +105,13 @@ export class Libp2pDht implements Dht {
     const { controller, detach } = linkedController(options.signal)
     const key = CID.createV1(rawCodec, Digest.decode(multihash))
     const lookup = { signal: controller.signal }
+
     try {
-      for await (const { peer } of merged(this.#networks.map((network) => this.#providersIn(network, key, lookup))))
+      const searches = this.#networks.map((network) => this.#providersIn(network, key, lookup))
+      for await (const { peer } of merged(searches)) {
         if (peer === this.#network.self) return true
+      }
+
       options.signal?.throwIfAborted()
       return false
     } finally {
@@ -115,25 +122,31 @@ export class Libp2pDht implements Dht {
 
   async closest(key: Uint8Array, options: Lookup = {}): Promise<PeerInfo[]> {
     await this.joining(options)
+
     const found = new Map<PeerId, PeerInfo & { position: Uint8Array }>()
     const target = sha256(key)
     const lookups = this.#networks.map(async (network) => {
       for await (const event of network.kad.getClosestPeers(key, signalOf(options))) {
         this.#onEvent(network, event, options.path)
         if (event.name !== 'FINAL_PEER') continue
+
         const info = infoOf(event.peer)
         this.#remember(info.peer, network)
         found.set(info.peer, { ...info, position: sha256(event.peer.id.toMultihash().bytes) })
       }
     })
-    const failed = (await Promise.allSettled(lookups)).find((result) => result.status === 'rejected')
+
+    const results = await Promise.allSettled(lookups)
     options.signal?.throwIfAborted()
+
+    const failed = results.find((result) => result.status === 'rejected')
     if (found.size === 0)
       throw new NetError(
         'NO_DHT_SERVERS',
         'no other peer of the DHT is reachable yet: connect to one, or wait until one connects',
         { retryable: true, cause: failed?.reason },
       )
+
     const sorted = [...found.values()].sort((a, b) => compareDistance(target, a.position, b.position))
     return sorted.slice(0, closestMax).map(({ peer, addresses }) => ({ peer, addresses }))
   }
@@ -145,23 +158,29 @@ export class Libp2pDht implements Dht {
    */
   async addProviders(server: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
     if (multihashes.length === 0) return
+
     const addresses = this.#node.getMultiaddrs().map((address) => multiaddr(bareAddress(address)).bytes)
     if (addresses.length === 0)
       throw new NetError('NO_DHT_SERVERS', "this peer has no address to announce: add one to the setting 'listen'")
+
     const entry = providerEntry(this.#node.peerId.toMultihash().bytes, addresses)
-    const usual = multihashes.filter(isSha256Key)
-    const others = multihashes.filter((key) => !isSha256Key(key))
+    const sha256Keys = multihashes.filter(isSha256Key)
+    const otherKeys = multihashes.filter((key) => !isSha256Key(key))
+
     const attempts = this.#networksOf(server).map(async ({ protocol }) => {
-      if (usual.length > 0) await this.#announce(server, protocol, entry, usual, options)
-      if (others.length === 0) return
+      if (sha256Keys.length > 0) await this.#announce(server, protocol, entry, sha256Keys, options)
+      if (otherKeys.length === 0) return
+
       // Some servers reset the stream on a key that is not SHA-256. That is not a failure, because `dhtKeys` also
       // gives such content a SHA-256 key.
-      await this.#announce(server, protocol, entry, others, options).catch((error: unknown) => {
+      await this.#announce(server, protocol, entry, otherKeys, options).catch((error: unknown) => {
         if (codeOf(error) !== 'STREAM_BROKEN') throw error
       })
     })
+
     const results = await Promise.allSettled(attempts)
     options.signal?.throwIfAborted()
+
     // In the open network a server may be in both DHTs. Success in one is enough.
     const failures = results.filter((result) => result.status === 'rejected')
     if (failures.length === results.length) throw failures[0]?.reason
@@ -171,16 +190,20 @@ export class Libp2pDht implements Dht {
     const keys = dhtKeys(cid.multihash).map((key) => CID.createV1(rawCodec, Digest.decode(key)))
     const { controller, detach } = linkedController(options.signal)
     const seen = new Set<PeerId>([this.#network.self])
+
     try {
       const searches = this.#networks.flatMap((network) =>
         keys.map((key) => this.#providersIn(network, key, { ...options, signal: controller.signal })),
       )
+
       for await (const info of merged(searches)) {
         if (seen.has(info.peer)) continue
+
         seen.add(info.peer)
         yield info
         if (seen.size > limits.providersMax) return
       }
+
       options.signal?.throwIfAborted()
     } finally {
       detach()
@@ -190,10 +213,14 @@ export class Libp2pDht implements Dht {
 
   findAddresses(peer: PeerId, options: Abortable = {}): AsyncIterable<PeerInfo> {
     const id = libp2pPeerId(peer)
+
     async function* namedIn({ kad }: DhtNetwork): AsyncGenerator<PeerInfo> {
-      for await (const event of kad.getClosestPeers(id.toMultihash().bytes, signalOf(options)))
-        if (event.name === 'PEER_RESPONSE') yield* event.closer.filter((one) => one.id.equals(id)).map(infoOf)
+      for await (const event of kad.getClosestPeers(id.toMultihash().bytes, signalOf(options))) {
+        if (event.name !== 'PEER_RESPONSE') continue
+        yield* event.closer.filter((named) => named.id.equals(id)).map(infoOf)
+      }
     }
+
     return merged(this.#networks.map(namedIn))
   }
 
@@ -204,47 +231,64 @@ export class Libp2pDht implements Dht {
     this.#lastRead = undefined
     const isKnown = read && sameBytes(read.key, key) && this.#clock.monotonicMs() < read.untilMs
     const servers = isKnown ? read.servers : await this.#serversNear(key, options)
-    const told = servers.map((server) =>
+
+    const sending = servers.map((server) =>
       sendValue(this.#values, server, this.#networksOf(server), { key, value }, options),
     )
-    return (await Promise.all(told)).filter(Boolean).length
+    const accepted = await Promise.all(sending)
+    return accepted.filter(Boolean).length
   }
 
   async getValues(key: Uint8Array, options: Abortable = {}): Promise<Uint8Array[]> {
     const { datastore } = this.#values
     const own = await Promise.all(this.#networks.map(({ prefix }) => storedValue(datastore, prefix, key)))
+
     const servers = await this.#serversNear(key, options)
     if (servers.length > 0)
       this.#lastRead = { key, servers, untilMs: this.#clock.monotonicMs() + networkTimes.dhtValueMs }
 
-    const asked = servers.map((server) => requestValue(this.#values, server, this.#networksOf(server), key, options))
-    return [...own.filter((value) => value !== undefined), ...(await Promise.all(asked)).flat()]
+    const requests = servers.map((server) => requestValue(this.#values, server, this.#networksOf(server), key, options))
+    const remote = await Promise.all(requests)
+    return [...own.filter((value) => value !== undefined), ...remote.flat()]
   }
 
   /** Whether lookups should still wait: a connected server enters the routing table only after identify and a ping. */
   #isJoining(): boolean {
     if (this.#hasJoined) return false
+
     // Wait for a bootstrap peer: a local peer that answers sooner may know nothing of the wider network.
     const bootstrap = new Set(this.#autoDialer.bootstrapPeers())
-    const counts = (peer: PeerId): boolean => bootstrap.size === 0 || bootstrap.has(peer)
+    const isAwaited = (peer: PeerId): boolean => bootstrap.size === 0 || bootstrap.has(peer)
+
     const contacts = this.#networks.flatMap(({ kad }) => [...kad.routingTable.kb.toIterable()])
-    if (contacts.some(({ peerId }) => counts(plainPeerId(peerId)))) this.#hasJoined = true
-    if (this.#hasJoined) return false
+    if (contacts.some(({ peerId }) => isAwaited(plainPeerId(peerId)))) {
+      this.#hasJoined = true
+      return false
+    }
+
     if (this.#autoDialer.isFirstDialPending) return true
-    const isServer = ({ peer, protocols }: Connected): boolean =>
-      counts(peer) && (protocols.length === 0 || this.#networks.some(({ protocol }) => protocols.includes(protocol)))
-    if (!this.#network.connected().some(isServer)) {
+
+    const isServerArriving = this.#network.connected().some((other) => isAwaited(other.peer) && this.#mayServe(other))
+    if (!isServerArriving) {
       this.#hasJoined = contacts.length > 0
       return false
     }
+
     this.#joinUntilMs ??= this.#clock.monotonicMs() + networkTimes.dialAddressMs
     return this.#clock.monotonicMs() < this.#joinUntilMs
   }
 
+  /** Whether a connected peer serves one of the DHTs, or has not been identified yet. */
+  #mayServe({ protocols }: Connected): boolean {
+    return protocols.length === 0 || this.#networks.some(({ protocol }) => protocols.includes(protocol))
+  }
+
   async #serversNear(key: Uint8Array, options: Abortable): Promise<PeerInfo[]> {
     await this.joining(options)
+    if (this.size() === 0) return []
+
     try {
-      return this.size() === 0 ? [] : await this.closest(key, options)
+      return await this.closest(key, options)
     } catch (error) {
       if (codeOf(error) === 'NO_DHT_SERVERS') return []
       throw error
@@ -284,30 +328,24 @@ export class Libp2pDht implements Dht {
     options: Abortable,
   ): Promise<void> {
     const channel = await this.#network.open(server, [protocol], options)
+
     try {
       const answers = new ByteReader((readOptions) => channel.read(readOptions))
-      for (let at = 0; at < multihashes.length; at += networkLimits.dhtBatchKeys) {
-        const batch = multihashes.slice(at, at + networkLimits.dhtBatchKeys)
+
+      for (const batch of chunksOf(multihashes, networkLimits.dhtBatchKeys)) {
         const messages = batch.map((multihash) => addProviderMessage(multihash, entry))
         // The answer to a FIND_NODE lists up to 20 servers, and costs more than a small batch.
-        const last = protocol === privateDhtProtocol ? pingMessage() : findNodeMessage(batch[0]!)
+        const request = protocol === privateDhtProtocol ? pingMessage() : findNodeMessage(batch[0]!)
 
-        await withDeadline(
-          this.#clock,
-          times.stallMs,
-          `announcing to ${server.peer}`,
-          async (signal) => {
-            await channel.write([...messages, last], { signal })
-            if (!(await answers.frame(networkLimits.dhtMessageBytesMax, { signal })))
-              throw new NetError(
-                'STREAM_BROKEN',
-                `${server.peer} closed the stream without confirming the DHT announcements`,
-                { retryable: true },
-              )
-          },
-          options,
-        )
+        const sendBatch = async (signal: AbortSignal): Promise<void> => {
+          await channel.write([...messages, request], { signal })
+
+          const answer = await answers.frame(networkLimits.dhtMessageBytesMax, { signal })
+          if (!answer) throw unconfirmed(server.peer)
+        }
+        await withDeadline(this.#clock, times.stallMs, `announcing to ${server.peer}`, sendBatch, options)
       }
+
       await withDeadline(this.#clock, times.stallMs, 'closing a stream', (signal) => channel.close({ signal }), options)
     } catch (error) {
       channel.abort(error as Error)
@@ -325,13 +363,16 @@ export class Libp2pDht implements Dht {
   }
 }
 
+function unconfirmed(server: PeerId): NetError {
+  const sentence = `${server} closed the stream without confirming the DHT announcements`
+  return new NetError('STREAM_BROKEN', sentence, { retryable: true })
+}
+
 function signalOf({ signal }: Abortable): { signal?: AbortSignal } {
   return signal ? { signal } : {}
 }
 
 function infoOf({ id, multiaddrs }: Libp2pPeerInfo): PeerInfo {
-  return {
-    peer: plainPeerId(id),
-    addresses: [...new Set(withoutLoopback(multiaddrs).slice(0, limits.addressesPerPeerMax).map(bareAddress))],
-  }
+  const addresses = withoutLoopback(multiaddrs).slice(0, limits.addressesPerPeerMax).map(bareAddress)
+  return { peer: plainPeerId(id), addresses: [...new Set(addresses)] }
 }

@@ -44,23 +44,30 @@ export class DisjointLookup<S extends Positioned> {
   next(): Candidate<S>[] {
     const chosen: Candidate<S>[] = []
     for (const path of paths) {
-      const own = this.#on(path)
-      const room = atATime - own.filter(({ state }) => state === 'asked').length
-      const fresh = nearestNew(own, nearestPerPath).slice(0, Math.max(0, room))
-      chosen.push(...fresh.filter((one) => this.#claim(one, path)))
+      const onPath = this.#on(path)
+      const asked = onPath.filter(({ state }) => state === 'asked').length
+      const room = Math.max(0, atATime - asked)
+
+      for (const candidate of nearestNew(onPath, nearestPerPath).slice(0, room)) {
+        if (this.#claim(candidate, path)) chosen.push(candidate)
+      }
     }
 
-    if (!paths.every((path) => hasConverged(this.#on(path)))) return chosen
+    const haveAllConverged = paths.every((path) => hasConverged(this.#on(path)))
+    if (!haveAllConverged) return chosen
 
-    const remaining = nearestNew(this.#candidates, limits.dhtReplicas)
-    return [...chosen, ...remaining.filter((one) => this.#claim(one, one.paths[0]!))]
+    for (const candidate of nearestNew(this.#candidates, limits.dhtReplicas)) {
+      if (this.#claim(candidate, candidate.paths[0]!)) chosen.push(candidate)
+    }
+    return chosen
   }
 
   answered(candidate: Candidate<S>, closer: readonly S[]): void {
     candidate.state = 'answered'
 
     // With fewer known servers than paths, the unused paths begin at the servers that the first ones name.
-    const extended = [...candidate.paths, ...paths.filter((path) => this.#on(path).length === 0)]
+    const unusedPaths = paths.filter((path) => this.#on(path).length === 0)
+    const extended = [...candidate.paths, ...unusedPaths]
     for (const [at, server] of closer.entries()) this.#add(server, extended[at % extended.length]!)
   }
 
@@ -70,12 +77,15 @@ export class DisjointLookup<S extends Positioned> {
 
     // Dead servers are replaced by farther ones, and waiting for the dead among those would double the wait.
     const isFull = this.#candidates.filter(({ state }) => state === 'answered').length >= limits.dhtReplicas
-    if (awaitsNear(this.#candidates, isFull ? nearestPerPath : limits.dhtReplicas)) return false
+    const nearestAwaited = isFull ? nearestPerPath : limits.dhtReplicas
+    if (awaitsNear(this.#candidates, nearestAwaited)) return false
+
     return !paths.some((path) => awaitsNear(this.#on(path), 1))
   }
 
+  /** The candidates of a path that have not failed, nearest first. */
   #on(path: number): Candidate<S>[] {
-    return this.#candidates.filter((one) => one.paths.includes(path) && one.state !== 'failed')
+    return this.#candidates.filter((candidate) => candidate.paths.includes(path) && candidate.state !== 'failed')
   }
 
   /** Each path has its own limit, so that invented servers use up only the liar's path. */
@@ -94,9 +104,11 @@ export class DisjointLookup<S extends Positioned> {
     if (known) return
 
     const candidate: Candidate<S> = { server, state: 'new', paths: [path] }
-    const isNearer = (one: Candidate<S>): boolean =>
-      compareDistance(this.#target, one.server.position, server.position) < 0
-    this.#candidates.splice(this.#candidates.findLastIndex(isNearer) + 1, 0, candidate)
+    const isNearer = (other: Candidate<S>): boolean =>
+      compareDistance(this.#target, other.server.position, server.position) < 0
+    const place = this.#candidates.findLastIndex(isNearer) + 1
+
+    this.#candidates.splice(place, 0, candidate)
     this.#byName.set(server.name, candidate)
   }
 }

@@ -39,13 +39,15 @@ type Parts = OpenDhtDeps & { kad: Kad; isLan: boolean; silent: SilentServers }
 
 /** Applies for the lifetime of the node. */
 export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Kad; protocol: string }): void {
-  const { node, neighborhood, clock } = deps
+  const { node, neighborhood, clock, log } = deps
   const isLan = protocol === lanDhtProtocol
   const admits = (peer: Libp2pPeerId): boolean =>
     node.getConnections(peer).some(({ remoteAddr }) => !isLan || neighborhood.isLan(remoteAddr))
 
   limitRoutingTable({ node, clock, admits }, kad)
   if (!isLan) postponeServing(deps, kad)
+
+  // Suppress kad-dht's event for each peer that a response names, on which it would store and dial that peer.
   kad.network.safeDispatchEvent = () => true
 
   const handle = kad.rpc.handleMessage.bind(kad.rpc)
@@ -56,7 +58,9 @@ export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Ka
 
   const silent = new SilentServers(clock)
   node.addEventListener('peer:connect', ({ detail }) => silent.delete(nameOf(detail)))
-  kad.queryManager.run = (key, query, options = {}) => lookUp({ ...deps, kad, isLan, silent }, { key, query }, options)
+
+  const parts: Parts = { node, neighborhood, clock, log, kad, isLan, silent }
+  kad.queryManager.run = (key, query, options = {}) => lookUp(parts, { key, query }, options)
 }
 
 /**
@@ -107,11 +111,13 @@ function lookUp(
     return closer.flatMap((info) => serverOf(parts, info, named) ?? [])
   }
 
-  const known = Array.from(kad.routingTable.kb.toIterable(), ({ peerId: id, kadId }) => {
+  const known: Server[] = []
+  for (const { peerId: id, kadId } of kad.routingTable.kb.toIterable()) {
     const server = { id, multiaddrs: [], name: nameOf(id), position: kadId }
     named.set(server.name, server)
-    return server
-  })
+    known.push(server)
+  }
+
   return new LookupRun({ ask, isConnected, silent, clock }, sha256(key), known).events(options)
 }
 
@@ -120,12 +126,13 @@ function believedPart({ node, neighborhood }: Parts, event: QueryEvent, { skips 
   if (event.name !== 'PEER_RESPONSE' && event.name !== 'FINAL_PEER') return event
 
   const sources = node.getConnections(event.from).map(({ remoteAddr }) => remoteAddr)
+  const isBelieved = (address: Multiaddr): boolean =>
+    address.bytes.byteLength <= limits.addressCharactersMax && neighborhood.believes(address, sources)
   const believed = ({ id, multiaddrs }: PeerInfo): PeerInfo => ({
     id,
-    multiaddrs: multiaddrs
-      .slice(0, limits.addressesPerPeerMax)
-      .filter((one) => one.bytes.byteLength <= limits.addressCharactersMax && neighborhood.believes(one, sources)),
+    multiaddrs: multiaddrs.slice(0, limits.addressesPerPeerMax).filter(isBelieved),
   })
+
   if (event.name === 'FINAL_PEER') return { ...event, peer: believed(event.peer) }
 
   const providers = event.providers.filter(({ id }) => !skips?.(plainPeerId(id))).slice(0, limits.providersMax)
@@ -140,8 +147,9 @@ function serverOf(parts: Parts, { id, multiaddrs }: PeerInfo, named: Map<string,
   const server = named.get(name) ?? { id, multiaddrs: [], name, position: sha256(id.toMultihash().bytes) }
   named.set(name, server)
 
-  const further = multiaddrs.filter((one) => !server.multiaddrs.some((known) => known.equals(one)))
-  const addresses = [...server.multiaddrs, ...further.filter((one) => isServerAddress(parts, one))]
+  const isNew = (address: Multiaddr): boolean => !server.multiaddrs.some((known) => known.equals(address))
+  const further = multiaddrs.filter((address) => isNew(address) && isServerAddress(parts, address))
+  const addresses = [...server.multiaddrs, ...further]
   server.multiaddrs = addresses.slice(0, limits.addressesPerPeerMax)
 
   return addresses.length > 0 && !id.equals(parts.node.peerId) ? server : undefined

@@ -10,12 +10,16 @@ import type { KadRpc } from '../libp2p/internals.ts'
 
 export function acceptAllMultihashes(rpc: KadRpc): void {
   const handle = rpc.handleMessage.bind(rpc)
+
   rpc.handleMessage = async (peer, message) => {
     const { type, key } = message
-    const cid = (type === 'ADD_PROVIDER' || type === 'GET_PROVIDERS') && key && wrapped(key)
+    const isAboutProviders = type === 'ADD_PROVIDER' || type === 'GET_PROVIDERS'
+    const cid = isAboutProviders && key && wrapped(key)
     if (!cid) return await handle(peer, message)
+
     const answer = await handle(peer, { ...message, key: cid })
     if (!answer) return undefined
+
     // That answer lists the servers nearest to the wrapping CID. Replace them with the servers nearest to the original
     // key, which the lookup needs.
     const near = await handle(peer, { ...message, type: 'FIND_NODE' })
@@ -26,6 +30,7 @@ export function acceptAllMultihashes(rpc: KadRpc): void {
 /** The key as a CIDv1. Undefined if it needs no wrapping (SHA-256), or is too long or malformed. */
 function wrapped(key: Uint8Array): Uint8Array | undefined {
   if (isSha256Key(key) || key.byteLength > dhtKeyBytesMax) return undefined
+
   try {
     return CID.createV1(codecs.raw, Digest.decode(key)).bytes
   } catch {

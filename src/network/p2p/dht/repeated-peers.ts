@@ -13,17 +13,22 @@ import { networkLimits, networkTimes } from '../limits.ts'
 export function skipRepeatedPeers(answers: KadResponses, clock: Clock): void {
   const dispatch = answers.safeDispatchEvent
   const mentioned = new Lru<string, { addresses: string; atMs: number }>(networkLimits.dhtServersRemembered)
+
   answers.safeDispatchEvent = (type, init) => {
     const { id } = init.detail
     const multiaddrs = init.detail.multiaddrs
       .slice(0, limits.addressesPerPeerMax)
       .filter(({ bytes }) => bytes.byteLength <= limits.addressCharactersMax)
+
     // Binary keys are cheaper to make than text forms.
     const peer = textOf(id.toMultihash().bytes)
     const addresses = multiaddrs.map(({ bytes }) => textOf(bytes)).join()
+
     const nowMs = clock.monotonicMs()
     const before = mentioned.get(peer)
-    if (before && before.addresses === addresses && nowMs - before.atMs < networkTimes.dhtMentionMs) return true
+    const isRepeated = before?.addresses === addresses && nowMs - before.atMs < networkTimes.dhtMentionMs
+    if (isRepeated) return true
+
     mentioned.set(peer, { addresses, atMs: nowMs })
     return dispatch.call(answers, type, { detail: { id, multiaddrs } })
   }

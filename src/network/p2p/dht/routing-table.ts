@@ -20,27 +20,39 @@ export function limitRoutingTable(
 ): void {
   const { kb } = routingTable
   const own = sha256(node.peerId.toMultihash().bytes)
-  // The `verify` below only needs a connection to the contact. kad-dht's own would also ping after the handshake, which
-  // proves nothing more and fails on a busy machine.
+  /** By distance, the number of contacts that are being dialed. */
   const beingVerified = new Map<number, number>()
+
+  const contactsAt = (distance: number): number => {
+    let count = 0
+    for (const { kadId } of kb.toIterable()) {
+      if (sharedBits(own, kadId) === distance) count++
+    }
+    return count
+  }
+
+  // This `verify` only needs a connection to the contact. kad-dht's own would also ping after the handshake, which
+  // proves nothing more and fails on a busy machine.
   kb.verify = async (contact, options) => {
     if (admits?.(contact.peerId) === false) return false
 
     const distance = sharedBits(own, contact.kadId)
     const verifying = beingVerified.get(distance) ?? 0
-    let known = verifying
-    for (const { kadId } of kb.toIterable()) if (sharedBits(own, kadId) === distance) known++
     const isConnected = node.getConnections(contact.peerId).length > 0
-    if (known >= (isConnected ? networkLimits.dhtServersPerDistance : networkLimits.dhtDialedPerDistance)) return false
+    const contactsMax = isConnected ? networkLimits.dhtServersPerDistance : networkLimits.dhtDialedPerDistance
+    if (contactsAt(distance) + verifying >= contactsMax) return false
+
     if (isConnected) {
       routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
       return true
     }
+
     beingVerified.set(distance, verifying + 1)
     try {
       // Limit the dial's time: kad-dht verifies one contact after another, so a dead one holds up the rest.
       const dial = (signal: AbortSignal) => node.dial(contact.peerId, { signal })
       await withDeadline(clock, networkTimes.dialAddressMs, 'connecting to a server of the DHT', dial, options)
+
       routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
       return true
     } catch {
@@ -49,6 +61,7 @@ export function limitRoutingTable(
       beingVerified.set(distance, beingVerified.get(distance)! - 1)
     }
   }
+
   node.addEventListener('peer:disconnect', ({ detail }) => void forget(routingTable, detail))
 }
 
@@ -59,6 +72,7 @@ export function limitRoutingTable(
 export function neededContacts(own: Uint8Array, contacts: readonly KadContact[]): Set<string> {
   const nearest = contacts.toSorted((a, b) => compareDistance(own, a.kadId, b.kadId)).slice(0, limits.dhtReplicas)
   const needed = new Set(nearest.map(({ peerId }) => peerId.toString()))
+
   const perDistance = new Map<number, number>()
   for (const { peerId, kadId } of contacts) {
     const distance = sharedBits(own, kadId)
@@ -66,11 +80,14 @@ export function neededContacts(own: Uint8Array, contacts: readonly KadContact[])
     if (count < networkLimits.dhtDialedPerDistance) needed.add(peerId.toString())
     perDistance.set(distance, count + 1)
   }
+
   return needed
 }
 
 /** Removes a disconnected or unresponsive peer from the routing table. */
 export async function forget(table: Pick<KadTable, 'remove'>, peer: Libp2pPeerId): Promise<void> {
-  // Ignore errors: the peer store may have dropped the peer already, or be closed.
-  await table.remove(peer).catch(() => {})
+  await table.remove(peer).catch(alreadyGone)
 }
+
+/** The peer store may have dropped the peer already, or be closed. */
+function alreadyGone(): void {}

@@ -78,7 +78,9 @@ export class LookupRun<S extends Positioned, E> {
     })
 
     try {
-      const emit = (event: E): void => void this.#events.push(event)
+      const emit = (event: E): void => {
+        this.#events.push(event)
+      }
       const closer = await abortable(ask(server, { signal, path: paths[0]!, emit }), signal)
 
       this.#hasAnswers = true

@@ -33,11 +33,13 @@ export class SelfLookup implements Worker {
       this.#lookups = 0
       return { next: 'later', delayMs: networkTimes.neighboursFirstMs, idleMs: times.idleCheckMs }
     }
+
     if (this.#lookups < networkLimits.neighbourLookups) {
       const lookUp = (limited: AbortSignal) => this.#dht.closest(this.#self, { signal: limited })
       await withDeadline(this.#clock, times.lookUpMs, 'looking itself up in the DHT', lookUp, { signal })
       this.#lookups++
     }
+
     return { next: 'later', delayMs: networkTimes.neighboursSecondMs, idleMs: times.idlePollMs }
   }
 }

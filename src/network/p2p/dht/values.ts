@@ -40,9 +40,9 @@ export async function sendValue(
   options: Abortable,
 ): Promise<boolean> {
   const record = valueRecord(key, value, deps.clock.nowMs())
-  const answers = await Promise.all(
-    networks.map(({ protocol }) => ask(deps, server, protocol, putValueMessage(key, record), options)),
-  )
+  const requests = networks.map(({ protocol }) => ask(deps, server, protocol, putValueMessage(key, record), options))
+
+  const answers = await Promise.all(requests)
   return answers.some((answer) => answer !== undefined)
 }
 
@@ -54,10 +54,11 @@ export async function requestValue(
   key: Uint8Array,
   options: Abortable,
 ): Promise<Uint8Array[]> {
-  const answers = await Promise.all(
-    networks.map(({ protocol }) => ask(deps, server, protocol, getValueMessage(key), options)),
-  )
-  return answers.flatMap((answer) => (answer && valueIn(answer)) ?? [])
+  const requests = networks.map(({ protocol }) => ask(deps, server, protocol, getValueMessage(key), options))
+  const answers = await Promise.all(requests)
+
+  const values = answers.map((answer) => answer && valueIn(answer))
+  return values.filter((value) => value !== undefined)
 }
 
 /** Sends one request. Returns undefined if there is no response, which is also how a server rejects a value. */
@@ -72,8 +73,10 @@ async function ask(
     const channel = await network.open(server, [protocol], { signal })
     try {
       await channel.write([message], { signal })
+
       const answers = new ByteReader((readOptions) => channel.read(readOptions))
       const answer = await answers.frame(networkLimits.dhtMessageBytesMax, { signal })
+
       await channel.close({ signal })
       return answer
     } catch (error) {
@@ -81,6 +84,7 @@ async function ask(
       throw error
     }
   }
+
   try {
     return await withDeadline(clock, networkTimes.dhtValueMs, `asking ${server.peer}`, question, options)
   } catch (error) {
@@ -121,11 +125,13 @@ export function ipnsValidator(
     const publisher = ipnsPeerOf(key)
     if (!publisher)
       throw new NetError('VALUE_REFUSED', 'the IPNS record was refused: its name is not an Ed25519 public key')
+
     const verify = (bytes: Uint8Array) => verifyIpnsRecord(bytes, publisher, { signer, nowMs: clock.nowMs() })
     const record = await verify(value)
+
     const kept = await storedValue(datastore, prefix, key)
-    if (kept && (await isNewer(verify(kept), record)))
-      throw new NetError('VALUE_REFUSED', 'the IPNS record was refused: this peer keeps a newer record')
+    const isOutdated = kept !== undefined && (await isNewer(verify(kept), record))
+    if (isOutdated) throw new NetError('VALUE_REFUSED', 'the IPNS record was refused: this peer keeps a newer record')
   }
 }
 

@@ -55,8 +55,12 @@ export class GossipBroadcast implements Broadcast {
         'GOSSIP_TOO_LARGE',
         `a message of ${bytes.byteLength} bytes is over the limit of ${networkLimits.gossipBytesMax} for broadcasts`,
       )
+
     if (this.#keyring?.isStorage) return 0
-    return (await this.#gossip.publish(topic, this.#keyring?.seal(topic, bytes) ?? bytes)).recipients.length
+
+    const data = this.#keyring?.seal(topic, bytes) ?? bytes
+    const { recipients } = await this.#gossip.publish(topic, data)
+    return recipients.length
   }
 
   /** Like `publish`, for applications: it first waits until the subscribers have taken the earlier messages. */
@@ -69,11 +73,14 @@ export class GossipBroadcast implements Broadcast {
     const listeners = this.#listeners.get(topic) ?? new Listeners(this.#log, `'${topic}'`)
     if (listeners.size === 0) this.#gossip.subscribe(topic)
     this.#listeners.set(topic, listeners)
+
     const remove = listeners.add(listener)
+
     return () => {
       if (listeners.size === 0) return
       remove()
       if (listeners.size > 0) return
+
       this.#listeners.delete(topic)
       this.#gossip.unsubscribe(topic)
     }
@@ -86,9 +93,14 @@ export class GossipBroadcast implements Broadcast {
 
   #onMessage({ msg }: GossipsubMessage): void {
     if (msg.type !== 'signed') return
+
     const from = plainPeerId(msg.from)
     const bytes = this.#keyring ? this.#keyring.unseal(msg.topic, from, msg.data) : msg.data
-    if (!bytes) this.#log.debug(`a message of ${from} on '${msg.topic}' was not encrypted with a known cluster key`)
-    else this.#listeners.get(msg.topic)?.emit({ from, bytes })
+    if (!bytes) {
+      this.#log.debug(`a message of ${from} on '${msg.topic}' was not encrypted with a known cluster key`)
+      return
+    }
+
+    this.#listeners.get(msg.topic)?.emit({ from, bytes })
   }
 }

@@ -19,24 +19,29 @@ export interface Envelope {
 export function seal(key: Uint8Array, nonce: Uint8Array, envelope: Envelope, plain: Uint8Array): Uint8Array {
   const sealing = createCipheriv(cipher, key, nonce, options)
   sealing.setAAD(boundTo(envelope), { plaintextLength: plain.byteLength })
+
   const body = sealing.update(plain)
   sealing.final()
+
   return new Uint8Array(Buffer.concat([nonce, body, sealing.getAuthTag()]))
 }
 
 /** The plain bytes; undefined if this key has not sealed them for this envelope. */
 export function unseal(key: Uint8Array, envelope: Envelope, sealed: Uint8Array): Uint8Array | undefined {
   if (sealed.byteLength < nonceBytes + tagBytes) return undefined
+
   const body = sealed.subarray(nonceBytes, -tagBytes)
   const opening = createDecipheriv(cipher, key, sealed.subarray(0, nonceBytes), options)
   opening.setAAD(boundTo(envelope), { plaintextLength: body.byteLength })
   opening.setAuthTag(sealed.subarray(-tagBytes))
+
   const plain = opening.update(body)
   try {
     opening.final()
   } catch {
     return undefined
   }
+
   return new Uint8Array(plain.buffer, plain.byteOffset, plain.byteLength)
 }
 

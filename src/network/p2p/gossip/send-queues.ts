@@ -26,7 +26,8 @@ export class SendQueues {
 
     filterGossip(gossip, (stream, topic) => {
       const { gossipQueueBytesMax, topicQueueBytesMax } = networkLimits
-      return stream.writeBufferLength < (isOwnTopic(topic) ? gossipQueueBytesMax : topicQueueBytesMax)
+      const queueBytesMax = isOwnTopic(topic) ? gossipQueueBytesMax : topicQueueBytesMax
+      return stream.writeBufferLength < queueBytesMax
     })
   }
 
@@ -34,7 +35,9 @@ export class SendQueues {
   whenReady<T>(topic: string, send: () => Promise<T>, { signal }: Abortable): Promise<T> {
     const sendIfReady = async (): Promise<{ result: T } | undefined> => {
       signal?.throwIfAborted()
-      return this.#queuesOf(topic).full.length > 0 ? undefined : { result: await send() }
+      if (this.#queuesOf(topic).full.length > 0) return undefined
+
+      return { result: await send() }
     }
 
     const sending = this.#topics.run(topic, async () => {
@@ -42,7 +45,8 @@ export class SendQueues {
         const sent = await this.#sending.run(sendIfReady)
         if (sent) return sent.result
 
-        await Promise.all(this.#queuesOf(topic).full.map((stream) => this.#drainOrGiveUp(stream, topic)))
+        const { full } = this.#queuesOf(topic)
+        await Promise.all(full.map((stream) => this.#drainOrGiveUp(stream, topic)))
       }
     })
     return abortable(sending, signal)
@@ -51,7 +55,10 @@ export class SendQueues {
   #queuesOf(topic: string): { full: Stream[]; isAnyReady: boolean } {
     const { streamsOutbound } = this.#gossip
     const streams = this.#gossip.getSubscribers(topic).flatMap((id) => streamsOutbound.get(`${id}`)?.rawStream ?? [])
-    for (const stream of streams) if (stream.writeBufferLength === 0) this.#lagging.delete(stream)
+
+    for (const stream of streams) {
+      if (stream.writeBufferLength === 0) this.#lagging.delete(stream)
+    }
 
     const awaited = streams.filter((stream) => !this.#lagging.has(stream))
     const full = awaited.filter((stream) => stream.writeBufferLength > networkLimits.topicQueueBytesPaced)
@@ -79,7 +86,9 @@ export class SendQueues {
 
     stream.addEventListener('drain', onDrain)
     stream.addEventListener('close', giveUp)
-    if (!(await promise)) this.#lagging.add(stream)
+
+    const hasDrained = await promise
+    if (!hasDrained) this.#lagging.add(stream)
 
     cancel()
     stream.removeEventListener('drain', onDrain)

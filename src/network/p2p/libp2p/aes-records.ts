@@ -27,10 +27,12 @@ type Bytes = Uint8Array | Uint8ArrayList
 export function noiseWithAes(init: NoiseInit): (components: NoiseComponents) => ConnectionEncrypter {
   return (components) => {
     const encrypter = noise(init)(components)
+
     afterHandshakes(encrypter, {
       offers: () => [...components.upgrader.getStreamMuxers().keys(), offer],
       onDone(handshake, takeKeys) {
         if (!handshake.payload.extensions?.streamMuxers.includes(offer)) return
+
         const keys = takeKeys()
         const sending = new AesDirection(keys.sending)
         const receiving = new AesDirection(keys.receiving)
@@ -59,29 +61,39 @@ export class AesDirection {
 
   seal(plain: Bytes): Uint8ArrayList {
     this.#advance()
+
     const cipher = createCipheriv('aes-256-gcm', this.#key, this.#nonce)
-    const pieces = (plain.byteLength <= joinedBytesMax ? [plain.subarray()] : piecesOf(plain)).map((piece) =>
-      cipher.update(piece),
-    )
+    const plainPieces = plain.byteLength <= joinedBytesMax ? [plain.subarray()] : piecesOf(plain)
+    const pieces = plainPieces.map((piece) => cipher.update(piece))
     cipher.final()
+
     return Uint8ArrayList.fromUint8Arrays([...pieces, cipher.getAuthTag()])
   }
 
   /** Throws for a message that was changed, repeated or reordered. */
   open(sealed: Bytes): Uint8ArrayList {
     this.#advance()
+
     const length = sealed.byteLength - tagBytes
     const cipher = createDecipheriv('aes-256-gcm', this.#key, this.#nonce, { authTagLength: tagBytes })
     cipher.setAuthTag(sealed.subarray(length))
+
     const body = sealed instanceof Uint8Array ? sealed.subarray(0, length) : sealed.sublist(0, length)
     const pieces = piecesOf(body).map((piece) => cipher.update(piece))
+
     cipher.final()
     return Uint8ArrayList.fromUint8Arrays(pieces, length)
   }
 
+  /** Sets the key and the nonce for the next message. */
   #advance(): void {
-    const count = this.#count++ % this.#messagesPerKey
-    if (count === 0) this.#key = createSecretKey(createHmac('sha256', this.#key).update(offer).digest())
+    const count = this.#count % this.#messagesPerKey
+    this.#count++
+
+    if (count === 0) {
+      const nextKey = createHmac('sha256', this.#key).update(offer).digest()
+      this.#key = createSecretKey(nextKey)
+    }
     this.#nonce.writeUInt32BE(count, 8)
   }
 }

@@ -26,6 +26,7 @@ export function withBackpressure<C>(
     const gates = new Set<InboundGate>()
     const factory = make(components)
     const create = factory.createStreamMuxer.bind(factory)
+
     factory.createStreamMuxer = (connection: MessageStream) => {
       const muxer = create(connection)
       const gate = new InboundGate(muxer, rawStream(connection), { clock, gates })
@@ -33,6 +34,7 @@ export function withBackpressure<C>(
       connection.addEventListener('close', () => gates.delete(gate))
       return muxer
     }
+
     return factory
   }
 }
@@ -53,41 +55,69 @@ class InboundGate {
     this.#connection = connection
     this.#clock = deps.clock
     this.#gates = deps.gates
+
     // The muxer's listener has already run, so the backlog includes this message. Pause in a microtask, because pausing
     // inside the event that delivers bytes has no effect.
     connection.addEventListener('message', () => {
-      if (!this.#isPaused && this.#isOver(1)) queueMicrotask(() => this.#isPaused || this.#update())
+      if (this.#isPaused || !this.#isOver(1)) return
+
+      queueMicrotask(() => {
+        if (!this.#isPaused) this.#update()
+      })
     })
   }
 
   #update(): void {
     const { status, readStatus } = this.#connection
     if (status !== 'open') return
+
     // Hysteresis: resume only when the backlog is down to half of the limit.
-    this.#isPaused = this.#isOver(this.#isPaused ? 0.5 : 1)
-    if (this.#isPaused) this.#clock.timer(recheckMs, () => this.#update())
-    if (this.#isPaused && readStatus === 'readable') this.#connection.pause()
-    if (!this.#isPaused && readStatus === 'paused') this.#connection.resume()
+    const part = this.#isPaused ? 0.5 : 1
+    this.#isPaused = this.#isOver(part)
+
+    if (this.#isPaused) {
+      this.#clock.timer(recheckMs, () => this.#update())
+      if (readStatus === 'readable') this.#connection.pause()
+    } else if (readStatus === 'paused') {
+      this.#connection.resume()
+    }
   }
 
   /** Whether the backlog, in ended streams or in bytes, exceeds the fraction `part` of its limit. */
   #isOver(part: number): boolean {
-    let ended = 0
-    for (const { direction, remoteWriteStatus } of this.#muxer.streams)
-      if (direction === 'inbound' && remoteWriteStatus === 'closed') ended++
-    if (ended > networkLimits.endedStreamsMax * part) return true
+    if (this.#endedStreams() > networkLimits.endedStreamsMax * part) return true
+
+    // Adding up all connections is slow, and unnecessary for a backlog that is always allowed.
     const bytes = this.#waitingBytes()
     if (bytes <= networkLimits.connectionWaitingBytesMin * part) return false
-    let all = 0
-    for (const gate of this.#gates) all += gate.#waitingBytes()
-    const most = Math.min(networkLimits.connectionWaitingBytesMax, (networkLimits.waitingBytesMax - all) * partOfRest)
-    return bytes > Math.max(networkLimits.connectionWaitingBytesMin, most) * part
+
+    return bytes > this.#waitingBytesLimit() * part
+  }
+
+  #endedStreams(): number {
+    let ended = 0
+    for (const { direction, remoteWriteStatus } of this.#muxer.streams) {
+      if (direction === 'inbound' && remoteWriteStatus === 'closed') ended++
+    }
+    return ended
+  }
+
+  /** The backlog that one connection may have now, given that of all connections. */
+  #waitingBytesLimit(): number {
+    const { waitingBytesMax, connectionWaitingBytesMin, connectionWaitingBytesMax } = networkLimits
+
+    let totalBytes = 0
+    for (const gate of this.#gates) totalBytes += gate.#waitingBytes()
+
+    const shareBytes = (waitingBytesMax - totalBytes) * partOfRest
+    return Math.max(connectionWaitingBytesMin, Math.min(connectionWaitingBytesMax, shareBytes))
   }
 
   #waitingBytes(): number {
     let bytes = this.#connection.writeBufferLength
-    for (const stream of this.#muxer.streams)
+    for (const stream of this.#muxer.streams) {
       bytes += networkLimits.streamBytes + stream.readBufferLength + unreadBytesOf(stream)
+    }
     return bytes
   }
 }

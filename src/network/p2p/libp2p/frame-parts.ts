@@ -19,31 +19,51 @@ export class FrameParts {
   /** Throws STREAM_BROKEN if a header has an unknown yamux version. */
   *emitFrames(bytes: Uint8Array | Uint8ArrayList): Generator<Frame> {
     this.#unread.append(bytes)
-    while (this.#unread.byteLength >= (this.#rest ? 1 : headerBytes)) {
-      const header = this.#rest ?? this.#header()
-      yield header.type === dataFrame ? this.#part(header) : { header }
+
+    while (this.#canEmit()) {
+      const header = this.#rest ?? this.#takeHeader()
+      if (header.type === dataFrame) yield this.#takePart(header)
+      else yield { header }
     }
   }
 
-  #header(): FrameHeader {
-    const unread = this.#unread
-    const number = (from: number, to: number) => {
-      let value = 0
-      for (let at = from; at < to; at++) value = value * 256 + unread.get(at)
-      return value
+  #canEmit(): boolean {
+    const neededBytes = this.#rest ? 1 : headerBytes
+    return this.#unread.byteLength >= neededBytes
+  }
+
+  #takeHeader(): FrameHeader {
+    const version = this.#numberAt(0, 1)
+    if (version !== 0) throw new NetError('STREAM_BROKEN', 'the peer speaks an unknown version of yamux')
+
+    const header = {
+      type: this.#numberAt(1, 2),
+      flag: this.#numberAt(2, 4),
+      streamID: this.#numberAt(4, 8),
+      length: this.#numberAt(8, headerBytes),
     }
-    if (number(0, 1) !== 0) throw new NetError('STREAM_BROKEN', 'the peer speaks an unknown version of yamux')
-    const header = { type: number(1, 2), flag: number(2, 4), streamID: number(4, 8), length: number(8, headerBytes) }
-    unread.consume(headerBytes)
+    this.#unread.consume(headerBytes)
     return header
   }
 
-  #part(header: FrameHeader): Frame {
+  /** Reads a big-endian number from the unread bytes, up to but not including `to`. */
+  #numberAt(from: number, to: number): number {
+    let value = 0
+    for (let at = from; at < to; at++) value = value * 256 + this.#unread.get(at)
+    return value
+  }
+
+  /** Takes as much of a data frame as has arrived. */
+  #takePart(header: FrameHeader): Frame {
     const length = Math.min(header.length, this.#unread.byteLength)
     const data = this.#unread.sublist(0, length)
     this.#unread.consume(length)
-    this.#rest = undefined
-    if (length === header.length) return { header, data }
+
+    if (length === header.length) {
+      this.#rest = undefined
+      return { header, data }
+    }
+
     this.#rest = { ...header, flag: header.flag & ~openingFlags, length: header.length - length }
     return { header: { ...header, flag: header.flag & openingFlags, length }, data }
   }

@@ -82,31 +82,46 @@ interface NoiseInside extends Record<(typeof handshakeRoles)[number], (...given:
 export function afterHandshakes(encrypter: object, { offers, onDone }: HandshakeHooks): void {
   const inside = encrypter as NoiseInside
   const { crypto, extensions } = inside
-  if (!extensions || !crypto?.encrypt || !crypto.decrypt || !handshakeRoles.every((role) => role in inside)) return
-  // Noise passes a transport key only to its cipher, so capture it with a temporary fake cipher.
-  const keyOf = (handshake: Handshake, direction: 'encrypt' | 'decrypt'): Uint8Array => {
-    const cipher = crypto[direction]
-    let found: Uint8Array | undefined
-    crypto[direction] = (_bytes, _nonce, _data, key) => {
-      found = key
-    }
-    try {
-      handshake[direction](new Uint8Array(0))
-    } finally {
-      crypto[direction] = cipher
-    }
-    if (found?.byteLength !== 32) throw new Error('Noise has no transport key')
-    return found
-  }
+  if (!extensions || !crypto?.encrypt || !crypto.decrypt) return
+  if (!handshakeRoles.every((role) => role in inside)) return
+
   for (const role of handshakeRoles) {
     const perform = inside[role].bind(inside)
+
     inside[role] = async (...given) => {
       extensions.streamMuxers = offers()
       const handshake = await perform(...given)
-      onDone(handshake, () => ({ sending: keyOf(handshake, 'encrypt'), receiving: keyOf(handshake, 'decrypt') }))
+
+      const takeKeys = () => ({
+        sending: transportKeyOf(crypto, handshake, 'encrypt'),
+        receiving: transportKeyOf(crypto, handshake, 'decrypt'),
+      })
+      onDone(handshake, takeKeys)
       return handshake
     }
   }
+}
+
+/** Noise passes a transport key only to its cipher, so this captures it with a temporary fake cipher. */
+function transportKeyOf(
+  crypto: NoiseInside['crypto'],
+  handshake: Handshake,
+  direction: 'encrypt' | 'decrypt',
+): Uint8Array {
+  const cipher = crypto[direction]
+  let captured: Uint8Array | undefined
+
+  crypto[direction] = (_bytes, _nonce, _data, key) => {
+    captured = key
+  }
+  try {
+    handshake[direction](new Uint8Array(0))
+  } finally {
+    crypto[direction] = cipher
+  }
+
+  if (captured?.byteLength !== 32) throw new Error('Noise has no transport key')
+  return captured
 }
 
 /** The remote identity's signature of its Noise key. It differs for each process. */
@@ -123,6 +138,7 @@ export function signedByNoise(noiseKey: Uint8Array): Uint8Array {
   // Use node:crypto. Noise's JavaScript implementation precomputes tables, which costs a tenth of the startup time.
   const key = createPrivateKey({ key: Buffer.concat([x25519Pkcs8Header, noiseKey]), format: 'der', type: 'pkcs8' })
   const { x } = createPublicKey(key).export({ format: 'jwk' })
+
   return new Uint8Array(Buffer.concat([Buffer.from('noise-libp2p-static-key:'), Buffer.from(x!, 'base64url')]))
 }
 
@@ -174,8 +190,10 @@ export interface FramedStream {
 /** Calls `onStream` with each new inbound or outbound stream, before anything is sent on it. */
 export function onNewStream(muxer: StreamMuxer, onStream: (stream: FramedStream) => void): void {
   expectMethods('yamux', muxer, ['_newStream'])
+
   const making = muxer as StreamMuxer & { _newStream: (...how: unknown[]) => FramedStream }
   const make = making._newStream.bind(muxer)
+
   making._newStream = (...how) => {
     const stream = make(...how)
     expectMethods('yamux', stream, ['sendFrame'])
@@ -303,7 +321,9 @@ export function filterGossip(gossip: Gossip, hasRoom: (stream: Stream, topic: st
     const messages = rpc.messages.filter(({ topic }) => hasRoom(stream, topic))
     // A reply to an IWANT may carry control messages too.
     const hasControl = Object.values(rpc.control ?? {}).some((list) => list?.length)
-    return (messages.length > 0 || hasControl) && send(peer, { ...rpc, messages })
+    if (messages.length === 0 && !hasControl) return false
+
+    return send(peer, { ...rpc, messages })
   }
 }
 
@@ -352,12 +372,15 @@ export async function checkInternals({ logger, upgrader, kads, gossip }: Interna
     expectMethods('kad-dht', routingTable, ['remove', 'queueRoutingTableUpdate', 'safeDispatchEvent'])
     expectMethods('kad-dht', routingTable.kb, ['verify', 'toIterable'])
   }
+
   expectMethods('gossipsub', gossip, ['getMeshPeers', 'heartbeat'])
   expectMethods('gossipsub', gossip, ['sendRpc', 'createOutboundStream', 'handlePeerReadStreamError', 'removePeer'])
   expectMethods('gossipsub', gossip.score, ['background'])
+
   // The keyring mutates this map. If libp2p returned a copy, peers could still connect with replaced secrets.
   const encrypters = upgrader.getConnectionEncrypters()
   if (encrypters !== upgrader.getConnectionEncrypters()) throw changed('libp2p', 'encrypters')
+
   await checkConnection(tcp()({ logger }), upgrader)
 }
 
@@ -368,18 +391,26 @@ async function checkConnection(transport: Transport, upgrader: Upgrader): Promis
   const socket = new Socket()
   const [muxerFactory] = upgrader.getStreamMuxers().values()
   const remotePeer = libp2pPeerId(peerIdOf(newIdentity()))
+
   const upgradeOutbound = (raw: MultiaddrConnection, options: UpgraderOptions) => {
     if (socketOf(raw) !== socket) throw changed('tcp', 'socket')
     if (rawStream(raw).readStatus !== 'readable') throw changed('utils', 'readStatus')
     expectMethods('tcp', raw, rawMethods)
+
     return upgrader.upgradeOutbound(raw, { ...options, muxerFactory: muxerFactory!, skipEncryption: true, remotePeer })
   }
+
   const { signal } = new AbortController()
-  const options = { signal, upgrader: Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } }) }
+  const checkingUpgrader: Upgrader = Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } })
+  const address = multiaddr('/ip4/127.0.0.1/tcp/1')
+
   try {
-    const muxer = muxerOf(await dialOver(transport, socket, multiaddr('/ip4/127.0.0.1/tcp/1'), options))
+    const connection = await dialOver(transport, socket, address, { signal, upgrader: checkingUpgrader })
+    const muxer = muxerOf(connection)
     expectMethods('yamux', muxer, ['ping', 'getRTT'])
-    expectMethods('yamux', await muxer.createStream({ signal }), [...rawMethods, 'sendWindowUpdate'])
+
+    const stream = await muxer.createStream({ signal })
+    expectMethods('yamux', stream, [...rawMethods, 'sendWindowUpdate'])
   } finally {
     socket.destroy()
   }

@@ -21,25 +21,26 @@ export interface HandshakeObserver {
   secured(secured: SecuredConnection, stream: MessageStream): Promise<void>
 }
 
-export function leanNoise({
-  prologueBytes,
-  onlooker,
-  offersAes = false,
-}: {
+interface LeanNoiseOptions {
   offersAes?: boolean
   prologueBytes?: Uint8Array
   onlooker?: HandshakeObserver | undefined
-} = {}): (components: NoiseComponents) => ConnectionEncrypter {
+}
+
+export function leanNoise(options: LeanNoiseOptions = {}): (components: NoiseComponents) => ConnectionEncrypter {
+  const { prologueBytes, onlooker, offersAes = false } = options
+  const createNoise = offersAes ? noiseWithAes : noise
+
   return (components) => {
-    const plain = (offersAes ? noiseWithAes : noise)({
-      ...(prologueBytes && { prologueBytes }),
-      ...(onlooker && { staticNoiseKey: onlooker.noiseKey }),
-    })(components)
+    const init = { ...(prologueBytes && { prologueBytes }), ...(onlooker && { staticNoiseKey: onlooker.noiseKey }) }
+    const plain = createNoise(init)(components)
+
     const inspected = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
       await onlooker?.secured(secured, stream)
       return lean(secured)
     }
+
     return {
       protocol: plain.protocol,
       secureInbound: (stream, options) => inspected(stream, plain.secureInbound(stream, options)),
@@ -50,8 +51,10 @@ export function leanNoise({
 
 function lean(secured: SecuredConnection): SecuredConnection {
   copyQueuedWrites(secured.connection)
+
   const records = recordsOf(secured)
   if (!records) return secured
+
   const opener = new MessageDecrypter(records.handshake)
   // Part of a message may have arrived together with the end of the handshake.
   opener.open(records.decoder.buffer!.slice())
@@ -85,14 +88,20 @@ class MessageDecrypter {
   /** Takes ownership of `bytes`. Returns the plaintext of all messages they complete. Throws if one was altered. */
   open(bytes: Uint8Array | Uint8ArrayList): Uint8ArrayList {
     const opened = new Uint8ArrayList()
+
     for (const piece of piecesOf(bytes)) {
-      for (let at = 0; at < piece.byteLength; ) {
+      let at = 0
+      while (at < piece.byteLength) {
         at += this.#take(piece, at)
-        if (this.#headBytes === lengthBytes && this.#message.byteLength === this.#length) opened.append(this.#decrypt())
+
+        const isComplete = this.#headBytes === lengthBytes && this.#message.byteLength === this.#length
+        if (isComplete) opened.append(this.#decrypt())
       }
+
       if (this.#headBytes === 0) free(piece)
       else this.#spent.push(piece)
     }
+
     return opened
   }
 
@@ -103,14 +112,18 @@ class MessageDecrypter {
       this.#length = this.#length * 256 + piece[at]!
       return 1
     }
-    const part = piece.subarray(at, at + this.#length - this.#message.byteLength)
+
+    const missingBytes = this.#length - this.#message.byteLength
+    const part = piece.subarray(at, at + missingBytes)
     this.#message.append(part)
     return part.byteLength
   }
 
   #decrypt(): Uint8Array | Uint8ArrayList {
     if (this.#length < tagBytes) throw new Error('a Noise message has no authentication tag')
+
     const plain = this.#cipher.decrypt(this.#message)
+
     for (const piece of this.#spent) free(piece)
     this.#spent = []
     this.#message = new Uint8ArrayList()

@@ -37,9 +37,11 @@ export class ExpectedReply {
    */
   rest(data: Uint8Array | Uint8ArrayList): Uint8Array | Uint8ArrayList {
     if (this.#done) return data
+
     this.#seen.append(data)
     if (!startsAlike(this.#seen.subarray(), this.#expected)) throw this.#mismatch()
     if (this.#seen.byteLength < this.#expected.byteLength) return new Uint8ArrayList()
+
     this.#done = true
     return this.#seen.sublist(this.#expected.byteLength)
   }
@@ -59,15 +61,22 @@ export class ExpectedReply {
  */
 export function secureOptimistically<C extends MultiaddrConnection>(connection: C, upgrader: Upgrader): C {
   if (upgrader.getConnectionEncrypters().size !== 1) return connection
+
   const inner = rawStream(connection)
   const sendData = inner.sendData.bind(inner)
+
+  // The first write is the proposal.
   inner.sendData = (data) => {
     const proposal = data.slice()
     inner.sendData = sendData
-    const compare = compareReply(connection, new ExpectedReply(proposal))
-    queueMicrotask(() => compare(proposal))
+
+    // A peer accepts a proposal by echoing it. Deliver that echo to libp2p now, and check the real one later.
+    const deliver = compareReply(connection, new ExpectedReply(proposal))
+    queueMicrotask(() => deliver(proposal))
+
     return sendData(data)
   }
+
   return connection
 }
 
@@ -75,6 +84,7 @@ export function secureOptimistically<C extends MultiaddrConnection>(connection: 
 function compareReply(stream: MessageStream, reply: ExpectedReply): RawStream['onData'] {
   const inner = rawStream(stream)
   const onData = inner.onData.bind(inner)
+
   inner.onData = (data) => {
     try {
       onData(reply.rest(data))
@@ -82,6 +92,7 @@ function compareReply(stream: MessageStream, reply: ExpectedReply): RawStream['o
       stream.abort(error as Error)
     }
   }
+
   return onData
 }
 
@@ -110,6 +121,7 @@ function withOptimisticOpen(muxer: StreamMuxer): StreamMuxer {
 function openOptimistically(stream: Stream, protocol: string): Stream {
   const proposal = Buffer.concat([header, line(protocol)])
   compareReply(stream, new ExpectedReply(proposal))
+
   // Setting the protocol makes libp2p skip its own negotiation.
   stream.protocol = protocol
   stream.send(proposal)

@@ -12,21 +12,11 @@ export function portMapping({ clock, log }: { clock: Clock; log: Log }): (compon
   return (components) => {
     let cancel = () => {}
     let mapping: Promise<unknown> | undefined
-    const begin = async () => {
-      try {
-        const { uPnPNAT } = await import('@libp2p/upnp-nat')
-        const mapper = uPnPNAT({ portMappingDescription: 'potluck' })(components)
-        await start(mapper)
-        return mapper
-      } catch (error) {
-        log.warn(`could not request a port mapping from a router: ${sentenceOf(error)}`)
-        return undefined
-      }
-    }
+
     return {
       start() {
         cancel = clock.timer(networkTimes.portMappingAfterMs, () => {
-          mapping = begin()
+          mapping = startMapper(components, log)
         })
       },
       async stop() {
@@ -34,5 +24,19 @@ export function portMapping({ clock, log }: { clock: Clock; log: Log }): (compon
         await stop(await mapping)
       },
     }
+  }
+}
+
+/** Returns the running mapper, or undefined if it could not be started. */
+async function startMapper(components: UPnPNATComponents, log: Log): Promise<unknown> {
+  try {
+    const { uPnPNAT } = await import('@libp2p/upnp-nat')
+    const mapper = uPnPNAT({ portMappingDescription: 'potluck' })(components)
+
+    await start(mapper)
+    return mapper
+  } catch (error) {
+    log.warn(`could not request a port mapping from a router: ${sentenceOf(error)}`)
+    return undefined
   }
 }

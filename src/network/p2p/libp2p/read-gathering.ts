@@ -12,19 +12,29 @@ export function gatherReads<C extends MultiaddrConnection>(connection: C): C {
   const raw = rawStream(connection)
   const onData = raw.onData.bind(raw)
   let gathered: Uint8ArrayList | undefined
+
   const flush = () => {
     const all = gathered
     gathered = undefined
     if (all) onData(all)
   }
+
   raw.onData = (data) => {
     const isLast = data.byteLength < fullReadBytes
-    if (isLast && !gathered) return onData(data)
-    if (!gathered) setImmediate(flush)
-    gathered ??= new Uint8ArrayList()
+    if (isLast && !gathered) {
+      onData(data)
+      return
+    }
+
+    if (!gathered) {
+      gathered = new Uint8ArrayList()
+      setImmediate(flush)
+    }
     gathered.append(data)
+
     if (isLast || gathered.byteLength >= networkLimits.socketReadBytesMax) flush()
   }
+
   socketOf(connection).prependListener('end', flush).prependListener('error', flush)
   return connection
 }

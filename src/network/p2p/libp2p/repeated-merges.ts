@@ -17,9 +17,12 @@ export function skipRepeatedMerges(
   const merge = node.peerStore.merge.bind(node.peerStore)
   const recent = new Lru<string, { peer: Peer; atMs: number }>(peersMax)
   node.addEventListener('peer:update', ({ detail }) => recent.delete(detail.peer.id.toString()))
+
   node.peerStore.merge = async (id, data, options) => {
     const known = recent.get(id.toString())
-    if (known && clock.monotonicMs() - known.atMs < mergeRememberedMs && includes(known.peer, data)) return known.peer
+    const isFresh = known !== undefined && clock.monotonicMs() - known.atMs < mergeRememberedMs
+    if (isFresh && includes(known.peer, data)) return known.peer
+
     const peer = await merge(id, data, options)
     // Never cache our own entry: identify reads our protocols from it, and a skipped merge would not be repeated.
     if (!id.equals(node.peerId)) recent.set(id.toString(), { peer, atMs: clock.monotonicMs() })

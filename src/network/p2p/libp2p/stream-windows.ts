@@ -30,18 +30,23 @@ const windowUpdate = 1
 export function yamuxWithWindows(): () => StreamMuxerFactory {
   // connections/keepalive.ts sends the pings.
   const make = yamux({ streamOptions: windows, enableKeepAlive: false })
+
   return () => {
     const factory = make()
     const create = factory.createStreamMuxer.bind(factory)
+
     factory.createStreamMuxer = (connection) => {
       const muxer = create(connection)
+
       const timed = roundTripsOf(muxer)
       const measuredMs = timed.getRTT.bind(timed)
       timed.getRTT = () => Math.max(measuredMs(), leastRoundTripMs)
+
       decodeFramesWith(muxer, new FrameParts())
       onNewStream(muxer, holdSmallUpdates)
       return muxer
     }
+
     return factory
   }
 }
@@ -49,11 +54,14 @@ export function yamuxWithWindows(): () => StreamMuxerFactory {
 function holdSmallUpdates(stream: FramedStream): void {
   const send = stream.sendFrame
   let heldBytes = 0
+
   stream.sendFrame = (header, data) => {
     // A frame with flags opens or closes a stream and must not be delayed.
     if (header.type !== windowUpdate || header.flag !== 0) return send(header, data)
+
     heldBytes += header.length
     if (heldBytes < networkLimits.streamUpdateBytesMin) return true
+
     const length = heldBytes
     heldBytes = 0
     return send({ ...header, length })

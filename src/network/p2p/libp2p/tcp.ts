@@ -50,13 +50,13 @@ export class TcpTransport {
     const plain = tcp()(components)
     this.#components = components
     this.#tcp = plain
+
     // Inherit from the original transport, because libp2p recognizes transports by their symbols.
     const transport: Transport = Object.create(plain)
-    transport.createListener = (options) =>
-      plain.createListener({
-        ...options,
-        upgrader: withFewerRoundTrips(admitting(options.upgrader, { handshakes: this.handshakes, door: this.#door })),
-      })
+    transport.createListener = (options) => {
+      const upgrader = admitting(options.upgrader, { handshakes: this.handshakes, door: this.#door })
+      return plain.createListener({ ...options, upgrader: withFewerRoundTrips(upgrader) })
+    }
     transport.dial = (to, options) => this.#dialPatiently(to, options)
     return transport
   }
@@ -88,6 +88,7 @@ export class TcpTransport {
   ): Promise<Connection> {
     if (!this.#components) throw new NetError('DIAL_FAILED', 'this peer is not on the network yet')
     const { upgrader } = this.#components
+
     // Node.js destroys a socket when its signal aborts, even long after it has connected. So give it a signal that
     // follows the caller's only until the dial ends.
     const { controller, detach } = linkedController(signal)
@@ -105,11 +106,10 @@ export class TcpTransport {
    */
   async acceptAt(localPort: number, from: Multiaddr, signal: AbortSignal): Promise<Connection> {
     if (!this.#components) throw new NetError('DIAL_FAILED', 'this peer is not on the network yet')
+
     const socket = await acceptOne(localPort, tcpEndpoint(from)?.host, signal)
-    return await dialOver(this.#tcp!, socket, from, {
-      signal,
-      upgrader: withRole(withFewerRoundTrips(this.#components.upgrader), () => 'server'),
-    })
+    const upgrader = withRole(withFewerRoundTrips(this.#components.upgrader), () => 'server')
+    return await dialOver(this.#tcp!, socket, from, { signal, upgrader })
   }
 
   #dialPatiently(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
@@ -123,21 +123,26 @@ export class TcpTransport {
   }
 
   async #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
-    const more = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
-    for (let tries = 0; platform.sharesDialPorts && tries < networkLimits.dialPortsTried; tries++) {
+    const dialOptions = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
+
+    const triesMax = platform.sharesDialPorts ? networkLimits.dialPortsTried : 0
+    for (let tries = 0; tries < triesMax; tries++) {
       try {
-        return await this.#dialAs(to, more, this.randomPort())
+        return await this.#dialAs(to, dialOptions, this.randomPort())
       } catch (error) {
         if (!isPortTaken(error)) throw error
       }
     }
-    return await this.#tcp!.dial(to, more)
+
+    // Let the system choose the port.
+    return await this.#tcp!.dial(to, dialOptions)
   }
 
   async #dialAs(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {
     // The transport passes unknown options on to net.connect.
-    const more: TCPDialOptions & { localPort: number } = { ...options, localPort }
-    const connection = await this.#tcp!.dial(to, more)
+    const withPort: TCPDialOptions & { localPort: number } = { ...options, localPort }
+    const connection = await this.#tcp!.dial(to, withPort)
+
     this.#ports.set(connection, localPort)
     return connection
   }
@@ -147,13 +152,13 @@ export class TcpTransport {
 function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
   const upgradeInbound = (socket: MultiaddrConnection, options: UpgraderOptions) =>
     upgrader.upgradeInbound(gatherReads(coalesceWrites(socket)), options)
+
   const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
     gatherReads(coalesceWrites(socket))
-    return upgrader.upgradeOutbound(
-      options.initiator === false ? socket : secureOptimistically(socket, upgrader),
-      options,
-    )
+    const prepared = options.initiator === false ? socket : secureOptimistically(socket, upgrader)
+    return upgrader.upgradeOutbound(prepared, options)
   }
+
   return Object.create(upgrader, {
     upgradeInbound: { value: upgradeInbound },
     upgradeOutbound: { value: upgradeOutbound },
@@ -173,6 +178,7 @@ function reporting(upgrader: Upgrader, onStart: () => void): Upgrader {
 function withRole(upgrader: Upgrader, roleNow: () => 'client' | 'server'): Upgrader {
   const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
     if (roleNow() === 'client') return upgrader.upgradeOutbound(socket, options)
+
     // The direction decides whether yamux uses odd or even stream IDs.
     socket.direction = 'inbound'
     return upgrader.upgradeOutbound(socket, { ...options, initiator: false })
@@ -183,15 +189,18 @@ function withRole(upgrader: Upgrader, roleNow: () => 'client' | 'server'): Upgra
 /** Listens on `localPort` and returns the first socket from `host`. Sockets from other hosts are closed. */
 async function acceptOne(localPort: number, host: string | undefined, signal: AbortSignal): Promise<Socket> {
   const server = createServer({ noDelay: true, keepAlive: true })
-  const coming = Promise.withResolvers<Socket>()
-  server.on('error', coming.reject)
+  const accepted = Promise.withResolvers<Socket>()
+
+  server.on('error', accepted.reject)
   server.on('connection', (socket) => {
-    if (socket.remoteAddress === host) coming.resolve(socket)
+    if (socket.remoteAddress === host) accepted.resolve(socket)
     else socket.destroy()
   })
+
+  const wildcard = isIP(host ?? '') === 6 ? '::' : '0.0.0.0'
   try {
-    server.listen({ host: isIP(host ?? '') === 6 ? '::' : '0.0.0.0', port: localPort, exclusive: true })
-    return await abortable(coming.promise, signal)
+    server.listen({ host: wildcard, port: localPort, exclusive: true })
+    return await abortable(accepted.promise, signal)
   } finally {
     server.close()
   }

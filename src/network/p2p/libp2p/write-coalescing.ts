@@ -15,18 +15,25 @@ import { rawStream, socketOf } from './internals.ts'
  */
 export function coalesceWrites<C extends MultiaddrConnection>(connection: C): C {
   const socket = socketOf(connection)
+
   rawStream(connection).sendData = (data) => {
     if (socket.writableCorked === 0) {
       socket.cork()
       queueMicrotask(() => socket.uncork())
     }
+
     let sentBytes = 0
     for (const piece of data) {
       if (socket.writableLength >= networkLimits.socketWriteBytesMax) return { sentBytes, canSendMore: false }
+
       sentBytes += piece.byteLength
-      socket.write(piece, (error) => error || free(piece))
+      socket.write(piece, (error) => {
+        if (!error) free(piece)
+      })
     }
+
     return { sentBytes, canSendMore: socket.writableLength < networkLimits.socketWriteBytesMax }
   }
+
   return connection
 }

@@ -13,10 +13,13 @@ import { networkLimits } from '../limits.ts'
 export function allowedAddresses(addresses: readonly Multiaddr[], networks: readonly string[]): Multiaddr[] {
   const own = new IpNetworks(networks)
   const found = new Map<string, Multiaddr>()
+
   for (const address of addresses) {
     if (found.size >= networkLimits.punchAddressesMax) break
+
     const endpoint = tcpEndpoint(address)
     if (!endpoint) continue
+
     const { host, port } = endpoint
     if (!isLocalIp(host) || own.has(host)) found.set(`${host} ${port}`, address)
   }
@@ -37,5 +40,6 @@ export interface Observed {
 export function movedToPort(observed: Observed, port: number | undefined): Observed {
   const outer = tcpEndpoint(observed.address)
   if (port === undefined || outer?.port !== observed.localPort) return observed
+
   return { address: multiaddr(`/ip${isIP(outer.host)}/${outer.host}/tcp/${port}`), localPort: port }
 }

@@ -42,14 +42,18 @@ export async function startPunch(
   { clock, side }: { clock: Clock; side: PunchStarter },
   options: Abortable = {},
 ): Promise<Punched> {
-  const directly = within(clock, networkTimes.punchPlainMs, (signal) => side.dialDirectly(signal), options)
-  if (await directly.catch(() => false)) return { way: 'dialed' }
+  const directDial = within(clock, networkTimes.punchPlainMs, (signal) => side.dialDirectly(signal), options)
+  const isDialed = await directDial.catch(() => false)
+  if (isDialed) return { way: 'dialed' }
   options.signal?.throwIfAborted()
+
   let failure: unknown
   for (let tries = 1; tries <= networkLimits.punchTries; tries++) {
     const { addresses, halfWayMs } = await agree(clock, side, options)
+
     // Wait half a round trip, until our SYNC reaches the other side, so that both sides dial at the same moment.
     await sleep(clock, halfWayMs, options.signal)
+
     try {
       await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'server', signal), options)
       return { way: 'punched', tries }
@@ -58,6 +62,7 @@ export async function startPunch(
       failure = error
     }
   }
+
   throw new NetError('DIAL_FAILED', `hole punching failed: ${sentenceOf(failure)}`, { cause: failure })
 }
 
@@ -67,19 +72,19 @@ export async function answerPunch(
   channel: Channel,
   options: Abortable = {},
 ): Promise<void> {
-  const addresses = await within(
-    clock,
-    networkTimes.punchCoordinationMs,
-    async (signal) => {
-      const read = reader(channel, signal)
-      const told = side.allowed((await read('connect')).addresses)
-      if (told.length === 0) throw noAddress()
-      await channel.write([encodePunch({ type: 'connect', addresses: side.observedAddresses() })], { signal })
-      await read('sync')
-      return told
-    },
-    options,
-  )
+  const coordinate = async (signal: AbortSignal) => {
+    const read = reader(channel, signal)
+
+    const request = await read('connect')
+    const allowed = side.allowed(request.addresses)
+    if (allowed.length === 0) throw noAddress()
+
+    await channel.write([encodePunch({ type: 'connect', addresses: side.observedAddresses() })], { signal })
+    await read('sync')
+    return allowed
+  }
+  const addresses = await within(clock, networkTimes.punchCoordinationMs, coordinate, options)
+
   // Dial without waiting for the close: the other side starts half a round trip after it sent SYNC.
   void channel.close().catch(abandoned)
   await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'client', signal), options)
@@ -94,14 +99,17 @@ async function agree(
   const talk = async (signal: AbortSignal) => {
     const observedAddresses = side.observedAddresses()
     const channel = await side.open({ signal })
+
     try {
       const read = reader(channel, signal)
       const startMs = clock.monotonicMs()
       await channel.write([encodePunch({ type: 'connect', addresses: observedAddresses })], { signal })
-      const told = await read('connect')
+      const answer = await read('connect')
       const halfWayMs = (clock.monotonicMs() - startMs) / 2
-      const addresses = side.allowed(told.addresses)
+
+      const addresses = side.allowed(answer.addresses)
       if (addresses.length === 0) throw noAddress()
+
       await channel.write([encodePunch({ type: 'sync' })], { signal })
       void channel.close().catch(abandoned)
       return { addresses, halfWayMs }
@@ -110,19 +118,24 @@ async function agree(
       throw error
     }
   }
+
   return await within(clock, networkTimes.punchCoordinationMs, talk, options)
 }
 
+/** Returns a function that reads the next message, and throws STREAM_BROKEN unless it has the given type. */
 function reader(channel: Channel, signal: AbortSignal) {
   const bytes = new ByteReader((options) => channel.read(options))
+
   return async <Type extends PunchMessage['type']>(type: Type): Promise<PunchMessage & { type: Type }> => {
     const frame = await bytes.frame(networkLimits.punchMessageBytesMax, { signal })
     const message = frame && decodePunch(frame)
+
     if (message?.type !== type)
       throw new NetError(
         'STREAM_BROKEN',
         `the other peer did not send the expected hole punching message ${type.toUpperCase()}`,
       )
+
     return message as PunchMessage & { type: Type }
   }
 }

@@ -28,11 +28,13 @@ export function encodePunch(message: PunchMessage): Uint8Array {
 export function decodePunch(bytes: Uint8Array): PunchMessage {
   let type = 0
   const addresses: Multiaddr[] = []
+
   for (const { number, value, bytes: text } of fields(bytes)) {
     if (number === field.type) type = value
     if (number === field.address && addresses.length < networkLimits.punchAddressesMax)
       addresses.push(...addressIn(text))
   }
+
   if (type === types.connect) return { type: 'connect', addresses }
   if (type === types.sync) return { type: 'sync' }
   throw new NetError('STREAM_BROKEN', 'the other peer sent an invalid hole punching message')

@@ -63,9 +63,11 @@ export class Puncher {
   readonly #stop = new AbortController()
   readonly #observed = new WeakMap<Connection, Multiaddr>()
   readonly #attempts = new Lru<PeerId, Attempts>(networkLimits.punchPeersRemembered)
-  readonly #answers = new Lru<PeerId, number[]>(networkLimits.punchPeersRemembered)
+  /** By peer, the times of its recent requests. */
+  readonly #requestTimes = new Lru<PeerId, number[]>(networkLimits.punchPeersRemembered)
   readonly #starting = new Map<PeerId, AbortController>()
   readonly #answering = new Map<PeerId, AbortController>()
+  /** The pending dials, by local port and remote address. */
   readonly #dials = new Map<string, { role: Role; done: Promise<void> }>()
   readonly #closing = new Set<Connection>()
   #cancelTimer = () => {}
@@ -86,6 +88,7 @@ export class Puncher {
       maxOutboundStreams: networkLimits.punchTries,
       runOnLimitedConnection: true,
     })
+
     this.#node.addEventListener('peer:identify', this.#onIdentify)
     this.#node.addEventListener('connection:open', this.#onOpen)
   }
@@ -108,24 +111,31 @@ export class Puncher {
       this.#hasReportedFallback = true
       this.#log.info(`${unavailable}: connections stay on the relay unless one side can be dialed`)
     }
+
     if (!this.#isDirect(remotePeerOf(detail))) return
-    for (const connection of this.#node.getConnections(detail.remotePeer))
+    for (const connection of this.#node.getConnections(detail.remotePeer)) {
       if (!connection.direct && !this.#closing.has(connection)) void this.#closeRelayed(connection)
+    }
   }
 
   /** Starts the hole punches that are due, up to the concurrency limit, and sets a timer for the next one. */
   #startDue(): void {
     if (this.#stop.signal.aborted) return
+
     const nowMs = this.#clock.monotonicMs()
     let nextMs = Number.POSITIVE_INFINITY
     for (const connection of this.#node.getConnections()) {
+      const isInboundRelayed = !connection.direct && connection.direction === 'inbound'
+      if (!isInboundRelayed || connection.status !== 'open') continue
+
       const peer = remotePeerOf(connection)
-      if (connection.direct || connection.direction !== 'inbound' || connection.status !== 'open') continue
       if (this.#starting.has(peer) || this.#isDirect(peer)) continue
+
       const dueMs = this.#attempts.get(peer)?.nextMs ?? nowMs
       if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs)
       else if (this.#starting.size < networkLimits.punchesInFlight) void this.#punch(peer, connection)
     }
+
     this.#cancelTimer()
     if (nextMs < Number.POSITIVE_INFINITY) this.#cancelTimer = this.#clock.timer(nextMs - nowMs, () => this.#startDue())
   }
@@ -133,13 +143,14 @@ export class Puncher {
   async #punch(peer: PeerId, connection: Connection): Promise<void> {
     const { controller, detach } = linkedController(this.#stop.signal)
     this.#starting.set(peer, controller)
+
     const onClose = () => controller.abort(new NetError('DIAL_FAILED', 'the relayed connection has closed'))
     connection.addEventListener('close', onClose)
+
     try {
       const side = this.#starter(peer, connection)
-      this.#log.info(
-        `${peer} is connected directly now ${describe(await startPunch({ clock: this.#clock, side }, controller))}`,
-      )
+      const punched = await startPunch({ clock: this.#clock, side }, controller)
+      this.#log.info(`${peer} is connected directly now ${describe(punched)}`)
       this.#attempts.delete(peer)
     } catch (error) {
       if (!this.#isDirect(peer)) this.#retryLater(peer, error)
@@ -157,6 +168,7 @@ export class Puncher {
       firstMs: networkTimes.punchRetryFirstMs,
       mostMs: networkTimes.punchRetryMostMs,
     })
+
     this.#attempts.set(peer, { failures, nextMs: this.#clock.monotonicMs() + waitMs })
     this.#log.debug(`could not connect directly, so ${peer} stays behind a relay: ${sentenceOf(error)}`)
   }
@@ -165,17 +177,21 @@ export class Puncher {
   // request replaces that peer's previous one.
   async #answer(stream: Stream, connection: Connection): Promise<void> {
     const peer = remotePeerOf(connection)
-    const wrong = connection.direct || connection.direction !== 'outbound' || this.#leads(peer)
-    const full = this.#answering.size >= networkLimits.punchesAnsweredMax && !this.#answering.has(peer)
-    if (wrong || full || !this.#isAllowedToAsk(peer)) {
+    const isOutboundRelayed = !connection.direct && connection.direction === 'outbound'
+    const hasRoom = this.#answering.size < networkLimits.punchesAnsweredMax || this.#answering.has(peer)
+    const isAccepted = isOutboundRelayed && !this.#leads(peer) && hasRoom && this.#countRequest(peer)
+    if (!isAccepted) {
       stream.abort(new NetError('DIAL_FAILED', 'the hole punching request was refused'))
       return
     }
+
     this.#answering.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other peer has started a new hole punch'))
     this.#starting.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other peer has started its own hole punch'))
+
     const { controller, detach } = linkedController(this.#stop.signal)
     this.#answering.set(peer, controller)
     const channel = new StreamChannel(stream, peer, { clock: this.#clock })
+
     try {
       await answerPunch({ clock: this.#clock, side: this.#side(peer, connection) }, channel, controller)
     } catch (error) {
@@ -193,23 +209,27 @@ export class Puncher {
     return this.#starting.has(peer) && this.#node.peerId.toString() < peer
   }
 
-  #isAllowedToAsk(peer: PeerId): boolean {
+  /** Counts a peer's request. Returns false instead if the peer has reached its rate limit. */
+  #countRequest(peer: PeerId): boolean {
     const nowMs = this.#clock.monotonicMs()
-    const recent = (this.#answers.get(peer) ?? []).filter((atMs) => atMs > nowMs - networkTimes.punchAnswersWithinMs)
-    if (recent.length < networkLimits.punchAnswersMax) recent.push(nowMs)
-    else return false
-    this.#answers.set(peer, recent)
+    const windowStartMs = nowMs - networkTimes.punchAnswersWithinMs
+    const recent = (this.#requestTimes.get(peer) ?? []).filter((atMs) => atMs > windowStartMs)
+    if (recent.length >= networkLimits.punchAnswersMax) return false
+
+    this.#requestTimes.set(peer, [...recent, nowMs])
     return true
   }
 
   #starter(peer: PeerId, connection: Connection): PunchStarter {
     const retryPort = this.#attempts.get(peer) ? this.#tcp.randomPort() : undefined
+
     return {
       ...this.#side(peer, connection, retryPort),
       dialDirectly: (signal) => this.#dialDirectly(peer, signal),
       open: async ({ signal }) => {
-        const options = { runOnLimitedConnection: true, ...(signal ? { signal } : {}) }
-        return new StreamChannel(await connection.newStream([punchProtocol], options), peer, { clock: this.#clock })
+        const options = { runOnLimitedConnection: true, ...(signal && { signal }) }
+        const stream = await connection.newStream([punchProtocol], options)
+        return new StreamChannel(stream, peer, { clock: this.#clock })
       },
     }
   }
@@ -226,21 +246,29 @@ export class Puncher {
   /** Our address as this connection's relay sees it. Other observers are no better: a symmetric NAT varies the port. */
   #observedBy(relayed: Connection): Observed {
     if (!platform.sharesDialPorts) throw new NetError('DIAL_FAILED', unavailable)
+
     const relay = relayOfAddress(relayed.remoteAddr)
-    for (const connection of relay ? this.#node.getConnections(libp2pPeerId(relay)) : []) {
+    const toRelay = relay ? this.#node.getConnections(libp2pPeerId(relay)) : []
+
+    for (const connection of toRelay) {
       const address = this.#observed.get(connection)
+      if (!connection.direct || !address || !tcpEndpoint(address)) continue
+
       const localPort = this.#tcp.portOf(connection)
-      if (connection.direct && address && localPort !== undefined && tcpEndpoint(address)) return { address, localPort }
+      if (localPort !== undefined) return { address, localPort }
     }
+
     throw new NetError('DIAL_FAILED', "the relay has not reported this peer's public address")
   }
 
   async #dialDirectly(peer: PeerId, signal: AbortSignal): Promise<boolean> {
     // The peer store throws for a peer that it does not know.
     const known = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
-    const told = known?.addresses.map(({ multiaddr }) => multiaddr) ?? []
-    const addresses = allowedAddresses(told, this.#interfaces()).map((to) => tcpAddress(to, peer))
+
+    const reported = known?.addresses.map(({ multiaddr }) => multiaddr) ?? []
+    const addresses = allowedAddresses(reported, this.#interfaces()).map((to) => tcpAddress(to, peer))
     if (addresses.length === 0) return false
+
     try {
       const connection = await this.#node.dial(addresses, { signal, force: true })
       return connection.direct
@@ -254,9 +282,11 @@ export class Puncher {
   // Dials all addresses in parallel. The other dials are not canceled when one connects, because the two sides might
   // disagree about which was first. An inbound direct connection from the peer also counts as success.
   async #dial(peer: PeerId, addresses: Multiaddr[], how: Dialing & { signal: AbortSignal }): Promise<void> {
-    const ways = addresses.map((to) => this.#dialOn(peer, tcpAddress(to, peer), how))
+    const dials = addresses.map((to) => this.#dialOn(peer, tcpAddress(to, peer), how))
+
     try {
-      await abortable(Promise.any([...ways, this.#untilDirect(peer, how.signal)]), how.signal)
+      const connected = Promise.any([...dials, this.#untilDirect(peer, how.signal)])
+      await abortable(connected, how.signal)
     } catch (error) {
       throw error instanceof AggregateError ? error.errors[0] : error
     }
@@ -272,9 +302,11 @@ export class Puncher {
       running.role = how.role
       return running.done
     }
+
     const { controller, detach } = linkedController(this.#stop.signal)
     const tooLong = new NetError('DIAL_FAILED', 'no answer in time')
     const cancel = this.#clock.timer(networkTimes.punchHoldMs, () => controller.abort(tooLong))
+
     const dial = { role: how.role, done: Promise.resolve() }
     const roleNow = () => dial.role
     dial.done = this.#dialOne(peer, to, { ...how, roleNow, signal: controller.signal }).finally(() => {
@@ -282,6 +314,7 @@ export class Puncher {
       detach()
       this.#dials.delete(key)
     })
+
     this.#dials.set(key, dial)
     return dial.done
   }
@@ -294,7 +327,8 @@ export class Puncher {
     to: Multiaddr,
     { localPort, roleNow, signal }: { localPort: number; roleNow: () => Role; signal: AbortSignal },
   ): Promise<void> {
-    for (let refusals = 0; roleNow() === 'client' || refusals < networkLimits.punchRefusalsMax; ) {
+    let refusals = 0
+    while (roleNow() === 'client' || refusals < networkLimits.punchRefusalsMax) {
       try {
         await this.#tcp.dialFrom(localPort, to, { roleNow, signal })
         return
@@ -304,12 +338,11 @@ export class Puncher {
         if (codeOf(error) === 'ECONNREFUSED') refusals++
         else if (!isPortTaken(error)) throw error
       }
-      await sleep(
-        this.#clock,
-        networkTimes.punchRefusedMs * 2 ** Math.min(refusals, networkLimits.punchRefusalsMax),
-        signal,
-      )
+
+      const doublings = Math.min(refusals, networkLimits.punchRefusalsMax)
+      await sleep(this.#clock, networkTimes.punchRefusedMs * 2 ** doublings, signal)
     }
+
     const { controller, detach } = linkedController(signal)
     try {
       await Promise.race([
@@ -327,6 +360,7 @@ export class Puncher {
     const onOpen = () => {
       if (this.#isDirect(peer)) done.resolve()
     }
+
     this.#node.addEventListener('connection:open', onOpen)
     try {
       onOpen()
@@ -357,7 +391,10 @@ export class Puncher {
 /** Reduces an address to IP and TCP port. With `peer`, appends its ID, so that the handshake accepts no other peer. */
 function tcpAddress(address: Multiaddr, peer?: PeerId): Multiaddr {
   const { host, port } = tcpEndpoint(address)!
-  return multiaddr(`/${isIP(host) === 6 ? 'ip6' : 'ip4'}/${host}/tcp/${port}${peer ? `/p2p/${peer}` : ''}`)
+  const family = isIP(host) === 6 ? 'ip6' : 'ip4'
+  const tail = peer ? `/p2p/${peer}` : ''
+
+  return multiaddr(`/${family}/${host}/tcp/${port}${tail}`)
 }
 
 function describe(punched: Punched): string {

@@ -23,37 +23,58 @@ export function announcedAddresses(
   { believed = [], listening = [], confirmed = [], relayed = [] }: Partial<AnnouncedParts>,
   self: string,
 ): Multiaddr[] {
-  const found = new Map<string, Multiaddr>()
-  for (const address of [...believed, ...confirmed, ...listening, ...relayed]) {
-    const tail = `/p2p/${self}`
-    const whole = address.toString().endsWith(tail) ? address : address.encapsulate(tail)
-    found.set(whole.toString(), whole)
-  }
-  const rendezvous = [...found.values()].filter((address) => isRendezvous(address.toString()))
-  const direct = [...found.values()].filter((address) => !isRelayed(address) && !rendezvous.includes(address))
+  const all = withTail([...believed, ...confirmed, ...listening, ...relayed], `/p2p/${self}`)
+
+  const rendezvous = all.filter((address) => isRendezvous(address.toString()))
+  const direct = all.filter((address) => !isRelayed(address) && !rendezvous.includes(address))
   const {
+    publicTcp = [],
+    localTcp = [],
     ipv6 = [],
-    other = [],
     webSocket = [],
-    spare = [],
-  } = Object.groupBy(direct, (one) => {
-    const isIpv6 = ipOfAddress(one)?.includes(':')
-    if (isWebSocket(one)) return isIpv6 || isLocalAddress(one) ? 'spare' : 'webSocket'
-    return isIpv6 ? 'ipv6' : 'other'
-  })
+    spareWebSocket = [],
+  } = Object.groupBy(direct, kindOf)
+
   return [
-    ...other.filter((address) => !isLocalAddress(address)),
+    ...publicTcp,
     ...webSocket.slice(0, 1),
-    ...other.filter(isLocalAddress),
-    // Keep one IPv6 address per network and port. An interface has many temporary addresses in one network, which would
-    // crowd the relays out of invites and claims.
-    ...ipv6.filter((address, at) => !ipv6.slice(0, at).some((before) => isAlias(before, address))),
-    ...[...found.values()].filter(isRelayed),
+    ...localTcp,
+    ...withoutAliases(ipv6),
+    ...all.filter(isRelayed),
     ...rendezvous,
     // Versions before 0.5.0 cannot dial WebSocket addresses, so these come last in case the list is truncated.
     ...webSocket.slice(1),
-    ...spare,
+    ...spareWebSocket,
   ]
+}
+
+/** Appends `tail` to the addresses that lack it, and removes duplicates. */
+function withTail(addresses: readonly Multiaddr[], tail: string): Multiaddr[] {
+  const found = new Map<string, Multiaddr>()
+  for (const address of addresses) {
+    const whole = address.toString().endsWith(tail) ? address : address.encapsulate(tail)
+    found.set(whole.toString(), whole)
+  }
+  return [...found.values()]
+}
+
+function kindOf(address: Multiaddr): 'publicTcp' | 'localTcp' | 'ipv6' | 'webSocket' | 'spareWebSocket' {
+  const isIpv6 = ipOfAddress(address)?.includes(':')
+
+  if (isWebSocket(address)) return isIpv6 || isLocalAddress(address) ? 'spareWebSocket' : 'webSocket'
+  if (isIpv6) return 'ipv6'
+  return isLocalAddress(address) ? 'localTcp' : 'publicTcp'
+}
+
+/**
+ * Keeps one IPv6 address per network and port. An interface has many temporary addresses in one network, which would
+ * crowd the relays out of invites and claims.
+ */
+function withoutAliases(ipv6: readonly Multiaddr[]): Multiaddr[] {
+  return ipv6.filter((address, at) => {
+    const earlier = ipv6.slice(0, at)
+    return !earlier.some((other) => isAlias(other, address))
+  })
 }
 
 function isRelayed(address: Multiaddr): boolean {

@@ -23,24 +23,40 @@ export interface DialResult {
 
 const types = { dial: 0, result: 1 }
 
+// The protobuf field numbers, by message.
+const messageField = { type: 1, dial: 2, result: 3 }
+const dialField = { peer: 1 }
+const peerField = { id: 1, address: 2 }
+const resultField = { status: 1, address: 3 }
+
 export function encodeQuestion({ peer, addresses }: DialQuestion): Uint8Array {
-  const entry = [...bytesField(1, peer), ...addresses.flatMap((address) => bytesField(2, address))]
-  return whole([...varintField(1, types.dial), ...bytesField(2, ...bytesField(1, ...entry))])
+  const peerInfo = bytesField(peerField.id, peer)
+  const addressFields = addresses.flatMap((address) => bytesField(peerField.address, address))
+  const dial = bytesField(dialField.peer, ...peerInfo, ...addressFields)
+
+  return whole([...varintField(messageField.type, types.dial), ...bytesField(messageField.dial, ...dial)])
 }
 
 export function encodeResult({ status, address }: DialResult): Uint8Array {
-  const parts = [...varintField(1, status), ...(address ? bytesField(3, address) : [])]
-  return whole([...varintField(1, types.result), ...bytesField(3, ...parts)])
+  const result = [...varintField(resultField.status, status)]
+  if (address) result.push(...bytesField(resultField.address, address))
+
+  return whole([...varintField(messageField.type, types.result), ...bytesField(messageField.result, ...result)])
 }
 
 /** Throws STREAM_BROKEN for a malformed message. */
 export function decodeQuestion(bytes: Uint8Array): DialQuestion {
   return reading(() => {
-    const peer = inner(inner(bytes, 2), 1)
+    const dial = inner(bytes, messageField.dial)
+    const peerInfo = inner(dial, dialField.peer)
+
     const addresses: Uint8Array[] = []
-    for (const { number, bytes: address } of fields(peer))
-      if (number === 2 && addresses.length < networkLimits.dialBackAddressesMax) addresses.push(address)
-    return { peer: inner(peer, 1), addresses }
+    for (const { number, bytes: address } of fields(peerInfo)) {
+      const hasRoom = addresses.length < networkLimits.dialBackAddressesMax
+      if (number === peerField.address && hasRoom) addresses.push(address)
+    }
+
+    return { peer: inner(peerInfo, peerField.id), addresses }
   })
 }
 
@@ -48,9 +64,9 @@ export function decodeQuestion(bytes: Uint8Array): DialQuestion {
 export function decodeResult(bytes: Uint8Array): DialResult {
   return reading(() => {
     const result: DialResult = { status: autonatStatus.ok }
-    for (const { number, value, bytes: address } of fields(inner(bytes, 3))) {
-      if (number === 1) result.status = value
-      if (number === 3) result.address = address
+    for (const { number, value, bytes: address } of fields(inner(bytes, messageField.result))) {
+      if (number === resultField.status) result.status = value
+      if (number === resultField.address) result.address = address
     }
     return result
   })

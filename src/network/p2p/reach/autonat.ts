@@ -47,17 +47,23 @@ async function resultOf(
 ): Promise<DialResult> {
   const { peer, addresses } = decodeQuestion(request)
   if (!equals(peer, connection.remotePeer.toMultihash().bytes)) return { status: autonatStatus.badRequest }
+
   const observed = connection.direct ? ipOfAddress(connection.remoteAddr) : undefined
   // A dial from the same local network proves nothing about reachability from the internet.
   if (observed === undefined || isLocalIp(observed)) return { status: autonatStatus.dialRefused }
+
   const tried = ownAddresses(addresses.flatMap(textOf), observed, [])
   if (tried.length === 0) return { status: autonatStatus.dialRefused }
+
   using turn = limiter.tryTake(remotePeerOf(connection))
   if (!turn) return { status: autonatStatus.dialRefused }
+
   const dials = tried.map((address) => isReachableAt(deps, remotePeerOf(connection), address, { signal }))
-  const works = (await Promise.all(dials)).indexOf(true)
-  if (works === -1) return { status: autonatStatus.dialError }
-  return { status: autonatStatus.ok, address: multiaddr(tried[works]!).bytes }
+  const results = await Promise.all(dials)
+  const worked = tried.find((_, index) => results[index])
+  if (worked === undefined) return { status: autonatStatus.dialError }
+
+  return { status: autonatStatus.ok, address: multiaddr(worked).bytes }
 }
 
 /** The client side. */
@@ -80,9 +86,12 @@ export class Autonat {
   async ask(connection: Connection, asked: readonly string[], signal: AbortSignal): Promise<DialBackAnswer> {
     const addresses = asked.slice(0, networkLimits.dialBackAddressesMax)
     const request = encodeQuestion({ peer: this.#self, addresses: addresses.map((each) => multiaddr(each).bytes) })
+
     try {
-      const { status, address } = decodeResult(await sendRequest(connection, autonatProtocol, request, signal))
-      return answerOf({ status, found: address ? textOf(address)[0] : undefined }, addresses)
+      const response = await sendRequest(connection, autonatProtocol, request, signal)
+      const { status, address } = decodeResult(response)
+      const found = address && textOf(address)[0]
+      return answerOf({ status, found }, addresses)
     } finally {
       if (connection.status !== 'open') this.#hungUp.set(remotePeerOf(connection), true)
     }
@@ -91,12 +100,15 @@ export class Autonat {
 
 function answerOf({ status, found }: { status: number; found: string | undefined }, asked: string[]): DialBackAnswer {
   if (status === autonatStatus.dialError) return { observed: '', worked: [] }
+
   const observed = found && ipOfAddress(multiaddr(found))
   if (status !== autonatStatus.ok || !found || !observed)
     throw new NetError('STREAM_BROKEN', 'the remote peer did not try to dial back')
+
   const worked = trustedAddresses([found], observed, asked)
   if (worked.length === 0)
     throw new NetError('STREAM_BROKEN', 'the remote peer names an address that does not belong to this peer')
+
   return { observed, worked }
 }
 

@@ -42,18 +42,24 @@ export interface DialBackDeps extends ProbeDeps {
 /** The server side; the returned function stops it. */
 export function serveDialBack(deps: DialBackDeps): Promise<() => Promise<void>> {
   const limiter = new DialBackLimiter(deps.clock)
+
   return serveRequests(deps, dialBackProtocol, async (request, connection, signal) => {
     const peer = remotePeerOf(connection)
     const observed = ipOfAddress(connection.remoteAddr)
+
     // The peer is behind a reverse proxy and its IP is unknown. Report a failure, or it would never look for a relay.
-    if (!observed && connection.direction === 'inbound' && isWebSocket(connection.remoteAddr))
-      return dagCbor.encode({ observed: '0.0.0.0', worked: [], nowMs: deps.clock.nowMs() })
+    const isBehindProxy = !observed && connection.direction === 'inbound' && isWebSocket(connection.remoteAddr)
+    if (isBehindProxy) return dagCbor.encode({ observed: '0.0.0.0', worked: [], nowMs: deps.clock.nowMs() })
+
     if (!connection.direct || !observed)
       throw new NetError('STREAM_BROKEN', 'a reachability check needs a direct connection')
+
     const { addresses } = dagCbor.decode<Record<string, unknown>>(request)
     if (!isTexts(addresses)) throw malformed()
+
     using turn = limiter.tryTake(peer)
     if (!turn) throw new NetError('STREAM_BROKEN', 'too many reachability checks were requested', { retryable: true })
+
     const tried = ownAddresses(addresses, observed, deps.interfaces())
     const results = await Promise.all(tried.map((address) => isReachableAt(deps, peer, address, { signal })))
     const worked = tried.filter((_, index) => results[index])
@@ -69,20 +75,24 @@ export async function askDialBack(
 ): Promise<DialBackAnswer> {
   const request = dagCbor.encode({ addresses: addresses.slice(0, networkLimits.dialBackAddressesMax) })
   const response = await sendRequest(connection, dialBackProtocol, request, signal)
+
   const { observed, worked, nowMs } = dagCbor.decode<Record<string, unknown>>(response)
-  if (typeof observed !== 'string' || isIP(observed) === 0 || !isTexts(worked) || typeof nowMs !== 'number')
-    throw malformed()
+  const isObservedIp = typeof observed === 'string' && isIP(observed) !== 0
+  if (!isObservedIp || !isTexts(worked) || typeof nowMs !== 'number') throw malformed()
+
   return { observed, nowMs, worked: trustedAddresses(worked, observed, addresses) }
 }
 
 /** Keeps a reported address only if we asked about it, or if it is one of our ports at the observed IP address. */
 export function trustedAddresses(worked: readonly string[], observed: string, asked: readonly string[]): string[] {
   const ports = new Set(asked.map((address) => tcpEndpoint(multiaddr(address))?.port))
+
   const isOurs = (text: string) => {
     if (asked.includes(text)) return true
     const endpoint = tcpEndpoint(multiaddr(text))
     return endpoint !== undefined && ports.has(endpoint.port) && endpoint.host === observed
   }
+
   return worked.slice(0, networkLimits.dialBackAddressesMax).filter(isOurs)
 }
 
@@ -93,17 +103,21 @@ export function trustedAddresses(worked: readonly string[], observed: string, as
 export function ownAddresses(named: readonly string[], observed: string, interfaces: readonly string[]): string[] {
   const found = new Set<string>()
   const ports = new Set<number>()
+
   for (const text of named.slice(0, networkLimits.dialBackAddressesMax)) {
     const endpoint = readEndpoint(text)
     if (!endpoint) continue
+
     const { host, port } = endpoint
     ports.add(port)
     const isNear = isLocalIp(host) && isLocalIp(observed) && shareNetwork(interfaces, host, observed)
     if (host === observed || isNear) found.add(text)
   }
+
   // Also try each port at the observed IP address, because a router may forward that port to the peer.
   const family = observed.includes(':') ? 'ip6' : 'ip4'
   for (const port of ports) found.add(`/${family}/${observed}/tcp/${port}`)
+
   return [...found].slice(0, networkLimits.dialBackAddressesMax)
 }
 
@@ -136,7 +150,11 @@ export class DialBackLimiter {
 
   /** Takes a slot, which the caller disposes of. Undefined if either limit is reached. */
   tryTake(peer: PeerId): Disposable | undefined {
-    if (this.#running >= networkLimits.dialBacksAtATime || this.#limiter.request(peer) > 0) return undefined
+    if (this.#running >= networkLimits.dialBacksAtATime) return undefined
+
+    const waitMs = this.#limiter.request(peer)
+    if (waitMs > 0) return undefined
+
     this.#running++
     return {
       [Symbol.dispose]: () => {

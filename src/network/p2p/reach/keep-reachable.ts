@@ -10,6 +10,7 @@ import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../../base/worker.ts'
+import type { ActivityDeps } from '../../../core/activities.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { bareAddress, isLocalAddress, isLoopbackAddress, relayOfAddress, tcpEndpoint } from '../addresses.ts'
 import { Keepalive, pingOver } from '../connections/keepalive.ts'
@@ -25,8 +26,8 @@ import { isThroughRendezvous } from '../rendezvous/transport.ts'
 import { isWebSocket } from '../websocket/address.ts'
 import { Autonat, serveAutonat } from './autonat.ts'
 import { askDialBack, dialBackProtocol, serveDialBack } from './dial-back.ts'
-import { Reachability } from './reachability.ts'
-import { kindOf, type Reach, type ReachFacts, troubleOf, whyOf } from './verdict.ts'
+import { Reachability, type ReachabilityDeps } from './reachability.ts'
+import { kindOf, type Reach, type ReachFacts, troubleOf, type Verdict, whyOf } from './verdict.ts'
 
 export interface ReachOptions {
   /** Relay even before a dial-back has succeeded. Hubs set this. */
@@ -57,7 +58,8 @@ export interface Reachable {
 }
 
 export interface ReachableDeps
-  extends Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce' | 'rendezvous'> {
+  extends ActivityDeps,
+    Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce' | 'rendezvous'> {
   network: Libp2pNetwork
   /** True for a hub that the user has chosen. */
   isChosen: (peer: PeerId) => boolean
@@ -71,39 +73,45 @@ type Options = ReachOptions & { private: boolean }
 export async function keepReachable(deps: ReachableDeps, options: Options, scope: Scope): Promise<Reachable> {
   const { node, circuit, components, network, clock, log } = deps
   const { registrar, transportManager, upgrader } = components
+
   const dialBack = { registrar, transportManager, upgrader, interfaces: machineInterfaces, clock, log }
-  scope.defer(await (options.private ? serveDialBack(dialBack) : serveAutonat(dialBack)))
-  const autonat = new Autonat(node.peerId.toMultihash().bytes, (peer, protocol) => network.speaks(peer, protocol))
+  const stopDialingBack = options.private ? await serveDialBack(dialBack) : await serveAutonat(dialBack)
+  scope.defer(stopDialingBack)
+  const { canDialBack, ask } = dialBackClientOf(deps, options)
+
   const rateLimit = new RelayRateLimit({ clock }, { bytesPerSecond: options.relayRate })
   const relay = relayServerOf(deps, options, rateLimit)
   scope.defer(() => relay.close())
   if (options.alwaysRelay) await relay.serve(true)
-  const announce = () =>
-    void deps.announce().catch((error) => log.warn(`could not announce this peer's addresses: ${sentenceOf(error)}`))
+
+  const announce = (): void => {
+    deps.announce().catch((error) => log.warn(`could not announce this peer's addresses: ${sentenceOf(error)}`))
+  }
   const overTcp = () => node.getConnections().filter((connection) => !isThroughRendezvous(connection))
+
   const reachability: Reachability = new Reachability({
     candidates: () => candidatesOf(deps),
     connections: overTcp,
-    canDialBack: (peer) => (options.private ? network.speaks(peer, dialBackProtocol) : autonat.canDialBack(peer)),
-    ask: (connection, addresses, signal) =>
-      options.private ? askDialBack(connection, addresses, { signal }) : autonat.ask(connection, addresses, signal),
+    canDialBack,
+    ask,
     strangers: !options.private,
     confirmed: deps.confirmed,
     onChange: (change) => {
       if (change.addresses) announce()
-      const serving = relay.serve(options.alwaysRelay || reachability.verdict === 'dialable')
-      void serving.catch((error) => log.warn(`could not start or stop relaying: ${sentenceOf(error)}`))
+
+      const shouldRelay = options.alwaysRelay || reachability.verdict === 'dialable'
+      relay.serve(shouldRelay).catch((error) => log.warn(`could not start or stop relaying: ${sentenceOf(error)}`))
       reservations.wake()
     },
     clock,
     log,
   })
+
   const reservations = new Reservations({
     reservations: circuit.reservations,
     connections: overTcp,
     isRelay: (peer) => network.speaks(peer, hopProtocol),
-    isNeeded: () =>
-      reachability.verdict === 'undialable' || (reachability.verdict === 'unknown' && isAmongStrangers(deps, options)),
+    isNeeded: () => needsRelay(deps, options, reachability.verdict),
     isChosen: (peer) => !options.private && deps.isChosen(peer),
     bridges: () => bridgesOf(deps),
     onChange: announce,
@@ -113,33 +121,62 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     log,
   })
   listen(node, scope, { reservations, reachability, relay })
+
   const keepalive = new Keepalive<Connection>({
     connections: () => node.getConnections(),
-    isVital: ({ id }) =>
-      reachability.verdict !== 'dialable' &&
-      [...circuit.reservations.values()].some(({ connection }) => connection === id),
+    isVital: (connection) => reachability.verdict !== 'dialable' && hasReservationOn(deps, connection),
     ping: (connection, signal) => pingOver(deps, connection, signal),
     clock,
     log,
   })
   const loops = runWorkers(scope, deps, [reachability, reservations, keepalive])
-  const reach = () => reachOf(deps, { verdict: reachability.verdict, results: reachability.results }, options)
-  const relayPeers = () => [...circuit.reservations.keys(), ...relay.reservedPeers()]
+
   return {
-    reach,
+    reach: () => reachOf(deps, { verdict: reachability.verdict, results: reachability.results }, options),
     rateLimit,
     relaysFor: (peer) => isTrusted(options, peer),
     relaying: () => relay.status(),
-    relayPeers,
+    relayPeers: () => [...circuit.reservations.keys(), ...relay.reservedPeers()],
     hubsChanged: () => reservations.wake(),
     clocksAheadMs: () => reachability.clocksAheadMs,
     loops,
   }
 }
 
+/** A private network has its own dial-back protocol. The open network uses AutoNAT. */
+function dialBackClientOf(
+  { node, network }: ReachableDeps,
+  options: Options,
+): Pick<ReachabilityDeps, 'canDialBack' | 'ask'> {
+  if (options.private) {
+    return {
+      canDialBack: (peer) => network.speaks(peer, dialBackProtocol),
+      ask: (connection, addresses, signal) => askDialBack(connection, addresses, { signal }),
+    }
+  }
+
+  const autonat = new Autonat(node.peerId.toMultihash().bytes, (peer, protocol) => network.speaks(peer, protocol))
+  return {
+    canDialBack: (peer) => autonat.canDialBack(peer),
+    ask: (connection, addresses, signal) => autonat.ask(connection, addresses, signal),
+  }
+}
+
+function needsRelay(deps: ReachableDeps, options: Options, verdict: Verdict): boolean {
+  if (verdict === 'unknown') return isAmongStrangers(deps, options)
+  return verdict === 'undialable'
+}
+
+function hasReservationOn({ circuit }: ReachableDeps, { id }: Connection): boolean {
+  return circuit.reservations.values().some(({ connection }) => connection === id)
+}
+
+/** The connected, chosen hubs that listen on WebSocket. */
 function bridgesOf({ network, isChosen }: ReachableDeps): PeerId[] {
-  const hubs = network.connected().filter(({ peer }) => isChosen(peer))
-  return hubs.flatMap(({ peer, addresses }) => (addresses.some((one) => isWebSocket(multiaddr(one))) ? peer : []))
+  const hasWebSocket = (addresses: readonly string[]) => addresses.some((address) => isWebSocket(multiaddr(address)))
+
+  const bridges = network.connected().filter(({ peer, addresses }) => isChosen(peer) && hasWebSocket(addresses))
+  return bridges.map(({ peer }) => peer)
 }
 
 /**
@@ -147,9 +184,13 @@ function bridgesOf({ network, isChosen }: ReachableDeps): PeerId[] {
  * assumes a NAT until there is a verdict: a dial-back may take long there, and most peers are behind a NAT.
  */
 function isAmongStrangers({ node, isChosen }: ReachableDeps, options: Options): boolean {
-  const isOutside = ({ remoteAddr, remotePeer }: Connection): boolean =>
-    !isLocalAddress(remoteAddr) || (!isLoopbackAddress(remoteAddr) && isChosen(plainPeerId(remotePeer)))
-  return !options.private && node.getConnections().some((one) => one.direct && isOutside(one))
+  if (options.private) return false
+
+  const isOutside = ({ remoteAddr, remotePeer }: Connection): boolean => {
+    if (!isLocalAddress(remoteAddr)) return true
+    return !isLoopbackAddress(remoteAddr) && isChosen(plainPeerId(remotePeer))
+  }
+  return node.getConnections().some((connection) => connection.direct && isOutside(connection))
 }
 
 function reachOf(
@@ -159,14 +200,18 @@ function reachOf(
 ): Reach {
   const listening = listeningOf(components)
   const mappings = new Set(mappedOf(components).map(bareAddress))
+
   // Only TCP is dialed back. For WebSocket, an inbound connection is the evidence of reachability.
   const isWebSocketOnly = listening.length > 0 && listening.every(isWebSocket)
-  const cameIn = ({ direction, remoteAddr }: Connection): boolean =>
-    direction === 'inbound' && isWebSocket(remoteAddr) && (isWebSocketOnly || !isLocalAddress(remoteAddr))
+  const provesWebSocket = ({ direction, remoteAddr }: Connection): boolean => {
+    if (direction !== 'inbound' || !isWebSocket(remoteAddr)) return false
+    return isWebSocketOnly || !isLocalAddress(remoteAddr)
+  }
+
   const facts: ReachFacts = {
-    ...known,
-    ...(isWebSocketOnly && { verdict: 'unknown' }),
-    byWebSocket: node.getConnections().some(cameIn),
+    verdict: isWebSocketOnly ? 'unknown' : known.verdict,
+    results: known.results,
+    byWebSocket: node.getConnections().some(provesWebSocket),
     listens: listening.length > 0,
     port: listening.map(tcpEndpoint).find((endpoint) => endpoint !== undefined)?.port,
     relayCount: circuit.reservations.size,
@@ -175,23 +220,28 @@ function reachOf(
     atRendezvous: rendezvous.status().state === 'ready',
     connections: node.getConnections().length,
   }
+
+  const kind = kindOf(facts)
+
   return {
-    kind: kindOf(facts),
+    kind,
     addresses: network.addresses(),
     relays: [...circuit.reservations.keys()],
     mapped: facts.mapped,
     why: whyOf(facts),
-    ...(kindOf(facts) === 'unreachable' && { trouble: troubleOf(facts) }),
+    ...(kind === 'unreachable' && { trouble: troubleOf(facts) }),
   }
 }
 
 /** Addresses that others may dial back: mapped ones, then those on which this peer listens, public ones first. */
 function candidatesOf({ components }: ReachableDeps): string[] {
   const listening = listeningOf(components).filter((address) => !isWebSocket(address))
-  const far = listening.filter((address) => !isLocalAddress(address))
-  const here = listening.filter(isLoopbackAddress)
-  const near = listening.filter((address) => !far.includes(address) && !here.includes(address))
-  return [...new Set([...mappedOf(components), ...far, ...near, ...here].map(bareAddress))]
+  const publicOnes = listening.filter((address) => !isLocalAddress(address))
+  const loopback = listening.filter(isLoopbackAddress)
+  const local = listening.filter((address) => !publicOnes.includes(address) && !loopback.includes(address))
+
+  const ordered = [...mappedOf(components), ...publicOnes, ...local, ...loopback]
+  return [...new Set(ordered.map(bareAddress))]
 }
 
 function listeningOf(components: ReachableDeps['components']): Multiaddr[] {
@@ -214,6 +264,7 @@ function relayServerOf(
 ): RelayServer {
   const { registrar, connectionManager } = components
   const addresses = () => node.getMultiaddrs().filter((address) => relayOfAddress(address) === undefined)
+
   const trusted = { ...memberTerms, circuitsMax: options.relayConnections ?? memberTerms.circuitsMax }
   const terms: TermsOf = (peer) => (isTrusted(options, peer) ? trusted : strangerTerms)
   return new RelayServer({ registrar, connectionManager, addresses, rateLimit, clock, log }, terms)
@@ -230,15 +281,18 @@ function listen(node: Libp2p, scope: Scope, { reservations, reachability, relay 
     reservations.wake()
     reachability.wake()
   }
+
   const onClose = ({ detail }: CustomEvent) => {
     reservations.lost(detail)
     reachability.wake()
   }
   const onGone = ({ detail }: CustomEvent<Libp2pPeerId>) => relay.lost(plainPeerId(detail))
+
   node.addEventListener('peer:identify', onPeerUpdate)
   node.addEventListener('peer:update', onPeerUpdate)
   node.addEventListener('connection:close', onClose)
   node.addEventListener('peer:disconnect', onGone)
+
   scope.defer(() => {
     node.removeEventListener('peer:identify', onPeerUpdate)
     node.removeEventListener('peer:update', onPeerUpdate)

@@ -23,10 +23,12 @@ export async function probeAddress(
   const to = multiaddr(`${address}/p2p/${peer}`)
   const transport = transportManager.dialTransportForMultiaddr(to)
   if (!transport) throw new NetError('ADDRESS_INVALID', `${address} cannot be dialed`)
+
   const upgradeOutbound = async (socket: MultiaddrConnection) => {
     try {
       const encrypters = upgrader.getConnectionEncrypters() as Map<string, ConnectionEncrypter>
       const protocol = await select(socket, [...encrypters.keys()], { signal })
+
       sendOnce(socket)
       await encrypters.get(protocol)?.secureOutbound(socket, { remotePeer: libp2pPeerId(peer), signal })
     } finally {
@@ -34,10 +36,9 @@ export async function probeAddress(
     }
     return socket
   }
-  await transport.dial(to, {
-    signal,
-    upgrader: Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } }),
-  })
+
+  const probingUpgrader: Upgrader = Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } })
+  await transport.dial(to, { signal, upgrader: probingUpgrader })
 }
 
 /** Lets the socket send one more message, and discards all later writes. */

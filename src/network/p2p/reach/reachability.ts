@@ -12,6 +12,7 @@ import type { Log } from '../../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
+import { counted } from '../../../core/units.ts'
 import { ipOfAddress, isLocalAddress } from '../addresses.ts'
 import { isSameIpv6Network } from '../ip.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
@@ -46,6 +47,12 @@ interface Answer extends DialBackResult {
   isOutdated: boolean
 }
 
+const verdictTexts: Record<Verdict, string> = {
+  dialable: 'it can be dialed',
+  undialable: 'it cannot be dialed',
+  unknown: 'not known yet',
+}
+
 export class Reachability extends WakeableWorker {
   readonly name = 'finding out whether others can dial this peer'
   readonly #deps: ReachabilityDeps
@@ -57,7 +64,8 @@ export class Reachability extends WakeableWorker {
   #steppedMs = Number.NEGATIVE_INFINITY
   /** Until then, only one peer of each network is asked, because a request has timed out. */
   #sparingUntilMs = Number.NEGATIVE_INFINITY
-  #asked = ''
+  /** The addresses that the answers are about, joined. */
+  #askedAbout = ''
   #verdict: Verdict = 'unknown'
 
   constructor(deps: ReachabilityDeps) {
@@ -84,110 +92,178 @@ export class Reachability extends WakeableWorker {
 
   status(): string {
     const count = this.results.length
-    const says = { dialable: 'it can be dialed', undialable: 'it cannot be dialed', unknown: 'not known yet' }[
-      this.#verdict
-    ]
-    return count === 0 ? says : `${count} ${count === 1 ? 'peer' : 'peers'} tried: ${says}`
+    const verdict = verdictTexts[this.#verdict]
+    if (count === 0) return verdict
+
+    return `${counted(count, 'peer')} tried: ${verdict}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, candidates, connections } = this.#deps
+    const { clock, candidates } = this.#deps
+
     // Every peer that connects or disconnects wakes this worker: changes within a moment are handled together.
-    const everyMs =
-      this.#answers.size < networkLimits.dialBackAskedMax
-        ? networkTimes.reachDebounceMs
-        : networkTimes.reachSettledDebounceMs
-    const waitMs = this.#steppedMs + everyMs - clock.monotonicMs()
+    const isSettled = this.#answers.size >= networkLimits.dialBackAskedMax
+    const debounceMs = isSettled ? networkTimes.reachSettledDebounceMs : networkTimes.reachDebounceMs
+    const waitMs = this.#steppedMs + debounceMs - clock.monotonicMs()
     if (waitMs > 0) await sleep(clock, waitMs, signal)
     this.#steppedMs = clock.monotonicMs()
+
     const addresses = candidates()
-    if (addresses.join() !== this.#asked) {
-      this.#asked = addresses.join()
+    if (addresses.join() !== this.#askedAbout) {
+      this.#askedAbout = addresses.join()
       for (const answer of this.#answers.values()) answer.dueMs = 0
     }
-    const open = new Map<PeerId, Connection>()
-    for (const connection of connections())
-      if (connection.direct && connection.status === 'open') open.set(remotePeerOf(connection), connection)
-    for (const peer of [...this.#answers.keys()]) if (!open.has(peer)) this.#answers.delete(peer)
-    for (const [peer, dueMs] of this.#busy) if (!open.has(peer) || dueMs <= clock.monotonicMs()) this.#busy.delete(peer)
-    if (addresses.length > 0)
-      await Promise.all(this.#toAsk(open).map((connection) => this.#ask(connection, addresses, signal)))
-    else this.#answers.clear()
+
+    const open = this.#directConnections()
+    this.#forgetStale(open)
+
+    if (addresses.length > 0) {
+      const requests = this.#toAsk(open).map((connection) => this.#ask(connection, addresses, signal))
+      await Promise.all(requests)
+    } else {
+      this.#answers.clear()
+    }
+
     this.#judge(addresses)
     return { next: 'later', delayMs: networkTimes.relaysPollMs, idleMs: times.idlePollMs }
   }
 
-  // Selects the peers to ask: those whose result is due for renewal, and new ones. It prefers one new peer per network,
-  // public networks first. Several peers of one network add no information, and must not fill all slots.
+  #directConnections(): Map<PeerId, Connection> {
+    const open = new Map<PeerId, Connection>()
+    for (const connection of this.#deps.connections()) {
+      if (connection.direct && connection.status === 'open') open.set(remotePeerOf(connection), connection)
+    }
+    return open
+  }
+
+  /** Forgets the peers that have disconnected, and that a peer was busy once it may be asked again. */
+  #forgetStale(open: ReadonlyMap<PeerId, Connection>): void {
+    for (const peer of [...this.#answers.keys()]) {
+      if (!open.has(peer)) this.#answers.delete(peer)
+    }
+
+    for (const [peer, dueMs] of this.#busy) {
+      if (!open.has(peer) || dueMs <= this.#deps.clock.monotonicMs()) this.#busy.delete(peer)
+    }
+  }
+
+  /** Selects the peers to ask: those whose result is due for renewal, and some that have not answered yet. */
   #toAsk(open: ReadonlyMap<PeerId, Connection>): Connection[] {
     const { clock, canDialBack } = this.#deps
-    const answered = this.#current.length
-    const due = [...open].filter(([peer]) => (this.#answers.get(peer)?.dueMs ?? Infinity) <= clock.monotonicMs())
-    const fresh = [...open]
-      .filter(([peer]) => !this.#answers.has(peer) && !this.#busy.has(peer) && canDialBack(peer))
-      .filter(([, connection]) => !isOverloaded(connection))
-    const seen = new Set([...this.#answers.keys()].map((peer) => networkOf(open.get(peer))))
-    const isNew = ([, connection]: [PeerId, Connection]) => {
-      const network = networkOf(connection)
-      return !seen.has(network) && seen.add(network) !== undefined
+
+    const due: Connection[] = []
+    const unasked: Connection[] = []
+    for (const [peer, connection] of open) {
+      const answer = this.#answers.get(peer)
+      if (answer) {
+        if (answer.dueMs <= clock.monotonicMs()) due.push(connection)
+      } else if (!this.#busy.has(peer) && canDialBack(peer) && !isOverloaded(connection)) {
+        unasked.push(connection)
+      }
     }
-    const first = fresh.sort(([, a], [, b]) => nearness(a) - nearness(b)).filter(isNew)
-    const isSparing = clock.monotonicMs() < this.#sparingUntilMs
-    const rest = isSparing ? [] : fresh.filter((entry) => !first.includes(entry))
-    const room = (most: number) => Math.max(0, most - answered)
-    const chosen = [
-      ...first.slice(0, room(networkLimits.dialBackAskedMax + networkLimits.dialBackNetworksMax)),
-      ...rest.slice(0, Math.max(0, room(networkLimits.dialBackAskedMax) - first.length)),
-    ]
-    return [...due, ...chosen].map(([, connection]) => connection)
+
+    const coveredNetworks = [...this.#answers.keys()].map((peer) => networkOf(open.get(peer)))
+    return [...due, ...this.#chooseAmong(unasked, coveredNetworks)]
+  }
+
+  /**
+   * Prefers one new peer per network, public networks first. Several peers of one network add no information, and must
+   * not fill all slots.
+   */
+  #chooseAmong(unasked: readonly Connection[], coveredNetworks: readonly string[]): Connection[] {
+    const { dialBackAskedMax, dialBackNetworksMax } = networkLimits
+
+    const networks = new Set(coveredNetworks)
+    const inNewNetworks: Connection[] = []
+    const others: Connection[] = []
+    for (const connection of unasked.toSorted((a, b) => nearness(a) - nearness(b))) {
+      const network = networkOf(connection)
+      if (networks.has(network)) others.push(connection)
+      else inNewNetworks.push(connection)
+      networks.add(network)
+    }
+
+    const answered = this.#current.length
+    const roomForNetworks = Math.max(0, dialBackAskedMax + dialBackNetworksMax - answered)
+    const chosen = inNewNetworks.slice(0, roomForNetworks)
+
+    const isSparing = this.#deps.clock.monotonicMs() < this.#sparingUntilMs
+    if (isSparing) return chosen
+
+    const roomForOthers = Math.max(0, dialBackAskedMax - answered - inNewNetworks.length)
+    return [...chosen, ...others.slice(0, roomForOthers)]
   }
 
   async #ask(connection: Connection, addresses: string[], signal: AbortSignal): Promise<void> {
-    const { strangers, clock, log } = this.#deps
+    const { strangers, clock } = this.#deps
     const peer = remotePeerOf(connection)
     const limitMs = strangers ? networkTimes.autonatMs : networkTimes.dialBackMs
+
     try {
-      const ask = (each: AbortSignal) => this.#deps.ask(connection, addresses, each)
-      const { observed: seen, worked, nowMs } = await withDeadline(clock, limitMs, `asking ${peer}`, ask, { signal })
-      if (worked.length === 0 && isOverloaded(connection)) throw new Error('one of the two peers is overloaded')
+      const ask = (deadline: AbortSignal) => this.#deps.ask(connection, addresses, deadline)
+      const answer = await withDeadline(clock, limitMs, `asking ${peer}`, ask, { signal })
+      if (answer.worked.length === 0 && isOverloaded(connection)) throw new Error('one of the two peers is overloaded')
 
-      // A peer on our own IPv6 network sees a public address without crossing the firewall, so count it as local.
-      const observed = isSameIpv6Network(seen, ipOfAddress(connection.remoteAddr) ?? '') ? 'fe80::' : seen
-      const before = this.#answers.get(peer)
-      const failures = worked.length > 0 ? 0 : (before?.failures ?? 0) + 1
-      const waitMs = failures === 0 ? networkTimes.reachEveryMs : retryDelayMs(failures)
-      const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
-      const known = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures, isOutdated: false }
-      // Keep the previous result on the first failure after a success, which may only mean that a machine was busy.
-      // Otherwise this peer would stop relaying, and all peers that use it would look for other relays.
-      const isFirstFailure = failures === 1 && before !== undefined && before.worked.length > 0
-      this.#answers.set(peer, isFirstFailure ? { ...before, ...known } : { observed, worked, ...known })
+      this.#noteAnswer(peer, connection, answer)
     } catch (error) {
-      if (signal.aborted) return
-      log.debug(`${peer} did not complete a check of whether this peer is reachable: ${sentenceOf(error)}`)
-      if (codeOf(error) === 'TIMED_OUT' && !strangers)
-        this.#sparingUntilMs = clock.monotonicMs() + networkTimes.reachRetryMs
-
-      const answer = this.#answers.get(peer)
-      if (!answer) return void this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
-
-      const waitMs = answer.isOutdated ? networkTimes.reachEveryMs : retryDelayMs(answer.failures + 1)
-      answer.dueMs = clock.monotonicMs() + waitMs
-      answer.isOutdated = strangers
+      if (!signal.aborted) this.#noteIncomplete(peer, error)
     }
+  }
+
+  #noteAnswer(peer: PeerId, connection: Connection, { observed: seen, worked, nowMs }: DialBackAnswer): void {
+    const { clock } = this.#deps
+
+    // A peer on our own IPv6 network sees a public address without crossing the firewall, so count it as local.
+    const remoteIp = ipOfAddress(connection.remoteAddr) ?? ''
+    const observed = isSameIpv6Network(seen, remoteIp) ? 'fe80::' : seen
+
+    const before = this.#answers.get(peer)
+    const failures = worked.length > 0 ? 0 : (before?.failures ?? 0) + 1
+    const waitMs = failures === 0 ? networkTimes.reachEveryMs : retryDelayMs(failures)
+    const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
+    const update = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures, isOutdated: false }
+
+    // Keep the previous result on the first failure after a success, which may only mean that a machine was busy.
+    // Otherwise this peer would stop relaying, and all peers that use it would look for other relays.
+    const isFirstFailure = failures === 1 && before !== undefined && before.worked.length > 0
+    const result = isFirstFailure ? before : { observed, worked }
+    this.#answers.set(peer, { ...result, ...update })
+  }
+
+  /** Schedules the next request to a peer that gave no usable answer. */
+  #noteIncomplete(peer: PeerId, error: unknown): void {
+    const { strangers, clock, log } = this.#deps
+    log.debug(`${peer} did not complete a check of whether this peer is reachable: ${sentenceOf(error)}`)
+
+    if (codeOf(error) === 'TIMED_OUT' && !strangers)
+      this.#sparingUntilMs = clock.monotonicMs() + networkTimes.reachRetryMs
+
+    const answer = this.#answers.get(peer)
+    if (!answer) {
+      this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
+      return
+    }
+
+    const waitMs = answer.isOutdated ? networkTimes.reachEveryMs : retryDelayMs(answer.failures + 1)
+    answer.dueMs = clock.monotonicMs() + waitMs
+    answer.isOutdated = strangers
   }
 
   #judge(own: string[]): void {
     const { confirmed, onChange, strangers } = this.#deps
     const { results } = this
     const listens = own.length > 0
+
     // Keep the last verdict while there are no results, as when all connections are lost. A peer that needed a relay
     // then asks for one as soon as it is connected again.
-    const verdict = results.length === 0 && listens ? this.#verdict : verdictOf(results, { listens, strangers })
+    const keepsVerdict = results.length === 0 && listens
+    const verdict = keepsVerdict ? this.#verdict : verdictOf(results, { listens, strangers })
     const worked = confirmedAddresses(results, { own, strangers }).slice(0, networkLimits.confirmedAddressesMax)
+
     const change = { verdict: verdict !== this.#verdict, addresses: worked.join() !== confirmed.join() }
     if (change.addresses) confirmed.splice(0, confirmed.length, ...worked.map((address) => multiaddr(address)))
     this.#verdict = verdict
+
     if (change.verdict || change.addresses) onChange(change)
   }
 }
@@ -213,5 +289,7 @@ function nearness({ remoteAddr }: Connection): number {
 function networkOf(connection: Connection | undefined): string {
   const ip = connection && ipOfAddress(connection.remoteAddr)
   if (!ip) return ''
-  return ip.includes(':') ? ip.split(':').slice(0, 2).join(':') : ip.split('.').slice(0, 2).join('.')
+
+  const separator = ip.includes(':') ? ':' : '.'
+  return ip.split(separator).slice(0, 2).join(separator)
 }

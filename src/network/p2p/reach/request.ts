@@ -22,13 +22,17 @@ export async function serveRequests(
   respond: Respond,
 ): Promise<() => Promise<void>> {
   const stop = new AbortController()
+
   const handle = async (stream: Stream, from: Connection) => {
     const answer = async (signal: AbortSignal) => {
       const frames = lpStream(stream, framing)
-      const request = (await frames.read({ signal })).subarray()
-      await frames.write(await respond(request, from, signal), { signal })
+      const request = await frames.read({ signal })
+
+      const response = await respond(request.subarray(), from, signal)
+      await frames.write(response, { signal })
       await stream.close({ signal })
     }
+
     try {
       await withDeadline(clock, networkTimes.dialBackMs, 'dialing back', answer, { signal: stop.signal })
     } catch (error) {
@@ -36,6 +40,7 @@ export async function serveRequests(
       stream.abort(error as Error)
     }
   }
+
   await registrar.handle(protocol, handle, { maxInboundStreams: 1 })
   return async () => {
     stop.abort(new NetError('STREAM_BROKEN', 'this peer is stopping'))
@@ -51,10 +56,12 @@ export async function sendRequest(
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   const stream = await connection.newStream([protocol], { signal })
+
   try {
     const frames = lpStream(stream, framing)
     await frames.write(request, { signal })
     const response = (await frames.read({ signal })).subarray()
+
     await stream.close({ signal })
     return response
   } catch (error) {

@@ -3,6 +3,7 @@
 import * as networkAdvice from '../../../advice/network.ts'
 import { platform } from '../../../base/platform.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import { counted } from '../../../core/units.ts'
 import { isLocalIp } from '../ip.ts'
 
 export interface Reach {
@@ -41,11 +42,26 @@ export function verdictOf(
 ): Verdict {
   if (!listens) return 'undialable'
   if (results.length === 0) return 'unknown'
-  if (strangers)
-    return 2 * results.filter(({ worked }) => worked.length > 0).length > results.length ? 'dialable' : 'undialable'
-  const reached = new Set(results.filter(({ worked }) => worked.length > 0).map(({ observed }) => observed))
-  if ([...reached].some((ip) => !isLocalIp(ip) && !ip.includes(':'))) return 'dialable'
-  return results.every(({ observed }) => reached.has(observed)) ? 'dialable' : 'undialable'
+
+  const successes = results.filter(isSuccess)
+  if (strangers) {
+    const isMajority = 2 * successes.length > results.length
+    return isMajority ? 'dialable' : 'undialable'
+  }
+
+  const reachedIps = new Set(successes.map(({ observed }) => observed))
+  if (reachedIps.values().some(isPublicIpv4)) return 'dialable'
+
+  const isReachedEverywhere = results.every(({ observed }) => reachedIps.has(observed))
+  return isReachedEverywhere ? 'dialable' : 'undialable'
+}
+
+function isSuccess({ worked }: DialBackResult): boolean {
+  return worked.length > 0
+}
+
+function isPublicIpv4(ip: string): boolean {
+  return !isLocalIp(ip) && !ip.includes(':')
 }
 
 /**
@@ -56,10 +72,16 @@ export function confirmedAddresses(
   results: readonly DialBackResult[],
   { own, strangers }: { own: readonly string[]; strangers: boolean },
 ): string[] {
-  const succeeded = results.filter(({ worked }) => worked.length > 0)
-  const found = new Set(succeeded.flatMap(({ worked }) => worked))
-  const named = (address: string) => succeeded.filter(({ worked }) => worked.includes(address)).length
-  const isBelieved = (address: string) => !strangers || own.includes(address) || 2 * named(address) >= succeeded.length
+  const successes = results.filter(isSuccess)
+  const found = new Set(successes.flatMap(({ worked }) => worked))
+
+  const isBelieved = (address: string): boolean => {
+    if (!strangers || own.includes(address)) return true
+
+    const reports = successes.filter(({ worked }) => worked.includes(address))
+    return 2 * reports.length >= successes.length
+  }
+
   return [...found].filter(isBelieved).sort()
 }
 
@@ -79,14 +101,9 @@ export interface ReachFacts {
   byWebSocket?: boolean
 }
 
-export function kindOf({
-  verdict,
-  relayCount,
-  connections,
-  listens,
-  atRendezvous,
-  byWebSocket,
-}: ReachFacts): Reach['kind'] {
+export function kindOf(facts: ReachFacts): Reach['kind'] {
+  const { verdict, relayCount, connections, listens, atRendezvous, byWebSocket } = facts
+
   if (connections === 0 && listens) return 'unknown'
   if (verdict === 'dialable' || byWebSocket) return 'direct'
   if (relayCount > 0) return 'relayed'
@@ -96,20 +113,26 @@ export function kindOf({
 
 /** One or two sentences: how this peer is reached, and what to do if it is not. */
 export function whyOf(facts: ReachFacts): string {
-  const { verdict, results, relayCount, mapped, connections, listens } = facts
-  const succeeded = results.filter(({ worked }) => worked.length > 0)
+  const { verdict, relayCount, connections, listens } = facts
+
   if (connections === 0 && listens)
     return 'no other peer is connected, so it is not known whether others can reach this one'
-  if (verdict === 'dialable') {
-    if (!succeeded.some(({ observed }) => !isLocalIp(observed)))
-      return 'peers on the local network reach this peer directly; access from the internet has not been confirmed'
-    return `others reach this peer directly${mapped ? ': the router maps a port to it (UPnP)' : ''}`
-  }
+  if (verdict === 'dialable') return whyDialable(facts)
   if (facts.byWebSocket) return 'others reach this peer over WebSocket'
   if (facts.atRendezvous && relayCount === 0) return 'members that use the rendezvous reach this peer through it'
   if (verdict === 'unknown') return 'it is not known yet whether others can reach this peer: none has tried'
+
   const { what, mend } = troubleOf(facts)
   return `${what}. ${mend}`
+}
+
+function whyDialable({ results, mapped }: ReachFacts): string {
+  const isReachedFromInternet = results.some((result) => isSuccess(result) && !isLocalIp(result.observed))
+  if (!isReachedFromInternet)
+    return 'peers on the local network reach this peer directly; access from the internet has not been confirmed'
+
+  const router = mapped ? ': the router maps a port to it (UPnP)' : ''
+  return `others reach this peer directly${router}`
 }
 
 /** Explains why this peer cannot be dialed, and what the user can do. */
@@ -117,17 +140,23 @@ export function troubleOf(facts: ReachFacts): NonNullable<Reach['trouble']> {
   const hidden = whyUndialable(facts)
   const { relayCount } = facts
   if (relayCount === 0) return { what: `${hidden}, and no connected peer acts as a relay`, mend: noRelayAdvice(facts) }
+
   const noPunching = platform.sharesDialPorts ? '' : ', and hole punching is not available on this system'
-  const relays = `${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}`
+  const relays = counted(relayCount, 'relay')
   return { what: `${hidden}; others reach it through ${relays}${noPunching}`, mend: portAdvice(facts) }
 }
 
 function whyUndialable({ listens, results, mapped }: ReachFacts): string {
   if (!listens) return 'this peer has no listening address'
-  const failed = results.filter(({ worked }) => worked.length === 0).length
-  const who = failed === 0 ? 'others' : failed === 1 ? 'a peer that tried' : `${failed} peers that tried`
+
+  const failures = results.filter((result) => !isSuccess(result)).length
   const router = mapped ? ' although the router maps a port to it' : ''
-  return `this peer is behind a NAT or a firewall: ${who} could not connect to it${router}`
+  return `this peer is behind a NAT or a firewall: ${whoFailed(failures)} could not connect to it${router}`
+}
+
+function whoFailed(failures: number): string {
+  if (failures === 0) return 'others'
+  return failures === 1 ? 'a peer that tried' : `${failures} peers that tried`
 }
 
 function portAdvice({ listens, port }: ReachFacts): string {

@@ -19,15 +19,29 @@ export function circuitConnection(
 ): { connection: MultiaddrConnection; limits: ConnectionLimits | undefined } {
   const connection = new CircuitConnection(stream, remote)
   if (!most) return { connection, limits: undefined }
+
   const { seconds, bytes } = most
   const endMs = clock.monotonicMs() + (seconds ?? 0) * 1000
-  const left: ConnectionLimits = {}
+
   // Define getters, so that each read gives the current remainder. Spreading them in would evaluate them only once.
+  const left: ConnectionLimits = {}
   const define = (name: keyof ConnectionLimits, get: () => number | bigint) =>
     Object.defineProperty(left, name, { get, enumerable: true })
-  if (seconds !== undefined) define('seconds', () => Math.max(0, Math.round((endMs - clock.monotonicMs()) / 1000)))
-  if (bytes !== undefined)
-    define('bytes', () => BigInt(Math.max(0, bytes - Math.max(connection.sentBytes, connection.receivedBytes))))
+
+  if (seconds !== undefined) {
+    define('seconds', () => {
+      const leftMs = endMs - clock.monotonicMs()
+      return Math.max(0, Math.round(leftMs / 1000))
+    })
+  }
+
+  if (bytes !== undefined) {
+    define('bytes', () => {
+      const usedBytes = Math.max(connection.sentBytes, connection.receivedBytes)
+      return BigInt(Math.max(0, bytes - usedBytes))
+    })
+  }
+
   return { connection, limits: left }
 }
 
@@ -40,16 +54,20 @@ class CircuitConnection extends AbstractMultiaddrConnection {
   constructor(stream: Stream, remoteAddr: Multiaddr) {
     super({ remoteAddr, direction: stream.direction, log: stream.log.newScope('circuit') })
     this.#stream = stream
+
     stream.addEventListener('close', ({ error }) => this.onTransportClosed(error))
+
     // A multiplexer cannot use a half-closed connection, so close our side too.
     stream.addEventListener('remoteCloseWrite', () => {
       this.onRemoteCloseWrite()
       this.close().catch((error) => this.abort(error))
     })
+
     stream.addEventListener('message', ({ data }) => {
       this.receivedBytes += data.byteLength
       this.onData(data)
     })
+
     stream.addEventListener('drain', () => this.safeDispatchEvent('drain'))
   }
 

@@ -21,11 +21,13 @@ export interface CircuitStream {
 export function circuitStream(stream: Stream, kind: 'hop' | 'stop'): CircuitStream {
   const messages = lpStream(stream, { maxDataLength: networkLimits.circuitMessageBytesMax })
   const write = (message: CircuitMessage, options: Signalled) => messages.write(encodeCircuit(kind, message), options)
+
   return {
     read: async (options) => decodeCircuit(kind, (await messages.read(options)).subarray()),
     write,
     async refuse(status, options) {
-      await write({ type: kind === 'hop' ? hopTypes.status : stopTypes.status, status }, options)
+      const type = kind === 'hop' ? hopTypes.status : stopTypes.status
+      await write({ type, status }, options)
       await stream.close(options)
     },
     take: () => messages.unwrap(),

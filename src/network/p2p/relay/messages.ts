@@ -51,6 +51,9 @@ const fieldNumbers = {
   hop: { type: 1, peer: 2, reservation: 3, limits: 4, status: 5 },
   stop: { type: 1, peer: 2, reservation: -1, limits: 3, status: 4 },
 }
+const peerField = { id: 1 }
+const reservationField = { expires: 1, address: 2 }
+const limitField = { seconds: 1, bytes: 2 }
 
 /** Describes a status code for error messages. */
 export function statusName(status: number | undefined): string {
@@ -63,41 +66,46 @@ export function statusName(status: number | undefined): string {
     [circuitStatus.malformedMessage]: 'it reported a malformed message',
     [circuitStatus.unexpectedMessage]: 'it reported an unexpected message',
   }
-  return names[status ?? 0] ?? `it answered ${status === undefined ? 'without a known status' : `status ${status}`}`
+
+  if (status === undefined) return 'it answered without a known status'
+  return names[status] ?? `it answered status ${status}`
 }
 
 export function encodeCircuit(kind: 'hop' | 'stop', message: CircuitMessage): Uint8Array {
   const { type, peer, reservation, limits: most, status } = message
   const numbers = fieldNumbers[kind]
-  const pieces = [
-    ...(type === undefined ? [] : varintField(numbers.type, type)),
-    ...(peer ? bytesField(numbers.peer, ...bytesField(1, peer)) : []),
-    ...(reservation ? bytesField(numbers.reservation, ...reservationFields(reservation)) : []),
-    ...(most ? bytesField(numbers.limits, ...limitFields(most)) : []),
-    ...(status === undefined ? [] : varintField(numbers.status, status)),
-  ]
+
+  const pieces: Uint8Array[] = []
+  if (type !== undefined) pieces.push(...varintField(numbers.type, type))
+  if (peer) pieces.push(...bytesField(numbers.peer, ...bytesField(peerField.id, peer)))
+  if (reservation) pieces.push(...bytesField(numbers.reservation, ...encodeReservation(reservation)))
+  if (most) pieces.push(...bytesField(numbers.limits, ...encodeLimits(most)))
+  if (status !== undefined) pieces.push(...varintField(numbers.status, status))
+
   return new Uint8Array(Buffer.concat(pieces))
 }
 
-function reservationFields({ expires, addresses }: ReservationReply): Uint8Array[] {
-  return [...varintField(1, expires), ...addresses.flatMap((address) => bytesField(2, address))]
+function encodeReservation({ expires, addresses }: ReservationReply): Uint8Array[] {
+  const addressFields = addresses.flatMap((address) => bytesField(reservationField.address, address))
+  return [...varintField(reservationField.expires, expires), ...addressFields]
 }
 
-function limitFields({ seconds, bytes }: CircuitLimits): Uint8Array[] {
-  return [
-    ...(seconds === undefined ? [] : varintField(1, seconds)),
-    ...(bytes === undefined ? [] : varintField(2, bytes)),
-  ]
+function encodeLimits({ seconds, bytes }: CircuitLimits): Uint8Array[] {
+  const pieces: Uint8Array[] = []
+  if (seconds !== undefined) pieces.push(...varintField(limitField.seconds, seconds))
+  if (bytes !== undefined) pieces.push(...varintField(limitField.bytes, bytes))
+  return pieces
 }
 
 /** Throws CIRCUIT_FAILED for a malformed message. */
 export function decodeCircuit(kind: 'hop' | 'stop', bytes: Uint8Array): CircuitMessage {
   const numbers = fieldNumbers[kind]
   const message: CircuitMessage = { type: undefined }
+
   try {
     for (const { number, value, bytes: inner } of fields(bytes)) {
       if (number === numbers.type) message.type = value
-      else if (number === numbers.peer) message.peer = firstField(inner, 1)
+      else if (number === numbers.peer) message.peer = firstField(inner, peerField.id)
       else if (number === numbers.reservation) message.reservation = decodeReservation(inner)
       else if (number === numbers.limits) message.limits = decodeLimits(inner)
       else if (number === numbers.status) message.status = value
@@ -105,14 +113,16 @@ export function decodeCircuit(kind: 'hop' | 'stop', bytes: Uint8Array): CircuitM
   } catch (cause) {
     throw new NetError('CIRCUIT_FAILED', 'received an invalid relay message', { cause })
   }
+
   return message
 }
 
 function decodeReservation(message: Uint8Array): ReservationReply {
   const reservation: ReservationReply = { expires: 0, addresses: [] }
   for (const { number, value, bytes } of fields(message)) {
-    if (number === 1) reservation.expires = value
-    if (number === 2 && reservation.addresses.length < limits.addressesPerPeerMax) reservation.addresses.push(bytes)
+    const hasRoom = reservation.addresses.length < limits.addressesPerPeerMax
+    if (number === reservationField.expires) reservation.expires = value
+    if (number === reservationField.address && hasRoom) reservation.addresses.push(bytes)
   }
   return reservation
 }
@@ -121,8 +131,10 @@ function decodeReservation(message: Uint8Array): ReservationReply {
 function decodeLimits(message: Uint8Array): CircuitLimits | undefined {
   const most: CircuitLimits = {}
   for (const { number, value } of fields(message)) {
-    if (number === 1 && value > 0) most.seconds = value
-    if (number === 2 && value > 0) most.bytes = value
+    if (number === limitField.seconds && value > 0) most.seconds = value
+    if (number === limitField.bytes && value > 0) most.bytes = value
   }
-  return most.seconds === undefined && most.bytes === undefined ? undefined : most
+
+  const isUnlimited = most.seconds === undefined && most.bytes === undefined
+  return isUnlimited ? undefined : most
 }

@@ -29,8 +29,10 @@ export class RelayRateLimit {
 
   /** All guests together count as one circuit, so that they cannot crowd out members. */
   readonly forGuests: Pick<RelayRateLimit, 'take'> = {
-    take: (bytes, options) =>
-      bytes <= smallBytes ? this.take(bytes, options) : this.#guestTurns.run(() => this.take(bytes, options)),
+    take: (bytes, options) => {
+      if (bytes <= smallBytes) return this.take(bytes, options)
+      return this.#guestTurns.run(() => this.take(bytes, options))
+    },
   }
 
   /** Resolves when this many bytes may be sent. */

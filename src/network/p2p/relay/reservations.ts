@@ -51,6 +51,14 @@ export interface ReservationsDeps {
   log: Log
 }
 
+/** The shortest time between two steps, even if a renewal is overdue. */
+const stepDelayMinMs = 100
+
+interface Candidate {
+  peer: PeerId
+  isLocal: boolean
+}
+
 interface Refusal {
   failures: number
   dueMs: number
@@ -73,6 +81,7 @@ export class Reservations extends WakeableWorker {
   status(): string {
     const { reservations, isNeeded } = this.#deps
     if (!isNeeded() && reservations.size === 0) return 'no relay is needed'
+
     const count = `${reservations.size} of ${networkLimits.relaysWanted} reservations at relays`
     return reservations.size === 0 && this.#lastWhy ? `${count}; ${this.#lastWhy}` : count
   }
@@ -85,27 +94,49 @@ export class Reservations extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { reservations, isNeeded, isRelay, clock } = this.#deps
+    const { reservations, isNeeded, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const bridges = this.#deps.bridges?.() ?? []
-    if (!isNeeded()) for (const relay of reservations.keys()) if (!bridges.includes(relay)) this.#drop(relay)
-    // A relay that has stopped relaying has dropped its reservations.
-    for (const [relay, { endMs }] of reservations) if (endMs <= nowMs || !isRelay(relay)) this.#drop(relay)
+
+    if (!isNeeded()) this.#dropAllBut(bridges)
+    this.#dropEnded(nowMs)
     if (!isNeeded() && bridges.length === 0)
       return { next: 'later', delayMs: networkTimes.relaysPollMs, idleMs: times.idlePollMs }
+
     const due = [...reservations].filter(([, { renewMs }]) => renewMs <= nowMs).map(([relay]) => relay)
     const fresh = this.#relaysToAsk(nowMs)
     await Promise.all([...due, ...fresh].map((relay) => this.#reserve(relay, { signal })))
+
     this.#preferContentRelays()
-    for (const relay of this.#localRelays().slice(0, Math.max(0, reservations.size - networkLimits.relaysWanted)))
-      this.#drop(relay)
+    this.#dropSurplusLocalRelays()
+
     // If a relay refused, ask the next candidates immediately.
-    if (fresh.some((relay) => !reservations.has(relay)) && this.#relaysToAsk(nowMs).length > 0) return { next: 'now' }
-    const renewals = [...reservations.values()].map(({ renewMs }) => renewMs - clock.monotonicMs())
-    return {
-      next: 'later',
-      delayMs: Math.max(100, Math.min(isNeeded() ? networkTimes.relaysPollMs : times.idlePollMs, ...renewals)),
+    const wasRefused = fresh.some((relay) => !reservations.has(relay))
+    if (wasRefused && this.#relaysToAsk(nowMs).length > 0) return { next: 'now' }
+
+    const renewalsInMs = [...reservations.values()].map(({ renewMs }) => renewMs - clock.monotonicMs())
+    const pollMs = isNeeded() ? networkTimes.relaysPollMs : times.idlePollMs
+    const soonestMs = Math.min(pollMs, ...renewalsInMs)
+    return { next: 'later', delayMs: Math.max(stepDelayMinMs, soonestMs) }
+  }
+
+  #dropAllBut(kept: readonly PeerId[]): void {
+    for (const relay of this.#deps.reservations.keys()) {
+      if (!kept.includes(relay)) this.#drop(relay)
     }
+  }
+
+  #dropEnded(nowMs: number): void {
+    const { reservations, isRelay } = this.#deps
+    for (const [relay, { endMs }] of reservations) {
+      // A relay that has stopped relaying has dropped its reservations.
+      if (endMs <= nowMs || !isRelay(relay)) this.#drop(relay)
+    }
+  }
+
+  #dropSurplusLocalRelays(): void {
+    const surplus = Math.max(0, this.#deps.reservations.size - networkLimits.relaysWanted)
+    for (const relay of this.#localRelays().slice(0, surplus)) this.#drop(relay)
   }
 
   /**
@@ -116,17 +147,23 @@ export class Reservations extends WakeableWorker {
   #relaysToAsk(nowMs: number): PeerId[] {
     const { reservations, isChosen, isNeeded } = this.#deps
     const bridges = this.#deps.bridges?.() ?? []
-    const { chosen = [], candidates = [] } = Object.groupBy(this.#candidates(nowMs), ({ peer }) =>
-      bridges.includes(peer) || (isNeeded() && isChosen?.(peer)) ? 'chosen' : 'candidates',
+
+    const isPreferred = ({ peer }: Candidate) => bridges.includes(peer) || (isNeeded() && isChosen?.(peer))
+    const { preferred = [], others = [] } = Object.groupBy(this.#candidates(nowMs), (candidate) =>
+      isPreferred(candidate) ? 'preferred' : 'others',
     )
+
     if (!isNeeded() || this.#hasContentRelay())
-      return chosen.map(({ peer }) => peer).filter((peer) => !this.#setAside.has(peer))
-    const missing = networkLimits.relaysWanted - reservations.size - chosen.length
-    const remote = candidates
-      .filter(({ isLocal }) => !isLocal)
-      .slice(0, Math.max(0, missing) + this.#localRelays().length)
-    const local = candidates.filter(({ isLocal }) => isLocal).slice(0, Math.max(0, missing - remote.length))
-    return [...chosen, ...remote, ...local].map(({ peer }) => peer)
+      return preferred.map(({ peer }) => peer).filter((peer) => !this.#setAside.has(peer))
+
+    const missing = networkLimits.relaysWanted - reservations.size - preferred.length
+    const publicWanted = Math.max(0, missing) + this.#localRelays().length
+    const publicOnes = others.filter(({ isLocal }) => !isLocal).slice(0, publicWanted)
+
+    const localWanted = Math.max(0, missing - publicOnes.length)
+    const localOnes = others.filter(({ isLocal }) => isLocal).slice(0, localWanted)
+
+    return [...preferred, ...publicOnes, ...localOnes].map(({ peer }) => peer)
   }
 
   #hasContentRelay(): boolean {
@@ -136,32 +173,42 @@ export class Reservations extends WakeableWorker {
 
   /** Drops limited relays while a chosen, unlimited one exists, because peers use whichever relay answers first. */
   #preferContentRelays(): void {
-    if (!this.#hasContentRelay()) this.#setAside.clear()
-    else
-      for (const { relay } of this.#deps.reservations.values().filter(({ isLimited }) => isLimited)) {
-        this.#setAside.add(relay)
-        this.#drop(relay)
-      }
+    if (!this.#hasContentRelay()) {
+      this.#setAside.clear()
+      return
+    }
+
+    for (const { relay, isLimited } of this.#deps.reservations.values()) {
+      if (!isLimited) continue
+
+      this.#setAside.add(relay)
+      this.#drop(relay)
+    }
   }
 
   /** Connected relays without a reservation of ours, in random order, so that they share the load. */
-  #candidates(nowMs: number): { peer: PeerId; isLocal: boolean }[] {
+  #candidates(nowMs: number): Candidate[] {
     const { reservations, isRelay, random } = this.#deps
-    const direct = new Map(
-      this.#directConnections().map((connection) => [remotePeerOf(connection), isLocalAddress(connection.remoteAddr)]),
-    )
-    const fit = [...direct].filter(
-      ([peer]) => isRelay(peer) && !reservations.has(peer) && (this.#refusals.get(peer)?.dueMs ?? 0) <= nowMs,
-    )
-    const keyed = fit.map(([peer, isLocal]) => ({ peer, isLocal, key: random.unit() }))
-    return keyed.sort((a, b) => a.key - b.key)
+    const connections = new Map(this.#directConnections().map((connection) => [remotePeerOf(connection), connection]))
+
+    const candidates: (Candidate & { sortKey: number })[] = []
+    for (const [peer, { remoteAddr }] of connections) {
+      if (!isRelay(peer) || reservations.has(peer)) continue
+
+      const retryMs = this.#refusals.get(peer)?.dueMs ?? 0
+      if (retryMs <= nowMs) candidates.push({ peer, isLocal: isLocalAddress(remoteAddr), sortKey: random.unit() })
+    }
+
+    return candidates.sort((a, b) => a.sortKey - b.sortKey)
   }
 
   /** The current relays that have only local addresses, except chosen hubs and `bridges`. */
   #localRelays(): PeerId[] {
-    const local = [...this.#deps.reservations].filter(([, { addresses }]) => addresses.every(isLocalAddress))
-    const { isChosen, bridges } = this.#deps
-    return local.map(([relay]) => relay).filter((relay) => !isChosen?.(relay) && !bridges?.().includes(relay))
+    const { reservations, isChosen, bridges } = this.#deps
+    const isPreferred = (relay: PeerId) => isChosen?.(relay) || bridges?.().includes(relay)
+
+    const local = [...reservations].filter(([, { addresses }]) => addresses.every(isLocalAddress))
+    return local.map(([relay]) => relay).filter((relay) => !isPreferred(relay))
   }
 
   #directConnections(): Connection[] {
@@ -171,18 +218,23 @@ export class Reservations extends WakeableWorker {
   async #reserve(relay: PeerId, options: Abortable): Promise<void> {
     const { reservations, clock, log } = this.#deps
     const connection = this.#directConnections().find((connection) => remotePeerOf(connection) === relay)
+
     try {
       if (!connection) throw new NetError('CIRCUIT_FAILED', 'it is not connected any more', { retryable: true })
+
       const request = (signal: AbortSignal) => this.#deps.request(connection, signal)
       const reply = await withDeadline(clock, networkTimes.circuitMs, `asking the relay ${relay}`, request, options)
       const reservation = acceptReservation(reply, { relay, connection, clock })
+
       // The connection may have closed while the answer was being read.
       if (connection.status !== 'open')
         throw new NetError('CIRCUIT_FAILED', 'the relay disconnected', { retryable: true })
+
       const before = reservations.get(relay)
       reservations.set(relay, reservation)
       this.#refusals.delete(relay)
       this.#lastWhy = undefined
+
       if (before?.addresses.join() !== reservation.addresses.join()) this.#deps.onChange()
     } catch (error) {
       options.signal?.throwIfAborted()
@@ -195,11 +247,14 @@ export class Reservations extends WakeableWorker {
   // Records a refusal and schedules the retry. A reservation whose renewal failed is used until it expires.
   #refused(relay: PeerId, why: string): void {
     const { clock, random, reservations } = this.#deps
+
     const failures = (this.#refusals.get(relay)?.failures ?? 0) + 1
     const retry = { firstMs: networkTimes.relayRetryFirstMs, mostMs: networkTimes.relayRetryMostMs }
     const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, retry), random)
+
     this.#refusals.set(relay, { failures, dueMs, why })
     this.#lastWhy = why
+
     const reservation = reservations.get(relay)
     if (reservation) reservation.renewMs = dueMs
   }
@@ -213,12 +268,15 @@ export class Reservations extends WakeableWorker {
 /** Requests a reservation on a direct connection. Throws CIRCUIT_FAILED and what libp2p throws. */
 export async function requestReservation(connection: Connection, signal: AbortSignal): Promise<Grant> {
   const stream = await connection.newStream([hopProtocol], { signal, maxOutboundStreams: limits.circuitsMax })
+
   try {
     const hop = circuitStream(stream, 'hop')
     await hop.write({ type: hopTypes.reserve }, { signal })
+
     const { status, reservation, limits: most } = await hop.read({ signal })
     if (status !== circuitStatus.ok) throw new NetError('CIRCUIT_FAILED', statusName(status), { retryable: true })
     if (!reservation) throw new NetError('CIRCUIT_FAILED', 'it granted a reservation but sent no details')
+
     await stream.close({ signal })
     return { ...reservation, isLimited: most !== undefined }
   } catch (error) {
@@ -240,8 +298,10 @@ export function acceptReservation(
   if (lifeMs <= 0) throw new NetError('CIRCUIT_FAILED', 'its reservation has already expired; is its clock right?')
   if (lifeMs < networkTimes.reservationLeastMs)
     throw new NetError('CIRCUIT_FAILED', 'the reservation that it granted is too short')
+
   const believed = relayAddresses(addresses, { relay, connection })
   if (believed.length === 0) throw new NetError('CIRCUIT_FAILED', 'it named no address at which it could be reached')
+
   const nowMs = clock.monotonicMs()
   // Renew halfway, which leaves time for retries if the relay is briefly unavailable.
   const renewMs = nowMs + lifeMs / 2
@@ -257,26 +317,48 @@ function relayAddresses(
   claimed: Uint8Array[],
   { relay, connection }: { relay: PeerId; connection: Pick<Connection, 'remoteAddr' | 'direction'> },
 ): Multiaddr[] {
-  const own = multiaddr(`${bareAddress(connection.remoteAddr)}/p2p/${relay}`)
-  const isLocal = isLocalAddress(own)
+  const connected = multiaddr(`${bareAddress(connection.remoteAddr)}/p2p/${relay}`)
+  const isRelayLocal = isLocalAddress(connected)
+
   const found = new Map<string, Multiaddr>()
-  if (connection.direction === 'outbound') found.set(own.toString(), own)
+  if (connection.direction === 'outbound') found.set(connected.toString(), connected)
   for (const bytes of claimed) {
-    try {
-      const address = multiaddr(bytes)
-      const named = peerOfAddress(address)
-      if (relayOfAddress(address) !== undefined || (named !== undefined && named !== relay)) continue
-      if (!address.getComponents().some(({ name }) => name === 'tcp') || (isLocalAddress(address) && !isLocal)) continue
-      const whole = multiaddr(`${bareAddress(address)}/p2p/${relay}`)
-      if (whole.toString().length <= limits.addressCharactersMax) found.set(whole.toString(), whole)
-    } catch {
-      // Ignore an invalid address.
-    }
+    const address = believedAddress(bytes, { relay, isRelayLocal })
+    if (address) found.set(address.toString(), address)
   }
+
   // The address of this connection comes first, then public ones.
-  const rank = (address: Multiaddr) => (address.equals(own) ? 0 : isLocalAddress(address) ? 2 : 1)
+  const rank = (address: Multiaddr): number => {
+    if (address.equals(connected)) return 0
+    return isLocalAddress(address) ? 2 : 1
+  }
   const sorted = [...found.values()].sort((a, b) => rank(a) - rank(b))
+
   // Keep one of each kind: browsers can dial only WebSocket, and earlier potluck versions only TCP.
-  const firsts = Array.from(Map.groupBy(sorted, isWebSocket).values(), ([first]) => first!)
-  return [...new Set([...firsts, ...sorted])].slice(0, networkLimits.relayAddressesMax)
+  const byKind = Map.groupBy(sorted, isWebSocket)
+  const firstOfEachKind = Array.from(byKind.values(), ([first]) => first!)
+  return [...new Set([...firstOfEachKind, ...sorted])].slice(0, networkLimits.relayAddressesMax)
+}
+
+/** An address that a relay claims, with the relay's `/p2p/` tail. Undefined if it is invalid or to be dropped. */
+function believedAddress(
+  bytes: Uint8Array,
+  { relay, isRelayLocal }: { relay: PeerId; isRelayLocal: boolean },
+): Multiaddr | undefined {
+  try {
+    const address = multiaddr(bytes)
+
+    const named = peerOfAddress(address)
+    if (named !== undefined && named !== relay) return undefined
+    if (relayOfAddress(address) !== undefined) return undefined
+
+    const isTcp = address.getComponents().some(({ name }) => name === 'tcp')
+    if (!isTcp) return undefined
+    if (isLocalAddress(address) && !isRelayLocal) return undefined
+
+    const whole = multiaddr(`${bareAddress(address)}/p2p/${relay}`)
+    return whole.toString().length <= limits.addressCharactersMax ? whole : undefined
+  } catch {
+    return undefined
+  }
 }

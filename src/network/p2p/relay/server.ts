@@ -64,6 +64,21 @@ interface HopRequest {
   signal: AbortSignal
 }
 
+/** Where a reservation was requested from. */
+interface Origin {
+  site: string
+  isWebSocket: boolean
+}
+
+/** What an open circuit is counted under. */
+interface Circuit {
+  from: PeerId
+  to: PeerId
+  /** The site of `from` (`limitedSiteOf`). */
+  site: string
+  terms: RelayTerms
+}
+
 export interface RelayStatus {
   /** Whether the relay accepts new requests. Open circuits continue even if it does not. */
   serving: boolean
@@ -79,10 +94,11 @@ export class RelayServer {
   readonly #deps: RelayServerDeps
   readonly #termsOf: TermsOf
   readonly #stop = new AbortController()
-  /** For each peer with a reservation: the monotonic time of its expiry, and the site and transport of the request. */
-  readonly #reservations = new Map<PeerId, { endMs: number; site: string; isWebSocket: boolean }>()
-  /** The number of open circuits per peer, per source site (`limitedSiteOf`), and per `RelayTerms` object. */
-  readonly #circuits = new Map<string | RelayTerms, number>()
+  /** For each peer with a reservation: its origin, and the monotonic time of its expiry. */
+  readonly #reservations = new Map<PeerId, Origin & { endMs: number }>()
+  readonly #circuitsByPeer = new Counts<PeerId>()
+  readonly #circuitsBySite = new Counts<string>()
+  readonly #circuitsByTerms = new Counts<RelayTerms>()
   #open = 0
   #serving = false
   #hasWarned = false
@@ -112,11 +128,13 @@ export class RelayServer {
   async serve(serving: boolean): Promise<void> {
     if (serving === this.#serving) return
     this.#serving = serving
+
     const { registrar } = this.#deps
     if (!serving) {
       this.#reservations.clear()
       return await registrar.unhandle(hopProtocol)
     }
+
     const options = { maxInboundStreams: networkLimits.circuitsPerPeerMax, runOnLimitedConnection: true }
     await registrar.handle(hopProtocol, (stream, connection) => this.#onHop(stream, connection), options)
   }
@@ -146,6 +164,7 @@ export class RelayServer {
   async #answer(request: HopRequest): Promise<void> {
     const { hop, connection, signal } = request
     const message = await hop.read({ signal })
+
     // Chains of relays are not served.
     if (!connection.direct) return await hop.refuse(circuitStatus.permissionDenied, { signal })
     if (message.type === hopTypes.reserve) return await this.#reserve(request)
@@ -158,54 +177,71 @@ export class RelayServer {
     const peer = remotePeerOf(connection)
     const terms = this.#termsOf(peer)
     const origin = { site: limitedSiteOf(connection), isWebSocket: isWebSocket(connection.remoteAddr) }
-    // WebSocket clients, such as browsers, have their own quota, or long-lived peers would take every slot. One site
-    // may use half of a quota.
-    const others = this.reservedPeers()
-      .flatMap((other) => (other !== peer && this.#termsOf(other) === terms ? this.#reservations.get(other)! : []))
-      .filter((other) => other.isWebSocket === origin.isWebSocket)
-    if (Math.max(others.length, 2 * others.filter(({ site }) => site === origin.site).length) >= terms.reservationsMax)
+    if (!this.#hasRoomForReservation(peer, origin, terms))
       return await hop.refuse(circuitStatus.reservationRefused, { signal })
+
     this.#reservations.set(peer, { ...origin, endMs: clock.monotonicMs() + networkTimes.reservationMs })
+
     const expires = Math.floor((clock.nowMs() + networkTimes.reservationMs) / 1000)
     const own = addresses().slice(0, limits.addressesPerPeerMax)
+    const reservation = { expires, addresses: own.map(({ bytes }) => bytes) }
     await hop.write(
-      {
-        type: hopTypes.status,
-        status: circuitStatus.ok,
-        reservation: { expires, addresses: own.map(({ bytes }) => bytes) },
-        limits: shownLimits(terms),
-      },
+      { type: hopTypes.status, status: circuitStatus.ok, reservation, limits: shownLimits(terms) },
       { signal },
     )
     await hop.take().close({ signal })
+  }
+
+  /**
+   * WebSocket clients, such as browsers, have their own quota, or long-lived peers would take every slot. One site may
+   * use half of a quota.
+   */
+  #hasRoomForReservation(peer: PeerId, origin: Origin, terms: RelayTerms): boolean {
+    this.#dropExpired()
+
+    let inQuota = 0
+    let fromSite = 0
+    for (const [other, reservation] of this.#reservations) {
+      const sharesQuota = this.#termsOf(other) === terms && reservation.isWebSocket === origin.isWebSocket
+      if (other === peer || !sharesQuota) continue
+
+      inQuota++
+      if (reservation.site === origin.site) fromSite++
+    }
+
+    return inQuota < terms.reservationsMax && 2 * fromSite < terms.reservationsMax
   }
 
   async #connect({ hop, connection, signal }: HopRequest, { peer: wanted }: CircuitMessage): Promise<void> {
     const from = remotePeerOf(connection)
     const to = wanted && peerOfMultihash(wanted)
     if (!to) return await hop.refuse(circuitStatus.malformedMessage, { signal })
+
     this.#dropExpired()
     const target = this.#directConnectionTo(to, connection)
     if (!this.#reservations.has(to) || !target) return await hop.refuse(circuitStatus.noReservation, { signal })
+
     // A circuit is unlimited if either end is trusted. Requiring both would exclude browsers, which cannot be listed in
     // `relay.peers` because their identity changes with each visit.
     const terms = this.#termsOf(to).circuit ? this.#termsOf(from) : this.#termsOf(to)
-    const site = limitedSiteOf(connection)
-    const taken = Math.max(this.#circuits.get(terms) ?? 0, 2 * (this.#circuits.get(site) ?? 0))
-    if (!this.#hasRoom(from) || !this.#hasRoom(to) || taken >= terms.circuitsMax)
-      return await hop.refuse(circuitStatus.resourceLimitExceeded, { signal })
-    this.#count([from, to, site, terms], 1)
-    const relayed = { clock: this.#deps.clock, unreadMost: networkLimits.servedUnreadBytesMax }
-    let joined = false
+    const circuit: Circuit = { from, to, site: limitedSiteOf(connection), terms }
+    if (!this.#hasRoomForCircuit(circuit)) return await hop.refuse(circuitStatus.resourceLimitExceeded, { signal })
+
+    this.#count(circuit, 1)
+    let isJoined = false
     try {
-      const far = await this.#openStop(target, connection, terms, signal)
-      if (!far) return await hop.refuse(circuitStatus.connectionFailed, { signal })
+      const stop = await this.#openStop(target, connection, terms, signal)
+      if (!stop) return await hop.refuse(circuitStatus.connectionFailed, { signal })
+
       await hop.write({ type: hopTypes.status, status: circuitStatus.ok, limits: shownLimits(terms) }, { signal })
-      joined = true
-      const sides = [new StreamChannel(hop.take(), from, relayed), new StreamChannel(far, to, relayed)] as const
-      void this.#connectStreams(...sides, terms).finally(() => this.#count([from, to, site, terms], -1))
+      isJoined = true
+
+      const channelOptions = { clock: this.#deps.clock, unreadMost: networkLimits.servedUnreadBytesMax }
+      const near = new StreamChannel(hop.take(), from, channelOptions)
+      const far = new StreamChannel(stop, to, channelOptions)
+      void this.#connectStreams(near, far, terms).finally(() => this.#count(circuit, -1))
     } finally {
-      if (!joined) this.#count([from, to, site, terms], -1)
+      if (!isJoined) this.#count(circuit, -1)
     }
   }
 
@@ -216,21 +252,19 @@ export class RelayServer {
     terms: RelayTerms,
     signal: AbortSignal,
   ): Promise<Stream | undefined> {
+    const options = { ...optimistic, signal, maxOutboundStreams: limits.circuitsMax, runOnLimitedConnection: true }
     const stream = await target
-      .newStream([stopProtocol], {
-        ...optimistic,
-        signal,
-        maxOutboundStreams: limits.circuitsMax,
-        runOnLimitedConnection: true,
-      })
+      .newStream([stopProtocol], options)
       .catch((error: unknown) =>
         this.#deps.log.debug(`could not open a relay stream to ${target.remotePeer}: ${sentenceOf(error)}`),
       )
     if (!stream) return undefined
+
     try {
       const stop = circuitStream(stream, 'stop')
       const caller = connection.remotePeer.toMultihash().bytes
       await stop.write({ type: stopTypes.connect, peer: caller, limits: shownLimits(terms) }, { signal })
+
       const { status } = await stop.read({ signal })
       if (status === circuitStatus.ok) return stop.take()
       stream.abort(new NetError('CIRCUIT_FAILED', 'the target peer refused the connection'))
@@ -244,11 +278,13 @@ export class RelayServer {
   async #connectStreams(near: StreamChannel, far: StreamChannel, { circuit }: RelayTerms): Promise<void> {
     const { clock, log } = this.#deps
     const bytesMax = circuit?.bytes ?? Number.POSITIVE_INFINITY
+
     const end = new AbortController()
     const onStop = () => end.abort(this.#stop.signal.reason)
     this.#stop.signal.addEventListener('abort', onStop)
     if (this.#stop.signal.aborted) onStop()
     const cancel = circuit ? clock.timer(circuit.ms, () => end.abort(overLimit())) : () => {}
+
     try {
       await Promise.all([this.#pump(near, far, bytesMax, end.signal), this.#pump(far, near, bytesMax, end.signal)])
     } catch (error) {
@@ -266,12 +302,14 @@ export class RelayServer {
     for (;;) {
       const pieces = await from.read({ signal })
       if (!pieces) return await to.close({ signal })
+
       const bytes = pieces.reduce((sum, piece) => sum + piece.byteLength, 0)
       leftBytes -= bytes
       if (leftBytes < 0) {
         this.#warnOfLimit(from.peer)
         throw overLimit()
       }
+
       await this.#deps.rateLimit.take(bytes, { signal })
       await to.write(pieces, { signal })
       this.#relayedBytes += bytes
@@ -293,35 +331,56 @@ export class RelayServer {
   // Finds a direct connection to `peer` other than the requester's own. A peer that asks to be connected to itself is
   // looking for another machine with its identity (own-copy.ts).
   #directConnectionTo(peer: PeerId, asking: Connection): Connection | undefined {
+    const isFit = (connection: Connection): boolean =>
+      connection !== asking && connection.direct && connection.status === 'open'
+
     const all = this.#deps.connectionManager.getConnections()
-    return all.find(
-      (connection) =>
-        connection !== asking && remotePeerOf(connection) === peer && connection.direct && connection.status === 'open',
-    )
+    return all.find((connection) => remotePeerOf(connection) === peer && isFit(connection))
   }
 
-  #hasRoom(peer: PeerId): boolean {
-    return (this.#circuits.get(peer) ?? 0) < this.#termsOf(peer).circuitsPerPeerMax
+  /** Each end has a limit of its own. One site may use half of the quota of the circuit's terms. */
+  #hasRoomForCircuit({ from, to, site, terms }: Circuit): boolean {
+    const hasRoom = (peer: PeerId) => this.#circuitsByPeer.of(peer) < this.#termsOf(peer).circuitsPerPeerMax
+    if (!hasRoom(from) || !hasRoom(to)) return false
+
+    return this.#circuitsByTerms.of(terms) < terms.circuitsMax && 2 * this.#circuitsBySite.of(site) < terms.circuitsMax
   }
 
-  #count(peers: (string | RelayTerms)[], change: 1 | -1): void {
+  #count({ from, to, site, terms }: Circuit, change: 1 | -1): void {
     this.#open += change
-    for (const peer of peers) {
-      const count = (this.#circuits.get(peer) ?? 0) + change
-      if (count === 0) this.#circuits.delete(peer)
-      else this.#circuits.set(peer, count)
-    }
+    this.#circuitsByPeer.add(from, change)
+    this.#circuitsByPeer.add(to, change)
+    this.#circuitsBySite.add(site, change)
+    this.#circuitsByTerms.add(terms, change)
   }
 
   #dropExpired(): void {
     const nowMs = this.#deps.clock.monotonicMs()
-    for (const [peer, { endMs }] of this.#reservations) if (endMs <= nowMs) this.#reservations.delete(peer)
+    for (const [peer, { endMs }] of this.#reservations) {
+      if (endMs <= nowMs) this.#reservations.delete(peer)
+    }
+  }
+}
+
+/** Counters by key. One that returns to 0 takes no memory. */
+class Counts<Key> {
+  readonly #counts = new Map<Key, number>()
+
+  of(key: Key): number {
+    return this.#counts.get(key) ?? 0
+  }
+
+  add(key: Key, change: number): void {
+    const count = this.of(key) + change
+    if (count === 0) this.#counts.delete(key)
+    else this.#counts.set(key, count)
   }
 }
 
 /** The key for per-site limits. Each peer on this machine or the local network counts as its own site. */
 function limitedSiteOf({ remoteAddr, remotePeer }: Connection): string {
-  return `site ${isLocalAddress(remoteAddr) ? remotePeer : siteOf(remoteAddr)}`
+  const site = isLocalAddress(remoteAddr) ? remotePeer : siteOf(remoteAddr)
+  return `site ${site}`
 }
 
 function shownLimits({ circuit }: RelayTerms): CircuitMessage['limits'] {

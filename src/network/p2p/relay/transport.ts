@@ -112,21 +112,22 @@ export class CircuitTransport implements Transport {
       signal: options.signal,
       maxOutboundStreams: limits.circuitsMax,
     })
+
     try {
       const hop = circuitStream(stream, 'hop')
       await hop.write({ type: hopTypes.connect, peer: libp2pPeerId(peer).toMultihash().bytes }, options)
+
       const { status, limits: most } = await hop.read(options)
       if (status !== circuitStatus.ok)
         throw new NetError(
           'CIRCUIT_FAILED',
           `the relay ${connection.remotePeer} did not forward the connection: ${statusName(status)}`,
         )
+
       const { upgrader } = this.#components
       const circuit = circuitConnection(hop.take(), { remote: address, clock: this.#clock, most })
-      return await upgrader.upgradeOutbound(
-        secureOptimistically(circuit.connection, upgrader),
-        withLimits(options, circuit.limits),
-      )
+      const secured = secureOptimistically(circuit.connection, upgrader)
+      return await upgrader.upgradeOutbound(secured, withLimits(options, circuit.limits))
     } catch (error) {
       stream.abort(error as Error)
       throw error
@@ -137,9 +138,11 @@ export class CircuitTransport implements Transport {
   async #directTo(relay: Multiaddr, options: DialTransportOptions): Promise<Connection> {
     const { connectionManager } = this.#components
     const id = libp2pPeerId(peerOfAddress(relay)!)
+
     const isFit = ({ direct, status }: Connection) => direct && status === 'open'
     const open = connectionManager.getConnections(id).find(isFit)
     const connection = open ?? (await connectionManager.openConnection(relay, { signal: options.signal }))
+
     if (!connection.direct)
       throw new NetError(
         'CIRCUIT_FAILED',
@@ -151,6 +154,7 @@ export class CircuitTransport implements Transport {
   async #onStop(stream: Stream, connection: Connection): Promise<void> {
     const relay = remotePeerOf(connection)
     const what = `a connection through the relay ${relay}`
+
     try {
       const answer = (signal: AbortSignal) => this.#answerStop(stream, connection, signal)
       await withDeadline(this.#clock, networkTimes.circuitMs, what, answer, { signal: this.#stop.signal })
@@ -163,10 +167,13 @@ export class CircuitTransport implements Transport {
   async #answerStop(stream: Stream, connection: Connection, signal: AbortSignal): Promise<void> {
     const stop = circuitStream(stream, 'stop')
     const request = await stop.read({ signal })
+
     const remote = request.type === stopTypes.connect ? callerOf(request, connection) : undefined
     if (!remote) return await stop.refuse(circuitStatus.malformedMessage, { signal })
-    if (!this.reservations.has(remotePeerOf(connection)))
-      return await stop.refuse(circuitStatus.permissionDenied, { signal })
+
+    const hasReservation = this.reservations.has(remotePeerOf(connection))
+    if (!hasReservation) return await stop.refuse(circuitStatus.permissionDenied, { signal })
+
     await stop.write({ type: stopTypes.status, status: circuitStatus.ok }, { signal })
     const circuit = circuitConnection(stop.take(), { remote, clock: this.#clock, most: request.limits })
     await this.#components.upgrader.upgradeInbound(circuit.connection, withLimits({ signal }, circuit.limits))

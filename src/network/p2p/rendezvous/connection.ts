@@ -17,6 +17,7 @@ export class RendezvousConnection extends AbstractMultiaddrConnection {
     const log = logger('libp2p:rendezvous:connection')
     super({ remoteAddr, direction, log, maxMessageSize: networkLimits.socketWriteBytesMax })
     this.#stream = stream
+
     stream.on('data', (bytes) => this.onData(bytes))
     stream.on('drain', () => this.safeDispatchEvent('drain'))
     stream.on('error', (error) => this.abort(error))

@@ -41,27 +41,40 @@ export async function dialThrough(
 ): Promise<RendezvousConnection> {
   await abortable(dht.fullyBootstrapped(), signal)
   const key = Buffer.from(parseRendezvous(address.toString())!.key, 'base64url')
+
   let isPunching = false
-  const holepunch = (): boolean => (isPunching = true)
+  const holepunch = (): boolean => {
+    isPunching = true
+    return true
+  }
   // Machines of one network connect over TCP, so the DHT need not carry local addresses.
   const stream = dht.connect(key, { localConnection: false, holepunch })
+
   const opened = Promise.withResolvers<void>()
   stream.on('open', opened.resolve)
   stream.on('error', opened.reject)
   stream.on('close', () => opened.reject(new Error('closed')))
+
   try {
     await abortable(opened.promise, signal)
     return new RendezvousConnection(stream, address, 'outbound')
   } catch (error) {
     stream.destroy()
     signal.throwIfAborted()
-    const code = codeOf(error)
-    if (isCutOff(dht)) throw new RendezvousFailure('blocked')
-    // hyperdht reports two symmetric NATs as a plain abort. Assume that cause if our own NAT is symmetric and the
-    // attempt failed before punching began.
-    if (dht.randomized && !isPunching && code?.startsWith('HOLEPUNCH_')) throw new RendezvousFailure('symmetric')
-    throw new RendezvousFailure(code === 'PEER_NOT_FOUND' || code === 'PEER_CONNECTION_FAILED' ? 'absent' : 'unpunched')
+    throw new RendezvousFailure(causeOf(error, dht, { isPunching }))
   }
+}
+
+function causeOf(error: unknown, dht: DhtNode, { isPunching }: { isPunching: boolean }): RendezvousFailure['why'] {
+  if (isCutOff(dht)) return 'blocked'
+
+  // hyperdht reports two symmetric NATs as a plain abort. Assume that cause if our own NAT is symmetric and the
+  // attempt failed before punching began.
+  const code = codeOf(error)
+  if (dht.randomized && !isPunching && code?.startsWith('HOLEPUNCH_')) return 'symmetric'
+
+  const isAbsent = code === 'PEER_NOT_FOUND' || code === 'PEER_CONNECTION_FAILED'
+  return isAbsent ? 'absent' : 'unpunched'
 }
 
 /**
@@ -70,16 +83,21 @@ export async function dialThrough(
  */
 export async function visit(clock: Clock, address: Multiaddr, signal: AbortSignal): Promise<RendezvousConnection> {
   const dht = openDhtNode(parseRendezvous(address.toString())!.nodes)
-  const leave = (): void => void dht.destroy({ force: true }).catch(abandoned)
+  const leave = (): void => {
+    dht.destroy({ force: true }).catch(abandoned)
+  }
+
   for (let tries = 1; ; tries++) {
     try {
       if (tries > 1) await sleep(clock, rendezvousLimits.visitRetryMs, signal)
+
       const connection = await dialThrough(dht, address, signal)
       connection.addEventListener('close', leave)
       return connection
     } catch (error) {
       const isTransient = error instanceof RendezvousFailure && error.why !== 'blocked'
       if (isTransient && tries < rendezvousLimits.visitTries) continue
+
       leave()
       throw error
     }

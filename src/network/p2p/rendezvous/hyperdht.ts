@@ -57,14 +57,8 @@ interface HyperDht {
 
 /** Throws RENDEZVOUS_UNAVAILABLE. */
 export function loadHyperDht(): HyperDht {
-  const load = createRequire(import.meta.url)
   try {
-    try {
-      return load('../../../../dist/hyperdht/index.cjs')
-    } catch (error) {
-      if (codeOf(error) !== 'MODULE_NOT_FOUND') throw error
-      return load('hyperdht')
-    }
+    return requireHyperDht()
   } catch (cause) {
     const why = sentenceOf(cause).split('\n')[0]
     throw new NetError(
@@ -75,13 +69,25 @@ export function loadHyperDht(): HyperDht {
   }
 }
 
+function requireHyperDht(): HyperDht {
+  const load = createRequire(import.meta.url)
+  try {
+    return load('../../../../dist/hyperdht/index.cjs')
+  } catch (error) {
+    if (codeOf(error) !== 'MODULE_NOT_FOUND') throw error
+    return load('hyperdht')
+  }
+}
+
 /** Joins the DHT as a client, which stores nothing for others. Throws RENDEZVOUS_UNAVAILABLE. */
 export function openDhtNode(nodes: RendezvousNodes): DhtNode {
   const Dht = loadHyperDht()
   const bootstrap = nodes === 'public' ? Dht.BOOTSTRAP : nodes.split(',')
+  const isOnLoopback = bootstrap.every((node) => /^127\.[\d.]+:/.test(node))
+
   return new Dht({
     bootstrap,
-    host: bootstrap.every((node) => /^127\.[\d.]+:/.test(node)) ? '127.0.0.1' : '0.0.0.0',
+    host: isOnLoopback ? '127.0.0.1' : '0.0.0.0',
     ephemeral: true,
     connectionKeepAlive: rendezvousLimits.keepAliveMs,
     randomPunchInterval: rendezvousLimits.randomPunchMs,

@@ -44,13 +44,23 @@ export type RendezvousStatus =
       uncrossable: PeerId[]
     }
 
+/** The failed attempts in a row to reach one rendezvous key. */
+interface Failure {
+  /** The error of the last attempt. Dials throw it again until `untilMs`. */
+  error: unknown
+  failures: number
+  untilMs: number
+  peer: PeerId | undefined
+}
+
 interface Session {
   dht: DhtNode
   server: DhtServer
   address: Multiaddr
   stop: AbortController
+  /** The running attempts, by rendezvous key. */
   attempts: Map<string, Promise<Connection>>
-  failed: Lru<string, { error: unknown; failures: number; untilMs: number; peer: PeerId | undefined }>
+  failed: Lru<string, Failure>
 }
 
 interface RendezvousDeps {
@@ -105,11 +115,15 @@ export class RendezvousTransport implements Transport {
   async change(setting: string): Promise<void> {
     if (setting === this.#setting) return
     if (setting !== 'off') loadHyperDht()
+
     const before = this.#session
     this.#setting = setting
     this.#session = undefined
     this.#unavailable = undefined
+
     if (before) await this.#close(before)
+
+    // The setting may have been changed again meanwhile.
     if (setting !== 'off' && setting === this.#setting) this.#session ??= this.#open(setting)
   }
 
@@ -121,12 +135,17 @@ export class RendezvousTransport implements Transport {
   status(): RendezvousStatus {
     if (this.#unavailable !== undefined) return { state: 'unavailable', why: this.#unavailable }
     if (!this.#session) return { state: 'off' }
+
     const { dht, failed } = this.#session
     if (!dht.bootstrapped) return { state: 'starting' }
     if (isCutOff(dht)) return { state: 'blocked' }
-    const uncrossable = [...failed].flatMap(([, { error, peer, failures }]) =>
-      peer && failures > 1 && error instanceof RendezvousFailure && error.why === 'symmetric' ? [peer] : [],
-    )
+
+    const uncrossable: PeerId[] = []
+    for (const [, { error, peer, failures }] of failed) {
+      const isSymmetric = error instanceof RendezvousFailure && error.why === 'symmetric'
+      if (peer && isSymmetric && failures > 1) uncrossable.push(peer)
+    }
+
     const lacksNodes = dht.firewalled && dht.nodes.length < rendezvousLimits.nodesMin
     return { state: 'ready', lacksNodes, isSymmetric: dht.randomized, uncrossable }
   }
@@ -151,29 +170,34 @@ export class RendezvousTransport implements Transport {
     const session = this.#session
     const key = parseRendezvous(address.toString())?.key
     if (!session || !key) throw new NetError('DIAL_FAILED', 'the rendezvous is off on this machine')
-    if (key === parseRendezvous(session.address.toString())!.key)
-      throw new NetError('DIAL_FAILED', 'that is this peer itself')
+
+    const ownKey = parseRendezvous(session.address.toString())!.key
+    if (key === ownKey) throw new NetError('DIAL_FAILED', 'that is this peer itself')
+
     const { attempts, failed } = session
     const last = failed.get(key)
     if (last && last.untilMs > this.#deps.clock.monotonicMs()) throw last.error
+
     if (!attempts.has(key)) {
       if (attempts.size >= rendezvousLimits.attemptsMax)
         throw new NetError('DIAL_FAILED', 'too many machines are being dialed at the rendezvous', { retryable: true })
-      attempts.set(
-        key,
-        this.#attempt(session, key, address).finally(() => attempts.delete(key)),
-      )
+
+      const attempt = this.#attempt(session, key, address).finally(() => attempts.delete(key))
+      attempts.set(key, attempt)
     }
+
     return await abortable(attempts.get(key)!, signal)
   }
 
   async #attempt({ dht, stop, failed }: Session, key: string, address: Multiaddr): Promise<Connection> {
     const { clock, log } = this.#deps
+
     let socket: RendezvousConnection | undefined
     const connect = async (signal: AbortSignal): Promise<Connection> => {
       socket = await dialThrough(dht, address, signal)
       return await this.#upgrader!.upgradeOutbound(socket, { signal })
     }
+
     try {
       const connection = await withDeadline(clock, rendezvousLimits.attemptMs, 'the rendezvous', connect, stop)
       failed.delete(key)
@@ -181,6 +205,7 @@ export class RendezvousTransport implements Transport {
     } catch (error) {
       socket?.abort(error as Error)
       log.debug(`could not connect to ${address}: ${sentenceOf(error)}`)
+
       const failures = (failed.get(key)?.failures ?? 0) + 1
       const untilMs = clock.monotonicMs() + backOffMs(failures, rendezvousLimits.retry)
       failed.set(key, { error, failures, untilMs, peer: peerOfAddress(address) })
@@ -192,14 +217,20 @@ export class RendezvousTransport implements Transport {
     const keyPair = loadHyperDht().keyPair(this.#seed)
     const dht = openDhtNode(nodes)
     const stop = new AbortController()
+
     const server = dht.createServer({ shareLocalAddress: false }, (stream) => void this.#accept(stream, stop))
     server.listen(keyPair).catch((error) => {
       if (!stop.signal.aborted) this.#deps.log.warn(`the rendezvous did not start: ${sentenceOf(error)}`)
     })
+
     // While this machine is announced nowhere, announce it as soon as a DHT node is found. Otherwise a machine that
     // started offline would be announced only five minutes after it comes online.
-    dht.on('add-node', () => server.relayAddresses.length === 0 && server.refresh())
-    const address = multiaddr(rendezvousAddress(Buffer.from(keyPair.publicKey).toString('base64url'), nodes))
+    dht.on('add-node', () => {
+      if (server.relayAddresses.length === 0) server.refresh()
+    })
+
+    const key = Buffer.from(keyPair.publicKey).toString('base64url')
+    const address = multiaddr(rendezvousAddress(key, nodes))
     return { dht, server, address, stop, attempts: new Map(), failed: new Lru(limits.membersMax) }
   }
 
@@ -207,11 +238,13 @@ export class RendezvousTransport implements Transport {
     const { clock, door, log } = this.#deps
     const { remoteHost, remotePort } = stream.rawStream
     const socket = new RendezvousConnection(stream, multiaddr(`/ip4/${remoteHost}/udp/${remotePort}`), 'inbound')
+
     const leave = this.#handshakes.enter(socket)
     const upgrade = (limit: AbortSignal) => this.#upgrader!.upgradeInbound(socket, { signal: limit })
+
     try {
-      if (!(await door.intercept(socket)))
-        await withDeadline(clock, networkTimes.handshakeMs, 'a handshake', upgrade, { signal })
+      const isVisitor = await door.intercept(socket)
+      if (!isVisitor) await withDeadline(clock, networkTimes.handshakeMs, 'a handshake', upgrade, { signal })
     } catch (error) {
       log.debug(`a connection from ${remoteHost} through the rendezvous failed: ${sentenceOf(error)}`)
       socket.abort(error as Error)

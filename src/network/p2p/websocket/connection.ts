@@ -27,9 +27,12 @@ export class WebSocketConnection extends AbstractMultiaddrConnection {
   constructor(socket: WebSocket, remoteAddr: Multiaddr, direction: MessageStreamDirection) {
     super({ remoteAddr, direction, log: logger('libp2p:websockets:connection'), maxMessageSize: sentMessageBytesMax })
     this.#socket = socket
+
     socket.on('message', (bytes: Buffer) => this.onData(bytes))
     // Skip the pong if the buffer is full, or a client that pings without reading could grow it without limit.
-    socket.on('ping', (bytes) => this.#hasRoom(0) && socket.pong(bytes))
+    socket.on('ping', (bytes) => {
+      if (this.#hasRoom(0)) socket.pong(bytes)
+    })
     socket.on('error', (error) => this.abort(error))
     socket.on('close', () => this.onTransportClosed())
   }
@@ -50,6 +53,7 @@ export class WebSocketConnection extends AbstractMultiaddrConnection {
   async sendClose(options?: AbortOptions): Promise<void> {
     const socket = this.#socket
     if (socket.readyState === socket.CLOSED) return
+
     socket.close()
     try {
       await abortable(new Promise((resolve) => socket.once('close', resolve)), options?.signal)
@@ -85,16 +89,22 @@ export async function dialWebSocket(
 ): Promise<WebSocketConnection> {
   const { WebSocket } = await import('ws')
   signal.throwIfAborted()
+
   const { host, port, family, isSecure, serverName } = webSocketEndpoint(address)!
-  const url = `${isSecure ? 'wss' : 'ws'}://${host.includes(':') ? `[${host}]` : host}:${port}`
+  const scheme = isSecure ? 'wss' : 'ws'
+  const urlHost = host.includes(':') ? `[${host}]` : host
+  const url = `${scheme}://${urlHost}:${port}`
+
   const named = serverName ? { servername: serverName, headers: { host: serverName } } : {}
   const socket = new WebSocket(url, { ...socketOptions, family, ...named, ...(lookup && { lookup }) })
+
   const opened = Promise.withResolvers<WebSocketConnection>()
   socket.once('open', () => opened.resolve(new WebSocketConnection(socket, address, 'outbound')))
   socket.once('unexpected-response', (_, { statusCode }) =>
     opened.reject(new NetError('DIAL_FAILED', `a web server answers with HTTP status ${statusCode} instead of a peer`)),
   )
   socket.on('error', opened.reject)
+
   try {
     return await abortable(opened.promise, signal)
   } catch (error) {

@@ -1,10 +1,11 @@
 // Accepts WebSocket connections at one address. A socket counts against the limit on handshakes from its first moment,
 // also while it has not finished TLS or its HTTP request.
-import type { Server } from 'node:http'
+import type { IncomingMessage, Server } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { type Listener, type ListenerEvents, TypedEventEmitter, type Upgrader } from '@libp2p/interface'
 import { getThinWaistAddresses } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { WebSocket } from 'ws'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -51,9 +52,11 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
 
   async listen(address: Multiaddr): Promise<void> {
     const { host, port, family, isSecure } = webSocketEndpoint(address)!
+
     try {
       const server = isSecure ? await this.#secureServer() : process.getBuiltinModule('node:http').createServer()
       await this.#serve(server)
+
       await new Promise<void>((resolve, reject) =>
         server.on('error', reject).listen({ host, port, ipv6Only: family === 6 }, resolve),
       )
@@ -62,14 +65,16 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
       this.failure = { error, address: address.toString() }
       throw error
     }
+
     this.safeDispatchEvent('listening')
   }
 
   getAddrs(): Multiaddr[] {
     if (!this.#bound) return []
+
     const { address, port } = this.#bound
     const scheme = address.toString().replace(/^.*\/tcp\/\d+|\/p2p\/.*$/g, '')
-    return getThinWaistAddresses(address, port).map((one) => one.encapsulate(scheme))
+    return getThinWaistAddresses(address, port).map((tcpAddress) => tcpAddress.encapsulate(scheme))
   }
 
   updateAnnounceAddrs(): void {}
@@ -78,17 +83,21 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
     const { server } = this.#bound ?? {}
     this.#bound = undefined
     this.#stop.abort()
+
     for (const socket of this.#sockets) socket.destroy()
     if (server) await new Promise((resolve) => server.close(resolve))
+
     this.safeDispatchEvent('close')
   }
 
   async #secureServer(): Promise<Server> {
     const { certificate, clock, log } = this.#deps
     const server = process.getBuiltinModule('node:https').createServer(await certificate())
+
     let readAtMs = clock.monotonicMs()
     return server.on('connection', () => {
       if (clock.monotonicMs() - readAtMs < renewalMs) return
+
       readAtMs = clock.monotonicMs()
       certificate()
         .then((pem) => server.setSecureContext(pem))
@@ -103,28 +112,31 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
   async #serve(server: Server): Promise<void> {
     const { WebSocketServer } = await import('ws')
     const upgrades = new WebSocketServer({ ...socketOptions, noServer: true, clientTracking: false })
+
     server.on('connection', (socket: Socket) => this.#admit(socket))
     server.on('request', (_, response) => response.writeHead(426, { connection: 'close' }).end('WebSocket only\n'))
     server.on('upgrade', (request, socket, head) =>
-      upgrades.handleUpgrade(request, socket, head, (webSocket) => {
-        this.#waiting.get(keyOf(request.socket))?.()
-        const connection = new WebSocketConnection(
-          webSocket,
-          addressOf(this.#deps.proxies.clientOf(request), request.socket),
-          'inbound',
-        )
-        this.#upgrader
-          .upgradeInbound(connection, { signal: this.#stop.signal })
-          .catch((error) => connection.abort(error))
-      }),
+      upgrades.handleUpgrade(request, socket, head, (webSocket) => this.#onUpgraded(webSocket, request)),
     )
+  }
+
+  #onUpgraded(webSocket: WebSocket, request: IncomingMessage): void {
+    const stopWaiting = this.#waiting.get(keyOf(request.socket))
+    stopWaiting?.()
+
+    const client = this.#deps.proxies.clientOf(request)
+    const connection = new WebSocketConnection(webSocket, addressOf(client, request.socket), 'inbound')
+    this.#upgrader.upgradeInbound(connection, { signal: this.#stop.signal }).catch((error) => connection.abort(error))
   }
 
   #admit(socket: Socket): void {
     const { handshakes, clock } = this.#deps
     const key = keyOf(socket)
-    const abort = (): void => void socket.destroy()
+    const abort = (): void => {
+      socket.destroy()
+    }
     const remoteAddr = addressOf({ ip: plainIp(socket.remoteAddress), isProxied: false }, socket)
+
     const leave = handshakes.enter({ remoteAddr, abort })
     const cancel = clock.timer(networkTimes.handshakeMs, abort)
     const stopWaiting = (): void => {
@@ -132,6 +144,7 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
       leave()
       cancel()
     }
+
     this.#waiting.set(key, stopWaiting)
     this.#sockets.add(socket)
     socket.once('close', stopWaiting).once('close', () => this.#sockets.delete(socket))
@@ -147,7 +160,11 @@ function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
  * that per-site limits still distinguish the client but it is never treated as local.
  */
 function addressOf({ ip, isProxied }: Client, { remotePort = 0 }: Socket): Multiaddr {
-  const isHidden = isProxied && isLocalIp(ip)
-  const host = isHidden ? `dns/${ip.replace(/[.:]/g, '-')}.proxied.invalid` : `ip${ip.includes(':') ? 6 : 4}/${ip}`
-  return multiaddr(`/${host}/tcp/${remotePort}/ws`)
+  if (isProxied && isLocalIp(ip)) {
+    const name = `${ip.replace(/[.:]/g, '-')}.proxied.invalid`
+    return multiaddr(`/dns/${name}/tcp/${remotePort}/ws`)
+  }
+
+  const family = ip.includes(':') ? 'ip6' : 'ip4'
+  return multiaddr(`/${family}/${ip}/tcp/${remotePort}/ws`)
 }

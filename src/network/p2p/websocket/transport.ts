@@ -52,6 +52,7 @@ export class WebSocketTransport implements Transport {
   async dial(address: Multiaddr, options: DialTransportOptions & { lookup?: LookupFunction }): Promise<Connection> {
     const { upgrader, signal, lookup } = options
     const connection = await dialWebSocket(address, signal, lookup)
+
     try {
       // No optimistic negotiation here: Kubo sends its greeting first, and that may have been read already.
       return await upgrader.upgradeOutbound(connection, options)
