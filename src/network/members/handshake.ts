@@ -151,7 +151,7 @@ export class Handshakes extends WakeableWorker {
     return { next: 'later', delayMs: soonestMs - nowMs }
   }
 
-  /** Whether a connected peer may be a member and has yet to prove it. Its protocols are empty until it is identified. */
+  /** Whether a connected peer may be a member that has yet to prove it. `protocols` is empty before identify. */
   #needsHandshake(peer: PeerId, protocols: readonly string[]): boolean {
     if (this.#proven.has(peer) || this.#deps.memberList.isForgotten(peer)) return false
     return protocols.length === 0 || protocols.includes(protocol)
