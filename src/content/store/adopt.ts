@@ -2,8 +2,6 @@
 // and, if it matches its name, added to the new catalog. Blocks are also recovered from files that hold many: packs of
 // small blocks on added disks, and clones of users' files. Pins and the small blocks that were inside the catalog
 // cannot be recovered; a warning in the log says so.
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
 import * as contentAdvice from '../../advice/content.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -12,6 +10,7 @@ import { counted } from '../../core/units.ts'
 import { type BlockFiles, type FileName, isClone, type Place } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { decodePack } from './disks/packs.ts'
+import { rawCidOf } from './entry.ts'
 import { isPack } from './file-ids.ts'
 import { storeLimits } from './limits.ts'
 
@@ -33,14 +32,20 @@ export async function adoptFiles(
   // so that a crash cannot leave any unprotected.
   const wasRecovered = catalog.isRecovered
   catalog.isRecovered = true
+
   let adopted = 0
   for await (const names of files.list()) {
-    for (const name of names) if (await adopt(catalog, files, name)) adopted++
+    for (const name of names) {
+      const isAdopted = await adopt(catalog, files, name)
+      if (isAdopted) adopted++
+    }
   }
+
   if (adopted === 0 && !isLost) {
     catalog.isRecovered = wasRecovered
     return
   }
+
   await catalog.change(() => {})
   log.warn(
     `the catalog was empty: ${counted(adopted, 'block was', 'blocks were')} recovered from the block files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
@@ -55,10 +60,12 @@ export async function adoptFiles(
 export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
   if (isPack(name.fileId)) return await adoptPack(catalog, files, name)
   if (isClone(name)) return await adoptClone(catalog, files, name)
+
   const { key, fileId } = name
   const bytes = await readable(files, name)
   if (bytes === 'unreadable') return true
   if (!bytes || !isIntact(key, bytes) || catalog.entry(key)) return false
+
   // Sync the file before the catalog refers to it: the process that wrote it may have been killed before syncing.
   await files.syncShards([name])
   const { generation } = catalog
@@ -72,9 +79,11 @@ async function adoptPack(catalog: Catalog, files: BlockFiles, name: FileName): P
   const { fileId } = name
   const pack = await readable(files, name)
   if (pack === 'unreadable') return true
+
   const all = pack ? decodePack(pack) : []
   const found = all.filter(({ key, bytes }) => !catalog.entry(key) && isIntact(key, bytes))
   if (found.length === 0) return false
+
   await files.syncShards([name])
   const { generation } = catalog
   await catalog.change(() => {
@@ -91,21 +100,24 @@ async function adoptClone(catalog: Catalog, files: BlockFiles, name: FileName): 
   const found: { key: Uint8Array; offset: number; sizeBytes: number }[] = []
   const wholeBytes = (await files.sizeOf(name)) ?? 0
   let isUnreadable = wholeBytes > 0
+
   for (let offset = 0; offset < wholeBytes; offset += storeLimits.clonedBlockBytes) {
     const bytes = await readable(files, name, { offset, sizeBytes: storeLimits.clonedBlockBytes })
     if (bytes === 'unreadable') continue
     isUnreadable = false
     if (!bytes?.byteLength) break
+
     const key = Block.of(codecs.raw, bytes).cid.multihash.bytes
     if (!catalog.entry(key)) found.push({ key, offset, sizeBytes: bytes.byteLength })
   }
+
   const { generation } = catalog
-  if (found.length > 0)
-    await catalog.change(() => {
-      for (const { key, ...place } of found)
-        catalog.set(key, { kind: 'cloned', fileId, ...place, generation, since: 0 })
-    })
-  return found.length > 0 || isUnreadable
+  if (found.length === 0) return isUnreadable
+
+  await catalog.change(() => {
+    for (const { key, ...place } of found) catalog.set(key, { kind: 'cloned', fileId, ...place, generation, since: 0 })
+  })
+  return true
 }
 
 /** Returns 'unreadable' for an I/O error, so that a bad sector does not stop the recovery of other blocks. */
@@ -124,7 +136,7 @@ async function readable(
 
 function isIntact(key: Uint8Array, bytes: Uint8Array): boolean {
   try {
-    return matches(CID.createV1(codecs.raw, Digest.decode(key)), bytes)
+    return matches(rawCidOf(key), bytes)
   } catch {
     return false
   }

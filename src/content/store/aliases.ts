@@ -36,15 +36,20 @@ export class Aliases {
 
   get(sealed: CID): Alias | undefined {
     if (!isSealed(sealed) || sealed.code !== codecs.raw) return undefined
+
     const row = rowOf(sealed)
-    const value = this.#waiting.has(row) ? undefined : this.#table.get(row)
-    return value ? decode(value) : this.#waiting.get(row)
+    const waiting = this.#waiting.get(row)
+    if (waiting) return waiting
+
+    const value = this.#table.get(row)
+    return value && decode(value)
   }
 
   /** The alias is visible to `get` at once, and written by the next `flush`. */
   add(sealed: CID, alias: Alias): void {
     if (this.get(sealed)?.hidden.equals(alias.hidden)) return
     this.#waiting.set(rowOf(sealed), alias)
+
     // A flush copies all pending keys, so starting one for every alias of a backlog would take quadratic time.
     if (this.#waiting.size >= limits.tableBatchMax && !this.#writing)
       this.flush().catch(logged(this.#log, 'store the names of encrypted blocks'))
@@ -64,11 +69,17 @@ export class Aliases {
   /** The sealed CIDs in the table for which `matches` is true. Yields to other work between batches. */
   async where(matches: (sealed: CID) => boolean, { signal }: Abortable): Promise<CID[]> {
     const found: CID[] = []
-    for (let from = ''; ; ) {
+    let from = ''
+
+    for (;;) {
       const rows = Array.from(this.#table.range({ from, limit: limits.tableBatchMax }), ([row]) => row)
       if (rows.length === 0) return found
-      found.push(...rows.map((row) => sealedCid(Buffer.from(row, 'base64url'))).filter(matches))
+
+      const cids = rows.map((row) => sealedCid(Buffer.from(row, 'base64url')))
+      found.push(...cids.filter(matches))
+      // '!' sorts before every character of base64url.
       from = `${rows.at(-1)}!`
+
       await this.#pause()
       signal?.throwIfAborted()
     }
@@ -79,18 +90,20 @@ export class Aliases {
   }
 
   async #write(): Promise<void> {
-    const some = [...this.#waiting.entries().take(limits.tableBatchMax)]
-    const put = ([row, { hidden, keyId }]: [string, Alias]): TableOperation => ({
-      put: row,
-      value: Buffer.concat([Buffer.from(keyId, 'base64url'), hidden.multihash.bytes]),
-    })
-    await this.#table.write(some.map(put), { isDeferred: true })
-    for (const [row] of some) this.#waiting.delete(row)
+    const batch = [...this.#waiting.entries().take(limits.tableBatchMax)]
+    const operations = batch.map(([row, alias]): TableOperation => ({ put: row, value: encode(alias) }))
+
+    await this.#table.write(operations, { isDeferred: true })
+    for (const [row] of batch) this.#waiting.delete(row)
   }
 }
 
 function rowOf({ multihash }: CID): string {
   return Buffer.from(multihash.digest).toString('base64url')
+}
+
+function encode({ hidden, keyId }: Alias): Uint8Array {
+  return Buffer.concat([Buffer.from(keyId, 'base64url'), hidden.multihash.bytes])
 }
 
 function decode(value: Uint8Array): Alias {

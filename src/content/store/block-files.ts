@@ -85,6 +85,8 @@ export interface BlockFiles {
 const cannotClone = ['ENOTSUP', 'EOPNOTSUPP', 'EXDEV', 'ENOTTY', 'ENOSYS']
 
 const retry = sharingRetry()
+/** Files deleted at a time. */
+const concurrentRemovals = 64
 
 export interface DiskFilesDeps {
   random: Random
@@ -132,9 +134,11 @@ export class DiskFiles implements BlockFiles {
 
   async write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
     const fileId = newFileId(this.#random, this.#tag, { isPack: key.byteLength === 0 })
+    const name = { key, fileId }
     this.#underway.add(fileId)
+
     try {
-      await this.#calls(() => this.#writeTo(shardOf({ key, fileId }), this.#path({ key, fileId }), bytes))
+      await this.#calls(() => this.#writeTo(shardOf(name), this.#path(name), bytes))
     } catch (error) {
       this.#underway.delete(fileId)
       throw writeError(error, this.#directory)
@@ -156,26 +160,29 @@ export class DiskFiles implements BlockFiles {
   }
 
   async clone(path: string): Promise<Clone | undefined> {
-    const disk = (await onDisk(path, () => lstat(path)).catch(useFallback))?.dev
-    if (disk === undefined || this.#uncloneableDevices.has(disk)) return undefined
-    return await this.#calls(() => this.#clone(path, disk))
+    const stats = await onDisk(path, () => lstat(path)).catch(useFallback)
+    if (!stats || this.#uncloneableDevices.has(stats.dev)) return undefined
+    return await this.#calls(() => this.#clone(path, stats.dev))
   }
 
-  async #clone(path: string, disk: number): Promise<Clone | undefined> {
+  async #clone(path: string, device: number): Promise<Clone | undefined> {
     const fileId = newFileId(this.#random, this.#tag)
     const name = cloneName(fileId)
     const to = this.#path(name)
     this.#underway.add(fileId)
+
     try {
       await this.#makeShard(shardOf(name))
       await whenFree(() => copyFile(path, to, constants.COPYFILE_FICLONE_FORCE))
       await chmod(to, 0o600)
+
       await using file = await whenFree(() => open(to, 'r+'))
       await file.sync()
       return { fileId, path: to }
     } catch (error) {
       // On any error the caller falls back to an ordinary copy, which either succeeds or reports the cause.
-      if (cannotClone.includes(codeOf(error) ?? '')) this.#uncloneableDevices.add(disk)
+      if (cannotClone.includes(codeOf(error) ?? '')) this.#uncloneableDevices.add(device)
+
       // A file that stays is an orphan, which a later collection removes.
       await rm(to, { force: true }).catch(() => {})
       this.#underway.delete(fileId)
@@ -188,13 +195,19 @@ export class DiskFiles implements BlockFiles {
       const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
       const paths = written.map((name) => this.#path(name))
       const shards = Array.from(new Set(names.map(shardOf)), (shard) => join(this.#directory, shard))
-      const together = paths.length > 1 && this.#syncTogether
-      if (together && (await this.#calls(() => together([...paths, ...shards, this.#directory])))) return
+
+      const syncTogether = this.#syncTogether
+      if (syncTogether && paths.length > 1) {
+        const isSynced = await this.#calls(() => syncTogether([...paths, ...shards, this.#directory]))
+        if (isSynced) return
+      }
+
       await this.#durable.sync(paths, this.#calls)
       await this.#syncShardNames()
       await Promise.all(shards.map((shard) => this.#calls(() => syncDirectory(shard))))
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
+
       this.#home.requireBlocks()
       const why = `files were deleted from ${this.#directory} while they were written; try again`
       throw new StoreError('STORE_FAILED', why, { retryable: true, cause: error })
@@ -225,6 +238,7 @@ export class DiskFiles implements BlockFiles {
       const { size } = await file.stat()
       // A file larger than any block is corrupt, and a truncated read is enough to fail the hash check.
       const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? Math.min(size, limits.blockBytesMax + 1))
+
       const { bytesRead } = await file.read(bytes, 0, bytes.byteLength, place?.offset ?? 0)
       return bytes.subarray(0, bytesRead)
     } catch (error) {
@@ -249,10 +263,11 @@ export class DiskFiles implements BlockFiles {
   async remove(names: FileName[]): Promise<void> {
     // If the home directory was replaced, the files belong to its replacement and must not be deleted.
     if (names.length > 0) this.#home.requireBlocks()
-    for (let at = 0; at < names.length; at += 64)
-      await Promise.all(
-        names.slice(at, at + 64).map((name) => retry(() => this.#calls(() => rm(this.#path(name), { force: true })))),
-      )
+
+    const removeFile = (name: FileName) => retry(() => this.#calls(() => rm(this.#path(name), { force: true })))
+    for (let start = 0; start < names.length; start += concurrentRemovals) {
+      await Promise.all(names.slice(start, start + concurrentRemovals).map(removeFile))
+    }
   }
 
   async quarantine(name: FileName): Promise<void> {
@@ -262,12 +277,19 @@ export class DiskFiles implements BlockFiles {
         if (codeOf(error) !== 'ENOENT') throw error
         return 'gone'
       })
-    if ((await move()) === 'gone' && (await makeDirectory(this.#quarantine))) await move()
+
+    const outcome = await move()
+    if (outcome !== 'gone') return
+
+    // Either the file or the quarantine directory is missing.
+    const wasDirectoryMissing = await makeDirectory(this.#quarantine)
+    if (wasDirectoryMissing) await move()
   }
 
   // Files whose names do not follow the store's pattern are skipped.
   async *list(): AsyncGenerator<FileName[]> {
-    for (const shard of await this.#calls(() => namesIn(this.#directory))) {
+    const shards = await this.#calls(() => namesIn(this.#directory))
+    for (const shard of shards) {
       const names = shard === 'quarantine' ? [] : await this.#calls(() => namesIn(join(this.#directory, shard)))
       yield names.map((name) => parseFileName(name, this.#tag)).filter((name) => name !== undefined)
     }
@@ -287,22 +309,25 @@ export class DiskFiles implements BlockFiles {
   }
 
   #makeShard(shard: string): Promise<void> {
-    let made = this.#shards.get(shard)
-    if (!made) {
-      made = this.#makeDirectories(join(this.#directory, shard)).then(() => {
-        // Sync an existing shard too: the process that created it may have died before its name was durable.
-        this.#shardNamesSynced = undefined
-      })
-      made.catch(() => this.#shards.delete(shard))
-      this.#shards.set(shard, made)
-    }
+    const known = this.#shards.get(shard)
+    if (known) return known
+
+    const made = this.#makeDirectories(join(this.#directory, shard)).then(() => {
+      // Sync an existing shard too: the process that created it may have died before its name was durable.
+      this.#shardNamesSynced = undefined
+    })
+    made.catch(() => this.#shards.delete(shard))
+    this.#shards.set(shard, made)
     return made
   }
 
   // Never creates the home directory itself: if that is gone, an empty one must not appear in its place.
   async #makeDirectories(shard: string): Promise<void> {
     this.#home.requireBlocks()
-    if (this.#tag === homeTag && (await makeDirectory(this.#directory))) await syncDirectory(dirname(this.#directory))
+    if (this.#tag === homeTag) {
+      const wasMissing = await makeDirectory(this.#directory)
+      if (wasMissing) await syncDirectory(dirname(this.#directory))
+    }
     await makeDirectory(shard)
   }
 
@@ -323,8 +348,12 @@ function fileName({ key, fileId }: FileName): string {
 }
 
 function parseFileName(text: string, tag: string): FileName | undefined {
-  const match = (tag === homeTag ? /^(?:([\w-]+)-)?([0-9a-f]{12})$/ : /^(?:([\w-]+)-)?([0-9a-z]{11})$/).exec(text)
-  return match ? { key: new Uint8Array(Buffer.from(match[1] ?? '', 'base64url')), fileId: tag + match[2]! } : undefined
+  const pattern = tag === homeTag ? /^(?:([\w-]+)-)?([0-9a-f]{12})$/ : /^(?:([\w-]+)-)?([0-9a-z]{11})$/
+  const match = pattern.exec(text)
+  if (!match) return undefined
+
+  const [, key = '', id] = match
+  return { key: new Uint8Array(Buffer.from(key, 'base64url')), fileId: tag + id! }
 }
 
 /** Creates the directory for blocks if it is missing. */

@@ -32,7 +32,9 @@ export class BlockMemory {
    */
   lend(sizeBytes: number): LentMemory | undefined {
     const free = this.#slots()
-    if (sizeBytes > slotBytes || sizeBytes <= limits.inlineBytesMax || free.length <= this.#reserved) return undefined
+    const isSuitable = sizeBytes > limits.inlineBytesMax && sizeBytes <= slotBytes
+    if (!isSuitable || free.length <= this.#reserved) return undefined
+
     const slot = free.pop()!
     let holders = 1
     return {
@@ -43,7 +45,8 @@ export class BlockMemory {
       },
       release: () => {
         if (holders === 0) throw new Error('this memory was already released')
-        if (--holders === 0) this.give(slot)
+        holders--
+        if (holders === 0) this.give(slot)
       },
     }
   }
@@ -68,6 +71,7 @@ export class BlockMemory {
 
   #slots(): Uint8Array[] {
     if (this.#free) return this.#free
+
     const count = this.#reserved + this.#lent
     const buffer = this.#make(count * slotBytes)
     this.#buffer = buffer

@@ -33,11 +33,13 @@ export class Cache {
     const recent = isLasting ? this.recent : undefined
     let isDiskFull = false
     let uncommittedBytes = 0
+
     const unlessFull = (error: unknown): false => {
       if (codeOf(error) !== 'STORE_FULL') throw error
       isDiskFull = true
       return false
     }
+
     const touch: BlockWriter['touch'] = (cid) => {
       try {
         recent?.touch(cid)
@@ -46,23 +48,35 @@ export class Cache {
         return unlessFull(error)
       }
     }
+
+    const put = async (block: Block, options?: Abortable): Promise<void> => {
+      const isStored = touch(block.cid)
+      if (isStored || isDiskFull) return
+
+      const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admit(block)
+      if (!isAdmitted) return
+
+      await inner.put(block, options).catch(unlessFull)
+      uncommittedBytes += block.bytes.byteLength
+
+      // Flush before uncommitted blocks take up much of the mounts' cache: eviction can delete only blocks that the
+      // catalog lists.
+      if (recent && uncommittedBytes >= recent.bytesMax * (1 - storeLimits.evictFromPart)) {
+        uncommittedBytes = 0
+        await inner.flush(options).catch(unlessFull)
+      }
+    }
+
+    const flush: BlockWriter['flush'] = async (options) => {
+      await Promise.all([recent?.save(), inner.flush(options).catch(unlessFull)])
+    }
+
     return {
       touch,
       lend: (sizeBytes) => inner.lend?.(sizeBytes),
-      put: async (block: Block, options?: Abortable) => {
-        if (touch(block.cid) || isDiskFull) return
-        const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admit(block)
-        if (!isAdmitted) return
-        await inner.put(block, options).catch(unlessFull)
-        uncommittedBytes += block.bytes.byteLength
-        // Flush before uncommitted blocks take up much of the mounts' cache: eviction can delete only blocks that the
-        // catalog lists.
-        if (!recent || uncommittedBytes < recent.bytesMax * (1 - storeLimits.evictFromPart)) return
-        uncommittedBytes = 0
-        await inner.flush(options).catch(unlessFull)
-      },
+      put,
       putReference: (block, reference, options) => inner.putReference(block, reference, options),
-      flush: async (options) => void (await Promise.all([recent?.save(), inner.flush(options).catch(unlessFull)])),
+      flush,
       [Symbol.asyncDispose]: () => inner[Symbol.asyncDispose](),
     }
   }

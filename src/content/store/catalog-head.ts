@@ -14,6 +14,11 @@ const headerBytes = 24
 const headBytes = headerBytes + 136
 /** The largest page number, which LMDB uses as the root of an empty tree. */
 const noPage = 2n ** 64n - 1n
+/** Where the flags are in a page header, and the flags of a branch page and of a leaf page. */
+const flagsAt = 18
+const branchOrLeaf = [1, 2]
+/** The offsets of the fields of a meta page, after the page header. */
+const metaAt = { magic: 0, version: 4, pageBytes: 24, freeRoot: 64, mainRoot: 112, lastPage: 120, transaction: 128 }
 
 interface Head {
   pageBytes: number
@@ -31,15 +36,19 @@ export async function headProblem(path: string): Promise<string | undefined> {
     await using file = await open(path, 'r+')
     const { size } = await file.stat()
     if (size === 0) return undefined
+
     const first = await readHead(file, 0)
     const second = first && (await readHead(file, first.pageBytes))
     if (!first || second?.pageBytes !== first.pageBytes) return 'its first pages are damaged'
+
     const { pageBytes, roots, lastPage } = first.transaction > second.transaction ? first : second
     const pages = BigInt(Math.floor(size / pageBytes))
-    for (const root of roots.filter((root) => root !== noPage)) {
+    for (const root of roots) {
+      if (root === noPage) continue
       if (root >= pages) return 'its end is missing'
       if (!(await isNode(file, root, pageBytes))) return 'a root of its trees is damaged'
     }
+
     // Only a few pages at the end can be unused, so a much shorter file has been truncated.
     if (lastPage >= 2n * pages) return 'most of it is missing'
     if (lastPage >= pages) await file.truncate(Number(lastPage + 1n) * pageBytes)
@@ -53,21 +62,26 @@ export async function headProblem(path: string): Promise<string | undefined> {
 /** True if the page's stored number matches its position, and it is a branch or leaf page. */
 async function isNode(file: FileHandle, page: bigint, pageBytes: number): Promise<boolean> {
   const { buffer } = await file.read(Buffer.alloc(headerBytes), 0, headerBytes, Number(page) * pageBytes)
-  return buffer.readBigUInt64LE(0) === page && [1, 2].includes(buffer.readUInt16LE(18))
+  return buffer.readBigUInt64LE(0) === page && branchOrLeaf.includes(buffer.readUInt16LE(flagsAt))
 }
 
 async function readHead(file: FileHandle, at: number): Promise<Head | undefined> {
   const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, at)
   if (bytesRead < headBytes) return undefined
+
   const page = buffer.subarray(headerBytes)
+  if (page.readUInt32LE(metaAt.magic) !== magic) return undefined
   // The upper half of the version holds flags.
-  if (page.readUInt32LE(0) !== magic || page.readUInt16LE(4) !== formatVersion) return undefined
-  const pageBytes = page.readUInt32LE(24)
-  if (pageBytes < 256 || pageBytes > 65_536 || (pageBytes & (pageBytes - 1)) !== 0) return undefined
+  if (page.readUInt16LE(metaAt.version) !== formatVersion) return undefined
+
+  const pageBytes = page.readUInt32LE(metaAt.pageBytes)
+  const isPowerOfTwo = (pageBytes & (pageBytes - 1)) === 0
+  if (pageBytes < 256 || pageBytes > 65_536 || !isPowerOfTwo) return undefined
+
   return {
     pageBytes,
-    roots: [page.readBigUInt64LE(64), page.readBigUInt64LE(112)],
-    lastPage: page.readBigUInt64LE(120),
-    transaction: page.readBigUInt64LE(128),
+    roots: [page.readBigUInt64LE(metaAt.freeRoot), page.readBigUInt64LE(metaAt.mainRoot)],
+    lastPage: page.readBigUInt64LE(metaAt.lastPage),
+    transaction: page.readBigUInt64LE(metaAt.transaction),
   }
 }

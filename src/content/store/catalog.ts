@@ -119,10 +119,11 @@ export class Catalog implements AsyncDisposable {
   /** For each lost block, the generation in which it was lost. */
   readonly #losses: OrderedMap
   readonly #meta: OrderedMap<number, string>
-  readonly #held = new Map<string, number>()
+  /** How many writers protect each block from garbage collection, by the text of its key. */
+  readonly #protected = new Map<string, number>()
   /** Whether the current format version is known to be durable. */
   #isCurrent: boolean
-  /** True from the loss of a catalog until the next collection that the user orders. */
+  /** True from the loss of a catalog until the next collection that the user requests. */
   isRecovered: boolean
   /**
    * A counter that grows with every garbage collection and every lost block. Entries and leases use it as their
@@ -140,12 +141,12 @@ export class Catalog implements AsyncDisposable {
 
   /** `directory` is the path shown in error messages. Throws HOME_TOO_NEW. */
   constructor(root: Environment, directory: string, home: HomeWatch = noHome, flush?: () => Promise<void>) {
-    const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
     this.directory = directory
     this.home = home
     this.#root = root
     this.#queue = new CommitQueue(root)
     this.#flush = flush
+
     this.#meta = root.openDB<number, string>({ name: 'meta' })
     const version = this.#meta.get('version') ?? 1
     if (version > versionWithSummaries)
@@ -154,8 +155,9 @@ export class Catalog implements AsyncDisposable {
         `${directory} was written by a newer potluck; upgrade potluck to that version or later`,
       )
     this.#isCurrent = version >= formatVersion
-    for (const tag of version >= versionWithDisks ? diskTags : [])
-      if (this.#meta.get(diskPrefix + tag)) this.#diskBytes.set(tag, this.#meta.get(diskPrefix + tag)!)
+    if (version >= versionWithDisks) this.#loadDiskBytes()
+
+    const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
     const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
     this.#index = map('index')
     this.inline = new InlineBlocks(map('inline'), this.#meta, () => this.counts.blocks)
@@ -165,25 +167,38 @@ export class Catalog implements AsyncDisposable {
     this.#losses = map('losses')
     const tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
     this.tables = new DeferringMap(tables, textKeys, this.#queue)
+
     this.isRecovered = this.#meta.get('recovered') === 1
     this.generation = this.#meta.get('generation') ?? 1
     this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
+
     this.#heldSince = this.#meta.get('heldSince') ?? 0
     const { blocks } = this.counts
     this.knowsHeld = blocks === 0 || this.#meta.get('heldOf') === blocks
-    if (this.knowsHeld) return
-    this.#heldSince = ++this.generation
-    this.counts.heldBytes = 0
+    if (!this.knowsHeld) {
+      this.generation++
+      this.#heldSince = this.generation
+      this.counts.heldBytes = 0
+    }
+  }
+
+  #loadDiskBytes(): void {
+    for (const tag of diskTags) {
+      const bytes = this.#meta.get(diskPrefix + tag)
+      if (bytes) this.#diskBytes.set(tag, bytes)
+    }
   }
 
   static async exists(directory: string): Promise<boolean> {
     // If the file cannot be examined, opening the catalog reports why.
-    return Boolean((await stat(join(directory, 'catalog', 'data.mdb')).catch(() => undefined))?.size)
+    const stats = await stat(join(directory, 'catalog', 'data.mdb')).catch(() => undefined)
+    return stats !== undefined && stats.size > 0
   }
 
   static async open(directory: string): Promise<Catalog> {
     const path = join(directory, 'catalog')
     requireSupported(directory)
+
     try {
       await mkdir(path, { recursive: true, mode: 0o700 })
       const problem = await headProblem(join(path, 'data.mdb'))
@@ -191,6 +206,7 @@ export class Catalog implements AsyncDisposable {
       await prepareLockFile(path).catch((error) => {
         throw writeError(error, path)
       })
+
       const root = open({ ...catalogOptions, path })
       guardExit(root)
       const lastTransaction = () => (root.getStats() as { lastTxnId: number }).lastTxnId
@@ -244,7 +260,7 @@ export class Catalog implements AsyncDisposable {
 
   /** Keys and entries in key order, from after `from` on; at most `limit`. */
   entries(from: Uint8Array | undefined, limit: number): Listed[] {
-    const range = this.#index.getRange({ ...(from && { start: from, exclusiveStart: true }), limit })
+    const range = this.#index.getRange(rangeAfter(from, limit))
     return Array.from(range, ({ key, value }) => ({ key: new Uint8Array(key), entry: decodeEntry(value) }))
   }
 
@@ -255,21 +271,26 @@ export class Catalog implements AsyncDisposable {
   async change<T>(work: () => T): Promise<T> {
     const gained = countsOf(() => 0)
     const gainedOn = new Map<string, number>()
+
     const transaction = () => {
       const before = { ...this.counts }
       const beforeOn = new Map(this.#diskBytes)
+
       // Raise the version first, because LMDB keeps the changes of work that throws.
       if (!this.#isCurrent) this.#raiseVersion(formatVersion)
       const done = work()
+
       for (const name of countNames) gained[name] = this.counts[name] - before[name]
       for (const [tag, bytes] of this.#diskBytes) gainedOn.set(tag, bytes - (beforeOn.get(tag) ?? 0))
       this.#putMeta()
       return done
     }
+
     const undo = () => {
       for (const name of countNames) this.counts[name] -= gained[name]
       for (const [tag, bytes] of gainedOn) this.#diskBytes.set(tag, this.bytesOn(tag) - bytes)
     }
+
     const result = await this.#commit(() => this.#queue.commit(transaction, { reads: true }), undo)
     this.#isCurrent = true
     return result
@@ -296,13 +317,19 @@ export class Catalog implements AsyncDisposable {
    */
   async defer(work: () => void, count: number): Promise<void> {
     if (!this.#isCurrent || this.#queue.length + count > storeLimits.deferredMax) return await this.change(work)
-    this.pins.defers = this.tables.defers = true
+
+    this.#setDeferring(true)
     try {
       work()
     } finally {
-      this.pins.defers = this.tables.defers = false
+      this.#setDeferring(false)
     }
     this.onDeferred()
+  }
+
+  #setDeferring(defers: boolean): void {
+    this.tables.defers = defers
+    this.pins.defers = defers
   }
 
   onDrainFailure = (_error: unknown): void => {}
@@ -334,15 +361,18 @@ export class Catalog implements AsyncDisposable {
 
   // Unchanged values are skipped, because writing them would add two pages to the commit.
   #putMeta(): void {
-    const held = { heldSince: this.#heldSince, heldOf: this.knowsHeld ? this.counts.blocks : -1 }
-    const all = {
+    const values: Record<string, number> = {
       ...this.counts,
-      ...held,
+      heldSince: this.#heldSince,
+      heldOf: this.knowsHeld ? this.counts.blocks : -1,
       generation: this.generation,
-      ...Object.fromEntries(Array.from(this.#diskBytes, ([tag, bytes]) => [diskPrefix + tag, bytes])),
-      recovered: Number(this.isRecovered),
     }
-    for (const [name, value] of Object.entries(all)) if (this.#meta.get(name) !== value) this.#meta.put(name, value)
+    for (const [tag, bytes] of this.#diskBytes) values[diskPrefix + tag] = bytes
+    values.recovered = Number(this.isRecovered)
+
+    for (const [name, value] of Object.entries(values)) {
+      if (this.#meta.get(name) !== value) this.#meta.put(name, value)
+    }
   }
 
   /**
@@ -353,11 +383,20 @@ export class Catalog implements AsyncDisposable {
     if (old) this.#count(old, -1)
     this.#count(entry, 1)
     this.counts.uncollectedBytes += ownBytesOf(entry) - (old ? ownBytesOf(old) : 0)
+
     void this.#index.put(key, encodeEntry(entry))
-    const [from, to] = [old, entry].map((each) => (each?.kind === 'cloned' ? each.fileId : undefined))
-    if (from !== undefined && from !== to) this.clones.leave(key, { fileId: from, isUnneeded: false, isLost: false })
-    if (to !== undefined && from !== to) this.clones.add(to, key)
-    if (old?.kind === 'inline' && (entry.kind !== 'inline' || entry.slot !== old.slot)) this.inline.remove(key, old)
+
+    const oldClone = cloneOf(old)
+    const newClone = cloneOf(entry)
+    if (oldClone !== newClone) {
+      if (oldClone !== undefined) this.clones.leave(key, { fileId: oldClone, isUnneeded: false, isLost: false })
+      if (newClone !== undefined) this.clones.add(newClone, key)
+    }
+
+    if (old?.kind === 'inline') {
+      const keepsSlot = entry.kind === 'inline' && entry.slot === old.slot
+      if (!keepsSlot) this.inline.remove(key, old)
+    }
   }
 
   /**
@@ -366,6 +405,7 @@ export class Catalog implements AsyncDisposable {
   remove(key: Uint8Array, { isLost = false } = {}): void {
     const entry = this.listed(key)
     if (!entry) return
+
     this.#count(entry, -1)
     void this.#index.remove(key)
     if (entry.kind === 'inline') this.inline.remove(key, entry)
@@ -385,7 +425,9 @@ export class Catalog implements AsyncDisposable {
    * blocks stored before the loss, which may be children of the lost block, from later ones.
    */
   recordLoss(key: Uint8Array): void {
-    void this.#losses.put(key, varintBytes(this.generation++))
+    const lostIn = this.generation
+    this.generation++
+    void this.#losses.put(key, varintBytes(lostIn))
   }
 
   /** Within `change`: deletes the note that a block was lost. */
@@ -401,13 +443,14 @@ export class Catalog implements AsyncDisposable {
 
   /** The keys of loss records in order, beginning after `after`. */
   losses(after: Uint8Array | undefined, limit: number): Uint8Array[] {
-    const range = this.#losses.getRange({ ...(after && { start: after, exclusiveStart: true }), limit })
+    const range = this.#losses.getRange(rangeAfter(after, limit))
     return Array.from(range, ({ key }) => new Uint8Array(key))
   }
 
   #count(entry: Entry, by: 1 | -1): void {
     this.counts.blocks += by
     this.counts[countOf[entry.kind]] += by * entry.sizeBytes
+
     const tag = 'fileId' in entry ? tagOf(entry.fileId) : homeTag
     if (tag !== homeTag) this.#diskBytes.set(tag, this.bytesOn(tag) + by * entry.sizeBytes)
     if (this.countsAsHeld(entry)) this.counts.heldBytes += by * entry.sizeBytes
@@ -417,25 +460,34 @@ export class Catalog implements AsyncDisposable {
     return held !== undefined && held.generation >= this.#heldSince
   }
 
-  /** Protects a block from garbage collection. Calls are counted, and each needs a matching release. */
-  hold(name: string): void {
-    this.#held.set(name, (this.#held.get(name) ?? 0) + 1)
+  /** Protects a block from garbage collection. Calls are counted, and each needs a matching `unprotect`. */
+  protect(name: string): void {
+    this.#protected.set(name, (this.#protected.get(name) ?? 0) + 1)
   }
 
-  release(name: string): void {
-    const left = (this.#held.get(name) ?? 0) - 1
-    if (left > 0) this.#held.set(name, left)
-    else this.#held.delete(name)
+  unprotect(name: string): void {
+    const left = (this.#protected.get(name) ?? 0) - 1
+    if (left > 0) this.#protected.set(name, left)
+    else this.#protected.delete(name)
   }
 
-  isHeld(key: Uint8Array): boolean {
-    return this.#held.size > 0 && this.#held.has(textOf(key))
+  isProtected(key: Uint8Array): boolean {
+    return this.#protected.size > 0 && this.#protected.has(textOf(key))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.drain()
     await this.#root.close()
   }
+}
+
+function rangeAfter(after: Uint8Array | undefined, limit: number) {
+  return after ? { start: after, exclusiveStart: true, limit } : { limit }
+}
+
+/** The ID of the clone or pack that holds a block, if any. */
+function cloneOf(entry: Entry | undefined): string | undefined {
+  return entry?.kind === 'cloned' ? entry.fileId : undefined
 }
 
 // lmdb reports the cause of a failed commit in a second promise, whose unhandled rejection would end the process.
@@ -448,6 +500,7 @@ async function reasonOf(error: unknown): Promise<unknown> {
 function requireSupported(home: string): void {
   if (!/64|s390x/.test(process.arch))
     throw new StoreError('STORE_FAILED', `potluck needs a 64-bit Node.js; this one is for ${process.arch}`)
+
   const lengthMax = platform.nativePathMax - '/catalog/data.mdb'.length
   if (home.length > lengthMax)
     throw new StoreError(

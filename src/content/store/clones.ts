@@ -34,8 +34,11 @@ export class Clones {
   note({ fileId, isUnneeded, isLost }: Thinned): void {
     const note = noteKey(fileId)
     const before = this.#map.get(note)?.[0]
-    const now = (before ?? 0) | (isUnneeded ? unneeded : 0) | (isLost ? lost : 0)
-    if (now !== before) void this.#map.put(note, Uint8Array.of(now))
+
+    let flags = before ?? 0
+    if (isUnneeded) flags |= unneeded
+    if (isLost) flags |= lost
+    if (flags !== before) void this.#map.put(note, Uint8Array.of(flags))
   }
 
   has(fileId: string): boolean {

@@ -17,8 +17,8 @@ import type { Abortable } from '../../base/abort.ts'
 import type { HeldCount } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
 import type { BlockFiles, FileName } from './block-files.ts'
-import type { Listed } from './catalog.ts'
-import { ownBytesOf } from './entry.ts'
+import type { Catalog, Listed } from './catalog.ts'
+import { type Entry, ownBytesOf } from './entry.ts'
 import type { GcRoots, Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
 import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
@@ -56,7 +56,7 @@ export interface CollectOptions extends Abortable, Reporting {
    * True if the user requested the collection. Only then does it delete loose blocks, and blocks whose roots were lost
    * with a catalog.
    */
-  isOrdered?: boolean
+  isRequested?: boolean
 }
 
 /** Describes the blocks that leases protected from a collection. */
@@ -87,27 +87,36 @@ export function jointCount(counters: Iterable<() => HeldCount>): HeldCount | und
 /** Collects once. It can be stopped at any moment. */
 export async function collect(deps: CollectDeps, options: CollectOptions): Promise<Collected & { leased: Leased }> {
   const { catalog, pins, count } = deps
-  const collection = ++catalog.generation
+  const isRequested = options.isRequested === true
+
+  catalog.generation++
+  const collection = catalog.generation
   const threshold = Math.min(collection, deps.oldestLease() ?? collection)
+
   // Reset the list of recently set roots (`takeLate`). The commit below waits for earlier changes of roots, so
   // marking sees those anyway.
   pins.takeLate()
   using _collecting = deps.whole.beginCollection()
   await catalog.change(() => {})
+
   const marking = new Marking(deps, seededHash(collection), options)
   const incomplete = await markRoots(deps, marking)
   await updateLosses(deps, marking, threshold)
-  // Unless the user ordered this collection, keep the blocks that were recovered after the loss of the catalog. They
+  // Unless the user requested this collection, keep the blocks that were recovered after the loss of the catalog. They
   // all have `since` 0.
-  if (catalog.isRecovered && !options.isOrdered) marking.protectedUpTo = Math.max(marking.protectedUpTo, 0)
+  if (catalog.isRecovered && !isRequested) marking.protectedUpTo = Math.max(marking.protectedUpTo, 0)
+
   const sweep = new BlockSweep(deps, marking, threshold)
   await sweep.run(options)
-  if ((count && !catalog.knowsHeld) || (catalog.isRecovered && options.isOrdered)) {
-    catalog.knowsHeld ||= count !== undefined
-    catalog.isRecovered &&= !options.isOrdered
-    await catalog.change(() => {})
-  }
+
+  const hasRecounted = count !== undefined && !catalog.knowsHeld
+  const endsRecovery = catalog.isRecovered && isRequested
+  if (hasRecounted) catalog.knowsHeld = true
+  if (endsRecovery) catalog.isRecovered = false
+  // Every change of the catalog saves these flags.
+  if (hasRecounted || endsRecovery) await catalog.change(() => {})
   count?.done()
+
   const { blocks, bytes, leasedBytes } = sweep
   const leased = { bytes: leasedBytes, threshold, collection }
   return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased }
@@ -144,12 +153,19 @@ export async function markAll(deps: MarkingDeps & { pins: GcRoots }, options: Ab
 
 async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking): Promise<CID[]> {
   const incomplete = new Map<string, CID>()
+
   const mark = async (root: Root, isHeld: boolean) => {
-    if (!(await marking.mark(root, isHeld))) incomplete.set(root.cid.toString(), root.cid)
+    const isComplete = await marking.mark(root, isHeld)
+    if (!isComplete) incomplete.set(root.cid.toString(), root.cid)
   }
+
   // Mark held roots first, so that a node shared with other roots need not be walked again to mark it as held. The
   // second pass does not skip them, because the result of `isHeld` may have changed in between.
-  if (count) for (const root of pins.all()) if (count.isHeld(root.cid)) await mark(root, true)
+  if (count) {
+    for (const root of pins.all()) {
+      if (count.isHeld(root.cid)) await mark(root, true)
+    }
+  }
   for (const root of pins.all()) await mark(root, count?.isHeld(root.cid) ?? false)
 
   for (;;) {
@@ -168,20 +184,30 @@ async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking):
 /** Records the losses that marking found, and forgets earlier losses that affect no root. */
 async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, threshold: number): Promise<void> {
   if (marking.protectedUpTo >= 0) whole.forget()
-  if (marking.unrecordedLosses.size > 0)
+
+  if (marking.unrecordedLosses.size > 0) {
     await catalog.change(() => {
       for (const key of marking.unrecordedLosses.values()) catalog.recordLoss(key)
     })
+  }
+
   // Keep all loss records while a needed node is lost, because other lost nodes may be below it.
   if (marking.protectedUpTo >= 0) return
-  for (let after: Uint8Array | undefined; ; ) {
+
+  let after: Uint8Array | undefined
+  for (;;) {
     const keys = catalog.losses(after, storeLimits.collectBatchBlocks)
     if (keys.length === 0) return
+
+    await catalog.change(() => forgetLossesBefore(catalog, keys, threshold))
     after = keys.at(-1)
-    // Keep the record of a loss that happened during a lease: the lease's owner may yet set a root above that block.
-    await catalog.change(() => {
-      for (const key of keys) if (catalog.lostIn(key)! < threshold) catalog.forgetLoss(key)
-    })
+  }
+}
+
+/** Keeps the record of a loss that happened during a lease: the lease's owner may yet set a root above that block. */
+function forgetLossesBefore(catalog: Catalog, keys: readonly Uint8Array[], threshold: number): void {
+  for (const key of keys) {
+    if (catalog.lostIn(key)! < threshold) catalog.forgetLoss(key)
   }
 }
 
@@ -207,18 +233,23 @@ class BlockSweep {
     const { catalog } = this.#deps
     const total = catalog.counts.blocks
     let done = 0
-    for (let after: Uint8Array | undefined; ; ) {
+    let after: Uint8Array | undefined
+
+    for (;;) {
       signal?.throwIfAborted()
       const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
       if (batch.length === 0) return await this.#commit(this.#changing.length)
       after = batch.at(-1)!.key
+
       for (const listed of batch) {
         const action = this.#actionFor(listed)
         if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
         else if (action !== 'keep') this.#changing.push(listed.key)
       }
+
       if (this.#changing.length < storeLimits.collectBatchBlocks) await catalog.pause()
       else await this.#commit(storeLimits.collectBatchBlocks)
+
       done += batch.length
       onProgress?.({ phase: 'sweeping', done, total, unit: 'blocks' })
     }
@@ -227,22 +258,33 @@ class BlockSweep {
   async #commit(count: number): Promise<void> {
     const { catalog, files } = this.#deps
     const keys = this.#changing.splice(0, count)
-    if (keys.length > 0) await files.remove(await catalog.change(() => keys.flatMap((key) => this.#apply(key))))
+    if (keys.length === 0) return
+
+    const unneeded = await catalog.change(() => keys.flatMap((key) => this.#apply(key)))
+    await files.remove(unneeded)
   }
 
   #actionFor({ key, entry }: Listed): Action {
-    const { catalog, count } = this.#deps
+    const { catalog, count, loose, recent, mayDelete } = this.#deps
     const isMarked = this.#marking.isMarked(key)
     if (!isMarked && entry.since <= this.#marking.protectedUpTo) return 'keep'
-    const isLoose = this.#deps.loose?.keeps(key) === true
-    const isSpared = !isMarked && this.#deps.mayDelete?.(key) === false
-    const isKept = isMarked || isLoose || isSpared || this.#deps.recent?.keeps(key)
-    if (!isKept && entry.generation < this.#threshold && !catalog.isHeld(key)) return 'delete'
-    const { held } = entry
-    const isHeld =
-      isLoose || this.#marking.isHeld(key) || (held?.isLeased === true && held.generation >= this.#threshold)
+
+    const isLoose = loose?.keeps(key) === true
+    const isSpared = !isMarked && mayDelete?.(key) === false
+    const isKept = isMarked || isLoose || isSpared || recent?.keeps(key)
+    if (!isKept && !this.#isLeased(key, entry)) return 'delete'
+
+    const isHeld = isLoose || this.#marking.isHeld(key) || this.#isHeldByLease(entry)
     if (count && isHeld !== catalog.countsAsHeld(entry)) return isHeld ? 'set held' : 'clear held'
     return isKept ? 'keep' : 'keep for lease'
+  }
+
+  #isLeased(key: Uint8Array, { generation }: Entry): boolean {
+    return generation >= this.#threshold || this.#deps.catalog.isProtected(key)
+  }
+
+  #isHeldByLease({ held }: Entry): boolean {
+    return held?.isLeased === true && held.generation >= this.#threshold
   }
 
   /** Runs inside the transaction and decides again, since a writer may have touched the block. Returns the file to delete. */
@@ -250,10 +292,12 @@ class BlockSweep {
     const { catalog } = this.#deps
     const entry = catalog.listed(key)
     if (!entry) return []
+
     const action = this.#actionFor({ key, entry })
     if (action === 'set held') catalog.set(key, { ...entry, held: { generation: catalog.generation, isLeased: false } })
     if (action === 'clear held') catalog.set(key, { ...entry, held: undefined })
     if (action !== 'delete') return []
+
     catalog.remove(key)
     catalog.locations.unlist(key)
     this.blocks++

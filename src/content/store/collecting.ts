@@ -90,6 +90,7 @@ export class Collecting extends WakeableWorker {
    */
   soon(): void {
     if (this.#wantedMs !== undefined && !this.#running) return
+
     this.#wantedMs = this.#deps.clock.monotonicMs() + times.collectSoonMs
     this.wake()
   }
@@ -120,24 +121,29 @@ export class Collecting extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const space = await this.#deps.space()
     signal.throwIfAborted()
+
     const ownBytes = this.#ownBytes()
     const garbage = this.#deps.store.garbage()
     const { cache } = this.#deps.store
     cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
     cache.recent.adapt(space)
-    const why = pressure(ownBytes, this.#capacity, space)
-    const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: why !== undefined }
+
+    const shortage = pressure(ownBytes, this.#capacity, space)
+    const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: shortage !== undefined }
     const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()
-    const otherwise =
-      this.#wantedMs === undefined ? 'much data was written since the last collection' : 'content was released'
-    if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
-    else this.#doing = this.#describe(why)
+    if (waitMs <= 0) await this.#collect(shortage ?? this.#reasonWithoutShortage(), garbage, signal)
+    else this.#doing = this.#describe(shortage)
     const delayMs = waitMs <= 0 ? storeTimes.collectPollMs : Math.min(waitMs, storeTimes.collectPollMs)
 
     if (this.#deletions.dueMs <= this.#deps.clock.monotonicMs()) await this.#finishDeletions(signal)
+
     const deletionsMs = Math.max(0, this.#deletions.dueMs - this.#deps.clock.monotonicMs())
     const isPending = Number.isFinite(waitMs) || Number.isFinite(deletionsMs)
     return whileActive(Math.min(delayMs, deletionsMs), { unless: isPending })
+  }
+
+  #reasonWithoutShortage(): string {
+    return this.#wantedMs === undefined ? 'much data was written since the last collection' : 'content was released'
   }
 
   async #collect(why: string, garbage: Garbage, signal: AbortSignal): Promise<void> {
@@ -145,10 +151,12 @@ export class Collecting extends WakeableWorker {
     const wantedMs = this.#wantedMs
     this.#running = true
     this.#doing = `collecting, because ${why}`
+
     try {
       const startedMs = clock.monotonicMs()
       const collected = await store.gc({ signal })
       if (this.#wantedMs === wantedMs) this.#wantedMs = undefined
+
       const endedMs = clock.monotonicMs()
       this.#last = { endedMs, tookMs: endedMs - startedMs, garbage }
       this.#doing = outcome(collected)
@@ -158,10 +166,11 @@ export class Collecting extends WakeableWorker {
     }
   }
 
-  #describe(why: string | undefined): string {
+  #describe(shortage: string | undefined): string {
     const ownBytes = this.#ownBytes()
-    if (why) return `${why}, and nothing more can be collected for now`
+    if (shortage) return `${shortage}, and nothing more can be collected for now`
     if (this.#wantedMs !== undefined) return 'collecting in a moment, because content was released'
+
     const of = this.#capacity === Number.POSITIVE_INFINITY ? '' : ` of ${formatSize(this.#capacity)}`
     return `not needed: the store has ${formatSize(ownBytes)}${of}`
   }
@@ -182,23 +191,32 @@ export function pressure(ownBytes: number, capacity: number, { freeBytes, totalB
 
 /** When to collect next; infinite if there is no reason to. `wantedMs` is the time of an explicit request. Pure. */
 export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: number | undefined): number {
-  const never = Number.POSITIVE_INFINITY
-  // Collections take at most a fifth of the time.
-  const after = (leastMs: number) => (last.tookMs === undefined ? 0 : last.endedMs + Math.max(leastMs, 4 * last.tookMs))
   const { garbage, isUnderPressure } = usage
-  const isWorthwhile =
-    garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && garbage.pinsRemoved > last.garbage.pinsRemoved)
+  const dueMs: number[] = []
+
+  if (wantedMs !== undefined) dueMs.push(Math.max(wantedMs, afterPause(last, times.collectSoonMs)))
+
+  const werePinsRemoved = garbage.pinsRemoved > last.garbage.pinsRemoved
+  const isWorthwhile = garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && werePinsRemoved)
+  if (isWorthwhile) dueMs.push(afterPause(last, storeTimes.collectEveryMs))
+
+  if (garbage.isCacheFull) {
+    const pauseMs = (last.tookMs ?? 0) / storeLimits.cacheCollectingPart
+    dueMs.push(afterPause(last, Math.max(storeTimes.collectEveryMs, pauseMs)))
+  }
+
   // The garbage estimate does not cover replaced roots, although replacing one can release any amount. So if space is
   // short, a replaced root also leads to a collection eventually.
   const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
-  return Math.min(
-    wantedMs === undefined ? never : Math.max(wantedMs, after(times.collectSoonMs)),
-    isWorthwhile ? after(storeTimes.collectEveryMs) : never,
-    garbage.isCacheFull
-      ? after(Math.max(storeTimes.collectEveryMs, (last.tookMs ?? 0) / storeLimits.cacheCollectingPart))
-      : never,
-    isUnderPressure && haveRootsChanged ? last.endedMs + storeTimes.collectMostMs : never,
-  )
+  if (isUnderPressure && haveRootsChanged) dueMs.push(last.endedMs + storeTimes.collectMostMs)
+
+  return Math.min(Number.POSITIVE_INFINITY, ...dueMs)
+}
+
+/** The end of the pause after the last collection. It is long enough that collections take at most a fifth of the time. */
+function afterPause({ endedMs, tookMs }: LastCollection, leastMs: number): number {
+  if (tookMs === undefined) return 0
+  return endedMs + Math.max(leastMs, 4 * tookMs)
 }
 
 /**
@@ -207,12 +225,15 @@ export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: n
  */
 function worthwhileBytes({ ownBytes, capacity, isUnderPressure }: Usage): number {
   if (!isUnderPressure) return Math.max(storeLimits.garbageWithoutPressureBytes, ownBytes / 2)
+
   const halfOfHeadroom = (capacity * (1 - limits.highWaterPart)) / 2
-  return Math.max(ownBytes / storeLimits.collectPart, Math.min(storeLimits.garbageUnderPressureBytes, halfOfHeadroom))
+  const leastBytes = Math.min(storeLimits.garbageUnderPressureBytes, halfOfHeadroom)
+  return Math.max(ownBytes / storeLimits.collectPart, leastBytes)
 }
 
 function outcome({ blocks, bytes, incomplete }: Collected): string {
-  const freed = `${counted(blocks, 'block')} (${formatSize(bytes)}) ${blocks === 1 ? 'was' : 'were'} deleted`
+  const verb = blocks === 1 ? 'was' : 'were'
+  const freed = `${counted(blocks, 'block')} (${formatSize(bytes)}) ${verb} deleted`
   if (incomplete.length === 0) return freed
   return `${freed}; blocks are missing from ${counted(incomplete.length, 'pin')}, such as ${incomplete[0]}: fetch or unpin them`
 }

@@ -44,6 +44,7 @@ export class CommitQueue {
         settle = () => reject(error)
       }
     }
+
     this.#queued.push({ work: attempt, reads, onCommitted: () => settle(), onFailed: reject })
     if (!this.#isRunning) void this.#run()
     return promise
@@ -57,19 +58,24 @@ export class CommitQueue {
   async #run(): Promise<void> {
     this.#isRunning = true
     await Promise.resolve()
+
     while (this.#queued.some(({ onFailed }) => onFailed)) {
       let taken: Queued[] | undefined
       // Changes queued while the database prepares the transaction are included in it.
       const work = (): void => {
         taken = this.#queued.splice(0)
-        for (const one of taken) one.work()
+        for (const queued of taken) queued.work()
       }
+
       try {
         const reads = this.#queued.some(({ reads }) => reads)
-        await ((!reads && this.#database.batch?.(work)) || this.#database.transaction(work))
+        const batched = reads ? undefined : this.#database.batch?.(work)
+        await (batched || this.#database.transaction(work))
+
         CommitQueue.commits++
         for (const { onCommitted } of taken!) onCommitted()
       } catch (error) {
+        // The deferred changes wait for the next commit, and the others fail.
         taken ??= this.#queued.splice(0)
         this.#queued.unshift(...taken.filter(({ onFailed }) => !onFailed))
         for (const { onFailed } of taken) onFailed?.(error)

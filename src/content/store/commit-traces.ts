@@ -18,6 +18,7 @@ function filterConsole(): () => void {
     const isTrace = given.length === 1 && hasNumber && error.constructor === Error
     if (!isTrace || commits === 0) print.apply(console, given)
   }
+
   if (Object.isExtensible(console)) Reflect.set(console, 'error', filtered)
   return () => {
     if (console.error === filtered) console.error = print
@@ -25,10 +26,13 @@ function filterConsole(): () => void {
 }
 
 export function withoutCommitTraces(): Disposable {
-  if (commits++ === 0) restore = filterConsole()
+  if (commits === 0) restore = filterConsole()
+  commits++
+
   return {
     [Symbol.dispose]: () => {
-      if (--commits === 0) restore()
+      commits--
+      if (commits === 0) restore()
     },
   }
 }

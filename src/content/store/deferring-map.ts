@@ -11,6 +11,12 @@ interface Row<Key, Value = Uint8Array> {
   value: Value
 }
 
+/** A deferred change, with its key as text that sorts like the key. A row without a value stands for a removal. */
+interface Deferred<Key> {
+  text: string
+  row: Row<Key, Uint8Array | undefined>
+}
+
 export class DeferringMap<Key> implements OrderedMap<Uint8Array, Key> {
   /** While it is true, changes are deferred and need no transaction. */
   defers = false
@@ -27,8 +33,9 @@ export class DeferringMap<Key> implements OrderedMap<Uint8Array, Key> {
   }
 
   get(key: Key): Uint8Array | undefined {
-    const row = this.#deferred.size > 0 && this.#deferred.get(this.#keys.textOf(key))
-    return row ? row.value && copyOf(row.value) : this.#stored.get(key)
+    const row = this.#deferred.size > 0 ? this.#deferred.get(this.#keys.textOf(key)) : undefined
+    if (!row) return this.#stored.get(key)
+    return row.value && copyOf(row.value)
   }
 
   doesExist(key: Key): boolean {
@@ -37,21 +44,21 @@ export class DeferringMap<Key> implements OrderedMap<Uint8Array, Key> {
 
   getCount(): number {
     let count = this.#stored.getCount()
-    for (const { key, value } of this.#deferred.values())
-      count += Number(value !== undefined) - Number(this.#stored.doesExist(key))
+    for (const { key, value } of this.#deferred.values()) {
+      if (this.#stored.doesExist(key)) count--
+      if (value !== undefined) count++
+    }
     return count
   }
 
   getRange(range: Range<Key>): Iterable<Row<Key>> {
     if (this.#deferred.size === 0) return this.#stored.getRange(range)
-    const [start = '', end] = [range.start, range.end].map((key) => (key ? this.#keys.textOf(key) : undefined))
-    const within = [...this.#deferred].filter(
-      ([text]) => (range.exclusiveStart ? text > start : text >= start) && (end === undefined || text < end),
-    )
-    if (within.length === 0) return this.#stored.getRange(range)
+
+    const deferred = this.#deferredIn(range)
+    if (deferred.length === 0) return this.#stored.getRange(range)
+
     const { limit = Number.POSITIVE_INFINITY, ...bounds } = range
-    within.sort(([a], [b]) => (a < b ? -1 : 1))
-    return this.#merged(bounds, within)
+    return this.#merged(bounds, deferred)
       .filter((row): row is Row<Key> => row.value !== undefined)
       .take(limit)
   }
@@ -64,25 +71,45 @@ export class DeferringMap<Key> implements OrderedMap<Uint8Array, Key> {
     return this.defers ? this.#defer(key, undefined) : this.#stored.remove(key)
   }
 
-  *#merged(
-    bounds: Range<Key>,
-    deferred: [text: string, Row<Key, Uint8Array | undefined>][],
-  ): Generator<Row<Key, Uint8Array | undefined>> {
-    for (const row of this.#stored.getRange(bounds)) {
-      const text = this.#keys.textOf(row.key)
-      while (deferred[0] && deferred[0][0] < text) yield deferred.shift()![1]
-      yield deferred[0]?.[0] === text ? deferred.shift()![1] : row
+  /** The deferred changes in a range, in key order. */
+  #deferredIn(range: Range<Key>): Deferred<Key>[] {
+    const start = range.start ? this.#keys.textOf(range.start) : ''
+    const end = range.end ? this.#keys.textOf(range.end) : undefined
+
+    const within: Deferred<Key>[] = []
+    for (const [text, row] of this.#deferred) {
+      const isFromStart = range.exclusiveStart ? text > start : text >= start
+      const isBeforeEnd = end === undefined || text < end
+      if (isFromStart && isBeforeEnd) within.push({ text, row })
     }
-    for (const [, row] of deferred) yield row
+    return within.sort((a, b) => (a.text < b.text ? -1 : 1))
+  }
+
+  /** Merges the stored rows with the deferred changes, which it consumes. A change replaces the row of its key. */
+  *#merged(bounds: Range<Key>, deferred: Deferred<Key>[]): Generator<Deferred<Key>['row']> {
+    const takeFirst = () => deferred.shift()!.row
+
+    for (const stored of this.#stored.getRange(bounds)) {
+      const text = this.#keys.textOf(stored.key)
+      while (deferred[0] && deferred[0].text < text) yield takeFirst()
+
+      const isChanged = deferred[0]?.text === text
+      yield isChanged ? takeFirst() : stored
+    }
+
+    for (const { row } of deferred) yield row
   }
 
   #defer(key: Key, value: Uint8Array | undefined): void {
     const text = this.#keys.textOf(key)
     const row = { key, value }
     this.#deferred.set(text, row)
-    this.#queue.defer(
-      () => (value ? this.#stored.put(key, value) : this.#stored.remove(key)),
-      () => this.#deferred.get(text) === row && this.#deferred.delete(text),
-    )
+
+    const write = () => (value ? this.#stored.put(key, value) : this.#stored.remove(key))
+    const onCommitted = (): void => {
+      // A later change of the key stays deferred.
+      if (this.#deferred.get(text) === row) this.#deferred.delete(text)
+    }
+    this.#queue.defer(write, onCommitted)
   }
 }

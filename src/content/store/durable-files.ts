@@ -39,16 +39,25 @@ export class DurableFiles {
   async write(path: string, bytes: Uint8Array): Promise<void> {
     if (this.#writing >= storeLimits.fileWritesMax) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     else this.#writing++
+
     try {
-      if (this.#direct && (await this.#writeDirect(path, bytes))) {
+      const isWritten = this.#direct && (await this.#writeDirect(path, bytes))
+      if (isWritten) {
         this.#hasWrittenDirectly = true
         return
       }
-      await create(path, this.#writesThrough ? constants.O_SYNC : 0, async (file) => {
-        for (let at = 0; at < bytes.byteLength; ) at += (await file.write(bytes, at)).bytesWritten
+
+      const flags = this.#writesThrough ? constants.O_SYNC : 0
+      await create(path, flags, async (file) => {
+        let offset = 0
+        while (offset < bytes.byteLength) {
+          const { bytesWritten } = await file.write(bytes, offset)
+          offset += bytesWritten
+        }
         if (!this.#writesThrough) await file.datasync()
       })
     } finally {
+      // Pass this write's turn on to a waiting one.
       const next = this.#waiting.shift()
       if (next) next()
       else this.#writing--
@@ -56,13 +65,15 @@ export class DurableFiles {
   }
 
   async sync(paths: string[], calls: DiskCalls = unbounded): Promise<void> {
-    if (!this.#direct && !this.#hasWrittenDirectly && !this.#writesThrough) return
-    await eachOf(paths, storeLimits.fileWritesMax, (path) =>
-      calls(async () => {
-        await using file = await whenFree(() => open(path, platform.syncNeedsWriteAccess ? 'r+' : 'r'))
-        await file.datasync()
-      }),
-    )
+    const mayHaveUnsynced = this.#direct || this.#hasWrittenDirectly || this.#writesThrough
+    if (!mayHaveUnsynced) return
+
+    const syncFile = async (path: string): Promise<void> => {
+      const mode = platform.syncNeedsWriteAccess ? 'r+' : 'r'
+      await using file = await whenFree(() => open(path, mode))
+      await file.datasync()
+    }
+    await eachOf(paths, storeLimits.fileWritesMax, (path) => calls(() => syncFile(path)))
   }
 
   /** Returns false if direct I/O is unavailable. */
@@ -70,15 +81,19 @@ export class DurableFiles {
     const isAligned = this.#memory.has(bytes)
     const slot = isAligned ? undefined : await this.#memory.take()
     if (!isAligned && !slot) return false
+
     try {
       await create(path, constants.O_DIRECT, async (file) => {
-        if (!slot) await writePadded(file, bytes, 0)
-        else
+        if (slot) {
           for (let at = 0; at < bytes.byteLength; at += slot.byteLength) {
             const part = bytes.subarray(at, at + slot.byteLength)
             slot.set(part)
             await writePadded(file, slot.subarray(0, part.byteLength), at)
           }
+        } else {
+          await writePadded(file, bytes, 0)
+        }
+
         if (bytes.byteLength % pageBytes !== 0) await file.truncate(bytes.byteLength)
       })
       return true
@@ -98,8 +113,10 @@ async function writePadded(
   { buffer, byteOffset, byteLength }: Uint8Array,
   at: number,
 ): Promise<void> {
-  const padded = new Uint8Array(buffer, byteOffset, Math.ceil(byteLength / pageBytes) * pageBytes)
+  const paddedBytes = Math.ceil(byteLength / pageBytes) * pageBytes
+  const padded = new Uint8Array(buffer, byteOffset, paddedBytes)
   const { bytesWritten } = await file.write(padded, 0, padded.byteLength, at)
+
   // A full disk causes a short write. Writing the remainder raises the actual error.
   if (bytesWritten < padded.byteLength)
     await file.write(padded, bytesWritten, padded.byteLength - bytesWritten, at + bytesWritten)

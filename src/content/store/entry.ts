@@ -1,9 +1,12 @@
 // The catalog entry of one block and its encoding: where the bytes are, when the block was written, and whether it is held for
 // the cluster. Entries of earlier catalog versions decode as they are.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
 import { readVarint, varintBytes } from '../../base/frames.ts'
+import { codecs } from '../../core/block.ts'
 import type { BlockReference } from '../../core/ports.ts'
 
-interface Life {
+export interface Life {
   sizeBytes: number
   /** The catalog's generation (a counter of collections and losses) when the block was last written or touched. */
   generation: number
@@ -41,67 +44,99 @@ const idLength = 12
 const utf8 = new TextEncoder()
 const text = new TextDecoder()
 
+/** A CID for the key of an entry, which is a multihash. It has the raw codec, because the catalog records none. */
+export function rawCidOf(key: Uint8Array): CID {
+  return CID.createV1(codecs.raw, Digest.decode(key))
+}
+
 /** The space that a block takes in the store. */
 export function ownBytesOf({ kind, sizeBytes }: Entry): number {
   return kind === 'reference' ? 0 : sizeBytes
 }
 
+/** True if the block is only in users' files, and the last attempt to read it failed. */
+export function isBrokenReference(entry: Entry): boolean {
+  return entry.kind === 'reference' && entry.broken
+}
+
 /** True if both entries name the same stored bytes. */
-export function isSameCopy(now: Entry | undefined, before: Entry): boolean {
+export function isSameCopy(current: Entry | undefined, before: Entry): boolean {
   const fileOf = (entry: Entry | undefined) => entry && 'fileId' in entry && entry.fileId
-  return now?.kind === before.kind && fileOf(now) === fileOf(before)
+  return current?.kind === before.kind && fileOf(current) === fileOf(before)
 }
 
 export function encodeEntry(entry: Entry): Uint8Array {
-  const head = [kinds.indexOf(entry.kind), entry.sizeBytes, entry.generation, 2 * entry.since].map(varintBytes)
+  const fields = [kinds.indexOf(entry.kind), entry.sizeBytes, entry.generation, 2 * entry.since].map(varintBytes)
   const held = heldNumber(entry.held)
-  if (entry.kind === 'file' || entry.kind === 'cloned') head.push(utf8.encode(entry.fileId))
-  if (entry.kind === 'cloned') head.push(varintBytes(entry.offset))
+
   if (entry.kind === 'reference') {
-    head.push(varintBytes(2 * held + (entry.broken ? 1 : 0)))
-    if (entry.legacy) {
-      const { path, offset, length, mtimeMs } = entry.legacy
-      head.push(varintBytes(offset), varintBytes(length))
-      head.push(new Uint8Array(Float64Array.of(mtimeMs).buffer), utf8.encode(path))
-    }
-  } else if (entry.kind === 'inline' && entry.slot) head.push(varintBytes(held), varintBytes(entry.slot))
-  // `held` comes last, where older versions that do not know the field ignore it.
-  else if (held > 0) head.push(varintBytes(held))
-  return Buffer.concat(head)
+    fields.push(varintBytes(withFlag(held, entry.broken)))
+    if (entry.legacy) fields.push(...encodeLegacy(entry.legacy))
+    return Buffer.concat(fields)
+  }
+
+  if (entry.kind !== 'inline') fields.push(utf8.encode(entry.fileId))
+  if (entry.kind === 'cloned') fields.push(varintBytes(entry.offset))
+
+  // `held` and `slot` come last, where older versions that do not know these fields ignore them.
+  const slot = entry.kind === 'inline' ? entry.slot : undefined
+  if (held > 0 || slot) fields.push(varintBytes(held))
+  if (slot) fields.push(varintBytes(slot))
+  return Buffer.concat(fields)
+}
+
+function encodeLegacy({ path, offset, length, mtimeMs }: BlockReference): Uint8Array[] {
+  const mtime = new Uint8Array(Float64Array.of(mtimeMs).buffer)
+  return [varintBytes(offset), varintBytes(length), mtime, utf8.encode(path)]
+}
+
+/** Packs a flag into the lowest bit. */
+function withFlag(number: number, flag: boolean): number {
+  return 2 * number + (flag ? 1 : 0)
 }
 
 function heldNumber(held: Held | undefined): number {
-  return held ? 2 * held.generation + (held.isLeased ? 1 : 0) : 0
+  return held ? withFlag(held.generation, held.isLeased) : 0
 }
 
 function heldOf(number: number): Pick<Life, 'held'> {
-  return number === 0 ? {} : { held: { generation: Math.floor(number / 2), isLeased: number % 2 === 1 } }
+  if (number === 0) return {}
+  return { held: { generation: Math.floor(number / 2), isLeased: number % 2 === 1 } }
 }
 
 export function decodeEntry(bytes: Uint8Array): Entry {
   let at = 0
-  const number = () => {
+  const readNumber = () => {
     const { value, next } = readVarint(bytes, at)
     at = next
     return value
   }
-  const kind = kinds[number()]
-  const life = { sizeBytes: number(), generation: number(), since: Math.floor(number() / 2) }
-  const rest = () => (at < bytes.byteLength ? heldOf(number()) : {})
-  if (kind === 'inline') return Object.assign(life, { kind }, rest(), at < bytes.byteLength ? { slot: number() } : {})
+  const readHeld = () => (at < bytes.byteLength ? heldOf(readNumber()) : {})
+
+  const kind = kinds[readNumber()]
+  const life = { sizeBytes: readNumber(), generation: readNumber(), since: Math.floor(readNumber() / 2) }
+
+  if (kind === 'inline') {
+    const held = readHeld()
+    const slot = at < bytes.byteLength ? { slot: readNumber() } : {}
+    return Object.assign(life, { kind }, held, slot)
+  }
+
   if (kind === 'file' || kind === 'cloned') {
     const fileId = text.decode(bytes.subarray(at, at + idLength))
     at += idLength
-    return kind === 'file'
-      ? { ...life, kind, fileId, ...rest() }
-      : { ...life, kind, fileId, offset: number(), ...rest() }
+    if (kind === 'file') return { ...life, kind, fileId, ...readHeld() }
+    return { ...life, kind, fileId, offset: readNumber(), ...readHeld() }
   }
-  const state = number()
-  const entry = { ...life, ...heldOf(Math.floor(state / 2)), kind: 'reference', broken: state % 2 === 1 } as const
+
+  const state = readNumber()
+  const held = heldOf(Math.floor(state / 2))
+  const entry = { ...life, ...held, kind: 'reference', broken: state % 2 === 1 } as const
   if (at === bytes.byteLength) return entry
-  const offset = number()
-  const length = number()
+
+  const offset = readNumber()
+  const length = readNumber()
   const mtimeMs = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).readDoubleLE(at)
-  const path = text.decode(bytes.subarray(at + 8))
+  const path = text.decode(bytes.subarray(at + Float64Array.BYTES_PER_ELEMENT))
   return { ...entry, legacy: { path, offset, length, mtimeMs } }
 }

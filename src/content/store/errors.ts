@@ -37,8 +37,8 @@ export function referenceChanged(cid: CID, path: string | undefined): StoreError
 
 /** The error for an unreadable catalog, with advice on recovery. */
 export function catalogDamaged(path: string, why: string, cause?: unknown): StoreError {
-  const out = `if the disk is healthy, restore the catalog from a backup, or move the 'catalog' directory away: large blocks are then recovered from their files, but pins and small blocks are lost`
-  return new StoreError('CATALOG_DAMAGED', `the catalog ${path} cannot be read: ${why}; ${out}`, { cause })
+  const advice = `if the disk is healthy, restore the catalog from a backup, or move the 'catalog' directory away: large blocks are then recovered from their files, but pins and small blocks are lost`
+  return new StoreError('CATALOG_DAMAGED', `the catalog ${path} cannot be read: ${why}; ${advice}`, { cause })
 }
 
 /** True for the errors that LMDB throws when it finds corrupt data, and on every use after that. */
@@ -50,16 +50,22 @@ export function isDamage(error: unknown): boolean {
 export function writeError(error: unknown, directory: string): StoreError {
   if (error instanceof StoreError) return error
   if (isDamage(error)) return catalogDamaged(directory, sentenceOf(error), error)
-  const full =
-    ['ENOSPC', 'EDQUOT', 'MDB_MAP_FULL'].includes(codeOf(error) ?? '') ||
-    /no space left|MDB_MAP_FULL/i.test(sentenceOf(error)) ||
-    // LMDB reports a short write on a full disk as an I/O error.
-    (/input\/output error/i.test(sentenceOf(error)) && isFull(directory))
-  if (full) {
+
+  if (isOutOfSpace(error, directory)) {
     const why = `the disk of ${directory} is full; ${diskAdvice.freeSpace}`
     return new StoreError('STORE_FULL', why, { retryable: true, cause: error })
   }
   return new StoreError('STORE_FAILED', `cannot write to ${directory}: ${sentenceOf(error)}`, { cause: error })
+}
+
+function isOutOfSpace(error: unknown, directory: string): boolean {
+  if (['ENOSPC', 'EDQUOT', 'MDB_MAP_FULL'].includes(codeOf(error) ?? '')) return true
+
+  const sentence = sentenceOf(error)
+  if (/no space left|MDB_MAP_FULL/i.test(sentence)) return true
+
+  // LMDB reports a short write on a full disk as an I/O error.
+  return /input\/output error/i.test(sentence) && isFull(directory)
 }
 
 /**
@@ -70,9 +76,12 @@ export function openError(error: unknown, path: string): StoreError {
   // Opening can fail as a write does, because it creates the maps that the catalog of an older potluck lacks.
   const failure = writeError(error, path)
   if (failure === error || failure.code !== 'STORE_FAILED') return failure
+
   const { code, syscall } = error as { code?: unknown; syscall?: string }
   // LMDB passes on the numbers of the system's errors, and its own are negative.
-  if (!syscall && !(typeof code === 'number' && code > 0)) return catalogDamaged(path, sentenceOf(error), error)
+  const hasSystemErrno = typeof code === 'number' && code > 0
+  if (!syscall && !hasSystemErrno) return catalogDamaged(path, sentenceOf(error), error)
+
   const why = /no such device/i.test(sentenceOf(error))
     ? `its file system has no shared memory maps, as with mergerfs. Nothing was changed: ${diskAdvice.moveHome}`
     : sentenceOf(error)

@@ -17,15 +17,21 @@ function onUncaught(error: unknown): void {
 
 function onExit(code: number): void {
   if (!process.execve || !existsSync(shell)) return
+
+  // Run the remaining exit listeners here, because `execve` does not return.
   const listeners = process.listeners('exit')
+  const remaining = listeners.slice(listeners.indexOf(onExit) + 1)
   try {
-    for (const later of listeners.slice(listeners.indexOf(onExit) + 1)) later.call(process, code)
+    for (const listener of remaining) listener.call(process, code)
   } catch (error) {
     fatal.push(error)
   }
-  // Node.js would print an uncaught error only after the exit listeners, and `execve` does not return.
+
+  // Node.js would print an uncaught error only after the exit listeners.
   for (const error of fatal) process.stderr.write(`${process.getBuiltinModule('node:util').inspect(error)}\n`)
-  process.execve(shell, [shell, '-c', `exit ${Number(process.exitCode ?? code) & 255}`], {})
+
+  const status = Number(process.exitCode ?? code) & 255
+  process.execve(shell, [shell, '-c', `exit ${status}`], {})
 }
 
 type Database = Transactions & { transactionSync<T>(work: () => T): T }
@@ -51,11 +57,14 @@ export function guardExit(database: Database): void {
 
   const transaction = database.transaction.bind(database)
   database.transaction = async (work) => {
-    if (waiting++ === 0) process.on('exit', onExit).on('uncaughtExceptionMonitor', onUncaught)
+    if (waiting === 0) process.on('exit', onExit).on('uncaughtExceptionMonitor', onUncaught)
+    waiting++
+
     try {
       return await transaction(work)
     } finally {
-      if (--waiting === 0) process.off('exit', onExit).off('uncaughtExceptionMonitor', onUncaught)
+      waiting--
+      if (waiting === 0) process.off('exit', onExit).off('uncaughtExceptionMonitor', onUncaught)
     }
   }
 }

@@ -18,6 +18,7 @@ export function isPack(fileId: string): boolean {
 
 export function newFileId(random: Random, tag: string, { isPack = false } = {}): string {
   if (tag === homeTag) return Buffer.from(random.bytes(6)).toString('hex')
+
   const digits = Array.from(random.bytes(11), (byte) => (byte % 32).toString(32)).join('')
-  return tag + (isPack ? packMark + digits.slice(1) : digits)
+  return isPack ? tag + packMark + digits.slice(1) : tag + digits
 }

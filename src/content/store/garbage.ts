@@ -33,6 +33,7 @@ export class GarbageEstimate {
     const catalog = this.#catalog
     const before = { ...catalog.counts }
     const collected = await collect()
+
     await catalog.change(() => {
       catalog.counts.uncollectedBytes += collected.leased.bytes - before.uncollectedBytes
       catalog.counts.cachedBytes -= before.cachedBytes

@@ -33,6 +33,15 @@ export interface Root extends Omit<Pin, 'addedMs'> {
   isNamed: boolean
 }
 
+/** The root that an edit finds under its name. */
+interface Current {
+  name: string | CID
+  root: CID
+  /** True if the edit releases none of the root's content. */
+  stays: boolean
+  hasData: boolean
+}
+
 export class GcRoots extends NamedRoots {
   readonly log: CopyLog
   readonly #catalog: Catalog
@@ -73,21 +82,26 @@ export class GcRoots extends NamedRoots {
   }
 
   get count(): number {
-    return this.#catalog.pins.getCount() - Array.from(this.#catalog.pins.getRange({ end: firstPin })).length
+    const { pins } = this.#catalog
+    const namedRoots = Array.from(pins.getRange({ end: firstPin }))
+    return pins.getCount() - namedRoots.length
   }
 
   /** All pins, ordered by codec and multihash. Pins may be added or removed during the iteration. */
   *list(): Generator<Pin> {
     const limit = limits.rowsPerSlice
+    let start: Uint8Array = firstPin
+    let exclusiveStart = false
 
     // Read in slices, so that no transaction stays open while the caller waits.
-    for (let start: Uint8Array = firstPin, exclusiveStart = false; ; exclusiveStart = true) {
-      const pins = Array.from(this.#catalog.pins.getRange({ start, exclusiveStart, limit }), ({ value }) =>
-        parsePin(value),
-      )
+    for (;;) {
+      const rows = this.#catalog.pins.getRange({ start, exclusiveStart, limit })
+      const pins = Array.from(rows, ({ value }) => parsePin(value))
       yield* pins
       if (pins.length < limit) return
+
       start = keyOf(pins.at(-1)!.cid)
+      exclusiveStart = true
     }
   }
 
@@ -102,39 +116,67 @@ export class GcRoots extends NamedRoots {
    * passes on a guard's error. No root has changed in either case.
    */
   async change({ edits, reason, subject, rows, writer, isDeferred, keepsOtherVersion }: RootsChange): Promise<void> {
-    const { pins } = this.#catalog
-    const present = edits.flatMap((edit) => this.#present(edit) ?? [])
-    const leaving = present.filter(({ stays }) => !stays)
-    for (const { name } of leaving)
-      if (typeof name === 'string' && !isPermitted(name, reason))
-        throw new StoreError('STORE_FAILED', `the root ${name} may not be released as '${reason.kind}'`)
+    const current = edits.map((edit) => this.#currentOf(edit)).filter((root) => root !== undefined)
+    const leaving = current.filter(({ stays }) => !stays)
+    requirePermitted(leaving, reason)
+
     // When a group's new revision supersedes the old one, the guards also check roots that stay unchanged: the revision
     // can still end a lock, or replace the root of an incomplete copy that is kept beside the manifest.
-    const guarded = reason.kind === 'superseded' && reason.by ? present : leaving
-    const guarding = guarded.flatMap(({ name, root }) =>
-      [...this.#guards].flatMap((one) => one(name, root, reason) ?? []),
-    )
+    const isNewRevision = reason.kind === 'superseded' && reason.by
+    const guarding = this.#callGuards(isNewRevision ? current : leaving, reason)
     // Wait only if a guard returned a promise, so that all other changes are applied in the order of their calls.
     if (guarding.length > 0) await Promise.all(guarding)
+
     this.#noteLate(edits)
-    const releases = leaving.flatMap(({ name, hasData }) => (hasData && releaseOf(name, reason)) || [])
-    const logRows = this.log.prepare(releases.map((one) => ({ ...one, subject: subject ?? one.subject })))
+    const releases = leaving.filter(({ hasData }) => hasData).flatMap(({ name }) => releaseOf(name, reason) ?? [])
+    const logRows = this.log.prepare(releases.map((release) => ({ ...release, subject: subject ?? release.subject })))
     const work = (): void => {
       // Note the roots again: a collection that began while the writer was syncing files has cleared `#late`.
       if (writer) this.#noteLate(edits)
-      for (const { name, root, metadataOnly } of edits) {
-        const whole = keepsOtherVersion && this.#hasOtherVersion(name) ? kinds.bothVersions : kinds.dag
-        if (root) void pins.put(keyOf(name), bytesOf(root, metadataOnly ? kinds.metadata : whole, this.#clock.nowMs()))
-        else void pins.remove(keyOf(name))
-      }
+      for (const edit of edits) this.#apply(edit, { keepsOtherVersion })
       rows?.()
       logRows()
     }
-    if (writer) await writer.flush(isDeferred ? {} : { rows: work })
-    if (isDeferred) await this.#catalog.defer(work, edits.length + releases.length)
-    else if (!writer) await this.#catalog.change(work)
+
+    if (isDeferred) {
+      if (writer) await writer.flush({})
+      await this.#catalog.defer(work, edits.length + releases.length)
+    } else if (writer) {
+      await writer.flush({ rows: work })
+    } else {
+      await this.#catalog.change(work)
+    }
+
     this.changes++
-    for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
+    for (const { name } of leaving) {
+      if (typeof name === 'string') this.replaced++
+      else this.removed++
+    }
+  }
+
+  /** Returns the promises of the guards that do not decide at once. */
+  #callGuards(roots: readonly Current[], reason: Reason): Promise<unknown>[] {
+    const pending: Promise<unknown>[] = []
+    for (const { name, root } of roots) {
+      for (const guard of [...this.#guards]) {
+        const deciding = guard(name, root, reason)
+        if (deciding) pending.push(deciding)
+      }
+    }
+    return pending
+  }
+
+  /** Within a transaction: sets or removes one root. */
+  #apply({ name, root, metadataOnly }: RootEdit, { keepsOtherVersion }: Pick<RootsChange, 'keepsOtherVersion'>): void {
+    const { pins } = this.#catalog
+    if (!root) {
+      void pins.remove(keyOf(name))
+      return
+    }
+
+    const wholeKind = keepsOtherVersion && this.#hasOtherVersion(name) ? kinds.bothVersions : kinds.dag
+    const kind = metadataOnly ? kinds.metadata : wholeKind
+    void pins.put(keyOf(name), bytesOf(root, kind, this.#clock.nowMs()))
   }
 
   #hasOtherVersion(name: string | CID): boolean {
@@ -147,9 +189,14 @@ export class GcRoots extends NamedRoots {
   #noteLate(edits: readonly RootEdit[]): void {
     for (const { name, root, metadataOnly } of edits) {
       if (typeof name !== 'string') continue
-      if (root)
-        this.#late.set(name, { cid: root, recursive: true, isNamed: true, ...(metadataOnly && { metadataOnly }) })
-      else this.#late.delete(name)
+      if (!root) {
+        this.#late.delete(name)
+        continue
+      }
+
+      const late: Root = { cid: root, recursive: true, isNamed: true }
+      if (metadataOnly) late.metadataOnly = true
+      this.#late.set(name, late)
     }
   }
 
@@ -158,16 +205,13 @@ export class GcRoots extends NamedRoots {
     return () => this.#guards.delete(guard)
   }
 
-  /** The current root under an edit's name. `stays` is true if the edit releases none of its content. */
-  #present({
-    name,
-    root,
-    metadataOnly,
-  }: RootEdit): { name: string | CID; root: CID; stays: boolean; hasData: boolean } | undefined {
+  #currentOf(edit: RootEdit): Current | undefined {
+    const { name } = edit
     const value = this.#catalog.pins.get(keyOf(name))
-    const before = value && parsePin(value)
-    const stays = typeof name === 'string' ? root?.equals(before?.cid) && (!metadataOnly || before?.metadataOnly) : root
-    return before && { name, root: before.cid, stays: Boolean(stays), hasData: !before.metadataOnly }
+    if (!value) return undefined
+
+    const before = parsePin(value)
+    return { name, root: before.cid, stays: keepsContent(edit, before), hasData: !before.metadataOnly }
   }
 
   /**
@@ -192,6 +236,23 @@ export class GcRoots extends NamedRoots {
   }
 }
 
+/** True if an edit releases none of the content of the root that it replaces. */
+function keepsContent({ name, root, metadataOnly }: RootEdit, before: Pin): boolean {
+  if (!root) return false
+  // A pin's name is its CID, so setting it again cannot change its content.
+  if (typeof name !== 'string') return true
+
+  const dropsData = metadataOnly && !before.metadataOnly
+  return root.equals(before.cid) && !dropsData
+}
+
+function requirePermitted(leaving: readonly Current[], reason: Reason): void {
+  for (const { name } of leaving) {
+    if (typeof name === 'string' && !isPermitted(name, reason))
+      throw new StoreError('STORE_FAILED', `the root ${name} may not be released as '${reason.kind}'`)
+  }
+}
+
 /** The key of a pin begins with the CID version, 1. Keys of named roots begin with 0, and so sort first. */
 const firstPin = Uint8Array.of(1)
 
@@ -211,11 +272,10 @@ function parsePin(value: Uint8Array): Pin {
   const { value: kind, next } = readVarint(value, 0)
   const { value: addedMs, next: at } = readVarint(value, next)
   // Copy the CID's bytes, because the database may reuse the memory of `value`.
-  return {
-    cid: CID.decode(new Uint8Array(value.subarray(at))),
-    recursive: kind !== kinds.block,
-    addedMs,
-    ...(kind === kinds.bothVersions && { hasBothVersions: true }),
-    ...(kind === kinds.metadata && { metadataOnly: true }),
-  }
+  const cid = CID.decode(new Uint8Array(value.subarray(at)))
+
+  const pin: Pin = { cid, recursive: kind !== kinds.block, addedMs }
+  if (kind === kinds.bothVersions) pin.hasBothVersions = true
+  if (kind === kinds.metadata) pin.metadataOnly = true
+  return pin
 }

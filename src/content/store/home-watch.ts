@@ -60,8 +60,10 @@ export class DiskHomeWatch implements HomeWatch {
   requireCatalog(): void {
     if (this.#failure) throw this.#failure
     if (this.#wasChecked) return
+
     if (fileAt(this.#catalog) !== this.#catalogFile)
       this.#fail(`potluck's home directory ${this.#home} was deleted, moved or replaced while it was in use`)
+
     this.#wasChecked = true
     queueMicrotask(() => {
       this.#wasChecked = false
@@ -70,6 +72,7 @@ export class DiskHomeWatch implements HomeWatch {
 
   requireBlocks(): void {
     this.requireCatalog()
+
     // A missing `blocks` is no error: it was deleted and will be recreated. A dangling symbolic link is one, because
     // the disk that it points to is absent.
     const isThere = lstatSync(this.#blocks, { throwIfNoEntry: false }) !== undefined
@@ -79,6 +82,7 @@ export class DiskHomeWatch implements HomeWatch {
 
   requireAll(): void {
     this.requireBlocks()
+
     const transaction = this.#lastTransaction()
     if (transaction < this.#transaction) this.#fail(`the catalog of ${this.#home} was replaced by an older one`)
     this.#transaction = transaction

@@ -36,6 +36,7 @@ export class InlineBlocks {
       // Save the counter first: LMDB keeps the changes of work that throws, and a slot must never be used twice.
       this.#meta.put('slots', place.slot)
     }
+
     this.#bytes.put(inlineKey(key, place), bytes)
     return place
   }
@@ -49,6 +50,7 @@ export class InlineBlocks {
 /** The key of a block's bytes. Keys of slots begin with 0xff, which no supported multihash does. */
 export function inlineKey(key: Uint8Array, { slot }: Place): Uint8Array {
   if (!slot) return key
+
   const bytes = Buffer.allocUnsafe(7)
   bytes[0] = 0xff
   bytes.writeUIntBE(slot, 1, 6)

@@ -40,6 +40,14 @@ const byBlock = 0
 const byFile = 1
 const files = 2
 const idBytes = 8
+const offsetBytes = 6
+const lengthBytes = 4
+const timeBytes = 8
+const offsetMax = 2 ** (8 * offsetBytes) - 1
+/** Where the multihash begins in the value of a location by file, after the uses and the time. */
+const multihashAt = 1 + timeBytes
+/** Where the path begins in the value of a file, after the two times. */
+const pathAt = 2 * timeBytes
 
 export function fileIdOf(path: string): Uint8Array {
   return bytesOfText(sha256Text(path).slice(0, idBytes))
@@ -62,11 +70,13 @@ export class FileLocations {
   /** The first location of a block, or the one that follows `after`. */
   next(key: Uint8Array, after?: Pick<Location, 'fileId' | 'offset'>): Location | undefined {
     if (!this.#mayHaveAny) return undefined
+
     const prefix = keyOf(byBlock, key)
     const start = after ? blockKey({ key, ...after }) : prefix
+
     for (const row of this.#map.getRange({ start, exclusiveStart: true, end: endOf(prefix), limit: 1 })) {
       const rest = Buffer.from(row.key.subarray(prefix.length))
-      const offset = rest.readUIntBE(idBytes, 6)
+      const offset = rest.readUIntBE(idBytes, offsetBytes)
       const length = Buffer.from(row.value).readUInt32BE()
       return { key, fileId: rest.subarray(0, idBytes), offset, length }
     }
@@ -75,17 +85,22 @@ export class FileLocations {
 
   /** The first location of a block in a file with a greater ID. */
   nextFile({ key, fileId }: Location): Location | undefined {
-    return this.next(key, { fileId, offset: 2 ** 48 - 1 })
+    return this.next(key, { fileId, offset: offsetMax })
   }
 
   /** Locations in a file by offset, beginning after `after`. */
   inFile(fileId: Uint8Array, after: Location | undefined, limit: number): LocationRow[] {
     if (!this.#mayHaveAny) return []
+
     const prefix = keyOf(byFile, fileId)
-    const range = { start: after ? fileKey(after) : prefix, exclusiveStart: true, end: endOf(prefix), limit }
-    return Array.from(this.#map.getRange(range), ({ key, value }) => {
+    const start = after ? fileKey(after) : prefix
+    const rows = this.#map.getRange({ start, exclusiveStart: true, end: endOf(prefix), limit })
+
+    return Array.from(rows, ({ key, value }) => {
       const rest = Buffer.from(key.subarray(prefix.length))
-      return decodeRow({ fileId, offset: rest.readUIntBE(0, 6), length: rest.readUInt32BE(6) }, value)
+      const offset = rest.readUIntBE(0, offsetBytes)
+      const length = rest.readUInt32BE(offsetBytes)
+      return decodeRow({ fileId, offset, length }, value)
     })
   }
 
@@ -107,8 +122,9 @@ export class FileLocations {
       if (all !== old.uses || row.mtimeMs !== old.mtimeMs) this.#putRow({ ...row, uses: all })
       return
     }
+
     if (old) void this.#map.remove(blockKey(old))
-    const length = Buffer.allocUnsafe(4)
+    const length = Buffer.allocUnsafe(lengthBytes)
     length.writeUInt32BE(row.length)
     void this.#map.put(blockKey(row), length)
     this.#putRow(row)
@@ -116,11 +132,16 @@ export class FileLocations {
 
   /** Sets a location's `uses`. A location without any is removed, and so is the row of a file without locations. */
   setUses(row: LocationRow, remaining: number): void {
-    if (remaining !== 0 && remaining !== row.uses) this.#putRow({ ...row, uses: remaining })
-    if (remaining !== 0) return
+    if (remaining !== 0) {
+      if (remaining !== row.uses) this.#putRow({ ...row, uses: remaining })
+      return
+    }
+
     void this.#map.remove(blockKey(row))
     void this.#map.remove(fileKey(row))
-    if (this.inFile(row.fileId, undefined, 1).length === 0) void this.#map.remove(keyOf(files, row.fileId))
+
+    const wasLast = this.inFile(row.fileId, undefined, 1).length === 0
+    if (wasLast) void this.#map.remove(keyOf(files, row.fileId))
   }
 
   /** Removes the use `listed` from all locations of a block. */
@@ -138,10 +159,12 @@ export class FileLocations {
 
   putFile(fileId: Uint8Array, { path, mtimeMs, missingSinceMs }: FileRow): void {
     this.#mayHaveAny = true
-    const value = Buffer.allocUnsafe(16 + Buffer.byteLength(path))
+
+    const value = Buffer.allocUnsafe(pathAt + Buffer.byteLength(path))
     value.writeDoubleBE(mtimeMs, 0)
-    value.writeDoubleBE(missingSinceMs, 8)
-    value.write(path, 16)
+    value.writeDoubleBE(missingSinceMs, timeBytes)
+    value.write(path, pathAt)
+
     void this.#map.put(keyOf(files, fileId), value)
   }
 
@@ -157,10 +180,10 @@ export class FileLocations {
   }
 
   #putRow(row: LocationRow): void {
-    const value = Buffer.allocUnsafe(9 + row.key.length)
+    const value = Buffer.allocUnsafe(multihashAt + row.key.length)
     value[0] = row.uses
     value.writeDoubleBE(row.mtimeMs, 1)
-    value.set(row.key, 9)
+    value.set(row.key, multihashAt)
     void this.#map.put(fileKey(row), value)
   }
 }
@@ -174,29 +197,33 @@ function keyOf(kind: number, first: Uint8Array, spareBytes = 0): Buffer {
 
 /** Greater than all keys with this prefix. */
 function endOf(prefix: Uint8Array): Uint8Array {
-  return Buffer.concat([prefix, Buffer.alloc(idBytes + 7, 0xff)])
+  return Buffer.concat([prefix, Buffer.alloc(idBytes + offsetBytes + 1, 0xff)])
 }
 
 function blockKey({ key, fileId, offset }: Omit<Location, 'length'>): Uint8Array {
-  const bytes = keyOf(byBlock, key, idBytes + 6)
+  const bytes = keyOf(byBlock, key, idBytes + offsetBytes)
   bytes.set(fileId, 1 + key.length)
-  bytes.writeUIntBE(offset, 1 + key.length + idBytes, 6)
+  bytes.writeUIntBE(offset, 1 + key.length + idBytes, offsetBytes)
   return bytes
 }
 
 function fileKey({ fileId, offset, length }: Omit<Location, 'key'>): Uint8Array {
-  const bytes = keyOf(byFile, fileId, 10)
-  bytes.writeUIntBE(offset, 1 + idBytes, 6)
-  bytes.writeUInt32BE(length, 7 + idBytes)
+  const bytes = keyOf(byFile, fileId, offsetBytes + lengthBytes)
+  bytes.writeUIntBE(offset, 1 + idBytes, offsetBytes)
+  bytes.writeUInt32BE(length, 1 + idBytes + offsetBytes)
   return bytes
 }
 
 function decodeRow({ fileId, offset, length }: Omit<Location, 'key'>, value: Uint8Array): LocationRow {
   const bytes = Buffer.from(value)
-  return { key: bytes.subarray(9), fileId, offset, length, uses: bytes[0]!, mtimeMs: bytes.readDoubleBE(1) }
+  return { key: bytes.subarray(multihashAt), fileId, offset, length, uses: bytes[0]!, mtimeMs: bytes.readDoubleBE(1) }
 }
 
 function decodeFile(value: Uint8Array): FileRow {
   const bytes = Buffer.from(value)
-  return { mtimeMs: bytes.readDoubleBE(0), missingSinceMs: bytes.readDoubleBE(8), path: bytes.toString('utf8', 16) }
+  return {
+    mtimeMs: bytes.readDoubleBE(0),
+    missingSinceMs: bytes.readDoubleBE(timeBytes),
+    path: bytes.toString('utf8', pathAt),
+  }
 }

@@ -14,9 +14,14 @@ const lockBytes = 3 * 4096
 
 /** Call before opening the database, with exclusive access to its directory. File system errors are passed on. */
 export async function prepareLockFile(directory: string): Promise<void> {
-  if (!platform.hasLinuxCalls || (await statfs(directory)).type !== btrfs) return
+  if (!platform.hasLinuxCalls) return
+
+  const { type } = await statfs(directory)
+  if (type !== btrfs) return
+
   const path = join(directory, 'lock.mdb')
   if (await isWrittenInPlace(path)) return
+
   const made = `${path}-new`
   try {
     await using file = await open(made, 'w', 0o600)
@@ -30,5 +35,6 @@ export async function prepareLockFile(directory: string): Promise<void> {
 }
 
 async function isWrittenInPlace(path: string): Promise<boolean> {
-  return /^\S*C/.test((await programOutput('lsattr', [path])) ?? '')
+  const attributes = await programOutput('lsattr', [path])
+  return /^\S*C/.test(attributes ?? '')
 }

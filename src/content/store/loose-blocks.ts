@@ -46,6 +46,7 @@ export class LooseBlocks {
    */
   awaitsCollection(cid?: CID): boolean {
     if (!cid) return hasRows(this.#deleted)
+
     const row = rowOf(cid.multihash.bytes)
     return this.#deleted.get(row) !== undefined && !this.#isLeased(row, this.#oldestLease())
   }
@@ -66,7 +67,9 @@ export class LooseBlocks {
 
   /** The CIDs under which the loose blocks were put, as bytes. No transaction stays open while the caller waits. */
   *list(): Generator<Uint8Array> {
-    for (const batch of batchesOf(this.#kept)) for (const [, cid] of batch) yield cid
+    for (const batch of batchesOf(this.#kept)) {
+      for (const [, cid] of batch) yield cid
+    }
   }
 
   /** The number and size of the loose blocks, other than those for which `isExcepted` is true. */
@@ -88,21 +91,25 @@ export class LooseBlocks {
     return size
   }
 
-  /** Runs a collection. If the user requested it (`isOrdered`), all loose blocks lose their protection first. */
-  async during<T extends { leased: { threshold: number } }>(isOrdered: boolean, collect: () => Promise<T>): Promise<T> {
-    if (isOrdered) await remove(this.#kept, batchesOf(this.#kept))
+  /** Runs a collection. If the user requested it, all loose blocks lose their protection first. */
+  async during<T extends { leased: { threshold: number } }>(
+    { isRequested }: { isRequested: boolean },
+    collect: () => Promise<T>,
+  ): Promise<T> {
+    if (isRequested) await remove(this.#kept, batchesOf(this.#kept))
+
     const deleted = [...batchesOf(this.#deleted)]
     const collected = await collect()
-    const isSettled = ([row]: Batch[number]): boolean => !this.#isLeased(row, collected.leased.threshold)
-    await remove(
-      this.#deleted,
-      deleted.map((batch) => batch.filter(isSettled)),
-    )
+
+    const { threshold } = collected.leased
+    const settled = deleted.map((batch) => batch.filter(([row]) => !this.#isLeased(row, threshold)))
+    await remove(this.#deleted, settled)
     return collected
   }
 
   #isLeased(row: string, threshold = Number.POSITIVE_INFINITY): boolean {
-    return (this.#catalog.listed(Buffer.from(row, 'base64url'))?.generation ?? -1) >= threshold
+    const entry = this.#catalog.listed(Buffer.from(row, 'base64url'))
+    return entry !== undefined && entry.generation >= threshold
   }
 }
 
@@ -121,9 +128,11 @@ function move(cid: CID, from: TransactionalTable, to: TransactionalTable): Prepa
 }
 
 function* batchesOf(table: Table): Generator<Batch> {
-  for (let from = ''; ; ) {
+  let from = ''
+  for (;;) {
     const batch = [...table.range({ from, limit: storeLimits.collectBatchBlocks })]
     if (batch.length === 0) return
+
     // '!' sorts before every character of base64url.
     from = `${batch.at(-1)![0]}!`
     yield batch

@@ -31,8 +31,11 @@ export interface MarkingDeps {
 const walked = { metadata: 1, full: 2, heldMetadata: 4, heldFull: 8 }
 
 function flagsOf(isFull: boolean, isHeld: boolean): number {
-  const held = isHeld ? walked.heldMetadata | (isFull ? walked.heldFull : 0) : 0
-  return walked.metadata | (isFull ? walked.full : 0) | held
+  let flags = walked.metadata
+  if (isFull) flags |= walked.full
+  if (isHeld) flags |= walked.heldMetadata
+  if (isFull && isHeld) flags |= walked.heldFull
+  return flags
 }
 
 export class Marking {
@@ -82,18 +85,32 @@ export class Marking {
     const flags = flagsOf(!root.metadataOnly, isHeld)
     let isComplete = true
     const waiting = [root.cid]
-    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
-      if (++this.#steps % storeLimits.collectBatchBlocks === 0) await this.#pause()
+
+    while (waiting.length > 0) {
+      const cid = waiting.pop()!
+      this.#steps++
+      if (this.#steps % storeLimits.collectBatchBlocks === 0) await this.#pause()
       if (this.#isReplaced(cid, waiting)) continue
+
       const key = cid.multihash.bytes
       const isLeaf = cid.code === codecs.raw || !root.recursive
-      if (!isLeaf && (this.#nodes.set(key, flags) & flags) === flags) continue
+      if (!isLeaf) {
+        const earlierWalks = this.#nodes.set(key, flags)
+        if ((earlierWalks & flags) === flags) continue
+      }
+
       // Marked even if absent: it may be restored before the sweep.
       if (isHeld) this.#held.add(key)
       else if (!this.#held.has(key)) this.#notHeld.add(key)
-      if (isLeaf) isComplete &&= root.isNamed || impliedBytes(cid) !== undefined || catalog.has(key)
-      else if (!(await this.#expand(cid, root, waiting))) isComplete = false
+
+      if (isLeaf) {
+        isComplete &&= root.isNamed || impliedBytes(cid) !== undefined || catalog.has(key)
+      } else {
+        const isIntact = await this.#expand(cid, root, waiting)
+        isComplete &&= isIntact
+      }
     }
+
     return isComplete
   }
 
@@ -104,32 +121,42 @@ export class Marking {
   #isReplaced(cid: CID, waiting: CID[]): boolean {
     const hidden = this.#deps.aliases?.get(cid)?.hidden
     if (!hidden) return false
+
     waiting.push(hidden)
-    return (this.#deps.catalog.entry(hidden.multihash.bytes)?.kind ?? 'reference') !== 'reference'
+    const entry = this.#deps.catalog.entry(hidden.multihash.bytes)
+    return entry !== undefined && entry.kind !== 'reference'
   }
 
+  /** Queues the children of a node. Returns false if the node makes its root incomplete. */
   async #expand(cid: CID, root: Root, waiting: CID[]): Promise<boolean> {
     const { catalog, reader, linksOf } = this.#deps
     const { signal } = this.#options
     const key = cid.multihash.bytes
+
     // A node on a missing disk is still listed, so it is not treated as absent; reading it fails below.
-    if (!impliedBytes(cid) && !catalog.has(key) && !catalog.listed(key)) return this.#absent(key, root)
+    const isKnown = impliedBytes(cid) || catalog.has(key) || catalog.listed(key)
+    if (!isKnown) return this.#absent(key, root)
+
     let block: Block
     try {
       block = await reader.get(cid, { signal })
     } catch (error) {
       signal?.throwIfAborted()
       if (codeOf(error) === 'CORRUPT' && !catalog.listed(key)) return this.#absent(key, root)
+
       // The node's children are unknown, and the error may be temporary (such as too many open files). Protect all
       // blocks, so that this collection deletes nothing.
       this.protectedUpTo = Number.POSITIVE_INFINITY
       return false
     }
+
     try {
       const skipRaw = root.metadataOnly === true
       const secret = secretIn(cid)
-      for (const link of linksOf(block, { skipRaw }))
-        if (!skipRaw || link.code !== codecs.raw) waiting.push(secret ? hide(link, secret) : link)
+      for (const link of linksOf(block, { skipRaw })) {
+        if (skipRaw && link.code === codecs.raw) continue
+        waiting.push(secret ? hide(link, secret) : link)
+      }
       return true
     } catch {
       // The block cannot be decoded, so no children were ever fetched through it, and none need protection.
@@ -141,6 +168,7 @@ export class Marking {
     const { catalog } = this.#deps
     const lostIn = catalog.lostIn(key)
     if (lostIn === undefined && root.isNamed) return true
+
     // A pin was complete when it was made, so its node was lost even if there is no record of that: an older potluck
     // recorded no losses. Have the loss recorded now.
     if (lostIn === undefined) this.unrecordedLosses.set(textOf(key), key)
@@ -153,6 +181,7 @@ export class Marking {
     const total = this.#deps.catalog.counts.blocks
     const done = Math.min(total, this.#held.size + this.#notHeld.size)
     onProgress?.({ phase: 'marking', done, total, unit: 'blocks' })
+
     await this.#deps.catalog.pause()
     signal?.throwIfAborted()
   }

@@ -22,20 +22,34 @@ export class FingerprintSet {
   }
 
   has(key: Uint8Array): boolean {
-    return this.#size > 0 && this.#slots[this.#find(this.#hash(key, 0), this.#hash(key, 1) || 1) + 1] !== 0
+    if (this.#size === 0) return false
+
+    const at = this.#find(this.#hash(key, 0), this.#secondHash(key))
+    return this.#slots[at + 1] !== 0
   }
 
   add(key: Uint8Array): void {
-    if (this.#insert(this.#hash(key, 0), this.#hash(key, 1) || 1)) this.#size++
-    if (!isCrowded(this.#size, this.#slots.length / 2)) return
+    const isNew = this.#insert(this.#hash(key, 0), this.#secondHash(key))
+    if (isNew) this.#size++
+    if (isCrowded(this.#size, this.#slots.length / 2)) this.#grow()
+  }
+
+  #secondHash(key: Uint8Array): number {
+    return this.#hash(key, 1) || 1
+  }
+
+  #grow(): void {
     const old = this.#slots
     this.#slots = new Uint32Array(2 * old.length)
-    for (let at = 0; at < old.length; at += 2) if (old[at + 1] !== 0) this.#insert(old[at]!, old[at + 1]!)
+    for (let at = 0; at < old.length; at += 2) {
+      if (old[at + 1] !== 0) this.#insert(old[at]!, old[at + 1]!)
+    }
   }
 
   #insert(first: number, second: number): boolean {
     const at = this.#find(first, second)
     if (this.#slots[at + 1] !== 0) return false
+
     this.#slots[at] = first
     this.#slots[at + 1] = second
     return true
@@ -44,8 +58,12 @@ export class FingerprintSet {
   #find(first: number, second: number): number {
     const slots = this.#slots
     const mask = slots.length - 1
+
     let at = (first << 1) & mask
-    while (slots[at + 1] !== 0 && (slots[at] !== first || slots[at + 1] !== second)) at = (at + 2) & mask
+    while (slots[at + 1] !== 0) {
+      if (slots[at] === first && slots[at + 1] === second) break
+      at = (at + 2) & mask
+    }
     return at
   }
 }
@@ -53,10 +71,10 @@ export class FingerprintSet {
 /** An exact map from keys of at most 255 bytes to eight flags. It needs about 15 bytes per key in addition to the key. */
 export class FlagMap {
   readonly #hash: Hash
-  /** Offsets into `#records`; 0 is an empty slot. */
+  /** Offsets into `#entries`; 0 is an empty slot. */
   #slots = new Uint32Array(initialSlots)
-  /** Flags, key length and key, one record after the other. */
-  #records = Buffer.alloc(initialSlots)
+  /** Flags, key length and key, one entry after the other. */
+  #entries = Buffer.alloc(initialSlots)
   #end = 1
   #size = 0
 
@@ -69,30 +87,39 @@ export class FlagMap {
     const slot = this.#find(key)
     const at = this.#slots[slot]!
     if (at !== 0) {
-      const before = this.#records[at]!
-      this.#records[at] = before | flags
+      const before = this.#entries[at]!
+      this.#entries[at] = before | flags
       return before
     }
+
     this.#slots[slot] = this.#append(key, flags)
-    if (!isCrowded(++this.#size, this.#slots.length)) return 0
+    this.#size++
+    if (isCrowded(this.#size, this.#slots.length)) this.#grow()
+    return 0
+  }
+
+  #grow(): void {
     const old = this.#slots
     this.#slots = new Uint32Array(2 * old.length)
-    for (const record of old) if (record !== 0) this.#slots[this.#find(this.#keyAt(record))] = record
-    return 0
+    for (const at of old) {
+      if (at !== 0) this.#slots[this.#find(this.#keyAt(at))] = at
+    }
   }
 
   #append(key: Uint8Array, flags: number): number {
     const at = this.#end
     this.#end += 2 + key.length
-    if (this.#end > this.#records.length) this.#records = Buffer.concat([this.#records], Math.ceil(1.5 * this.#end))
-    this.#records[at] = flags
-    this.#records[at + 1] = key.length
-    this.#records.set(key, at + 2)
+    if (this.#end > this.#entries.length) this.#entries = Buffer.concat([this.#entries], Math.ceil(1.5 * this.#end))
+
+    this.#entries[at] = flags
+    this.#entries[at + 1] = key.length
+    this.#entries.set(key, at + 2)
     return at
   }
 
   #keyAt(at: number): Buffer {
-    return this.#records.subarray(at + 2, at + 2 + this.#records[at + 1]!)
+    const keyLength = this.#entries[at + 1]!
+    return this.#entries.subarray(at + 2, at + 2 + keyLength)
   }
 
   #find(key: Uint8Array): number {

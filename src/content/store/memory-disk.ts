@@ -47,9 +47,15 @@ export class MemoryDisk {
   losePower(random: Random): void {
     // Cut off the open stores. Their further writes could otherwise survive the next power loss.
     this.life++
-    const stays = () => random.unit() < 0.5
-    for (const write of this.underway) if (stays()) write()
-    for (const [fileId, file] of this.unnamed) if (stays()) this.files.set(fileId, file)
+
+    const survives = () => random.unit() < 0.5
+    for (const write of this.underway) {
+      if (survives()) write()
+    }
+    for (const [fileId, file] of this.unnamed) {
+      if (survives()) this.files.set(fileId, file)
+    }
+
     this.changes++
     this.underway.clear()
     this.unnamed.clear()
@@ -74,6 +80,7 @@ class DiskSession {
    */
   async commit(change: () => void, part = change): Promise<void> {
     this.#requireLife()
+
     // A new closure for each write, because the set would merge identical functions.
     const write = () => part()
     this.disk.underway.add(write)
@@ -83,6 +90,7 @@ class DiskSession {
     } finally {
       this.disk.underway.delete(write)
     }
+
     change()
   }
 
@@ -111,8 +119,11 @@ export function openMemoryDisk(
   }
 }
 
+/** A map whose types of keys and values do not matter, because it is changed through the text of its keys. */
+type AnyMap = MemoryMap<unknown, never>
+
 interface Change {
-  map: MemoryMap<unknown, never>
+  map: AnyMap
   text: string
   /** The new value; undefined for a removal. */
   value: unknown
@@ -129,7 +140,7 @@ interface Waiting {
 /** The simulated database. Concurrent transactions share a commit, and readers see them before it has finished. */
 class MemoryEnvironment implements Environment {
   readonly #session: DiskSession
-  readonly #maps = new Map<string, MemoryMap<unknown, never>>()
+  readonly #maps = new Map<string, AnyMap>()
   #waiting: Waiting[] = []
   #running: Promise<void> | undefined
   /** The changes of the running batch. */
@@ -148,16 +159,17 @@ class MemoryEnvironment implements Environment {
   }): OrderedMap<Value, Key> {
     const durable = this.#session.disk.maps.get(name) as Map<string, Value> | undefined
     const keys = (keyEncoding === 'binary' ? binaryKeys : textKeys) as unknown as Keys<Key>
-    const map: MemoryMap<Value, Key> = new MemoryMap(name, keys, durable, (text, value) =>
-      this.#change(map as unknown as MemoryMap<unknown, never>, text, value),
-    )
-    this.#maps.set(name, map as unknown as MemoryMap<unknown, never>)
+    const onChange = (text: string, value: unknown): void => this.#change(map as unknown as AnyMap, text, value)
+    const map: MemoryMap<Value, Key> = new MemoryMap(name, keys, durable, onChange)
+
+    this.#maps.set(name, map as unknown as AnyMap)
     return map
   }
 
   transaction<T>(work: () => T): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     let result: T
+
     this.#waiting.push({
       work: () => {
         result = work()
@@ -165,6 +177,7 @@ class MemoryEnvironment implements Environment {
       resolve: () => resolve(result),
       reject,
     })
+
     this.#running ??= this.#run()
     return promise
   }
@@ -181,11 +194,14 @@ class MemoryEnvironment implements Environment {
   async #run(): Promise<void> {
     // Never run the work synchronously in the caller, since a real database does not either.
     await Promise.resolve()
+
     while (this.#waiting.length > 0) {
       const batch = this.#waiting
       this.#waiting = []
+
       const changes: Change[] = []
       const worked = batch.filter((waiting) => this.#work(waiting, changes))
+
       try {
         const keep = () => {
           for (const { map, text, value } of changes) this.#keep(map.name, text, value)
@@ -215,15 +231,18 @@ class MemoryEnvironment implements Environment {
     }
   }
 
-  #change(map: MemoryMap<unknown, never>, text: string, value: unknown): void {
+  #change(map: AnyMap, text: string, value: unknown): void {
     if (!this.#changes) throw new Error('cannot change the database outside a transaction')
-    this.#changes.push({ map, text, value, before: map.set(text, value) })
+
+    const before = map.set(text, value)
+    this.#changes.push({ map, text, value, before })
   }
 
   #keep(name: string, text: string, value: unknown): void {
     const { maps } = this.#session.disk
     // Do not count changes to tables: they say nothing about blocks, and happen all the time.
     if (name !== 'tables') this.#session.disk.changes++
+
     const durable = maps.get(name) ?? new Map<string, unknown>()
     maps.set(name, durable)
     if (value === undefined) durable.delete(text)
@@ -258,24 +277,31 @@ class MemoryBlockFiles implements BlockFiles {
 
   async clone(path: string): Promise<Clone | undefined> {
     const bytes = this.#userFile(path)
-    return bytes && { fileId: await this.#write(cloneName('').key, bytes, this.#tag), path }
+    if (!bytes) return undefined
+
+    const fileId = await this.#write(cloneName('').key, bytes, this.#tag)
+    return { fileId, path }
   }
 
   write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
-    return this.#write(key, bytes, key.byteLength === 0 ? this.#tag + packMark : this.#tag)
+    const isPack = key.byteLength === 0
+    const prefix = isPack ? this.#tag + packMark : this.#tag
+    return this.#write(key, bytes, prefix)
   }
 
   async #write(key: Uint8Array, bytes: Uint8Array, prefix: string): Promise<string> {
-    const fileId = prefix + (++this.#session.disk.filesMade).toString(16).padStart(12 - prefix.length, '0')
+    const { disk } = this.#session
+    disk.filesMade++
+    const fileId = prefix + disk.filesMade.toString(16).padStart(12 - prefix.length, '0')
     this.#underway.add(fileId)
-    const { unnamed, files } = this.#session.disk
+
     // Copy the bytes as late as a real disk reads them, so that releasing a buffer too early corrupts the file.
-    const taken = (length: number) => (this.memory.has(bytes) ? bytes.slice(0, length) : bytes.subarray(0, length))
+    const firstBytes = (length: number) => (this.memory.has(bytes) ? bytes.slice(0, length) : bytes.subarray(0, length))
+    const writeWhole = () => disk.unnamed.set(fileId, { key, fileId, bytes: firstBytes(bytes.byteLength) })
+    const writeHalf = () => disk.files.set(fileId, { key, fileId, bytes: firstBytes(bytes.byteLength >>> 1) })
+
     try {
-      await this.#session.commit(
-        () => unnamed.set(fileId, { key, fileId, bytes: taken(bytes.byteLength) }),
-        () => files.set(fileId, { key, fileId, bytes: taken(bytes.byteLength >>> 1) }),
-      )
+      await this.#session.commit(writeWhole, writeHalf)
     } catch (error) {
       this.#underway.delete(fileId)
       throw error
@@ -285,8 +311,9 @@ class MemoryBlockFiles implements BlockFiles {
 
   async syncShards(names: FileName[]): Promise<void> {
     if (names.length === 0) return
+
     const { unnamed, files } = this.#session.disk
-    const name = () => {
+    const keepNames = () => {
       for (const { fileId } of names) {
         const file = unnamed.get(fileId)
         if (file) files.set(fileId, file)
@@ -294,7 +321,7 @@ class MemoryBlockFiles implements BlockFiles {
       }
       this.#session.disk.changes++
     }
-    await this.#session.commit(name, () => {})
+    await this.#session.commit(keepNames, () => {})
   }
 
   settle(names: FileName[]): void {
@@ -316,6 +343,7 @@ class MemoryBlockFiles implements BlockFiles {
 
   async remove(names: FileName[]): Promise<void> {
     if (names.length === 0) return
+
     const { unnamed, files } = this.#session.disk
     await this.#session.commit(() => {
       for (const { fileId } of names) {

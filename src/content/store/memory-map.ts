@@ -77,18 +77,22 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
     let first = start === undefined ? 0 : this.#place(this.#keys.textOf(start))
     if (exclusiveStart && start !== undefined && this.#sorted[first] === this.#keys.textOf(start)) first++
     const last = end === undefined ? this.#sorted.length : this.#place(this.#keys.textOf(end))
-    return this.#sorted
-      .slice(first, Math.max(first, Math.min(last, first + limit)))
-      .map((text) => ({ key: this.#keys.keyOf(text), value: this.#entries.get(text)! }))
+
+    const stop = Math.min(last, first + limit)
+    const texts = this.#sorted.slice(first, Math.max(first, stop))
+    return texts.map((text) => ({ key: this.#keys.keyOf(text), value: this.#entries.get(text)! }))
   }
 
   /** Sets an entry, or removes it if `value` is undefined. Returns the previous value. */
   set(text: string, value: Value | undefined): Value | undefined {
     const before = this.#entries.get(text)
+    const isKnown = this.#entries.has(text)
+
     if (value === undefined) {
-      if (this.#entries.delete(text)) this.#sorted.splice(this.#place(text), 1)
+      if (isKnown) this.#sorted.splice(this.#place(text), 1)
+      this.#entries.delete(text)
     } else {
-      if (!this.#entries.has(text)) this.#sorted.splice(this.#place(text), 0, text)
+      if (!isKnown) this.#sorted.splice(this.#place(text), 0, text)
       this.#entries.set(text, value)
     }
     return before

@@ -14,19 +14,7 @@ import { memoryUserFiles } from './user-files.ts'
 
 const place = 'memory'
 
-/**
- * Opens the store of a disk. A write of blocks, pins or tables resolves only after `commit` has; until then it can be
- * seen in this store, and is lost if `commit` throws or the disk crashes. Open one store of a disk at a time.
- */
-export async function openMemoryStore({
-  disk,
-  linksOf,
-  clock = systemClock,
-  commit = async () => {},
-  userFile,
-  clones = true,
-  log = silentLog,
-}: {
+interface MemoryStoreOptions {
   disk: MemoryDisk
   linksOf: LinksOf
   clock?: Clock
@@ -36,8 +24,25 @@ export async function openMemoryStore({
   /** Whether the disk can clone those files. */
   clones?: boolean
   log?: Log
-}): Promise<Store> {
-  const { environment, files, host } = openMemoryDisk(disk, commit, clones ? userFile : undefined)
+}
+
+/**
+ * Opens the store of a disk. A write of blocks, pins or tables resolves only after `commit` has; until then it can be
+ * seen in this store, and is lost if `commit` throws or the disk crashes. Open one store of a disk at a time.
+ */
+export async function openMemoryStore(options: MemoryStoreOptions): Promise<Store> {
+  const {
+    disk,
+    linksOf,
+    userFile,
+    clock = systemClock,
+    commit = async () => {},
+    clones = true,
+    log = silentLog,
+  } = options
+  const cloneableFile = clones ? userFile : undefined
+  const { environment, files, host } = openMemoryDisk(disk, commit, cloneableFile)
+
   const userFiles = userFile && memoryUserFiles(userFile)
   const deps = { clock, linksOf, userFiles, host, log, random: seededRandom(disk.life) }
   const store = new Store(deps, new Catalog(environment, place), files)

@@ -56,23 +56,23 @@ export class MissingFiles implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { store } = this.#deps
     store.requireHome()
-    const { lost, upTo } = await store.checkFiles(
-      this.#upTo,
-      this.#search ? storeLimits.filesCheckedMax : this.#pace(),
-      {
-        signal,
-      },
-    )
+
+    const blocksMost = this.#search ? storeLimits.filesCheckedMax : this.#pace()
+    const { lost, upTo } = await store.checkFiles(this.#upTo, blocksMost, { signal })
     this.#upTo = upTo
     this.#lost += lost.length
+
+    // The first missing file starts a check of all, from the beginning.
     if (lost.length > 0 && !this.#search) {
       this.#search = { blocks: 0, bytes: 0 }
       this.#upTo = undefined
     }
     if (!this.#search) return this.#due > 0 ? { next: 'now' } : whileActive(storeTimes.filesCheckMs)
+
     this.#search.blocks += lost.length
     for (const { entry } of lost) this.#search.bytes += entry.sizeBytes
     if (this.#upTo || lost.length > 0) return { next: 'now' }
+
     this.#report(this.#search)
     this.#search = undefined
     return { next: 'later', delayMs: storeTimes.filesCheckMs }
@@ -86,6 +86,7 @@ export class MissingFiles implements Worker {
     const nowMs = this.#deps.clock.monotonicMs()
     const passedMs = this.#checkedAtMs === undefined ? storeTimes.filesCheckMs : nowMs - this.#checkedAtMs
     this.#checkedAtMs = nowMs
+
     const perMs = Math.min(blocks / storeTimes.filesCycleMs, storeLimits.filesCheckedMax / storeTimes.filesCheckMs)
     const due = Math.min(blocks, this.#due + Math.ceil(perMs * passedMs))
     const count = Math.min(storeLimits.filesCheckedMax, Math.max(storeLimits.filesCheckedMin, due))

@@ -44,7 +44,7 @@ import { Disks } from './disks/disks.ts'
 import type { DiskHost } from './disks/host.ts'
 import { SpreadFiles } from './disks/spread-files.ts'
 import { SystemDiskHost } from './disks/system-host.ts'
-import { type Entry, isSameCopy } from './entry.ts'
+import { type Entry, isBrokenReference, isSameCopy } from './entry.ts'
 import { notFound, referenceChanged, StoreError, writeError } from './errors.ts'
 import { isPack } from './file-ids.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
@@ -96,13 +96,17 @@ export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePl
   await makeBlocksDirectory(directory).catch((error) => {
     throw writeError(error, directory)
   })
+
   const catalog = scope.use(await Catalog.open(directory))
   const files = new DiskFiles({ ...deps, home: catalog.home }, directory)
   const host = new SystemDiskHost({ ...deps, home: catalog.home, memory: files.memory }, await realpath(directory))
   const store = new Store({ ...deps, host }, catalog, files)
   await store.disks.open()
-  if (catalog.counts.blocks === 0)
+
+  if (catalog.counts.blocks === 0) {
     await adoptFiles({ ...deps, catalog, files: new SpreadFiles(store.disks) }, { isLost })
+  }
+
   scope.move()
   return store
 }
@@ -145,18 +149,28 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const { clock, log } = deps
     this.#log = log
     this.#catalog = catalog
+
     catalog.onDrainFailure = logged(log, 'commit deferred changes to the catalog')
     catalog.onDeferred = () => {
       this.#cancelDrain?.()
       this.#cancelDrain = clock.timer(storeTimes.deferredMs, () => void catalog.drain())
     }
+
     this.disks = new Disks({ ...deps, catalog }, homeFiles)
     this.disks.outages.add(() => this.#reportLost())
     const files = new SpreadFiles(this.disks)
     this.#files = files
-    const parts = { catalog, files, disks: this.disks, reader: this, signal: this.#closing.signal }
-    this.diskChanges = new DiskChanges({ ...deps, ...parts, alone: (work) => this.#alone(work) })
+    this.diskChanges = new DiskChanges({
+      ...deps,
+      catalog,
+      files,
+      disks: this.disks,
+      reader: this,
+      signal: this.#closing.signal,
+      alone: (work) => this.#alone(work),
+    })
     this.#passing = new PassingReader({ catalog, files, clock })
+
     this.#linksOf = deps.linksOf
     this.cache = new Cache({ catalog, clock, log, collect: () => this.gc({ signal: this.#closing.signal }) })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
@@ -174,12 +188,15 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   sizeOf(cid: CID): number | undefined {
     const own = impliedBytes(cid)
     if (own) return own.byteLength
+
     const entry = this.#catalog.entry(cid.multihash.bytes)
-    return entry && !(entry.kind === 'reference' && entry.broken) ? entry.sizeBytes : undefined
+    if (!entry || isBrokenReference(entry)) return undefined
+    return entry.sizeBytes
   }
 
   isReference(cid: CID): boolean {
     if (this.#catalog.counts.referencedBytes === 0 && !this.#catalog.locations.mayHaveAny) return false
+
     const entry = this.#catalog.entry(cid.multihash.bytes)
     return entry ? entry.kind === 'reference' : this.references.sizeOf(cid) !== undefined
   }
@@ -194,6 +211,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     requireKnownHash(cid)
     const passing = options.isPassing && (await this.#passing.read(cid, options))
     if (passing) return passing
+
     return await this.#orRepaired(cid, () => this.#verified(cid, options))
   }
 
@@ -202,6 +220,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     // A referenced block was verified when it was read. Hashing dominates the cost of a read, so do not repeat it.
     const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
     if (block) return block
+
     if (entry) await this.#discard([{ key: cid.multihash.bytes, entry }])
     throw new StoreError(
       'CORRUPT',
@@ -267,9 +286,16 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   writer(lease: Lease): BlockWriter {
     const leased = lease as StoreLease
     if (!this.#leases.has(leased)) throw new Error('cannot create a block writer: its lease has ended')
-    const onCloned = () => this.#tidySoon()
-    const deps = { catalog: this.#catalog, files: this.#files, reader: this, references: this.references }
-    const writer = new StoreWriter({ ...deps, leased, log: this.#log, onCloned })
+
+    const writer = new StoreWriter({
+      catalog: this.#catalog,
+      files: this.#files,
+      reader: this,
+      references: this.references,
+      leased,
+      log: this.#log,
+      onCloned: () => this.#tidySoon(),
+    })
     return leased.isCache ? this.cache.writer(writer, leased) : writer
   }
 
@@ -282,12 +308,18 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#alone(async () => {
       if (this.disks.areUsed) await this.disks.check()
       await adoptOrphans(deps, options)
+
       const count = jointCount(this.#counters)
       const { recent } = this.cache
-      if (options.isOrdered) recent.shrinkTo(0)
-      const { blocks, bytes, kept, incomplete } = await this.loose.during(options.isOrdered === true, () =>
-        this.#garbage.collect(() => recent.during(() => collect({ ...deps, count, recent }, options))),
-      )
+      const isRequested = options.isRequested === true
+      if (isRequested) recent.shrinkTo(0)
+
+      // The recent blocks, the garbage estimate and the loose blocks each have work to do around the collection.
+      const markAndSweep = () => collect({ ...deps, count, recent }, options)
+      const withRecent = () => recent.during(markAndSweep)
+      const withEstimate = () => this.#garbage.collect(withRecent)
+      const { blocks, bytes, kept, incomplete } = await this.loose.during({ isRequested }, withEstimate)
+
       this.cache.isFull = false
       await tidyClones(deps, options)
       return { blocks, bytes, kept, incomplete }
@@ -303,7 +335,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
       const mayDelete = (key: Uint8Array): boolean => this.loose.isDeleted(key)
       const deps = { ...this.#collectDeps(), count: jointCount(this.#counters), recent: this.cache.recent, mayDelete }
-      await this.loose.during(false, () => collect(deps, options))
+      await this.loose.during({ isRequested: false }, () => collect(deps, options))
     })
   }
 
@@ -313,8 +345,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (!this.loose.isDeleted(key)) return false
 
     const { changes } = this.pins
-    if (this.#rooted?.changes !== changes)
-      this.#rooted = { changes, marking: await markAll(this.#collectDeps(), { signal: this.#closing.signal }) }
+    if (this.#rooted?.changes !== changes) {
+      const marking = await markAll(this.#collectDeps(), { signal: this.#closing.signal })
+      this.#rooted = { changes, marking }
+    }
 
     return !this.#rooted.marking.isMarked(key) && this.loose.isDeleted(key)
   }
@@ -325,9 +359,11 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   #collectDeps(): Omit<CollectDeps, 'count'> & { loose: LooseBlocks; files: SpreadFiles } {
-    const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
     return {
-      ...stored,
+      catalog: this.#catalog,
+      files: this.#files,
+      pins: this.pins,
+      aliases: this.aliases,
       loose: this.loose,
       whole: this.whole,
       reader: this,
@@ -344,6 +380,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   /** Tidies clones in the background. After a failure, the next run handles the remaining clones. */
   #tidySoon(): void {
     if (this.#catalog.clones.thinned().length === 0) return
+
     this.#tidying ??= this.#alone(async () => {
       this.#tidying = undefined
       const { signal } = this.#closing
@@ -371,13 +408,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   /** Checks, without reading them, that the files of up to `blocksMost` blocks after the key `after` exist. */
   async checkFiles(after: Uint8Array | undefined, blocksMost: number, options: Abortable = {}): Promise<FilesChecked> {
-    const { missing, ...checked } = await findMissingFiles(
-      { catalog: this.#catalog, files: this.#files },
-      after,
-      blocksMost,
-      options,
-    )
-    return { ...checked, lost: await this.#discard(missing) }
+    const deps = { catalog: this.#catalog, files: this.#files }
+    const { missing, ...checked } = await findMissingFiles(deps, after, blocksMost, options)
+    const lost = await this.#discard(missing)
+    return { ...checked, lost }
   }
 
   /**
@@ -385,12 +419,16 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
    * removed from the catalog.
    */
   async confirm(cids: readonly CID[], options: Abortable): Promise<void> {
-    const listed = cids.flatMap((cid) => {
-      const key = (this.has(cid) ? cid : (this.aliases.get(cid)?.hidden ?? cid)).multihash.bytes
+    const listed: Listed[] = []
+    for (const cid of cids) {
+      const plaintext = this.has(cid) ? undefined : this.aliases.get(cid)?.hidden
+      const key = (plaintext ?? cid).multihash.bytes
       const entry = this.#catalog.entry(key)
-      return entry ? [{ key, entry }] : []
-    })
-    await this.#discard(await missingAmong({ catalog: this.#catalog, files: this.#files }, listed, options))
+      if (entry) listed.push({ key, entry })
+    }
+
+    const missing = await missingAmong({ catalog: this.#catalog, files: this.#files }, listed, options)
+    await this.#discard(missing)
   }
 
   /** Throws HOME_GONE if the home directory was deleted, moved or replaced since it was opened. */
@@ -440,20 +478,27 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   async #read(cid: CID, { signal }: Abortable): Promise<{ entry?: Entry; bytes: Uint8Array }> {
     signal?.throwIfAborted()
+
     const own = impliedBytes(cid)
     if (own) return { bytes: own }
+
     const key = cid.multihash.bytes
     const entry = this.#catalog.entry(key)
     if (!entry) throw notFound(cid)
+
     if (entry.kind === 'reference') return { entry, bytes: await this.#referenced(cid, entry) }
     const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key, entry) : await this.#file(cid, key, entry)
     if (bytes) return { entry, bytes }
+
     // Either the block was collected or rewritten since its entry was read, or the disk has lost the file.
-    const now = this.#catalog.entry(key)
-    if (now && JSON.stringify(now) !== JSON.stringify(entry)) return await this.#read(cid, { signal })
-    if (now) await this.#discard([{ key, entry: now }])
-    if (now) throw new StoreError('CORRUPT', `the file of block ${cid} is gone from the disk; it can be fetched again`)
-    throw notFound(cid)
+    const current = this.#catalog.entry(key)
+    if (!current) throw notFound(cid)
+
+    const wasRewritten = JSON.stringify(current) !== JSON.stringify(entry)
+    if (wasRewritten) return await this.#read(cid, { signal })
+
+    await this.#discard([{ key, entry: current }])
+    throw new StoreError('CORRUPT', `the file of block ${cid} is gone from the disk; it can be fetched again`)
   }
 
   async #file(cid: CID, key: Uint8Array, entry: Entry & { fileId: string }): Promise<Uint8Array | undefined> {
@@ -479,10 +524,11 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   async #setBroken(cid: CID, entry: Entry & { kind: 'reference' }, broken: boolean): Promise<void> {
     if (entry.broken === broken) return
+
     const key = cid.multihash.bytes
     await this.#catalog.change(() => {
-      const now = this.#catalog.entry(key)
-      if (now?.kind === 'reference') this.#catalog.set(key, { ...now, broken })
+      const current = this.#catalog.entry(key)
+      if (current?.kind === 'reference') this.#catalog.set(key, { ...current, broken })
     })
     if (broken) this.#reportLost(cid)
   }
@@ -492,8 +538,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     // collection or a move to another disk changes the entry first and then deletes the file.
     const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
     if (failed.length > 0) this.onDamage(failed.length)
-    const deps = { catalog: this.#catalog, files: this.#files, references: this.references }
-    return discard({ ...deps, log: this.#log, onLost: (cid) => this.#reportLost(cid) }, failed)
+
+    const onLost = (cid: CID): void => this.#reportLost(cid)
+    const deps = { catalog: this.#catalog, files: this.#files, references: this.references, log: this.#log, onLost }
+    return discard(deps, failed)
   }
 
   #reportLost(cid?: CID): void {

@@ -15,7 +15,7 @@ import { type BlockFiles, cloneName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 
-interface Found {
+interface Verification {
   changedMs: number
   /** When the block was verified, on the monotonic clock. */
   hashedMs: number
@@ -31,7 +31,7 @@ export class PassingReader {
   readonly #catalog: Pick<Catalog, 'entry'>
   readonly #files: Pick<BlockFiles, 'memory' | 'readInto'>
   readonly #clock: Clock
-  readonly #found = new Lru<string, Found>(storeLimits.hashedBlocksMax)
+  readonly #verified = new Lru<string, Verification>(storeLimits.hashedBlocksMax)
 
   constructor(deps: {
     catalog: Pick<Catalog, 'entry'>
@@ -48,10 +48,13 @@ export class PassingReader {
     // Only raw blocks may use a pooled buffer. The decoded links of other blocks point into the buffer, and are still
     // in use after it is released.
     if (cid.code !== codecs.raw) return undefined
+
     const lent = await this.unverified(cid)
-    if (lent && isPassing === 'rehashed') this.#found.delete(lent.place)
-    const block = lent && this.#verify(cid, lent)
-    if (!block) lent?.memory.release()
+    if (!lent) return undefined
+
+    if (isPassing === 'rehashed') this.#verified.delete(lent.place)
+    const block = this.#verify(cid, lent)
+    if (!block) lent.memory.release()
     return block
   }
 
@@ -60,25 +63,29 @@ export class PassingReader {
     const key = cid.multihash.bytes
     const entry = this.#catalog.entry(key)
     if (entry?.kind !== 'file' && entry?.kind !== 'cloned') return undefined
+
     const memory = this.#files.memory.lend(entry.sizeBytes)
     if (!memory) return undefined
-    const [name, offset] =
-      entry.kind === 'cloned' ? [cloneName(entry.fileId), entry.offset] : [{ key, fileId: entry.fileId }, 0]
+
+    const name = entry.kind === 'cloned' ? cloneName(entry.fileId) : { key, fileId: entry.fileId }
+    const offset = entry.kind === 'cloned' ? entry.offset : 0
     const changedMs = await this.#files.readInto(memory.bytes, name, offset).catch(useFallback)
     if (changedMs) return { memory, place: `${textOf(key)}${entry.fileId}${offset}`, changedMs }
+
     memory.release()
     return undefined
   }
 
   #verify(cid: CID, { memory, place, changedMs }: Lent): Block | undefined {
     const nowMs = this.#clock.monotonicMs()
-    const found = this.#found.get(place)
-    if (found?.changedMs === changedMs && nowMs - found.hashedMs < storeTimes.hashedForMs)
-      return Block.known(cid, memory.bytes, memory)
+    const last = this.#verified.get(place)
+    const isStillValid = last?.changedMs === changedMs && nowMs - last.hashedMs < storeTimes.hashedForMs
+    if (isStillValid) return Block.known(cid, memory.bytes, memory)
+
     const block = Block.matching(cid, memory.bytes, memory)
     // Do not remember a file that has just changed: a second write could leave its timestamp the same.
     if (block && this.#clock.nowMs() - changedMs > storeTimes.fileTimeMs)
-      this.#found.set(place, { changedMs, hashedMs: nowMs })
+      this.#verified.set(place, { changedMs, hashedMs: nowMs })
     return block
   }
 }

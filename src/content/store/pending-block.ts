@@ -3,6 +3,7 @@
 import type { FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import type { Packed } from './disks/spread-files.ts'
+import type { Entry, Life } from './entry.ts'
 
 export type PendingBlock =
   /**
@@ -25,31 +26,47 @@ export function applyPendingBlock(
   pending: PendingBlock,
   packed: Packed | undefined,
 ): FileName[] {
-  const old = catalog.listed(pending.key)
+  const { key } = pending
+  const old = catalog.listed(key)
   // A block that is only cached gets generation 0, which is older than every lease, so no lease protects it.
   const generation = leased.isCache ? (old?.generation ?? 0) : catalog.generation
-  const held = leased.isHeld && { held: { generation, isLeased: true } }
-  const isInPlace =
-    pending.kind !== 'cloned' &&
-    old &&
-    !catalog.isAbsent(old) &&
-    (old.kind !== 'reference' || pending.kind === 'reference')
-  if (pending.kind === 'touch' || isInPlace) {
-    if (old) catalog.set(pending.key, { ...old, generation, ...held }, { old })
+  const held = leased.isHeld ? { generation, isLeased: true } : old?.held
+
+  if (pending.kind === 'touch' || keepsOldCopy(catalog, old, pending)) {
+    if (old) catalog.set(key, { ...old, generation, held }, { old })
     if (packed) catalog.clones.note({ fileId: packed.fileId, isUnneeded: true, isLost: false })
-    return pending.kind === 'file' ? [{ key: pending.key, fileId: pending.fileId }] : []
+    return pending.kind === 'file' ? [{ key, fileId: pending.fileId }] : []
   }
-  const life = { generation, since: old?.since ?? leased.generation, ...(old?.held && { held: old.held }), ...held }
-  if (packed) catalog.set(pending.key, { kind: 'cloned', ...packed, ...life }, { old })
-  else if (pending.kind === 'inline') {
-    const place = catalog.inline.put(pending.key, pending.bytes)
-    catalog.set(pending.key, { ...place, sizeBytes: pending.bytes.byteLength, ...life }, { old })
-  } else if (pending.kind === 'file')
-    catalog.set(pending.key, { kind: 'file', fileId: pending.fileId, sizeBytes: pending.sizeBytes, ...life }, { old })
-  else if (pending.kind === 'cloned') {
-    const { fileId, offset, sizeBytes } = pending
-    catalog.set(pending.key, { kind: 'cloned', fileId, offset, sizeBytes, ...life }, { old })
-    if (old?.kind === 'file') return [{ key: pending.key, fileId: old.fileId }]
-  } else catalog.set(pending.key, { kind: 'reference', broken: false, sizeBytes: pending.sizeBytes, ...life }, { old })
-  return []
+
+  const life = { generation, since: old?.since ?? leased.generation, held }
+  const entry: Entry = packed ? { kind: 'cloned', ...packed, ...life } : newEntry(catalog, pending, life)
+  catalog.set(key, entry, { old })
+
+  const replacesFile = pending.kind === 'cloned' && old?.kind === 'file'
+  return replacesFile ? [{ key, fileId: old.fileId }] : []
+}
+
+function keepsOldCopy(catalog: Catalog, old: Entry | undefined, pending: PendingBlock): boolean {
+  if (!old || pending.kind === 'cloned' || catalog.isAbsent(old)) return false
+  return old.kind !== 'reference' || pending.kind === 'reference'
+}
+
+/** The entry for a block that is not in a pack. Stores the bytes of an inline block. */
+function newEntry(
+  catalog: Catalog,
+  pending: Exclude<PendingBlock, { kind: 'touch' }>,
+  life: Omit<Life, 'sizeBytes'>,
+): Entry {
+  switch (pending.kind) {
+    case 'inline': {
+      const place = catalog.inline.put(pending.key, pending.bytes)
+      return { ...place, sizeBytes: pending.bytes.byteLength, ...life }
+    }
+    case 'file':
+      return { kind: 'file', fileId: pending.fileId, sizeBytes: pending.sizeBytes, ...life }
+    case 'cloned':
+      return { kind: 'cloned', fileId: pending.fileId, offset: pending.offset, sizeBytes: pending.sizeBytes, ...life }
+    case 'reference':
+      return { kind: 'reference', broken: false, sizeBytes: pending.sizeBytes, ...life }
+  }
 }

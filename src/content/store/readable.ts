@@ -34,11 +34,14 @@ export class ReadableBlocks implements BlockStore {
   }
 
   sizeOf(cid: CID): number | undefined {
-    return this.#deps.store.sizeOf(cid) ?? (this.#isUnlisted(cid) ? this.#deps.references.sizeOf(cid) : undefined)
+    const sizeBytes = this.#deps.store.sizeOf(cid)
+    if (sizeBytes !== undefined) return sizeBytes
+    return this.#isUnlisted(cid) ? this.#deps.references.sizeOf(cid) : undefined
   }
 
   async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
-    return await (this.#isUnlisted(cid) ? this.#read(cid, options) : this.#deps.store.get(cid, options))
+    if (this.#isUnlisted(cid)) return await this.#read(cid, options)
+    return await this.#deps.store.get(cid, options)
   }
 
   async unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
@@ -49,9 +52,14 @@ export class ReadableBlocks implements BlockStore {
   async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
     const { store, references } = this.#deps
     if (!store.isReference(cid)) return await store.lendUnverified(cid)
+
     const sizeBytes = this.sizeOf(cid)
     const memory = sizeBytes === undefined ? undefined : this.#deps.memory.lend(sizeBytes)
-    if (!memory || (await references.read(cid, memory).catch(useFallback))) return memory
+    if (!memory) return undefined
+
+    const block = await references.read(cid, memory).catch(useFallback)
+    if (block) return memory
+
     memory.release()
     return undefined
   }
@@ -67,12 +75,14 @@ export class ReadableBlocks implements BlockStore {
   /** True for a block that is recorded in a user's file but has no catalog entry. */
   #isUnlisted({ multihash }: CID): boolean {
     const { catalog } = this.#deps
-    return catalog.locations.mayHaveAny && !catalog.has(multihash.bytes) && !!catalog.locations.next(multihash.bytes)
+    if (!catalog.locations.mayHaveAny || catalog.has(multihash.bytes)) return false
+    return catalog.locations.next(multihash.bytes) !== undefined
   }
 
   async #read(cid: CID, { signal }: Abortable = {}): Promise<Block> {
     signal?.throwIfAborted()
     requireKnownHash(cid)
+
     const { references } = this.#deps
     const block = await references.read(cid)
     if (!block) throw referenceChanged(cid, references.pathsOf(cid)[0])

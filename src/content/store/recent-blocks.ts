@@ -61,7 +61,10 @@ export class RecentBlocks {
   }
 
   keeps(key: Uint8Array): boolean {
-    return this.#uses.size > 0 && (this.#uses.get(rowOf(key))?.order ?? 0) > this.#evictedOrder
+    if (this.#uses.size === 0) return false
+
+    const use = this.#uses.get(rowOf(key))
+    return use !== undefined && use.order > this.#evictedOrder
   }
 
   /**
@@ -71,7 +74,11 @@ export class RecentBlocks {
   touch(cid: CID): void {
     const { catalog } = this.#deps
     const known = this.#uses.get(rowOf(cid.multihash.bytes))
-    if (known) return void this.#use(cid, known.bytes)
+    if (known) {
+      this.#use(cid, known.bytes)
+      return
+    }
+
     const entry = catalog.entry(cid.multihash.bytes)
     if (!entry || entry.kind === 'reference' || catalog.countsAsHeld(entry)) return
     if (this.#fits(entry.sizeBytes, storeLimits.evictFromPart)) this.#use(cid, costOf(entry.sizeBytes))
@@ -79,19 +86,26 @@ export class RecentBlocks {
 
   /** Adds a block to the cache's index, evicting others if needed. False if there is no room to store the block. */
   async admit(cid: CID, sizeBytes: number): Promise<boolean> {
-    const atMs = this.#deps.clock.monotonicMs()
-    if (!this.#measured || atMs - this.#measured.atMs >= times.spaceKnownMs)
-      this.#measured = {
-        atMs,
-        done: this.space?.().then(this.adapt, logged(this.#deps.log, 'measure the free disk space')),
-      }
-    await this.#measured.done
+    await this.#measureSpace()
     if (costOf(sizeBytes) > this.bytesMax) return false
+
     if (!this.#fits(sizeBytes, storeLimits.evictFromPart)) this.#evict()
     if (!this.#fits(sizeBytes)) await this.#evicting
     if (!this.#fits(sizeBytes)) return false
+
     this.#use(cid, costOf(sizeBytes))
     return true
+  }
+
+  /** Adapts the cache's limit to the disk. Calls within `times.spaceKnownMs` share one measurement. */
+  #measureSpace(): Promise<void> | undefined {
+    const { clock, log } = this.#deps
+    const atMs = clock.monotonicMs()
+    if (this.#measured && atMs - this.#measured.atMs < times.spaceKnownMs) return this.#measured.done
+
+    const done = this.space?.().then(this.adapt, logged(log, 'measure the free disk space'))
+    this.#measured = { atMs, done }
+    return done
   }
 
   /** Limits the cache to half of the disk space that would be free without it, not counting the reserve. */
@@ -115,9 +129,11 @@ export class RecentBlocks {
     const evictedOrder = this.#evictedOrder
     const { catalog } = this.#deps
     const collected = await collect()
+
     const stuck: [string, Use][] = []
     for (const [row, use] of this.#uses) {
       if (use.order > evictedOrder) break
+
       // Generation 0 means that the block was only ever cached. If it survived the collection, some root keeps it, for
       // example a group whose copy is not proven yet. Keep counting it against the cache's size, or reading could add
       // such blocks without limit.
@@ -125,7 +141,8 @@ export class RecentBlocks {
       if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) stuck.push([row, use])
       else this.#set(row, undefined)
     }
-    for (const [row, use] of stuck) this.#set(row, { ...use, order: ++this.#lastOrder })
+
+    for (const [row, use] of stuck) this.#set(row, { ...use, order: this.#nextOrder() })
     await this.save()
     return collected
   }
@@ -136,6 +153,7 @@ export class RecentBlocks {
       const use = this.#uses.get(row)
       return use ? { put: row, value: encode(use) } : { delete: row }
     })
+
     this.#unsaved.clear()
     if (operations.length > 0)
       await this.#table.write(operations).catch(logged(this.#deps.log, 'store the index of the cache'))
@@ -145,8 +163,10 @@ export class RecentBlocks {
     const { clock, collect } = this.#deps
     const startMs = clock.monotonicMs()
     if (this.#evicting || this.bytes === 0 || startMs < this.#nextEvictionMs) return
+
     this.shrinkTo(this.bytesMax * storeLimits.evictToPart)
     const forgotten = this.#forgotten
+
     const { promise, resolve } = Promise.withResolvers<void>()
     const cancel = clock.timer(storeTimes.evictionWaitMs, resolve)
     const end = (): void => {
@@ -157,6 +177,7 @@ export class RecentBlocks {
       cancel()
       resolve()
     }
+
     this.#evicting = promise
     collect().then(end, end)
   }
@@ -166,12 +187,20 @@ export class RecentBlocks {
   }
 
   #use(cid: CID, bytes: number): void {
-    this.#set(rowOf(cid.multihash.bytes), { order: ++this.#lastOrder, bytes, isLeaf: cid.code === codecs.raw })
+    this.#set(rowOf(cid.multihash.bytes), { order: this.#nextOrder(), bytes, isLeaf: cid.code === codecs.raw })
     if (this.#unsaved.size >= limits.tableBatchMax) void this.save()
   }
 
+  #nextOrder(): number {
+    this.#lastOrder++
+    return this.#lastOrder
+  }
+
   #set(row: string, use: Use | undefined): void {
-    this.#bytes += (use?.bytes ?? 0) - (this.#uses.get(row)?.bytes ?? 0)
+    const oldBytes = this.#uses.get(row)?.bytes ?? 0
+    this.#bytes += (use?.bytes ?? 0) - oldBytes
+
+    // Delete the row in any case, so that a new use comes last in the map.
     this.#uses.delete(row)
     if (use) this.#uses.set(row, use)
     else this.#forgotten++
@@ -181,8 +210,11 @@ export class RecentBlocks {
   /** The index of cached blocks, least recently read first. It is loaded on first use. */
   get #uses(): Map<string, Use> {
     if (this.#loaded) return this.#loaded
+
     const rows = Array.from(this.#table.range({}), ([row, value]) => [row, decode(value)] as const)
-    this.#loaded = new Map(rows.sort(([, a], [, b]) => a.order - b.order))
+    rows.sort(([, a], [, b]) => a.order - b.order)
+
+    this.#loaded = new Map(rows)
     this.#bytes = rows.reduce((sum, [, { bytes }]) => sum + bytes, 0)
     this.#lastOrder = rows.at(-1)?.[1].order ?? 0
     return this.#loaded

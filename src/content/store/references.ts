@@ -8,15 +8,15 @@
 // A location is removed when its bytes are found to differ. A missing file may be on an unmounted disk, so its locations expire
 // only after weeks. Locations from `add --reference` stay in both cases while the block is listed, so that the pin
 // recovers if the file is restored.
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { newBytes, textOf } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
-import { Block, codecs, impliedBytes, type LentMemory } from '../../core/block.ts'
+import { Block, impliedBytes, type LentMemory } from '../../core/block.ts'
 import type { BlockReference, ReferencedFile, References } from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
+import { rawCidOf } from './entry.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import { type FileLocations, type FileRow, fileIdOf, type Location, type LocationRow, uses } from './locations.ts'
 import type { UserFiles } from './user-files.ts'
@@ -59,10 +59,14 @@ export class StoreReferences implements References {
   pathsOf(cid: CID): string[] {
     const paths: string[] = []
     let location = this.#locations.next(cid.multihash.bytes)
-    for (; location && paths.length < storeLimits.locationsTriedMax; location = this.#locations.nextFile(location))
+    while (location && paths.length < storeLimits.locationsTriedMax) {
       paths.push(this.#locations.file(location.fileId)!.path)
+      location = this.#locations.nextFile(location)
+    }
+
     const legacy = this.#legacyOf(cid)
-    return legacy ? [...paths, legacy.path] : paths
+    if (legacy) paths.push(legacy.path)
+    return paths
   }
 
   hasFile(path: string): boolean {
@@ -75,13 +79,22 @@ export class StoreReferences implements References {
     let location = this.#locations.next(key)
     for (let tried = 0; location && tried < storeLimits.locationsTriedMax; tried++) {
       const { fileId } = location
-      const found = await this.#readAt(cid, { ...location, path: this.#locations.file(fileId)!.path }, memory)
-      if (found === 'missing') this.#missing.set(textOf(fileId), this.#clock.monotonicMs() + storeTimes.missingFileMs)
-      else this.#missing.delete(textOf(fileId))
-      if (found instanceof Block) return found
-      if (found === 'changed') this.#removeLater(location)
-      location = found === 'missing' ? this.#locations.nextFile(location) : this.#locations.next(key, location)
+      const { path } = this.#locations.file(fileId)!
+      const found = await this.#readAt(cid, { ...location, path }, memory)
+
+      if (found === 'missing') {
+        this.#missing.set(textOf(fileId), this.#clock.monotonicMs() + storeTimes.missingFileMs)
+        location = this.#locations.nextFile(location)
+        continue
+      }
+
+      this.#missing.delete(textOf(fileId))
+      if (found !== 'changed') return found
+
+      this.#removeLater(location)
+      location = this.#locations.next(key, location)
     }
+
     const legacy = this.#legacyOf(cid)
     const found = legacy && (await this.#readAt(cid, legacy, memory))
     return found instanceof Block ? found : undefined
@@ -95,28 +108,36 @@ export class StoreReferences implements References {
       this.#locations.putFile(fileId, { path, mtimeMs, missingSinceMs: 0 })
     this.#locations.put({ key, fileId, offset, length, mtimeMs, uses: use })
     this.#missing.delete(textOf(fileId))
+
     const entry = this.#catalog.counts.referencedBytes > 0 ? this.#catalog.entry(key) : undefined
     if (entry?.kind === 'reference' && entry.broken) this.#catalog.set(key, { ...entry, broken: false })
+
     return old !== undefined && old.mtimeMs !== mtimeMs
   }
 
   async add(files: readonly ReferencedFile[]): Promise<void> {
-    const changed = new Set<string>()
-    const all = files.flatMap(({ path, mtimeMs = 0, blocks }) =>
-      blocks
-        .filter(({ cid }) => !impliedBytes(cid))
-        .map(({ cid, offset, length }) => ({ cid, path, mtimeMs, offset, length })),
-    )
-    for (let at = 0; at < all.length; at += storeLimits.locationsBatch)
+    const references = files.flatMap(({ path, mtimeMs = 0, blocks }) => {
+      const stored = blocks.filter(({ cid }) => !impliedBytes(cid))
+      return stored.map(({ cid, offset, length }) => ({ cid, path, mtimeMs, offset, length }))
+    })
+
+    const changedPaths = new Set<string>()
+    for (let start = 0; start < references.length; start += storeLimits.locationsBatch) {
+      const batch = references.slice(start, start + storeLimits.locationsBatch)
       await this.#catalog.change(() => {
-        for (const each of all.slice(at, at + storeLimits.locationsBatch))
-          if (this.record(each.cid.multihash.bytes, each, uses.lasting)) changed.add(each.path)
+        for (const reference of batch) {
+          const hasFileChanged = this.record(reference.cid.multihash.bytes, reference, uses.lasting)
+          if (hasFileChanged) changedPaths.add(reference.path)
+        }
       })
-    await this.removeOutdated(changed)
+    }
+
+    await this.removeOutdated(changedPaths)
   }
 
   async move(from: string, to: string): Promise<void> {
     if (from === to) return
+
     await this.forget([to])
     await this.#change(from, (row) => {
       this.record(row.key, { ...row, path: to }, row.uses)
@@ -131,58 +152,78 @@ export class StoreReferences implements References {
 
   /** Reads the locations that were recorded for earlier versions of these files, and removes those that no longer match. */
   async removeOutdated(paths: Iterable<string>, options: Abortable = {}): Promise<void> {
-    let outdated: LocationRow[] = []
-    const commit = async () => {
-      const rows = outdated
-      outdated = []
-      if (rows.length === 0) return
-      await this.#catalog.change(() => {
-        // Skip a row whose modification time differs: it has been recorded again meanwhile.
-        for (const row of rows) if (this.#locations.row(row)?.mtimeMs === row.mtimeMs) this.#remove(row)
-      })
+    const outdated: LocationRow[] = []
+    for (const path of paths) {
+      for await (const row of this.#outdatedIn(path, options)) {
+        outdated.push(row)
+        if (outdated.length >= storeLimits.locationsBatch) await this.#removeRows(outdated.splice(0))
+      }
     }
-    for (const path of paths)
-      for await (const row of this.#outdatedIn(path, options))
-        if (outdated.push(row) >= storeLimits.locationsBatch) await commit()
-    await commit()
+    await this.#removeRows(outdated)
+  }
+
+  async #removeRows(rows: readonly LocationRow[]): Promise<void> {
+    if (rows.length === 0) return
+
+    await this.#catalog.change(() => {
+      for (const row of rows) {
+        // Skip a row whose modification time differs: it has been recorded again meanwhile.
+        if (this.#locations.row(row)?.mtimeMs === row.mtimeMs) this.#remove(row)
+      }
+    })
   }
 
   async tidy({ signal }: Abortable = {}): Promise<void> {
-    const limit = storeLimits.filesTidiedMax
-    const last = this.#locations.files(this.#tidiedUpTo, limit)
-    const first = last.length < limit ? this.#locations.files(undefined, limit - last.length) : []
-    const files = new Map([...last, ...first].map((file) => [file.path, file]))
+    const files = this.#nextToTidy()
+
     const updated: FileRow[] = []
     const expired: string[] = []
     for (const file of files.values()) {
       signal?.throwIfAborted()
-      const next = nextFileRow(file, await this.#userFiles.mtimeMs(file.path), this.#clock.nowMs())
+      const mtimeMs = await this.#userFiles.mtimeMs(file.path)
+      const next = nextFileRow(file, mtimeMs, this.#clock.nowMs())
       if (next === 'expired') expired.push(file.path)
       else if (next !== file) updated.push(next)
       this.#tidiedUpTo = fileIdOf(file.path)
     }
-    if (updated.length > 0)
+
+    if (updated.length > 0) {
       await this.#catalog.change(() => {
-        for (const file of updated) if (this.hasFile(file.path)) this.#locations.putFile(fileIdOf(file.path), file)
+        for (const file of updated) {
+          if (this.hasFile(file.path)) this.#locations.putFile(fileIdOf(file.path), file)
+        }
       })
+    }
+
     const changed = updated.filter(({ path, mtimeMs }) => mtimeMs !== files.get(path)!.mtimeMs)
-    await this.removeOutdated(
-      changed.map(({ path }) => path),
-      { signal },
-    )
+    const changedPaths = changed.map(({ path }) => path)
+    await this.removeOutdated(changedPaths, { signal })
     await this.forget(expired)
+  }
+
+  /** The files that follow the one checked last, by path. Continues with the first file after the last. */
+  #nextToTidy(): Map<string, FileRow> {
+    const limit = storeLimits.filesTidiedMax
+    const following = this.#locations.files(this.#tidiedUpTo, limit)
+    const wrapped = following.length < limit ? this.#locations.files(undefined, limit - following.length) : []
+    return new Map([...following, ...wrapped].map((file) => [file.path, file]))
   }
 
   async *#outdatedIn(path: string, { signal }: Abortable): AsyncGenerator<LocationRow> {
     const fileId = fileIdOf(path)
     const mtimeMs = this.#locations.file(fileId)?.mtimeMs
-    for (let after: Location | undefined; ; ) {
+    let after: Location | undefined
+
+    for (;;) {
       const rows = this.#locations.inFile(fileId, after, storeLimits.locationsBatch)
-      for (const row of rows.filter((row) => row.mtimeMs !== mtimeMs)) {
+      const ofOtherVersions = rows.filter((row) => row.mtimeMs !== mtimeMs)
+      for (const row of ofOtherVersions) {
         signal?.throwIfAborted()
-        const cid = CID.createV1(codecs.raw, Digest.decode(row.key))
-        if ((await this.#readAt(cid, { ...row, path })) === 'changed') yield row
+        const cid = rawCidOf(row.key)
+        const found = await this.#readAt(cid, { ...row, path })
+        if (found === 'changed') yield row
       }
+
       if (rows.length < storeLimits.locationsBatch) return
       after = rows.at(-1)
     }
@@ -191,7 +232,9 @@ export class StoreReferences implements References {
   /** Applies a change to all locations in a file, in transactions of bounded size. */
   async #change(path: string, change: (row: LocationRow) => void): Promise<void> {
     const fileId = fileIdOf(path)
-    for (let after: Location | undefined; ; ) {
+    let after: Location | undefined
+
+    for (;;) {
       const rows = await this.#catalog.change(() => {
         const rows = this.#locations.inFile(fileId, after, storeLimits.locationsBatch)
         for (const row of rows) change(row)
@@ -205,13 +248,17 @@ export class StoreReferences implements References {
   /** Within a transaction: removes a location, unless a block that `add --reference` has listed still needs it. */
   #remove(location: Location): void {
     const row = this.#locations.row(location)
-    if (row) this.#locations.setUses(row, this.#catalog.has(row.key) ? row.uses & uses.listed : 0)
+    if (!row) return
+
+    const remainingUses = this.#catalog.has(row.key) ? row.uses & uses.listed : 0
+    this.#locations.setUses(row, remainingUses)
   }
 
   // Removes a location without waiting for the commit, since refetching a changed directory calls this once per file.
   #removeLater(location: Location): void {
     const name = nameOf(location)
     if (this.#removing.has(name)) return
+
     this.#removing.add(name)
     const done = () => void this.#removing.delete(name)
     this.#catalog.change(() => this.#remove(location)).then(done, done)
@@ -221,11 +268,16 @@ export class StoreReferences implements References {
     const bytes = memory?.bytes ?? newBytes(place.length)
     const length = await this.#userFiles.read(place.path, place.offset, bytes)
     if (length === undefined) return 'missing'
-    return (length === bytes.byteLength && Block.matching(cid, bytes, memory)) || 'changed'
+
+    if (length !== bytes.byteLength) return 'changed'
+    return Block.matching(cid, bytes, memory) ?? 'changed'
   }
 
   #isMissing(fileId: Uint8Array): boolean {
-    return this.#missing.size > 0 && (this.#missing.get(textOf(fileId)) ?? 0) > this.#clock.monotonicMs()
+    if (this.#missing.size === 0) return false
+
+    const untilMs = this.#missing.get(textOf(fileId)) ?? 0
+    return untilMs > this.#clock.monotonicMs()
   }
 
   #legacyOf(cid: CID): BlockReference | undefined {
@@ -240,6 +292,7 @@ function nextFileRow(file: FileRow, mtimeMs: number | undefined, nowMs: number):
     if (file.missingSinceMs === 0) return { ...file, missingSinceMs: nowMs }
     return nowMs - file.missingSinceMs >= storeTimes.missingFileExpiryMs ? 'expired' : file
   }
+
   // Without two timestamps to compare, a change is detected only when a block is read from the file.
   const isChanged = file.mtimeMs > 0 && mtimeMs > 0 && mtimeMs !== file.mtimeMs
   if (!isChanged && file.missingSinceMs === 0) return file

@@ -1,12 +1,10 @@
 // Handles a block that is corrupt or whose file is gone. If a user's file still contains it, a new copy replaces the
 // old entry in one transaction, so the block never counts as lost. Otherwise its loss is recorded.
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
+import type { CID } from 'multiformats/cid'
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
-import { codecs } from '../../core/block.ts'
 import type { Listed } from './catalog.ts'
-import { isSameCopy } from './entry.ts'
+import { isSameCopy, rawCidOf } from './entry.ts'
 import type { StoreReferences } from './references.ts'
 import { type RewriteDeps, rewrite } from './rewrite.ts'
 
@@ -22,25 +20,36 @@ interface RepairDeps extends RewriteDeps {
  */
 export async function discard(deps: RepairDeps, failed: Listed[]): Promise<Listed[]> {
   const { catalog, files, onLost } = deps
-  for (const { key, entry } of failed) if (entry.kind === 'file') await files.quarantine({ key, fileId: entry.fileId })
+  for (const { key, entry } of failed) {
+    if (entry.kind === 'file') await files.quarantine({ key, fileId: entry.fileId })
+  }
+
   const repaired = new Set<Listed>()
-  for (const listed of failed) if (await repair(deps, listed)) repaired.add(listed)
+  for (const listed of failed) {
+    const isRepaired = await repair(deps, listed)
+    if (isRepaired) repaired.add(listed)
+  }
+
   const rest = failed.filter((listed) => !repaired.has(listed))
   if (rest.length === 0) return failed
+
   const lost = await catalog.change(() => {
     const listed = rest.filter(({ key, entry }) => isSameCopy(catalog.entry(key), entry))
     for (const { key } of listed) catalog.lose(key)
     return listed
   })
-  for (const { key } of lost) onLost(CID.createV1(codecs.raw, Digest.decode(key)))
+  for (const { key } of lost) onLost(rawCidOf(key))
   return [...repaired, ...lost]
 }
 
 /** Returns false if no location has the block, if the copy cannot be written, or if the damaged copy is no longer listed. */
 async function repair(deps: RepairDeps, listed: Listed): Promise<boolean> {
   try {
-    const block = await deps.references.read(CID.createV1(codecs.raw, Digest.decode(listed.key)))
-    return block !== undefined && (await rewrite(deps, [{ ...listed, bytes: block.bytes }])).length > 0
+    const block = await deps.references.read(rawCidOf(listed.key))
+    if (!block) return false
+
+    const replaced = await rewrite(deps, [{ ...listed, bytes: block.bytes }])
+    return replaced.length > 0
   } catch (error) {
     logged(deps.log, 'repair a block from a local file')(error)
     // The caller records the loss, and the block is fetched like any other.

@@ -35,7 +35,7 @@ export interface Cycle {
   upTo: Uint8Array | undefined
 }
 
-const place = 'cycle'
+const cycleRow = 'cycle'
 
 export class Scrub implements Worker {
   readonly name = 'scrub'
@@ -56,30 +56,39 @@ export class Scrub implements Worker {
   status(): string {
     const { store, clock } = this.#deps
     const { bytes } = store.stats()
-    const found =
-      this.#problems === 0 ? '' : `; ${counted(this.#problems, 'block was', 'blocks were')} unreadable since the start`
     if (!this.#cycle) return `about to check ${formatSize(bytes)} for damage`
+
+    const problems = counted(this.#problems, 'block was', 'blocks were')
+    const found = this.#problems === 0 ? '' : `; ${problems} unreadable since the start`
     const { doneBytes, upTo, startedMs } = this.#cycle
     if (upTo) return `${formatSize(doneBytes)} of ${formatSize(bytes)} checked for damage${found}`
+
     const waitMs = Math.max(0, startedMs - clock.nowMs())
-    return `the next check of all blocks starts ${waitMs === 0 ? 'now' : `in ${formatTime(waitMs)}`}${found}`
+    const when = waitMs === 0 ? 'now' : `in ${formatTime(waitMs)}`
+    return `the next check of all blocks starts ${when}${found}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { store, clock } = this.#deps
     const nowMs = clock.nowMs()
-    this.#cycle = sane(this.#cycle ?? this.#saved() ?? { startedMs: nowMs, doneBytes: 0, upTo: undefined }, nowMs)
+    const cycle = this.#cycle ?? this.#saved() ?? { startedMs: nowMs, doneBytes: 0, upTo: undefined }
+    this.#cycle = sane(cycle, nowMs)
+
     // An idle peer scrubs only once per `times.batchEveryMs`, so read that far ahead to finish the cycle in time.
     const aheadMs = this.#deps.activities && this.#cycle.upTo ? times.batchEveryMs : 0
     const waitMs = untilDueMs(this.#cycle, store.stats().bytes, nowMs + aheadMs)
     // Check again after at most `scrubPollMs`, because wall time may jump, and timers stop while a machine sleeps.
     if (waitMs > 0) return whileActive(Math.min(waitMs, storeTimes.scrubPollMs))
+
     const { blocks, bytes, problems, upTo } = await store.examine(this.#cycle.upTo, { signal })
     for (const { cid, problem } of problems) this.#report(cid, problem)
+
     this.#cycle = upTo
       ? { startedMs: this.#cycle.startedMs, doneBytes: this.#cycle.doneBytes + bytes, upTo }
       : cycleAfter(this.#cycle, clock.nowMs())
-    if (!upTo || clock.monotonicMs() - this.#savedMs >= storeTimes.scrubSaveMs) await this.#save(this.#cycle)
+    const isSaveDue = !upTo || clock.monotonicMs() - this.#savedMs >= storeTimes.scrubSaveMs
+    if (isSaveDue) await this.#save(this.#cycle)
+
     // Even a tiny block costs a seek, so each block counts with a minimum size.
     const costBytes = Math.max(bytes, blocks * storeLimits.scrubBlockBytes)
     return { next: 'later', delayMs: Math.ceil((costBytes / storeLimits.scrubBytesPerSecond) * 1_000) }
@@ -92,12 +101,12 @@ export class Scrub implements Worker {
   }
 
   #saved(): Cycle | undefined {
-    const value = this.#deps.table.get(place)
+    const value = this.#deps.table.get(cycleRow)
     return value && decodeCycle(value)
   }
 
   async #save(cycle: Cycle): Promise<void> {
-    await this.#deps.table.write([{ put: place, value: encodeCycle(cycle) }])
+    await this.#deps.table.write([{ put: cycleRow, value: encodeCycle(cycle) }])
     this.#savedMs = this.#deps.clock.monotonicMs()
   }
 }
@@ -126,5 +135,6 @@ function encodeCycle({ startedMs, doneBytes, upTo }: Cycle): Uint8Array {
 function decodeCycle(value: Uint8Array): Cycle {
   const { value: startedMs, next } = readVarint(value, 0)
   const { value: doneBytes, next: at } = readVarint(value, next)
-  return { startedMs, doneBytes, upTo: at < value.byteLength ? value.slice(at) : undefined }
+  const upTo = at < value.byteLength ? value.slice(at) : undefined
+  return { startedMs, doneBytes, upTo }
 }

@@ -41,7 +41,10 @@ export async function shrinkCatalog(deps: ShrinkDeps, home: string): Promise<Big
   const removeDraft = () => rm(draft, { recursive: true, force: true }).catch(onFailure)
 
   // Skip this start after an attempt that did not end. Reading a damaged page may have killed the process.
-  if (await statsOf(draft)) return void (await removeDraft())
+  if (await statsOf(draft)) {
+    await removeDraft()
+    return undefined
+  }
 
   const old = await statsOf(join(directory, 'data.mdb'))
   if (!old?.isFile() || old.size < storeLimits.shrinkBytesMin) return undefined

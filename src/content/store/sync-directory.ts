@@ -19,6 +19,7 @@ export async function syncDirectory(path: string): Promise<void> {
     await directory.sync()
   } catch (error) {
     const code = codeOf(error) ?? ''
-    if (!unsupported.includes(code) && !(syncNeedsWriteAccess && noWriteAccess.includes(code))) throw error
+    const cannotSyncHere = unsupported.includes(code) || (syncNeedsWriteAccess && noWriteAccess.includes(code))
+    if (!cannotSyncHere) throw error
   }
 }

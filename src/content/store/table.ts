@@ -26,19 +26,22 @@ export class CatalogTable implements TransactionalTable {
       end: to === undefined ? `${this.#prefix.slice(0, -1)}0` : this.#prefix + to,
       ...(limit !== undefined && { limit }),
     }
+
     for (const { key, value } of this.#catalog.tables.getRange(bounds))
       yield [key.slice(this.#prefix.length), copyOf(value)]
   }
 
   async write(operations: TableOperation[], { isDeferred }: Deferrable = {}): Promise<void> {
     const rows = this.prepare(operations)
-    await (isDeferred ? this.#catalog.defer(rows, operations.length) : this.#catalog.changeTables(rows))
+    if (isDeferred) await this.#catalog.defer(rows, operations.length)
+    else await this.#catalog.changeTables(rows)
   }
 
   prepare(operations: TableOperation[]): PreparedRows {
     const { tables } = this.#catalog
     // Validate first, because a transaction that throws halfway keeps its earlier changes.
     for (const operation of operations) this.#requireShort('put' in operation ? operation.put : operation.delete)
+
     return () => {
       for (const operation of operations) {
         if ('put' in operation) void tables.put(this.#prefix + operation.put, operation.value)

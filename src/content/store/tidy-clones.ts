@@ -15,13 +15,14 @@ import { inBatches, type MoveDeps, move } from './rewrite.ts'
 
 /** Nothing else may remove or adopt files while this runs. It can be aborted at any moment. */
 export async function tidyClones(deps: MoveDeps, options: Abortable): Promise<void> {
-  for (const thinned of deps.catalog.clones.thinned())
+  for (const thinned of deps.catalog.clones.thinned()) {
     try {
       await tidy(deps, thinned, options)
     } catch (error) {
       // Continue on a full disk: another clone may only need deleting, which frees space for a later attempt.
       if (codeOf(error) !== 'STORE_FULL') throw error
     }
+  }
 }
 
 async function tidy(deps: MoveDeps, { fileId, isUnneeded, isLost }: Thinned, { signal }: Abortable): Promise<void> {
@@ -29,22 +30,30 @@ async function tidy(deps: MoveDeps, { fileId, isUnneeded, isLost }: Thinned, { s
   const name = cloneName(fileId)
   // A writer is still adding blocks of this clone.
   if (files.isUnderway(name)) return
+
   const sizeBytes = await files.sizeOf(name)
   // The file is missing, but keep its entries in case it is restored.
   if (sizeBytes === undefined && catalog.clones.has(fileId)) return
+
   const left = catalog.clones.of(fileId).map((key) => ({ key, entry: catalog.listed(key)! }))
   const leftBytes = left.reduce((sum, { entry }) => sum + entry.sizeBytes, 0)
-  const isWorthKeeping = left.length > 0 && !isUnneeded && !isPack(fileId) && 2 * leftBytes > (sizeBytes ?? 0)
+  const isMostlyListed = left.length > 0 && 2 * leftBytes > (sizeBytes ?? 0)
+  const isWorthKeeping = isMostlyListed && !isUnneeded && !isPack(fileId)
+
   if (!isWorthKeeping) {
     for (const batch of inBatches(left)) {
       signal?.throwIfAborted()
       await move(deps, batch)
     }
+
     // Never delete a clone in which the catalog still lists a block.
     if (catalog.clones.has(fileId)) return
+
     // If a block in the clone was unreadable, try to adopt it before deleting the file: it may be readable again, and
     // this may be its only copy.
-    if (!(isLost && (await adopt(catalog, files, name)))) await files.remove([name])
+    const isAdopted = isLost && (await adopt(catalog, files, name))
+    if (!isAdopted) await files.remove([name])
   }
+
   await catalog.change(() => catalog.clones.clearNote(fileId))
 }

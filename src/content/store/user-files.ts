@@ -15,28 +15,30 @@ export interface UserFiles {
 const readFlags = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0)
 
 export const diskUserFiles: UserFiles = {
-  read: (path, offset, bytes) =>
-    onDisk(path, async () => {
-      try {
-        await using file = await whenFree(() => open(path, readFlags))
-        let filled = 0
-        while (filled < bytes.byteLength) {
-          const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, offset + filled)
-          if (bytesRead === 0) break
-          filled += bytesRead
-        }
-        return filled
-      } catch (error) {
-        if (isTooManyOpenFiles(error)) throw error
-        return undefined
-      }
-    }),
+  read: (path, offset, bytes) => onDisk(path, () => readInto(bytes, path, offset)),
   mtimeMs: (path) =>
     onDisk(path, () => stat(path)).then(
       (stats) => (stats.isFile() ? stats.mtimeMs : undefined),
       // A file that cannot be examined supplies no blocks either. Its row expires only if that lasts.
       () => undefined,
     ),
+}
+
+async function readInto(bytes: Uint8Array, path: string, offset: number): Promise<number | undefined> {
+  try {
+    await using file = await whenFree(() => open(path, readFlags))
+
+    let filled = 0
+    while (filled < bytes.byteLength) {
+      const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, offset + filled)
+      if (bytesRead === 0) break
+      filled += bytesRead
+    }
+    return filled
+  } catch (error) {
+    if (isTooManyOpenFiles(error)) throw error
+    return undefined
+  }
 }
 
 /** A simulated `UserFiles`. `contentOf` returns a file's whole content, or undefined if it is missing. */

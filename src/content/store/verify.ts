@@ -1,18 +1,17 @@
 // Verifies stored blocks against their hashes, checks that their files exist, and handles files that the catalog does
 // not list. A corrupt block is restored from a user's file if possible; otherwise it counts as missing and can be
 // fetched again.
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
+import type { CID } from 'multiformats/cid'
 import * as diskAdvice from '../../advice/disks.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { codecs } from '../../core/block.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { formatSize } from '../../core/units.ts'
 import { adopt } from './adopt.ts'
 import { type BlockFiles, cloneName, type FileName, isClone } from './block-files.ts'
 import type { Catalog, Listed } from './catalog.ts'
+import { rawCidOf } from './entry.ts'
 import { tagOf } from './file-ids.ts'
 import { storeLimits } from './limits.ts'
 
@@ -50,25 +49,30 @@ export async function examine(
 ): Promise<Examined> {
   const examined: Examined = { blocks: 0, bytes: 0, problems: [], upTo: undefined }
   const check = async (key: Uint8Array) => {
-    const cid = CID.createV1(codecs.raw, Digest.decode(key))
+    const cid = rawCidOf(key)
     try {
       // Reading verifies the block, and quarantines it if it is corrupt.
       await reader.get(cid, { signal })
     } catch (error) {
       signal?.throwIfAborted()
-      if (codeOf(error) !== 'NOT_FOUND' || catalog.entry(key))
-        examined.problems.push({ cid, problem: sentenceOf(error) })
+      const wasRemovedMeanwhile = codeOf(error) === 'NOT_FOUND' && !catalog.entry(key)
+      if (!wasRemovedMeanwhile) examined.problems.push({ cid, problem: sentenceOf(error) })
     }
   }
+
   const batch = catalog.entries(after, batchBlocks)
-  for (let at = 0; at < batch.length && examined.bytes < storeLimits.scrubStepBytes; at += concurrentReads) {
+  for (let start = 0; start < batch.length; start += concurrentReads) {
+    if (examined.bytes >= storeLimits.scrubStepBytes) break
     signal?.throwIfAborted()
-    const some = batch.slice(at, at + concurrentReads)
-    await Promise.all(some.map(({ key }) => check(key)))
-    examined.blocks += some.length
-    for (const { entry } of some) examined.bytes += entry.sizeBytes
-    examined.upTo = some.at(-1)!.key
+
+    const blocks = batch.slice(start, start + concurrentReads)
+    await Promise.all(blocks.map(({ key }) => check(key)))
+
+    examined.blocks += blocks.length
+    for (const { entry } of blocks) examined.bytes += entry.sizeBytes
+    examined.upTo = blocks.at(-1)!.key
   }
+
   return examined
 }
 
@@ -87,7 +91,8 @@ export async function findMissingFiles(
   { signal }: Abortable,
 ): Promise<Omit<FilesChecked, 'lost'> & { missing: Listed[] }> {
   const batch = catalog.entries(after, blocksMost)
-  return { missing: await missingAmong({ catalog, files }, batch, { signal }), upTo: batch.at(-1)?.key }
+  const missing = await missingAmong({ catalog, files }, batch, { signal })
+  return { missing, upTo: batch.at(-1)?.key }
 }
 
 /** The blocks whose files are gone or have the wrong size. Blocks on absent disks are not included. */
@@ -97,19 +102,26 @@ export async function missingAmong(
   { signal }: Abortable,
 ): Promise<Listed[]> {
   const missing: Listed[] = []
-  for (let at = 0; at < batch.length; at += concurrentChecks) {
+  for (let start = 0; start < batch.length; start += concurrentChecks) {
     signal?.throwIfAborted()
-    const some = batch.slice(at, at + concurrentChecks)
-    const isThere = await Promise.all(some.map((listed) => hasFile(files, listed)))
-    missing.push(...some.filter(({ entry }, index) => !isThere[index] && !catalog.isAbsent(entry)))
+    const blocks = batch.slice(start, start + concurrentChecks)
+    const isThere = await Promise.all(blocks.map((listed) => hasFile(files, listed)))
+    missing.push(...blocks.filter(({ entry }, index) => !isThere[index] && !catalog.isAbsent(entry)))
   }
   return missing
 }
 
 async function hasFile(files: BlockFiles, { key, entry }: Listed): Promise<boolean> {
-  const { kind, sizeBytes } = entry
-  if (kind === 'file') return (await files.sizeOf({ key, fileId: entry.fileId })) === sizeBytes
-  if (kind === 'cloned') return ((await files.sizeOf(cloneName(entry.fileId))) ?? 0) >= entry.offset + sizeBytes
+  if (entry.kind === 'file') {
+    const fileBytes = await files.sizeOf({ key, fileId: entry.fileId })
+    return fileBytes === entry.sizeBytes
+  }
+
+  if (entry.kind === 'cloned') {
+    const cloneBytes = (await files.sizeOf(cloneName(entry.fileId))) ?? 0
+    return cloneBytes >= entry.offset + entry.sizeBytes
+  }
+
   return true
 }
 
@@ -118,16 +130,21 @@ export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable
   const verified: Verified = { blocks: 0, bytes: 0, problems: [] }
   const { inlineBytes, fileBytes, referencedBytes } = deps.catalog.counts
   const total = inlineBytes + fileBytes + referencedBytes
-  for (let after: Uint8Array | undefined; ; ) {
+  let after: Uint8Array | undefined
+
+  for (;;) {
     const { blocks, bytes, problems, upTo } = await examine(deps, after, { signal })
     if (!upTo) break
     after = upTo
+
     verified.blocks += blocks
     verified.bytes += bytes
     verified.problems.push(...problems)
     onProgress?.({ phase: 'verifying', done: verified.bytes, total, unit: 'bytes' })
   }
-  verified.problems.push(...(await absentDisks(deps.catalog)))
+
+  const onAbsentDisks = await absentDisks(deps.catalog)
+  verified.problems.push(...onAbsentDisks)
   return verified
 }
 
@@ -135,17 +152,25 @@ export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable
 async function absentDisks(catalog: Catalog): Promise<Problem[]> {
   const tags = new Set(catalog.absentDisks.values().filter((tag) => catalog.bytesOn(tag) > 0))
   const problems: Problem[] = []
-  for (let after: Uint8Array | undefined; tags.size > 0; await catalog.pause()) {
+  let after: Uint8Array | undefined
+
+  while (tags.size > 0) {
     const batch = catalog.entries(after, batchBlocks)
     if (batch.length === 0) break
     after = batch.at(-1)!.key
+
     for (const { key, entry } of batch) {
-      if (!('fileId' in entry) || !tags.delete(tagOf(entry.fileId))) continue
-      const size = formatSize(catalog.bytesOn(tagOf(entry.fileId)))
+      const tag = 'fileId' in entry ? tagOf(entry.fileId) : undefined
+      if (tag === undefined || !tags.has(tag)) continue
+      tags.delete(tag)
+
+      const size = formatSize(catalog.bytesOn(tag))
       const problem = `it is on a disk that is missing or has failed, with ${size} of blocks in all; ${diskAdvice.seeStates}`
-      problems.push({ cid: CID.createV1(codecs.raw, Digest.decode(key)), problem })
+      problems.push({ cid: rawCidOf(key), problem })
     }
+    await catalog.pause()
   }
+
   return problems
 }
 
@@ -161,14 +186,18 @@ export async function adoptOrphans(
 ): Promise<void> {
   for await (const names of found) {
     signal?.throwIfAborted()
-    for (const name of names.filter((name) => !files.isUnderway(name) && !isNamed(catalog, name)))
-      if (!(await adopt(catalog, files, name))) await files.remove([name])
+    const orphans = names.filter((name) => !files.isUnderway(name) && !isNamed(catalog, name))
+    for (const name of orphans) {
+      const isKept = await adopt(catalog, files, name)
+      if (!isKept) await files.remove([name])
+    }
   }
 }
 
 function isNamed(catalog: Catalog, name: FileName): boolean {
   const { key, fileId } = name
   if (isClone(name)) return catalog.clones.has(fileId)
+
   const entry = catalog.listed(key)
   return entry?.kind === 'file' && entry.fileId === fileId
 }

@@ -67,15 +67,24 @@ export class WholeDags implements KnownDags {
       return false
     }
 
+    const markAll = (keys: string[], { isLeaf }: { isLeaf: boolean }): void => {
+      for (const key of keys.reverse()) {
+        const wasHeld = marks.peek(key)?.isHeld === true
+        marks.set(key, { isHeld: isHeld || wasHeld, isLeaf })
+      }
+    }
+
     const done = (roots: readonly CID[]): void => {
       if (relied.length === 0 && this.#isCheap(first)) return
 
       // The blocks nearest to the root come last, so that they stay longest.
-      for (const [keys, isLeaf] of [[visited.leaves, true] as const, [visited.nodes, false] as const])
-        for (const key of keys.reverse()) marks.set(key, { isHeld: isHeld || marks.peek(key)?.isHeld === true, isLeaf })
+      markAll(visited.leaves, { isLeaf: true })
+      markAll(visited.nodes, { isLeaf: false })
 
+      // With a single held root, the DAGs that were left out are known to be below it.
       const [root, another] = roots
-      for (const { cid } of isHeld && !another ? relied : []) {
+      if (!isHeld || another) return
+      for (const { cid } of relied) {
         const mark = marks.peek(keyOfNode(cid))
         if (mark && !cid.equals(root)) mark.above = root
       }

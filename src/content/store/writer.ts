@@ -19,7 +19,7 @@ import { cloneName, type FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { staysInCatalog } from './disks/packs.ts'
 import type { Packed, SpreadFiles } from './disks/spread-files.ts'
-import type { Entry } from './entry.ts'
+import { type Entry, isBrokenReference } from './entry.ts'
 import { diskGone, isUnreadable, StoreError, writeError } from './errors.ts'
 import { tagOf } from './file-ids.ts'
 import { storeLimits } from './limits.ts'
@@ -32,6 +32,20 @@ interface WaitingLocation {
   key: Uint8Array
   reference: BlockReference
   use: number
+}
+
+/** The work of one commit. */
+interface Batch {
+  readonly blocks: readonly PendingBlock[]
+  readonly locations: readonly WaitingLocation[]
+  /** The bytes of `blocks` that are in memory. */
+  readonly bytes: number
+  /** The caller's rows, which go into the same transaction. */
+  readonly rows: PreparedRows | undefined
+  /** Where the commit has put those small blocks that go into packs. */
+  readonly packed: Map<PendingBlock & { kind: 'inline' }, Packed>
+  /** What the commit has added to the lease's `newBytes`. */
+  newBytes: number
 }
 
 /** A commit starts when this many bytes are waiting in memory, or when one of the next two limits is reached. */
@@ -104,18 +118,22 @@ export class StoreWriter implements BlockWriter {
 
   async put(block: Block, options: Abortable = {}): Promise<void> {
     if (await this.#has(block, options)) return
-    if (this.#full()) await this.#waitForRoom(options)
+
+    if (this.#isFull()) await this.#waitForRoom(options)
     // The writer may have been disposed of during the wait, and would then never commit this block.
     this.#throwFailure()
+
     const key = block.cid.multihash.bytes
     // A concurrent call may have put the same block meanwhile.
     if (this.#isPending(textOf(key), { mayRefer: false })) return
+
     const sizeBytes = block.bytes.byteLength
     this.#underwayBytes += sizeBytes
     this.#underwayBlocks++
+
     const isNode = this.#files.isSpread && staysInCatalog(block)
-    if (isNode || sizeBytes <= limits.inlineBytesMax)
-      this.#keep({ kind: 'inline', key, bytes: block.lasting().bytes, isNode }, sizeBytes)
+    const isInline = isNode || sizeBytes <= limits.inlineBytesMax
+    if (isInline) this.#enqueue({ kind: 'inline', key, bytes: block.lasting().bytes, isNode }, sizeBytes)
     else this.#startFile(key, block)
   }
 
@@ -128,15 +146,17 @@ export class StoreWriter implements BlockWriter {
   }
 
   async #refer(cid: CID, reference: BlockReference, use: number, options: Abortable): Promise<void> {
-    if (this.#full()) await this.#waitForRoom(options)
+    if (this.#isFull()) await this.#waitForRoom(options)
     this.#throwFailure()
     if (impliedBytes(cid)) return
+
     const key = cid.multihash.bytes
     this.#underwayBlocks++
     this.#locations.push({ key, reference, use })
+
     if (use === uses.listed && !this.#isPending(textOf(key), { mayRefer: true })) {
       this.#underwayBlocks++
-      this.#keep({ kind: 'reference', key, sizeBytes: reference.length }, 0)
+      this.#enqueue({ kind: 'reference', key, sizeBytes: reference.length }, 0)
     }
     if (this.#locations.length >= commitBlocks) this.#commit()
   }
@@ -150,30 +170,36 @@ export class StoreWriter implements BlockWriter {
 
   async putCloned(cid: CID, { clone, offset, length }: CloneRange, options: Abortable = {}): Promise<void> {
     if (impliedBytes(cid)) return
-    if (this.#full()) await this.#waitForRoom(options)
+    if (this.#isFull()) await this.#waitForRoom(options)
     this.#throwFailure()
+
     const key = cid.multihash.bytes
     if (this.#isPending(textOf(key), { mayRefer: false })) return
+
     this.#underwayBlocks++
-    this.#keep({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset }, 0)
+    this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset }, 0)
   }
 
   touch(cid: CID): boolean {
     this.#throwFailure()
     if (impliedBytes(cid)) return true
+
     const key = cid.multihash.bytes
     const name = textOf(key)
     if (this.#isPending(name, { mayRefer: true })) return true
+
     const entry = this.#catalog.entry(key)
-    if (!entry || (entry.kind === 'reference' && entry.broken)) return false
+    if (!entry || isBrokenReference(entry)) return false
     if ('fileId' in entry) this.#disks.add(tagOf(entry.fileId))
+
     // There is nothing to record if this writer only caches, or if the current generation protects the block: either
     // its entry has that generation already, or a waiting touch will set it.
     if (this.#isFresh(entry) || this.#waiting.has(name)) return true
+
     this.#underwayBlocks++
     // The new generation takes effect with the commit. Until then, protect the block explicitly.
-    this.#catalog.hold(name)
-    this.#keep({ kind: 'touch', key }, 0)
+    this.#catalog.protect(name)
+    this.#enqueue({ kind: 'touch', key }, 0)
     return true
   }
 
@@ -182,6 +208,7 @@ export class StoreWriter implements BlockWriter {
     await abortable(Promise.all(this.#fileWrites), signal)
     this.#commit(rows)
     await abortable(this.#commits, signal)
+
     // Fail if a disk with this writer's blocks has gone. With `rows`, the commit checked that before writing them, and
     // a second check could report a failure although the rows were written.
     if (!rows && this.#hasLostDisk) this.#fail(diskGone())
@@ -191,14 +218,17 @@ export class StoreWriter implements BlockWriter {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#fail(new StoreError('STORE_FAILED', 'cannot store blocks: this block writer has been closed'))
     await Promise.all(this.#fileWrites)
+
     // The writer is now marked as failed, so this commit discards the waiting blocks and deletes their files.
     this.#commit()
     await this.#commits
+
     // If this fails, an outdated location is removed when it is next read.
     await this.#references
       .removeOutdated(this.#changedPaths)
       .catch(logged(this.#log, 'remove outdated block locations'))
     if (this.#clones.length === 0) return
+
     const isEmpty = ({ fileId }: FileName) => !this.#catalog.clones.has(fileId)
     await this.#files.removeUnused(this.#clones.filter(isEmpty))
     this.#files.settle(this.#clones)
@@ -211,8 +241,11 @@ export class StoreWriter implements BlockWriter {
 
   #isFresh({ generation, held }: Entry): boolean {
     if (this.#leased.isCache) return true
-    const now = this.#catalog.generation
-    return generation >= now && (!this.#leased.isHeld || (held?.isLeased === true && held.generation >= now))
+
+    const current = this.#catalog.generation
+    if (generation < current) return false
+    if (!this.#leased.isHeld) return true
+    return held?.isLeased === true && held.generation >= current
   }
 
   /** True if the block need not be written: it is already in flight, or is stored intact and now protected. */
@@ -220,6 +253,7 @@ export class StoreWriter implements BlockWriter {
     this.#throwFailure()
     const { cid } = block
     if (impliedBytes(cid) || this.#isPending(textOf(cid.multihash.bytes), { mayRefer: false })) return true
+
     const entry = this.#catalog.entry(cid.multihash.bytes)
     if (!entry || entry.kind === 'reference') return false
     return (await this.#isIntact(block, options)) && this.touch(cid)
@@ -227,7 +261,9 @@ export class StoreWriter implements BlockWriter {
 
   async #isIntact({ cid, bytes }: Block, options: Abortable): Promise<boolean> {
     try {
-      if (Buffer.compare(await this.#reader.unverified(cid, options), bytes) === 0) return true
+      const stored = await this.#reader.unverified(cid, options)
+      if (Buffer.compare(stored, bytes) === 0) return true
+
       // The stored bytes differ. A verified read quarantines the corrupt copy.
       await this.#reader.get(cid, options)
       return true
@@ -243,12 +279,12 @@ export class StoreWriter implements BlockWriter {
     return providesBlock(this.#waiting.get(name), mayRefer) || providesBlock(this.#committing.get(name), mayRefer)
   }
 
-  #full(): boolean {
+  #isFull(): boolean {
     return this.#underwayBytes >= storeLimits.writeBytesMax || this.#underwayBlocks >= storeLimits.writeBlocksMax
   }
 
   async #waitForRoom({ signal }: Abortable): Promise<void> {
-    while (this.#full() && !this.#failure) {
+    while (this.#isFull() && !this.#failure) {
       if (this.#fileWrites.size === 0) this.#commit()
       await abortable(this.#onProgress.promise, signal)
     }
@@ -259,13 +295,14 @@ export class StoreWriter implements BlockWriter {
     const name = textOf(key)
     this.#writing.add(name)
     memory?.hold()
+
     const write = this.#files
       .write(key, bytes)
       .then(
         // The bytes are on the disk, so they no longer count as memory; the block still waits for its commit.
         (fileId) => {
           this.#underwayBytes -= bytes.byteLength
-          this.#keep({ kind: 'file', key, sizeBytes: bytes.byteLength, fileId }, 0)
+          this.#enqueue({ kind: 'file', key, sizeBytes: bytes.byteLength, fileId }, 0)
         },
         (error) => {
           this.#underwayBytes -= bytes.byteLength
@@ -282,84 +319,112 @@ export class StoreWriter implements BlockWriter {
     this.#fileWrites.add(write)
   }
 
-  #keep(pending: PendingBlock, sizeBytes: number): void {
+  /** Adds a block to the next commit. `memoryBytes` is the memory that it takes until then. */
+  #enqueue(pending: PendingBlock, memoryBytes: number): void {
     const name = textOf(pending.key)
-    const before = this.#waiting.get(name)
-    if (before) this.#underwayBlocks--
-    if (before?.kind === 'touch') this.#catalog.release(name)
+    const replaced = this.#waiting.get(name)
+    if (replaced) this.#underwayBlocks--
+    if (replaced?.kind === 'touch') this.#catalog.unprotect(name)
+
     this.#waiting.set(name, pending)
-    this.#waitingBytes += sizeBytes
+    this.#waitingBytes += memoryBytes
     if (pending.kind === 'file') this.#waitingFileBytes += pending.sizeBytes
-    const isWorthIt =
+
+    const isBatchFull =
       this.#waitingBytes >= commitBytes ||
       this.#waitingFileBytes >= commitFileBytes ||
       this.#waiting.size >= commitBlocks
-    if (isWorthIt) this.#commit()
+    if (isBatchFull) this.#commit()
   }
 
   // Commits run in sequence. Each covers the blocks that are waiting at the time of this call.
   #commit(rows?: PreparedRows): void {
     if (!rows && this.#waiting.size === 0 && this.#locations.length === 0) return
-    const locations = this.#locations
+
+    const batch: Batch = {
+      blocks: [...this.#waiting.values()],
+      locations: this.#locations,
+      bytes: this.#waitingBytes,
+      rows,
+      packed: new Map(),
+      newBytes: 0,
+    }
     this.#locations = []
-    const batch = [...this.#waiting.values()]
-    const batchBytes = this.#waitingBytes
     this.#waiting = new Map()
     this.#waitingBytes = 0
     this.#waitingFileBytes = 0
-    for (const pending of batch) if (pending.kind !== 'touch') this.#committing.set(textOf(pending.key), pending)
-    this.#commits = this.#commits.then(async () => {
-      const files = batch.filter((pending) => pending.kind === 'file')
-      let unneeded: FileName[] = files
-      const packed = new Map<PendingBlock & { kind: 'inline' }, Packed>()
-      let newBytes = 0
-      try {
-        this.#throwFailure()
-        if (this.#files.isSpread)
-          await this.#files.pack(
-            batch.filter((pending) => pending.kind === 'inline').filter(({ isNode }) => !isNode),
-            packed,
-          )
-        const clones = new Set(batch.flatMap((pending) => (pending.kind === 'cloned' ? [pending.fileId] : [])))
-        const written = [...files, ...Array.from(clones, cloneName), ...packsOf(packed)]
-        for (const { fileId } of written) this.#disks.add(tagOf(fileId))
-        await this.#files.syncShards(written)
-        if (rows && this.#hasLostDisk) throw diskGone()
-        unneeded = await this.#catalog.change(() => {
-          const { heldBytes } = this.#catalog.counts
-          const unneeded = batch.flatMap((pending) =>
-            applyPendingBlock(
-              this.#catalog,
-              this.#leased,
-              pending,
-              pending.kind === 'inline' ? packed.get(pending) : undefined,
-            ),
-          )
-          for (const { key, reference, use } of locations)
-            if (this.#references.record(key, reference, use)) this.#changedPaths.add(reference.path)
-          newBytes = this.#catalog.counts.heldBytes - heldBytes
-          this.#leased.newBytes += newBytes
-          rows?.()
-          return unneeded
-        })
-      } catch (error) {
-        this.#leased.newBytes -= newBytes
-        this.#fail(error)
+
+    for (const pending of batch.blocks) {
+      if (pending.kind !== 'touch') this.#committing.set(textOf(pending.key), pending)
+    }
+    this.#commits = this.#commits.then(() => this.#store(batch))
+  }
+
+  /** Makes the files of a batch durable and then lists its blocks. A failure deletes the files and fails the writer. */
+  async #store(batch: Batch): Promise<void> {
+    const { blocks, locations, packed } = batch
+    const files = blocks.filter((pending) => pending.kind === 'file')
+    let unneeded: FileName[] = files
+
+    try {
+      this.#throwFailure()
+      if (this.#files.isSpread) {
+        const inline = blocks.filter((pending) => pending.kind === 'inline')
+        const leaves = inline.filter(({ isNode }) => !isNode)
+        await this.#files.pack(leaves, packed)
       }
-      this.#underwayBytes -= batchBytes
-      this.#underwayBlocks -= batch.length + locations.length
-      const packs = packsOf(packed)
-      const empty = packs.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
-      await this.#files.removeUnused([...unneeded, ...empty])
-      this.#files.settle([...files, ...packs])
-      for (const pending of batch) {
-        const name = textOf(pending.key)
-        if (pending.kind === 'touch') this.#catalog.release(name)
-        // Keep a newer entry: a block put as a reference may have been put again, with its bytes, for a later commit.
-        else if (this.#committing.get(name) === pending) this.#committing.delete(name)
-      }
-      this.#notifyProgress()
+
+      const written = [...files, ...clonesOf(blocks), ...packsOf(packed)]
+      for (const { fileId } of written) this.#disks.add(tagOf(fileId))
+      await this.#files.syncShards(written)
+      if (batch.rows && this.#hasLostDisk) throw diskGone()
+
+      unneeded = await this.#catalog.change(() => this.#list(batch))
+    } catch (error) {
+      this.#leased.newBytes -= batch.newBytes
+      this.#fail(error)
+    }
+    this.#underwayBytes -= batch.bytes
+    this.#underwayBlocks -= blocks.length + locations.length
+
+    const packs = packsOf(packed)
+    const emptyPacks = packs.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
+    await this.#files.removeUnused([...unneeded, ...emptyPacks])
+    this.#files.settle([...files, ...packs])
+
+    for (const pending of blocks) this.#endCommitOf(pending)
+    this.#notifyProgress()
+  }
+
+  /** Within a transaction: lists the blocks and locations of a batch. Returns the files that are no longer needed. */
+  #list(batch: Batch): FileName[] {
+    const catalog = this.#catalog
+    const heldBefore = catalog.counts.heldBytes
+
+    const unneeded = batch.blocks.flatMap((pending) => {
+      const packed = pending.kind === 'inline' ? batch.packed.get(pending) : undefined
+      return applyPendingBlock(catalog, this.#leased, pending, packed)
     })
+    for (const { key, reference, use } of batch.locations) {
+      const hasFileChanged = this.#references.record(key, reference, use)
+      if (hasFileChanged) this.#changedPaths.add(reference.path)
+    }
+
+    batch.newBytes = catalog.counts.heldBytes - heldBefore
+    this.#leased.newBytes += batch.newBytes
+    batch.rows?.()
+    return unneeded
+  }
+
+  #endCommitOf(pending: PendingBlock): void {
+    const name = textOf(pending.key)
+    if (pending.kind === 'touch') {
+      this.#catalog.unprotect(name)
+      return
+    }
+
+    // Keep a newer entry: a block put as a reference may have been put again, with its bytes, for a later commit.
+    if (this.#committing.get(name) === pending) this.#committing.delete(name)
   }
 
   #fail(error: unknown): void {
@@ -376,6 +441,15 @@ export class StoreWriter implements BlockWriter {
   }
 }
 
+function clonesOf(blocks: readonly PendingBlock[]): FileName[] {
+  const fileIds = new Set<string>()
+  for (const pending of blocks) {
+    if (pending.kind === 'cloned') fileIds.add(pending.fileId)
+  }
+  return Array.from(fileIds, cloneName)
+}
+
 function providesBlock(pending: PendingBlock | undefined, mayRefer: boolean): boolean {
-  return pending !== undefined && pending.kind !== 'touch' && (mayRefer || pending.kind !== 'reference')
+  if (!pending || pending.kind === 'touch') return false
+  return mayRefer || pending.kind !== 'reference'
 }

@@ -10,7 +10,7 @@ interface GcDeps extends Pick<OnlineDeps, 'store' | 'environment'> {
 
 export async function collectGarbage(
   { store, environment, thumbnails }: GcDeps,
-  options: LongOptions & { isOrdered?: boolean },
+  options: LongOptions & { isRequested?: boolean },
 ): Promise<Collected> {
   const { blocks, bytes, kept, incomplete } = await environment.withReserve(() => store.gc(options))
   await thumbnails.prune()

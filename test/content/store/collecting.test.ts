@@ -329,7 +329,7 @@ test('what a mount has read outlasts restarts and collections, until newer reads
     [rooted, oldest, rest.at(-1)].map(({ cid }) => store.has(cid)),
     [true, false, true],
   )
-  assert.equal((await store.gc({ isOrdered: true })).kept, 1)
+  assert.equal((await store.gc({ isRequested: true })).kept, 1)
 })
 
 test('a long read stays within the bound although its reader never flushes', async () => {

@@ -244,7 +244,7 @@ test('a lost catalog is rebuilt from the files of large blocks', () =>
     await putAll(store, [garbage])
     await store.gc()
     assert.deepEqual([store.has(large.cid), store.has(garbage.cid), store.hasLostCatalog], [true, false, true])
-    await store.gc({ isOrdered: true })
+    await store.gc({ isRequested: true })
     assert.deepEqual([store.has(large.cid), store.hasLostCatalog], [false, false])
   }))
 

@@ -25,6 +25,12 @@ interface AddingDeps {
  */
 export type Arrival = 'new' | 'known' | 'former'
 
+/** A disk that is ready to enter the registry. */
+interface Prepared {
+  place: DiskPlace
+  arrival: Arrival
+}
+
 /** `sizeBytes` 0 removes the limit of a known disk, and undefined keeps it. Throws DISK_REFUSED. */
 export async function addDisk(
   deps: AddingDeps,
@@ -34,69 +40,99 @@ export async function addDisk(
   const { disks, host, random } = deps
   const path = await host.realPath(given).catch(cannotUse(given))
   if (path === undefined) throw refused(`${given} is not a directory; mount the disk, or create the directory first`)
+
   await disks.check()
   if (disks.registry.store === '') await disks.change((registry) => ({ ...registry, store: newId(random) }))
-  const { place, arrival } =
-    path === host.home
-      ? { place: disks.home.place, arrival: disks.recordOf(disks.home) ? ('known' as const) : ('new' as const) }
-      : await prepare(deps, path)
-  await disks.change((registry) => {
-    const old = registry.disks.find(({ tag }) => tag === place.tag)
-    const record = { offeredBytes: 0, ...old, ...place, sizeBytes: (sizeBytes ?? old?.sizeBytes) || undefined }
-    const records = old ? registry.disks.map((each) => (each === old ? record : each)) : [...registry.disks, record]
-    return { ...registry, disks: records, removing: registry.removing === place.tag ? undefined : registry.removing }
-  })
+
+  const { place, arrival } = path === host.home ? prepareHome(disks) : await prepare(deps, path)
+  await disks.change((registry) => withDisk(registry, place, sizeBytes))
+
   const disk = disks.byTag(place.tag)!
   if (place.tag !== homeTag) await disk.moveTo(path)
   await disks.change((registry) => withOffers(disks, registry))
   return { disk, arrival }
 }
 
+/** Returns the registry with a disk added or updated, and its removal cancelled. */
+function withDisk(registry: Registry, place: DiskPlace, sizeBytes: number | undefined): Registry {
+  const old = registry.disks.find(({ tag }) => tag === place.tag)
+  const limitBytes = sizeBytes ?? old?.sizeBytes
+  const record = { offeredBytes: 0, ...old, ...place, sizeBytes: limitBytes || undefined }
+
+  const disks = old ? registry.disks.with(registry.disks.indexOf(old), record) : [...registry.disks, record]
+  return withoutRemoval({ ...registry, disks }, place.tag)
+}
+
+/** Returns the registry without the mark that this disk is being removed. */
+export function withoutRemoval(registry: Registry, tag: string): Registry {
+  const removing = registry.removing === tag ? undefined : registry.removing
+  return { ...registry, removing }
+}
+
 /** Returns the registry with `offeredBytes` recomputed for each disk whose state is `ok`. */
 export function withOffers(disks: Disks, registry: Registry): Registry {
   const present = registry.disks.map(({ tag }) => disks.byTag(tag)!).filter(({ state }) => state === 'ok')
   const shares = disks.shares(present, registry.disks)
+
   const measured = (record: DiskRecord): DiskRecord => {
-    const at = present.findIndex(({ place }) => place.tag === record.tag)
-    if (at < 0) return record
-    const bytes = spareOf(shares[at]!) + disks.usedBytes(present[at]!) + present[at]!.pendingBytes
+    const index = present.findIndex(({ place }) => place.tag === record.tag)
+    if (index < 0) return record
+
+    const disk = present[index]!
+    const bytes = spareOf(shares[index]!) + disks.usedBytes(disk) + disk.pendingBytes
     return { ...record, offeredBytes: Math.min(bytes, record.sizeBytes ?? bytes) }
   }
   return { ...registry, disks: registry.disks.map(measured) }
 }
 
-async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPlace; arrival: Arrival }> {
+function prepareHome(disks: Disks): Prepared {
+  const arrival = disks.recordOf(disks.home) ? 'known' : 'new'
+  return { place: disks.home.place, arrival }
+}
+
+async function prepare(deps: AddingDeps, path: string): Promise<Prepared> {
   const { disks, host, random } = deps
   const added = disks.all().filter((disk) => disk !== disks.home)
+
   // A known disk whose marker was deleted or damaged is recognized by its directory, and gets a new marker.
-  const has = await Promise.all(added.map(({ place }) => host.hasDirectory({ ...place, path }))).catch(cannotUse(path))
-  const unmarked = added[has.indexOf(true)]
-  const marker = await host.marker(path).catch(unmarked ? () => undefined : cannotUse(path))
-  const known = marker ? added.find(({ place }) => place.id === marker.disk) : unmarked
+  const looking = added.map(({ place }) => host.hasDirectory({ ...place, path }))
+  const hasDirectory = await Promise.all(looking).catch(cannotUse(path))
+  const byDirectory = added[hasDirectory.indexOf(true)]
+  const onUnreadableMarker = byDirectory ? () => undefined : cannotUse(path)
+  const marker = await host.marker(path).catch(onUnreadableMarker)
+  const known = marker ? added.find(({ place }) => place.id === marker.disk) : byDirectory
+
   await requireOwn(deps, path, marker)
   requireApart(deps, path, known)
-  const expected = added.find((disk) => disk !== known && disk.place.path === path)
-  if (expected && !known)
+  const otherAtPath = added.find((disk) => disk !== known && disk.place.path === path)
+  if (otherAtPath && !known)
     throw refused(`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
   if (known?.isReadable && known.place.path !== path)
     throw refused(
       `${path} is the disk that is already in use at ${known.place.path}, or a copy of it; unmount ${known.place.path} first`,
     )
+
   const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
   if (tag === undefined) throw refused(`a peer can have at most ${diskTags.length} disks`)
-  const place = { id: marker?.disk ?? known?.place.id ?? newId(random), tag, path }
+  const id = marker?.disk ?? known?.place.id ?? newId(random)
+  const place = { id, tag, path }
+
   // Accept a read-only disk that already has a marker, because its blocks can still be read.
-  await host.mark(place, { disk: place.id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
+  await host.mark(place, { disk: id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
     if (!marker) cannotUse(path)(error)
   })
-  if (known && expected) await disks.move(known, path)
-  return { place, arrival: known ? 'known' : marker ? 'former' : 'new' }
+  if (known && otherAtPath) await disks.move(known, path)
+
+  if (known) return { place, arrival: 'known' }
+  return { place, arrival: marker ? 'former' : 'new' }
 }
 
 async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Marker | undefined): Promise<void> {
   if (!marker) return
+
   const isCopy = marker.home !== host.home && (await host.isUsedBy(marker.home, marker.disk))
   if (marker.store === disks.registry.store && !isCopy) return
+
   throw refused(
     `${path} is a disk of another potluck, whose home directory is ${marker.home}; remove the disk there, or choose a different directory. If that home directory is gone for good, delete ${markerName} and potluck-${marker.disk} in ${path}`,
   )
@@ -105,7 +141,9 @@ async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Mar
 function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
   if (isInside(path, host.home))
     throw refused(`${path} is inside potluck's home directory; ${diskAdvice.addHome(host.home)}`)
-  for (const { place } of disks.all().filter((disk) => disk !== self && disk !== disks.home)) {
+
+  const others = disks.all().filter((disk) => disk !== self && disk !== disks.home)
+  for (const { place } of others) {
     if (isInside(path, place.path))
       throw refused(`${path} is inside the disk ${place.path}, which is already added; choose another directory`)
     if (isInside(place.path, path))
@@ -115,7 +153,8 @@ function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk
 
 /** False for equal paths. */
 export function isInside(path: string, directory: string): boolean {
-  return path !== directory && path.startsWith(directory.endsWith(sep) ? directory : directory + sep)
+  const prefix = directory.endsWith(sep) ? directory : directory + sep
+  return path !== directory && path.startsWith(prefix)
 }
 
 export function refused(why: string): StoreError {

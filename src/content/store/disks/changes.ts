@@ -10,6 +10,7 @@ import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { formatSize } from '../../../core/units.ts'
+import type { FileName } from '../block-files.ts'
 import type { Listed } from '../catalog.ts'
 import { spareOf } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
@@ -18,7 +19,7 @@ import { storeLimits, storeTimes } from '../limits.ts'
 import { inBatches, type MoveDeps, move } from '../rewrite.ts'
 import { tidyClones } from '../tidy-clones.ts'
 import { adoptOrphans } from '../verify.ts'
-import { type Arrival, addDisk, refused, withOffers } from './adding.ts'
+import { type Arrival, addDisk, refused, withOffers, withoutRemoval } from './adding.ts'
 import type { StoreDisk } from './disk.ts'
 import { type Disks, stateWords } from './disks.ts'
 import type { DiskHost, Registry } from './host.ts'
@@ -43,10 +44,17 @@ export interface Removed {
   lostBytes: number
 }
 
+interface Removal {
+  disk: StoreDisk
+  done: Promise<Removed>
+  /** The callers that wait for the removal and receive its progress. */
+  listeners: Set<Reporting>
+}
+
 export class DiskChanges {
   readonly #deps: ChangesDeps
   #turn: Promise<unknown> = Promise.resolve()
-  #removal: { disk: StoreDisk; done: Promise<Removed>; listeners: Set<Reporting> } | undefined
+  #removal: Removal | undefined
 
   constructor(deps: ChangesDeps) {
     this.#deps = deps
@@ -76,20 +84,9 @@ export class DiskChanges {
    * STORE_FULL.
    */
   async remove(path: string, options: Abortable & Reporting & { lost?: boolean | undefined } = {}): Promise<Removed> {
-    const starting = this.#inTurn(async () => {
-      const { disks } = this.#deps
-      const disk = await this.#find(path)
-      if (this.#removal?.disk === disk) return this.#removal
-      if (!disk.isReadable) return { done: Promise.resolve(await this.#giveUp(disk, options)), listeners: new Set() }
-      if (this.#removal) throw refused(`${this.#removal.disk.place.path} is being removed; wait until that is done`)
-      this.#requireRoom(disk)
-      await disks.change((registry) => ({
-        ...(disk === disks.home ? this.#without(disk, registry) : registry),
-        removing: disk.place.tag,
-      }))
-      return this.#start(disk)
-    })
+    const starting = this.#inTurn(() => this.#beginRemoval(path, options))
     const { done, listeners } = await abortable(starting, options.signal)
+
     listeners.add(options)
     return await abortable(done, options.signal).finally(() => listeners.delete(options))
   }
@@ -119,15 +116,38 @@ export class DiskChanges {
     return done
   }
 
+  async #beginRemoval(path: string, options: { lost?: boolean | undefined }): Promise<Removal> {
+    const { disks } = this.#deps
+    const disk = await this.#find(path)
+    if (this.#removal?.disk === disk) return this.#removal
+
+    if (!disk.isReadable) {
+      const removed = await this.#giveUp(disk, options)
+      return { disk, done: Promise.resolve(removed), listeners: new Set() }
+    }
+
+    if (this.#removal) throw refused(`${this.#removal.disk.place.path} is being removed; wait until that is done`)
+    this.#requireRoom(disk)
+
+    await disks.change((registry) => {
+      const remaining = disk === disks.home ? this.#without(disk, registry) : registry
+      return { ...remaining, removing: disk.place.tag }
+    })
+    return this.#start(disk)
+  }
+
   async #find(given: string): Promise<StoreDisk> {
     const { disks, host } = this.#deps
     await disks.check()
+
     const at = (path: string | undefined): StoreDisk | undefined => disks.all().find(({ place }) => place.path === path)
     // A path that cannot be resolved is reported as unknown below.
     const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
     if (!disk)
       throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; ${diskAdvice.list}`)
-    if (disk === disks.home && disks.all().length === 1 && !disks.areUsed)
+
+    const isOnlyPlace = disk === disks.home && disks.all().length === 1 && !disks.areUsed
+    if (isOnlyPlace)
       throw refused(`potluck's home directory is the only place where this machine stores data; ${diskAdvice.addFirst}`)
     return disk
   }
@@ -142,9 +162,11 @@ export class DiskChanges {
 
   #requireRoom(disk: StoreDisk): void {
     const { disks } = this.#deps
-    const spareBytes = spareOf(totalOf(disks.shares(disks.writable(disk.place.tag))))
+    const remaining = disks.writable(disk.place.tag)
+    const spareBytes = spareOf(totalOf(disks.shares(remaining)))
     const needBytes = disks.usedBytes(disk)
     if (needBytes <= spareBytes || this.#isStaying(disk)) return
+
     throw new StoreError(
       'STORE_FULL',
       `${disk.place.path} was not removed: its blocks need ${formatSize(needBytes)}, and the remaining disks have room for ${formatSize(spareBytes)}; ${diskAdvice.makeRoomForRemoval}`,
@@ -152,9 +174,8 @@ export class DiskChanges {
   }
 
   #without({ place: { tag } }: StoreDisk, registry: Registry): Registry {
-    const removing = registry.removing === tag ? undefined : registry.removing
     const disks = registry.disks.filter((record) => record.tag !== tag)
-    return withOffers(this.#deps.disks, { ...registry, disks, removing })
+    return withOffers(this.#deps.disks, withoutRemoval({ ...registry, disks }, tag))
   }
 
   /** Removes an unreadable disk and records its blocks as lost. Its files stay, so it can be added again with them. */
@@ -166,65 +187,83 @@ export class DiskChanges {
       throw refused(
         `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; ${diskAdvice.reconnectOrAbandon(path)}`,
       )
-    for await (const some of this.#blocksOn(disk))
+
+    for await (const blocks of this.#blocksOn(disk)) {
       await catalog.change(() => {
-        // Skip readable blocks: the disk may have come back meanwhile, or a block may have been rebuilt.
-        for (const { key } of some) if (!catalog.has(key)) catalog.lose(key)
+        for (const { key } of blocks) {
+          // Skip readable blocks: the disk may have come back meanwhile, or a block may have been rebuilt.
+          if (!catalog.has(key)) catalog.lose(key)
+        }
       })
+    }
+
     if (disks.usedBytes(disk) > 0) throw refused(`${path} has come back; run this again to move its blocks`)
     await disks.change((registry) => this.#without(disk, registry))
     return { path, movedBytes: 0, lostBytes }
   }
 
-  #start(disk: StoreDisk): { done: Promise<Removed>; listeners: Set<Reporting> } {
+  #start(disk: StoreDisk): Removal {
     const { disks, log, signal } = this.#deps
     const listeners = new Set<Reporting>()
     const { path, tag } = disk.place
+
     const done = this.#empty(disk, listeners)
       .catch(async (error: unknown) => {
         if (signal.aborted || codeOf(error) === 'DISK_REFUSED') throw error
         log.warn(`the disk ${path} was not removed: ${sentenceOf(error)}`)
-        await disks.change((old) => ({ ...old, removing: old.removing === tag ? undefined : old.removing }))
+        await disks.change((registry) => withoutRemoval(registry, tag))
         throw error
       })
       .finally(() => {
         this.#removal = undefined
       })
+
     done.catch(handledElsewhere)
     this.#removal = { disk, done, listeners }
     return this.#removal
   }
 
   async #empty(disk: StoreDisk, listeners: ReadonlySet<Reporting>): Promise<Removed> {
-    const { catalog, disks, files, clock, alone, signal } = this.#deps
+    const { disks, clock, alone, signal } = this.#deps
+    const hasBlocks = (): boolean => disks.usedBytes(disk) + disk.pendingBytes > 0
     const removed = { path: disk.place.path, movedBytes: 0, lostBytes: 0 }
+
     // First adopt the files that the catalog does not list, so that they are moved too. One may be a block's only copy.
     await this.adoptFiles(disk)
-    while (!this.#isStaying(disk) && disks.usedBytes(disk) + disk.pendingBytes > 0) {
+
+    while (!this.#isStaying(disk) && hasBlocks()) {
       this.#requireRemoving(disk)
-      for await (const some of this.#blocksOn(disk))
-        for (const batch of inBatches(some)) {
+      for await (const blocks of this.#blocksOn(disk)) {
+        for (const batch of inBatches(blocks)) {
           this.#requireRemoving(disk)
           if (this.#isStaying(disk)) break
-          await alone(async () => {
-            const listed = batch.filter(({ key }) => catalog.has(key))
-            const moved = await move(this.#deps, listed)
-            await files.remove(moved.flatMap(({ key, entry }) => (entry.kind === 'file' ? [{ key, ...entry }] : [])))
-            removed.movedBytes += bytesOf(moved)
-            removed.lostBytes += bytesOf(listed.filter(({ key }) => !catalog.listed(key)))
-          })
-          const done = removed.movedBytes
-          const total = removed.movedBytes + disks.usedBytes(disk)
-          for (const { onProgress } of listeners) onProgress?.({ phase: 'copying', done, total, unit: 'bytes' })
+
+          await alone(() => this.#moveBatch(batch, removed))
+          reportProgress(listeners, { movedBytes: removed.movedBytes, leftBytes: disks.usedBytes(disk) })
         }
+      }
+
       // Wait for writers that chose this disk before the removal began.
-      if (disks.usedBytes(disk) + disk.pendingBytes > 0) await sleep(clock, storeTimes.diskWritersMs, signal)
+      if (hasBlocks()) await sleep(clock, storeTimes.diskWritersMs, signal)
     }
+
     if (disk === disks.home) await alone(() => tidyClones(this.#deps, { signal }))
     // Dropping the disk erases the marker file that identifies it as part of this store. Serialize with `add`, so that
     // this cannot happen while the same disk is being added again.
     await this.#inTurn(() => this.#drop(disk, removed))
     return removed
+  }
+
+  /** Moves blocks to other disks, deletes their old files, and adds their sizes to `removed`. */
+  async #moveBatch(batch: readonly Listed[], removed: Removed): Promise<void> {
+    const { catalog, files } = this.#deps
+    const listed = batch.filter(({ key }) => catalog.has(key))
+    const moved = await move(this.#deps, listed)
+    await files.remove(ownFilesOf(moved))
+
+    const lost = listed.filter(({ key }) => !catalog.listed(key))
+    removed.movedBytes += bytesOf(moved)
+    removed.lostBytes += bytesOf(lost)
   }
 
   async #drop(disk: StoreDisk, { lostBytes }: Removed): Promise<void> {
@@ -238,6 +277,7 @@ export class DiskChanges {
         return this.#without(disk, registry)
       }),
     )
+
     // If some blocks were unreadable, leave the files so that the user can try to rescue them.
     if (disk === disks.home || lostBytes > 0) return
     await host
@@ -258,20 +298,43 @@ export class DiskChanges {
   async *#blocksOn({ place: { tag } }: StoreDisk): AsyncGenerator<Listed[]> {
     const { catalog, signal } = this.#deps
     let found: Listed[] = []
-    for (let after: Uint8Array | undefined; catalog.bytesOn(tag) > 0; await catalog.pause()) {
+    let after: Uint8Array | undefined
+
+    while (catalog.bytesOn(tag) > 0) {
       signal.throwIfAborted()
       const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
       if (batch.length === 0) break
       after = batch.at(-1)!.key
+
       found.push(...batch.filter(({ entry }) => 'fileId' in entry && tagOf(entry.fileId) === tag))
-      if (found.length < storeLimits.collectBatchBlocks) continue
-      yield found
-      found = []
+      if (found.length >= storeLimits.collectBatchBlocks) {
+        yield found
+        found = []
+      }
+      await catalog.pause()
     }
+
     if (found.length > 0) yield found
   }
 }
 
-function bytesOf(some: readonly Listed[]): number {
-  return some.reduce((sum, { entry }) => sum + entry.sizeBytes, 0)
+function reportProgress(
+  listeners: Iterable<Reporting>,
+  { movedBytes, leftBytes }: { movedBytes: number; leftBytes: number },
+): void {
+  const total = movedBytes + leftBytes
+  for (const { onProgress } of listeners) onProgress?.({ phase: 'copying', done: movedBytes, total, unit: 'bytes' })
+}
+
+/** The files of those blocks that have one to themselves. */
+function ownFilesOf(blocks: readonly Listed[]): FileName[] {
+  const names: FileName[] = []
+  for (const { key, entry } of blocks) {
+    if (entry.kind === 'file') names.push({ key, fileId: entry.fileId })
+  }
+  return names
+}
+
+function bytesOf(blocks: readonly Listed[]): number {
+  return blocks.reduce((sum, { entry }) => sum + entry.sizeBytes, 0)
 }

@@ -99,10 +99,13 @@ export class StoreDisk {
         this.#set(health)
         resolve()
       }
+
       const isHome = this.place.tag === homeTag
-      const hangs = (): void => end(isHome ? { state: 'ok' } : silent)
-      const cancel = this.#deps.clock.timer(storeTimes.diskAnswerMs, hangs)
-      void (isHome ? this.#readHome() : this.#examine().catch(failure)).then((health) => {
+      const onTimeout = (): void => end(isHome ? { state: 'ok' } : silent)
+      const cancel = this.#deps.clock.timer(storeTimes.diskAnswerMs, onTimeout)
+
+      const examining = isHome ? this.#readHome() : this.#examine().catch(failure)
+      void examining.then((health) => {
         cancel()
         this.#checking = undefined
         end(health)
@@ -117,6 +120,7 @@ export class StoreDisk {
         this.#isCheckLate = true
         resolve()
       })
+
       void this.check().then(() => {
         cancel()
         this.#isCheckLate = false
@@ -150,29 +154,32 @@ export class StoreDisk {
     const { place } = this
     // Ask the hang detector first. Reading the marker would not reveal a hang, because the system may have cached it.
     if (this.#silence.hangs) return silent
+
     const marker = await host.marker(place.path)
     if (marker?.disk !== place.id) {
       this.#retryAtMs = undefined
-      return {
-        state: 'missing',
-        why: marker ? 'another disk is at its path' : 'it is not mounted, or its marker file is missing',
-      }
+      const why = marker ? 'another disk is at its path' : 'it is not mounted, or its marker file is missing'
+      return { state: 'missing', why }
     }
-    if (marker.home !== host.home && (await host.isUsedBy(marker.home, place.id)))
-      return {
-        state: 'missing',
-        why: `another potluck, whose home directory is ${marker.home}, uses the disk; if this potluck replaces it, rename that directory`,
-      }
+
+    const hasOtherHome = marker.home !== host.home
+    if (hasOtherHome && (await host.isUsedBy(marker.home, place.id))) {
+      const why = `another potluck, whose home directory is ${marker.home}, uses the disk; if this potluck replaces it, rename that directory`
+      return { state: 'missing', why }
+    }
+
     if (!(await host.hasDirectory(place))) return { state: 'failed', why: 'its directory of blocks is gone' }
+
     this.volume = await host.volume(place.path)
     if (this.state === 'ok' && !this.#needsProbe) return { state: 'ok' }
     if (clock.monotonicMs() < (this.#retryAtMs ?? 0)) return this.#health!
+
     this.#needsProbe = false
     const health = await this.#probe()
-    if (health.state === 'ok' && marker.home !== host.home)
-      await host
-        .mark(place, { disk: place.id, store: store(), home: host.home })
-        .catch(logged(this.#deps.log, 'update the marker file of a disk'))
+    if (health.state === 'ok' && hasOtherHome) {
+      const marking = host.mark(place, { disk: place.id, store: store(), home: host.home })
+      await marking.catch(logged(this.#deps.log, 'update the marker file of a disk'))
+    }
     return health
   }
 
@@ -184,8 +191,11 @@ export class StoreDisk {
       const isDenied = ['EROFS', 'EACCES', 'EPERM'].includes(code)
       // A file system turns read-only after errors, so a failed disk that is now read-only has not recovered.
       if (isDenied && this.#retryAtMs === undefined) return { state: 'readonly', why: sentenceOf(error) }
-      if (!['ENOSPC', 'EDQUOT'].includes(code)) return this.#giveUp(error)
+
+      const isFull = ['ENOSPC', 'EDQUOT'].includes(code)
+      if (!isFull) return this.#giveUp(error)
     }
+
     this.#retryAtMs = undefined
     return { state: 'ok' }
   }

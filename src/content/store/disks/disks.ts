@@ -69,6 +69,7 @@ export class Disks {
     this.log = log
     this.outages = new Listeners(log, 'the states of disks')
     this.changes = new Listeners(log, 'the list of disks')
+
     const onState: DiskDeps['onState'] = (disk, before) => this.#onState(disk, before)
     this.#diskDeps = { host, clock, log, store: () => this.#registry.store, onState }
     this.home = new StoreDisk(this.#diskDeps, { id: '', tag: homeTag, path: host.home }, homeFiles)
@@ -79,18 +80,20 @@ export class Disks {
   async open(): Promise<void> {
     const { catalog, host } = this.#deps
     const stored = catalog.diskRegistry
+
     if (stored === undefined) {
       const copy = catalog.counts.blocks === 0 ? await host.loadCopy() : undefined
       if (copy) await this.change(() => copy)
     } else {
       await this.#adopt(JSON.parse(stored) as Registry)
-      // A crash between writing the registry and its copy may have left the copy outdated.
-      if (
-        // An unreadable copy is replaced too.
-        JSON.stringify((await host.loadCopy().catch(() => undefined))?.disks) !== JSON.stringify(this.#registry.disks)
-      )
-        await this.#saveCopy()
+
+      // A crash between writing the registry and its copy may have left the copy outdated. An unreadable copy is
+      // replaced too.
+      const copy = await host.loadCopy().catch(() => undefined)
+      const isOutdated = JSON.stringify(copy?.disks) !== JSON.stringify(this.#registry.disks)
+      if (isOutdated) await this.#saveCopy()
     }
+
     await this.followSwaps()
   }
 
@@ -105,7 +108,8 @@ export class Disks {
 
   /** The total capacity of the added disks, including missing ones; undefined if none is added. */
   get offeredBytes(): number | undefined {
-    return this.areUsed ? this.#registry.disks.reduce((sum, disk) => sum + disk.offeredBytes, 0) : undefined
+    if (!this.areUsed) return undefined
+    return this.#registry.disks.reduce((sum, disk) => sum + disk.offeredBytes, 0)
   }
 
   /** All disks, beginning with the home directory. */
@@ -144,13 +148,12 @@ export class Disks {
   }
 
   shares(disks: readonly StoreDisk[], records: readonly DiskRecord[] = this.#registry.disks): Required<DiskSpace>[] {
-    return sharesOf(
-      disks.map((disk) => ({
-        volume: disk.volume,
-        usedBytes: this.usedBytes(disk) + disk.pendingBytes,
-        sizeBytes: records.find(({ tag }) => tag === disk.place.tag)?.sizeBytes,
-      })),
-    )
+    const usages = disks.map((disk) => ({
+      volume: disk.volume,
+      usedBytes: this.usedBytes(disk) + disk.pendingBytes,
+      sizeBytes: records.find(({ tag }) => tag === disk.place.tag)?.sizeBytes,
+    }))
+    return sharesOf(usages)
   }
 
   /** The room for new blocks on the added disks that are writable; undefined if none is added. */
@@ -168,26 +171,30 @@ export class Disks {
   /** The statuses as of the last check, which a peer with added disks makes every few seconds unless it is idle. */
   lastStatuses(): DiskStatus[] {
     const assigned = this.assigned()
-    return this.all().map((disk) => {
-      const { state, why, place, volume, isReadable } = disk
-      const { freeBytes = 0, totalBytes = 0 } = isReadable ? this.shares([disk])[0]! : {}
-      const isOnSameVolume = (other: StoreDisk): boolean =>
-        other !== disk && isReadable && other.isReadable && other.volume.device === volume.device
-      const isHome = disk === this.home
-      return {
-        path: place.path,
-        state: isHome ? 'ok' : state,
-        why,
-        isHome,
-        isInUse: assigned.includes(disk),
-        isRemoving: this.#registry.removing === place.tag,
-        sizeBytes: this.recordOf(disk)?.sizeBytes,
-        usedBytes: this.usedBytes(disk) + (isHome ? this.#deps.catalog.counts.inlineBytes : 0),
-        freeBytes,
-        totalBytes,
-        sharesWith: assigned.filter(isOnSameVolume).map((other) => other.place.path),
-      }
-    })
+    return this.all().map((disk) => this.#statusOf(disk, assigned))
+  }
+
+  #statusOf(disk: StoreDisk, assigned: readonly StoreDisk[]): DiskStatus {
+    const { state, why, place, volume, isReadable } = disk
+    const isHome = disk === this.home
+    const share = isReadable ? this.shares([disk])[0] : undefined
+    const inlineBytes = isHome ? this.#deps.catalog.counts.inlineBytes : 0
+    const isOnSameVolume = (other: StoreDisk): boolean =>
+      other !== disk && isReadable && other.isReadable && other.volume.device === volume.device
+
+    return {
+      path: place.path,
+      state: isHome ? 'ok' : state,
+      why,
+      isHome,
+      isInUse: assigned.includes(disk),
+      isRemoving: this.#registry.removing === place.tag,
+      sizeBytes: this.recordOf(disk)?.sizeBytes,
+      usedBytes: this.usedBytes(disk) + inlineBytes,
+      freeBytes: share?.freeBytes ?? 0,
+      totalBytes: share?.totalBytes ?? 0,
+      sharesWith: assigned.filter(isOnSameVolume).map((other) => other.place.path),
+    }
   }
 
   /** Checks all disks, but waits only briefly for each, since one may hang. */
@@ -200,6 +207,7 @@ export class Disks {
   async followSwaps(): Promise<void> {
     const missing = this.all().filter((disk) => disk !== this.home && disk.state === 'missing')
     if (missing.length < 2) return
+
     for (const there of missing) {
       // The disk stays missing, and its own check reports why.
       const marker = await this.#deps.host.marker(there.place.path).catch(() => undefined)
@@ -211,20 +219,26 @@ export class Disks {
   /** Records a disk's new path. If another disk was registered at that path, the two swap paths. */
   move(disk: StoreDisk, path: string): Promise<void> {
     const from = disk.place.path
-    const moved = (record: DiskRecord): DiskRecord =>
-      record.tag === disk.place.tag ? { ...record, path } : record.path === path ? { ...record, path: from } : record
+    const moved = (record: DiskRecord): DiskRecord => {
+      if (record.tag === disk.place.tag) return { ...record, path }
+      if (record.path === path) return { ...record, path: from }
+      return record
+    }
     return this.change((registry) => ({ ...registry, disks: registry.disks.map(moved) }))
   }
 
   /** Chooses a disk for a file, and adds the file's size to the disk's `pendingBytes`. Throws STORE_FULL. */
   async claim(sizeBytes: number, except: ReadonlySet<StoreDisk>): Promise<StoreDisk> {
-    if (this.#deps.clock.monotonicMs() - this.#checkedAtMs > times.spaceKnownMs) await this.check()
-    const disk = this.#choose(sizeBytes, except) ?? (await this.check().then(() => this.#choose(sizeBytes, except)))
+    const isSpaceStale = this.#deps.clock.monotonicMs() - this.#checkedAtMs > times.spaceKnownMs
+    if (isSpaceStale) await this.check()
+
+    const choose = (): StoreDisk | undefined => this.#choose(sizeBytes, except)
+    const disk = choose() ?? (await this.check().then(choose))
     if (disk) return disk
+
     const reasons = this.assigned().map(({ place, state }) => `${place.path} is ${stateWords[state]}`)
-    throw new StoreError('STORE_FULL', `no disk can take more blocks: ${reasons.join(', ')}; ${diskAdvice.makeRoom}`, {
-      retryable: true,
-    })
+    const sentence = `no disk can take more blocks: ${reasons.join(', ')}; ${diskAdvice.makeRoom}`
+    throw new StoreError('STORE_FULL', sentence, { retryable: true })
   }
 
   #choose(sizeBytes: number, except: ReadonlySet<StoreDisk>): StoreDisk | undefined {
@@ -236,19 +250,15 @@ export class Disks {
   /** True if a disk that is not slow has room for a file of this size. */
   hasPromptRoom(sizeBytes: number, except: ReadonlySet<StoreDisk>): boolean {
     const disks = this.writable().filter((disk) => !disk.isSlow && !except.has(disk))
-    return (
-      chooseDisk(
-        this.shares(disks),
-        disks.map(({ owedBytes }) => owedBytes),
-        sizeBytes,
-      ) !== undefined
-    )
+    const owed = disks.map(({ owedBytes }) => owedBytes)
+    return chooseDisk(this.shares(disks), owed, sizeBytes) !== undefined
   }
 
   #chooseAmong(disks: readonly StoreDisk[], sizeBytes: number): StoreDisk | undefined {
     const owed = disks.map(({ owedBytes }) => owedBytes)
     const choice = chooseDisk(this.shares(disks), owed, sizeBytes)
     if (!choice) return undefined
+
     for (const [at, disk] of disks.entries()) disk.owedBytes = choice.owed[at]!
     const disk = disks[choice.index]!
     disk.pendingBytes += sizeBytes
@@ -274,18 +284,20 @@ export class Disks {
 
   async #adopt(registry: Registry): Promise<void> {
     const records = registry.disks.filter(({ tag }) => tag !== homeTag)
-    const create = ({ id, tag, path }: DiskPlace): StoreDisk => new StoreDisk(this.#diskDeps, { id, tag, path })
-    for (const record of records) if (!this.#byTag.has(record.tag)) this.#byTag.set(record.tag, create(record))
+    for (const { id, tag, path } of records) {
+      if (!this.#byTag.has(tag)) this.#byTag.set(tag, new StoreDisk(this.#diskDeps, { id, tag, path }))
+    }
+
     // Check the disks before the registry applies, so that no write finds a disk whose state is unknown.
-    await Promise.all([
-      this.home.check(),
-      ...records.map(({ tag, path }) => {
-        const disk = this.#byTag.get(tag)!
-        return disk.place.path === path ? disk.check() : disk.moveTo(path)
-      }),
-    ])
+    const check = ({ tag, path }: DiskPlace): Promise<void> => {
+      const disk = this.#byTag.get(tag)!
+      return disk.place.path === path ? disk.check() : disk.moveTo(path)
+    }
+    await Promise.all([this.home.check(), ...records.map(check)])
     this.#registry = registry
-    for (const disk of this.all().filter((disk) => disk !== this.home && !this.recordOf(disk))) {
+
+    const removed = this.all().filter((disk) => disk !== this.home && !this.recordOf(disk))
+    for (const disk of removed) {
       this.#byTag.delete(disk.place.tag)
       this.#deps.catalog.absentDisks.delete(disk.place.tag)
     }
@@ -295,10 +307,14 @@ export class Disks {
     const { catalog, log } = this.#deps
     const { place, state, why, isReadable } = disk
     if (this.#byTag.get(place.tag) !== disk) return
+
     if (state !== 'ok') log.warn(`the disk ${place.path} is ${stateWords[state]}: ${why}`)
     else if (before) log.info(`the disk ${place.path} works again`)
     if (before) this.changes.emit()
-    if (isReadable !== catalog.absentDisks.has(place.tag)) return
+
+    const wasReadable = !catalog.absentDisks.has(place.tag)
+    if (isReadable === wasReadable) return
+
     if (isReadable) catalog.absentDisks.delete(place.tag)
     else catalog.absentDisks.add(place.tag)
     if (isReadable || this.usedBytes(disk) > 0) this.outages.emit({ isBack: isReadable })

@@ -36,6 +36,7 @@ export class HangDetector {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const waiter = { mayLeave, reject }
     this.#waiters.add(waiter)
+
     this.#cancelTick ??= this.#clock.timer(storeTimes.diskBriefMs, () => this.#tick())
     void call.finally(() => this.#answered(waiter)).then(resolve, reject)
     return promise
@@ -49,6 +50,7 @@ export class HangDetector {
     this.#waiters.delete(waiter)
     this.#quietMs = 0
     if (this.#waiters.size > 0) return
+
     this.#cancelTick?.()
     this.#cancelTick = undefined
   }
@@ -58,6 +60,10 @@ export class HangDetector {
     this.#quietMs += storeTimes.diskBriefMs
     if (this.hangs) this.#onHang()
     else this.#cancelTick = this.#clock.timer(storeTimes.diskBriefMs, () => this.#tick())
-    for (const { mayLeave, reject } of this.isSlow ? this.#waiters : []) if (mayLeave?.()) reject(diskGone())
+
+    if (!this.isSlow) return
+    for (const { mayLeave, reject } of this.#waiters) {
+      if (mayLeave?.()) reject(diskGone())
+    }
   }
 }

@@ -24,6 +24,7 @@ interface Machine {
 }
 
 const homeBytes = 1e12
+const faultCodes = { unmounted: 'ENOENT', dead: 'EIO', readonly: 'EROFS' }
 
 export class MemoryDiskHost implements DiskHost {
   readonly home = '/simulated/home'
@@ -41,15 +42,19 @@ export class MemoryDiskHost implements DiskHost {
 
   async volume(path: string): Promise<Volume> {
     if (path === this.home) return { device: path, freeBytes: homeBytes, totalBytes: homeBytes }
+
     const { totalBytes, tag } = this.#at(path)
     let freeBytes = totalBytes
-    for (const { fileId, bytes } of this.#disk.files.values()) if (tagOf(fileId) === tag) freeBytes -= bytes.byteLength
+    for (const { fileId, bytes } of this.#disk.files.values()) {
+      if (tagOf(fileId) === tag) freeBytes -= bytes.byteLength
+    }
     return { device: path, freeBytes: Math.max(0, freeBytes), totalBytes }
   }
 
   async marker(path: string): Promise<Marker | undefined> {
     const volume = this.#disk.volumes.get(path)
-    return !volume || volume.fault === 'unmounted' ? undefined : this.#at(path).marker
+    if (!volume || volume.fault === 'unmounted') return undefined
+    return this.#at(path).marker
   }
 
   async hasDirectory({ path, id }: DiskPlace): Promise<boolean> {
@@ -65,9 +70,13 @@ export class MemoryDiskHost implements DiskHost {
    */
   async mark({ path, tag }: DiskPlace, marker: Marker): Promise<void> {
     const volume = this.#at(path, { writes: true })
-    for (const other of this.#disk.volumes.values())
-      if (other === volume ? other.tag !== tag : other.tag === tag) this.#clear(other)
-    Object.assign(volume, { marker, tag })
+    for (const other of this.#disk.volumes.values()) {
+      const isStale = other === volume ? other.tag !== tag : other.tag === tag
+      if (isStale) this.#clear(other)
+    }
+
+    volume.marker = marker
+    volume.tag = tag
   }
 
   async erase({ path }: DiskPlace): Promise<void> {
@@ -78,14 +87,18 @@ export class MemoryDiskHost implements DiskHost {
 
   files({ path, tag }: DiskPlace): BlockFiles {
     const files = this.#filesOf(tag)
-    const guarded =
-      <A extends unknown[], R>(method: (...given: A) => Promise<R>, how = { writes: true }) =>
-      async (...given: A): Promise<R> => {
-        this.#at(path, how)
-        return await method.apply(files, given)
+
+    /** Wraps a method of the files, so that it throws while the volume has a fault that prevents the access. */
+    const guarded = <A extends unknown[], R>(method: (...args: A) => Promise<R>, access = { writes: true }) => {
+      return async (...args: A): Promise<R> => {
+        this.#at(path, access)
+        return await method.apply(files, args)
       }
+    }
     const reads = { writes: false }
-    const list = guarded(async (): Promise<FileName[][]> => await Array.fromAsync(files.list()), reads)
+    const listAll = async (): Promise<FileName[][]> => await Array.fromAsync(files.list())
+    const list = guarded(listAll, reads)
+
     return {
       memory: files.memory,
       settle: files.settle.bind(files),
@@ -115,16 +128,26 @@ export class MemoryDiskHost implements DiskHost {
   }
 
   #clear(volume: MemoryVolume): void {
-    for (const fileId of this.#disk.files.keys()) if (tagOf(fileId) === volume.tag) this.#disk.files.delete(fileId)
+    for (const fileId of this.#disk.files.keys()) {
+      if (tagOf(fileId) === volume.tag) this.#disk.files.delete(fileId)
+    }
     volume.tag = undefined
     this.#disk.changes++
   }
 
+  /** The volume at a path. Throws the error that its fault would cause. */
   #at(path: string, { writes = false } = {}): MemoryVolume {
     const volume = this.#disk.volumes.get(path)
-    const fault = volume ? volume.fault : 'unmounted'
-    if (volume && (fault === undefined || (fault === 'readonly' && !writes))) return volume
-    const code = fault === 'dead' ? 'EIO' : fault === 'readonly' ? 'EROFS' : 'ENOENT'
-    throw Object.assign(new Error(`${code}: ${path}`), { code })
+    if (!volume) throw faultError('unmounted', path)
+
+    const { fault } = volume
+    const isHarmless = fault === 'readonly' && !writes
+    if (fault && !isHarmless) throw faultError(fault, path)
+    return volume
   }
+}
+
+function faultError(fault: keyof typeof faultCodes, path: string): Error {
+  const code = faultCodes[fault]
+  return Object.assign(new Error(`${code}: ${path}`), { code })
 }

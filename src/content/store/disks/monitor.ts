@@ -31,17 +31,21 @@ export class DiskMonitor implements Worker, Disposable {
 
   status(): string {
     const added = this.#store.disks.all().slice(1)
-    return `${added.filter(({ state }) => state === 'ok').length} of ${added.length} added disks work`
+    const working = added.filter(({ state }) => state === 'ok')
+    return `${working.length} of ${added.length} added disks work`
   }
 
   async step(): Promise<StepResult> {
     const { disks, diskChanges } = this.#store
     if (!disks.areUsed && disks.registry.removing === undefined) return { next: 'later', delayMs: storeTimes.noDisksMs }
+
     await disks.check()
     await disks.followSwaps()
     await diskChanges.resume()
+
     if (this.#isBack) this.#onBack()
     this.#isBack = false
+
     if (disks.all().some(({ state }) => state !== 'ok'))
       return { next: 'later', delayMs: storeTimes.diskCheckMs, idleMs: storeTimes.diskRetryMs }
     return whileActive(storeTimes.diskCheckMs, { unless: disks.registry.removing !== undefined })

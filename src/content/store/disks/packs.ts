@@ -32,7 +32,8 @@ export function staysInCatalog({ cid: { code }, bytes }: Block): boolean {
  * Like `staysInCatalog`, for a block read by its multihash. The codec is guessed, since the catalog does not record it.
  */
 export function looksLikeNode({ cid, bytes }: Block, linksOf: LinksOf): boolean {
-  const block = Block.known(CID.createV1(bytes[0] === linksField ? codecs.dagPb : codecs.dagCbor, cid.multihash), bytes)
+  const codec = bytes[0] === linksField ? codecs.dagPb : codecs.dagCbor
+  const block = Block.known(CID.createV1(codec, cid.multihash), bytes)
   try {
     return staysInCatalog(block) && linksOf(block).length > 0
   } catch {
@@ -44,10 +45,12 @@ export function looksLikeNode({ cid, bytes }: Block, linksOf: LinksOf): boolean 
 export function* inPacks<T extends Packable>(blocks: readonly T[]): Generator<T[]> {
   let pack: T[] = []
   let sizeBytes = 0
+
   for (const block of blocks) {
     pack.push(block)
     sizeBytes += block.key.byteLength + block.bytes.byteLength
     if (sizeBytes < storeLimits.packBytes) continue
+
     yield pack
     pack = []
     sizeBytes = 0
@@ -70,6 +73,7 @@ export function decodePack(pack: Uint8Array): (Packable & Place)[] {
     if (at > pack.byteLength) throw new RangeError('the pack is cut off')
     return pack.subarray(next, at)
   }
+
   try {
     while (at < pack.byteLength) {
       const key = field()

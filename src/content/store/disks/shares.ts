@@ -11,23 +11,30 @@ export interface Usage {
 
 /** The space of each disk. Disks on the same file system divide its space, so the results can be added up. */
 export function sharesOf(disks: readonly Usage[]): Required<DiskSpace>[] {
-  const unusedOf = ({ sizeBytes = Number.POSITIVE_INFINITY, usedBytes }: Usage): number =>
-    Math.max(0, sizeBytes - usedBytes)
   return disks.map((disk) => {
     const siblings = disks.filter(({ volume }) => volume.device === disk.volume.device)
     const { volume } = siblings[0]!
+
+    /** This disk's part of `bytes`. Each sibling wants as much as its limit allows, and all are cut in proportion. */
     const share = (bytes: number, limitOf: (disk: Usage) => number): number => {
       const wanted = sum(siblings.map((sibling) => Math.min(bytes, limitOf(sibling))))
       const own = Math.min(bytes, limitOf(disk))
       return wanted <= bytes ? own : Math.floor((own / wanted) * bytes)
     }
+
     const freeBytes = share(volume.freeBytes, unusedOf)
-    return {
-      freeBytes,
-      totalBytes: share(volume.totalBytes, ({ sizeBytes = Number.POSITIVE_INFINITY }) => sizeBytes),
-      reserveBytes: Math.max(0, freeBytes - share(spareOf(volume), unusedOf)),
-    }
+    const totalBytes = share(volume.totalBytes, sizeLimitOf)
+    const spareBytes = share(spareOf(volume), unusedOf)
+    return { freeBytes, totalBytes, reserveBytes: Math.max(0, freeBytes - spareBytes) }
   })
+}
+
+function sizeLimitOf({ sizeBytes }: Usage): number {
+  return sizeBytes ?? Number.POSITIVE_INFINITY
+}
+
+function unusedOf(disk: Usage): number {
+  return Math.max(0, sizeLimitOf(disk) - disk.usedBytes)
 }
 
 export function totalOf(shares: readonly Required<DiskSpace>[]): Required<DiskSpace> {
@@ -48,11 +55,14 @@ export function chooseDisk(
   owed: readonly number[],
   sizeBytes: number,
 ): { index: number; owed: number[] } | undefined {
-  const weights = [shares.map(spareOf), shares.map(({ freeBytes }) => freeBytes)]
-    .map((rooms) => rooms.map((room) => (room >= sizeBytes ? room : 0)))
-    .find((rooms) => sum(rooms) > 0)
-  if (!weights) return undefined
-  const next = weights.map((weight, at) => owed[at]! + (sizeBytes * weight) / sum(weights))
+  const weightOf = (roomBytes: number): number => (roomBytes >= sizeBytes ? roomBytes : 0)
+  const bySpare = shares.map((share) => weightOf(spareOf(share)))
+  const weights = sum(bySpare) > 0 ? bySpare : shares.map(({ freeBytes }) => weightOf(freeBytes))
+  const totalWeight = sum(weights)
+  if (totalWeight === 0) return undefined
+
+  // Every disk is owed its part of the file, and the one that is owed most takes all of it.
+  const next = weights.map((weight, at) => owed[at]! + (sizeBytes * weight) / totalWeight)
   const eligible = next.map((bytes, at) => (weights[at]! > 0 ? bytes : Number.NEGATIVE_INFINITY))
   const index = eligible.indexOf(Math.max(...eligible))
   next[index]! -= sizeBytes

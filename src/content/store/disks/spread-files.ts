@@ -31,7 +31,10 @@ export class SpreadFiles implements BlockFiles {
   }
 
   write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
-    return this.isSpread ? (this.#write(key, bytes) as Promise<string>) : this.#disks.home.files.write(key, bytes)
+    if (!this.isSpread) return this.#disks.home.files.write(key, bytes)
+
+    // Only a pack can remain unwritten.
+    return this.#write(key, bytes) as Promise<string>
   }
 
   /**
@@ -41,32 +44,47 @@ export class SpreadFiles implements BlockFiles {
    */
   async pack<T extends Packable>(blocks: readonly T[], places: Map<T, Packed>): Promise<void> {
     if (!this.isSpread) return
-    const writing = Array.from(inPacks(blocks), async (some) => {
-      const pack = encodePack(some)
+
+    const writing = Array.from(inPacks(blocks), async (members) => {
+      const pack = encodePack(members)
       const fileId = await this.#write(cloneName('').key, pack)
       if (fileId === undefined) return
-      for (const [at, { offset, sizeBytes }] of decodePack(pack).entries())
-        places.set(some[at]!, { fileId, offset, sizeBytes })
+
+      for (const [index, { offset, sizeBytes }] of decodePack(pack).entries()) {
+        places.set(members[index]!, { fileId, offset, sizeBytes })
+      }
     })
+
+    // Let every write end before a failure is reported.
     await Promise.allSettled(writing)
     await Promise.all(writing)
   }
 
+  /**
+   * Tries one disk after another, and returns the file's ID. A pack that is assigned to the home directory is not
+   * written, and has no ID.
+   */
   async #write(key: Uint8Array, bytes: Uint8Array): Promise<string | undefined> {
     const sizeBytes = bytes.byteLength
     const tried = new Set<StoreDisk>()
-    for (let unexplained: unknown; ; ) {
+    /** The error of a disk that seems healthy. It says more than the lack of another disk would. */
+    let unexplained: unknown
+
+    for (;;) {
       const disk = await this.#disks.claim(sizeBytes, tried).catch((error: unknown) => {
         throw unexplained ?? error
       })
+
       let fileId: string | undefined
       try {
-        if (key.byteLength > 0 || disk !== this.#disks.home) fileId = await this.#writeTo(disk, { key, bytes }, tried)
+        const isPackAtHome = key.byteLength === 0 && disk === this.#disks.home
+        if (!isPackAtHome) fileId = await this.#writeTo(disk, { key, bytes }, tried)
         return fileId
       } catch (error) {
         tried.add(disk)
         if (codeOf(error) === 'HOME_GONE') throw error
         if (codeOf(error) === 'STORE_FULL' || disk.isSlow) continue
+
         await disk.checkAfterError()
         if (disk.state === 'ok') unexplained = error
       } finally {
@@ -100,37 +118,49 @@ export class SpreadFiles implements BlockFiles {
    */
   async clone(path: string): Promise<Clone | undefined> {
     if (!this.isSpread) return await this.#disks.home.files.clone(path)
-    for (const disk of this.#disks.writable().filter(({ isSlow }) => !isSlow)) {
+
+    const disks = this.#disks.writable().filter(({ isSlow }) => !isSlow)
+    for (const disk of disks) {
       const clone = await disk.files.clone(path)
       if (!clone) continue
+
       const name = cloneName(clone.fileId)
       const sizeBytes = await disk.files.sizeOf(name).catch(useFallback)
-      const limitBytes = this.#disks.recordOf(disk)?.sizeBytes ?? Number.POSITIVE_INFINITY
-      if (sizeBytes !== undefined && this.#disks.usedBytes(disk) + disk.pendingBytes + sizeBytes <= limitBytes) {
+      if (sizeBytes !== undefined && this.#isWithinLimit(disk, sizeBytes)) {
         disk.pendingBytes += sizeBytes
         this.#pending.set(clone.fileId, { disk, sizeBytes })
         return clone
       }
+
       await disk.files.remove([name]).catch(logged(this.#disks.log, 'delete unused block files'))
       disk.files.settle([name])
     }
     return undefined
   }
 
+  /** True if a further file of this size keeps the disk within the size that the user has set. */
+  #isWithinLimit(disk: StoreDisk, sizeBytes: number): boolean {
+    const limitBytes = this.#disks.recordOf(disk)?.sizeBytes ?? Number.POSITIVE_INFINITY
+    return this.#disks.usedBytes(disk) + disk.pendingBytes + sizeBytes <= limitBytes
+  }
+
   async syncShards(names: FileName[]): Promise<void> {
-    const syncing = this.#byDisk(names).map(async ([disk, some]) => {
-      if (disk === this.#disks.home) return await disk.files.syncShards(some)
+    const syncing = this.#byDisk(names).map(async ([disk, onDisk]) => {
+      if (disk === this.#disks.home) return await disk.files.syncShards(onDisk)
       if (!disk?.isReadable) throw diskGone()
-      await disk.wait(disk.files.syncShards(some)).catch(async (error: unknown) => {
+
+      await disk.wait(disk.files.syncShards(onDisk)).catch(async (error: unknown) => {
         await disk.checkAfterError()
         throw disk.state === 'ok' ? error : diskGone()
       })
     })
+
     await Promise.all(syncing)
   }
 
   settle(names: FileName[]): void {
-    for (const [disk, some] of this.#byDisk(names)) disk?.files.settle(some)
+    for (const [disk, onDisk] of this.#byDisk(names)) disk?.files.settle(onDisk)
+
     for (const { fileId } of names) {
       const pending = this.#pending.get(fileId)
       if (pending) pending.disk.pendingBytes -= pending.sizeBytes
@@ -154,7 +184,7 @@ export class SpreadFiles implements BlockFiles {
   }
 
   async remove(names: FileName[]): Promise<void> {
-    for (const [disk, some] of this.#byDisk(names)) await this.#changing(disk, (files) => files.remove(some))
+    for (const [disk, onDisk] of this.#byDisk(names)) await this.#changing(disk, (files) => files.remove(onDisk))
   }
 
   /** Deletes files that the catalog does not list. Never rejects: a later collection removes those that stay. */
@@ -167,13 +197,15 @@ export class SpreadFiles implements BlockFiles {
   }
 
   async *list(only?: StoreDisk): AsyncGenerator<FileName[]> {
-    for (const disk of only ? [only] : this.#disks.all())
+    const disks = only ? [only] : this.#disks.all()
+    for (const disk of disks) {
       try {
         if (disk === this.#disks.home || disk.isReadable) yield* disk.files.list()
       } catch (error) {
         if (disk === this.#disks.home) throw error
         await disk.checkAfterError()
       }
+    }
   }
 
   isUnderway(name: FileName): boolean {
@@ -200,6 +232,7 @@ export class SpreadFiles implements BlockFiles {
   async #changing(disk: StoreDisk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
     if (disk === this.#disks.home) return await change(disk.files)
     if (disk?.state !== 'ok') return
+
     await disk.wait(change(disk.files)).catch(async (error: unknown) => {
       if (codeOf(error) === 'HOME_GONE') throw error
       await disk.checkAfterError()
@@ -215,18 +248,25 @@ async function readFrom<T>(
   disk: StoreDisk | undefined,
   read: (files: BlockFiles) => Promise<T | undefined>,
 ): Promise<T | undefined> {
-  for (let isLast = false; disk?.isReadable; isLast = true)
+  for (const isRetry of [false, true]) {
+    if (!disk?.isReadable) break
+
     try {
       const result = await disk.wait(read(disk.files))
       if (result instanceof Uint8Array) disk.noteRead()
       if (result !== undefined) return result
+
       await disk.check()
-      if (isLast) break
     } catch (error) {
       if (codeOf(error) === 'HOME_GONE') throw error
-      if (isLast) disk.noteRead(error)
-      else await disk.checkAfterError()
-      if (isLast && disk.isReadable) throw error
+
+      if (isRetry) {
+        disk.noteRead(error)
+        if (disk.isReadable) throw error
+      } else {
+        await disk.checkAfterError()
+      }
     }
+  }
   return undefined
 }

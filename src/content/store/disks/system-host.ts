@@ -29,27 +29,33 @@ export class SystemDiskHost implements DiskHost {
   }
 
   async realPath(path: string): Promise<string | undefined> {
-    return (await stat(path).catch(unlessAbsent))?.isDirectory() ? await realpath(path) : undefined
+    const stats = await stat(path).catch(unlessAbsent)
+    return stats?.isDirectory() ? await realpath(path) : undefined
   }
 
   async volume(path: string): Promise<Volume> {
-    return { ...(await diskSpace(path)), device: String((await stat(path, { bigint: true })).dev) }
+    const space = await diskSpace(path)
+    const { dev } = await stat(path, { bigint: true })
+    return { ...space, device: String(dev) }
   }
 
   async marker(path: string): Promise<Marker | undefined> {
     const file = join(path, markerName)
     const stats = await stat(file).catch(unlessAbsent)
     if (!stats) return undefined
-    const read = stats.isFile() && stats.size <= markerBytesMax ? await readJson(file) : null
-    if (read === undefined) return undefined
-    const { version, disk, store, home } = (read ?? {}) as Record<string, unknown>
-    const isId = typeof disk === 'string' && /^[0-9a-f]{16}$/.test(disk)
-    if (version === 1 && isId && typeof store === 'string' && typeof home === 'string') return { disk, store, home }
-    throw new Error(`${file} is damaged, or was written by a newer potluck`)
+
+    const isPlausible = stats.isFile() && stats.size <= markerBytesMax
+    const json = isPlausible ? await readJson(file) : null
+    if (json === undefined) return undefined
+
+    const marker = parseMarker(json)
+    if (!marker) throw new Error(`${file} is damaged, or was written by a newer potluck`)
+    return marker
   }
 
   async hasDirectory(place: DiskPlace): Promise<boolean> {
-    return (await stat(blocksDirectory(place)).catch(unlessAbsent))?.isDirectory() === true
+    const stats = await stat(blocksDirectory(place)).catch(unlessAbsent)
+    return stats?.isDirectory() === true
   }
 
   async probe(place: DiskPlace): Promise<void> {
@@ -68,7 +74,9 @@ export class SystemDiskHost implements DiskHost {
 
   async erase(place: DiskPlace): Promise<void> {
     await rm(blocksDirectory(place), { recursive: true, force: true })
-    if ((await this.marker(place.path))?.disk === place.id) await rm(join(place.path, markerName))
+
+    const marker = await this.marker(place.path)
+    if (marker?.disk === place.id) await rm(join(place.path, markerName))
   }
 
   files(place: DiskPlace): BlockFiles {
@@ -79,9 +87,10 @@ export class SystemDiskHost implements DiskHost {
     // The former home directory may be on a dead disk or closed to this user, which must not block a move.
     const theirs = (await readJson(join(home, copyName)).catch(() => undefined)) as Partial<Registry> | undefined
     if (!theirs?.disks?.some(({ id }) => id === disk)) return false
+
     // Make sure that `home` is not this peer's own home directory, which a bind mount can show at a second path.
-    const [one, other] = await Promise.all([stat(home, { bigint: true }), stat(this.home, { bigint: true })])
-    return one.dev !== other.dev || one.ino !== other.ino
+    const [other, own] = await Promise.all([stat(home, { bigint: true }), stat(this.home, { bigint: true })])
+    return other.dev !== own.dev || other.ino !== own.ino
   }
 
   async saveCopy(registry: Registry): Promise<void> {
@@ -90,9 +99,18 @@ export class SystemDiskHost implements DiskHost {
   }
 
   async loadCopy(): Promise<Registry | undefined> {
-    const { store, disks } = ((await readJson(join(this.home, copyName))) ?? {}) as Partial<Registry>
+    const json = await readJson(join(this.home, copyName))
+    const { store, disks } = (json ?? {}) as Partial<Registry>
     return typeof store === 'string' && Array.isArray(disks) ? { store, disks } : undefined
   }
+}
+
+function parseMarker(json: unknown): Marker | undefined {
+  const { version, disk, store, home } = (json ?? {}) as Record<string, unknown>
+  if (version !== 1) return undefined
+  if (typeof disk !== 'string' || !/^[0-9a-f]{16}$/.test(disk)) return undefined
+  if (typeof store !== 'string' || typeof home !== 'string') return undefined
+  return { disk, store, home }
 }
 
 function unlessAbsent(error: unknown): undefined {
@@ -103,8 +121,10 @@ function unlessAbsent(error: unknown): undefined {
 /** Undefined if there is no such file, and null if it is not JSON. */
 async function readJson(path: string): Promise<unknown> {
   const text = await whenFree(() => readFile(path, 'utf8')).catch(unlessAbsent)
+  if (text === undefined) return undefined
+
   try {
-    return text === undefined ? undefined : JSON.parse(text)
+    return JSON.parse(text)
   } catch {
     return null
   }
@@ -113,6 +133,7 @@ async function readJson(path: string): Promise<unknown> {
 async function writeJson(directory: string, name: string, value: object): Promise<void> {
   const temporary = join(directory, `${name}.new`)
   const text = `${JSON.stringify({ version: 1, ...value }, null, 2)}\n`
+
   try {
     await whenFree(() => writeFile(temporary, text, { mode: 0o600, flush: true }))
     await rename(temporary, join(directory, name))
@@ -120,5 +141,6 @@ async function writeJson(directory: string, name: string, value: object): Promis
     await rm(temporary, { force: true }).catch(keepFirstError)
     throw error
   }
+
   await syncDirectory(directory)
 }

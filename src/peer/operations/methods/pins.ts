@@ -46,7 +46,7 @@ export function pinMethods({ ports, state, operations, reading, replacements, th
 
     gc: (options = {}) =>
       operations.run(options, (signal) =>
-        collectGarbage({ store, environment, thumbnails }, { ...options, signal, isOrdered: true }),
+        collectGarbage({ store, environment, thumbnails }, { ...options, signal, isRequested: true }),
       ),
 
     verify: (options = {}) =>
