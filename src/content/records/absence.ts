@@ -88,7 +88,8 @@ export async function obstaclesToAbsence(deps: AbsenceDeps, signal: AbortSignal)
 function lackingIn(groups: readonly (readonly PeerId[])[], counts: (peer: PeerId) => boolean): PeerId[] | undefined {
   const short = groups.filter((owners) => !isMet(majority(owners), counts))
 
-  return short.length > 0 ? [...new Set(short.flat())].filter((peer) => !counts(peer)) : undefined
+  if (short.length === 0) return undefined
+  return [...new Set(short.flat())].filter((peer) => !counts(peer))
 }
 
 async function askMembers(deps: AbsenceDeps, signal: AbortSignal): Promise<Map<PeerId, Answered>> {
@@ -104,15 +105,15 @@ async function askMembers(deps: AbsenceDeps, signal: AbortSignal): Promise<Map<P
     answers.set(peer, { voterId, isCaughtUp: !isReceiving })
   }
 
-  const asking = membership
+  const askInTime = (peer: PeerId): Promise<void> => {
+    const asking = withDeadline(clock, answerMs, 'comparing records', (signal) => ask(peer, signal), { signal })
+    return asking.catch((error) => log.debug(`${peer} cannot take over this member's records: ${sentenceOf(error)}`))
+  }
+
+  const others = membership
     .members()
     .filter(({ peer, state, liveness }) => peer !== membership.self && state !== 'left' && liveness !== 'dead')
-    .map(({ peer }) =>
-      withDeadline(clock, answerMs, 'comparing records', (signal) => ask(peer, signal), { signal }).catch((error) =>
-        log.debug(`${peer} cannot take over this member's records: ${sentenceOf(error)}`),
-      ),
-    )
-  await Promise.all(asking)
+  await Promise.all(others.map(({ peer }) => askInTime(peer)))
   signal.throwIfAborted()
 
   return answers

@@ -47,23 +47,28 @@ export class AntiEntropyWorker implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { random, readiness } = this.#deps
+    const { random, readiness, replica, rings } = this.#deps
     const peer = this.#next()
     if (peer) {
       const partitions = await this.compareWith(peer, signal)
       // The comparison succeeded, so both peers agree on the ring.
-      const { replica, rings } = this.#deps
-      await readiness.met(replica.digests.held().every((partition) => rings.isOwner(partition)))
+      const hasNothingToHandOver = replica.digests.held().every((partition) => rings.isOwner(partition))
+      await readiness.met(hasNothingToHandOver)
       this.#doing =
         partitions === 0
           ? `has the same records as ${peer}`
           : `repaired ${counted(partitions, 'partition')} with ${peer}`
-    } else this.#doing = 'no other owner is online to compare records with'
+    } else {
+      this.#doing = 'no other owner is online to compare records with'
+    }
+
     if (readiness.isLastOwner) await readiness.met(true)
     await readiness.compared(peer)
     if (readiness.isIncomplete) return { next: 'later', delayMs: recordTimes.fillEveryMs, idleMs: times.idlePollMs }
+
     // Jitter keeps the members from comparing at the same time.
-    return { next: 'later', delayMs: recordTimes.antiEntropyEveryMs * (0.5 + random.unit()), idleMs: times.idlePollMs }
+    const delayMs = recordTimes.antiEntropyEveryMs * (0.5 + random.unit())
+    return { next: 'later', delayMs, idleMs: times.idlePollMs }
   }
 
   /** Synchronizes all partitions shared with a peer, and returns how many differed. Throws like `RecordsClient.ask`. */
@@ -72,9 +77,13 @@ export class AntiEntropyWorker implements Worker {
     while (differing.some(([from, to]) => to - from > 1)) {
       const parts = differing.flatMap(split)
       differing = []
-      for (let at = 0; at < parts.length; at += recordLimits.rangesMax)
-        differing.push(...(await this.#differing(peer, parts.slice(at, at + recordLimits.rangesMax), signal)))
+      for (let start = 0; start < parts.length; start += recordLimits.rangesMax) {
+        const ranges = parts.slice(start, start + recordLimits.rangesMax)
+        const found = await this.#differing(peer, ranges, signal)
+        differing.push(...found)
+      }
     }
+
     for (const [partition] of differing) await syncPartition(this.#deps, peer, partition, { signal })
     return differing.length
   }
@@ -83,6 +92,7 @@ export class AntiEntropyWorker implements Worker {
     const { peers, rings, replica } = this.#deps
     const answer = expect(await peers.ask(peer, { type: 'hashes', ranges }, { signal }), 'hashes')
     this.#noteChanges(peer, answer.changes)
+
     return ranges.filter((range, index) => {
       const own = replica.digests.over(rings.sharedWithin(peer, range, answer.copies))
       const other = answer.hashes[index]
@@ -99,7 +109,9 @@ export class AntiEntropyWorker implements Worker {
     const { membership, rings, activities, watchers } = this.#deps
     const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
     const ownsAll = owners.length <= rings.copies && rings.isOwner(0)
-    if (!ownsAll && (changes === undefined || changes !== this.#changes.get(peer))) {
+
+    const mayHaveChanged = changes === undefined || changes !== this.#changes.get(peer)
+    if (!ownsAll && mayHaveChanged) {
       activities?.members.note()
       watchers.gaps.emit('possible')
     }
@@ -109,13 +121,10 @@ export class AntiEntropyWorker implements Worker {
   /** The next member in rotation that offers space and is not dead. */
   #next(): PeerId | undefined {
     const { membership } = this.#deps
-    const others = membership
-      .members()
-      .filter(
-        ({ peer, liveness, state, capacity }) =>
-          peer !== membership.self && liveness !== 'dead' && state === 'joined' && capacity > 0,
-      )
-      .map(({ peer }) => peer)
+    const owners = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
+    const live = owners.filter(({ liveness }) => liveness !== 'dead').map(({ peer }) => peer)
+    const others = live.filter((peer) => peer !== membership.self)
+
     // Start behind this peer, or members that join together would all ask the same member at once.
     const last = this.#last ?? membership.self
     this.#last = others.find((peer) => peer > last) ?? others[0]

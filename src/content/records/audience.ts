@@ -13,7 +13,8 @@ import type { Replica } from './replica.ts'
 /** The members that can receive gossip now. Storage machines lack the key for it. */
 export function listeningMembers(membership: Membership): Member[] {
   const storage = membership.view().members.filter(({ isStorage }) => isStorage)
-  const isExcluded = (peer: PeerId): boolean => peer === membership.self || storage.some((one) => one.peer === peer)
+  const isExcluded = (peer: PeerId): boolean =>
+    peer === membership.self || storage.some((member) => member.peer === peer)
   return membership
     .members()
     .filter(({ peer, state, liveness }) => state !== 'left' && liveness !== 'dead' && !isExcluded(peer))
@@ -58,12 +59,16 @@ export class Audience {
   /** Records that a key was written, and returns the members that want to hear of it. */
   noteWrite(key: string): PeerId[] {
     const nowMs = this.#clock.monotonicMs()
-    for (const [, atMs] of this.#writtenAtMs.set(key, nowMs)) this.#forgottenAtMs = atMs
+    const evicted = this.#writtenAtMs.set(key, nowMs)
+    for (const [, atMs] of evicted) this.#forgottenAtMs = atMs
 
     const awaited = this.#awaited.peek(key)
     const wants = (peer: PeerId): boolean => {
-      if ((awaited?.get(peer) ?? nowMs) > nowMs) return true
-      return this.#watched.get(peer)?.prefixes.some((prefix) => key.startsWith(prefix)) ?? true
+      const awaitedUntilMs = awaited?.get(peer)
+      if (awaitedUntilMs !== undefined && awaitedUntilMs > nowMs) return true
+
+      const watched = this.#watched.get(peer)
+      return !watched || watched.prefixes.some((prefix) => key.startsWith(prefix))
     }
     return listeningMembers(this.#membership)
       .map(({ peer }) => peer)

@@ -31,28 +31,37 @@ export class BatchSigner {
   }
 
   async #signAll(): Promise<void> {
-    for (let seen = 0; seen < this.#waiting.length; await undefined) seen = this.#waiting.length
+    // Yield for as long as further writes arrive.
+    let seen = 0
+    while (seen < this.#waiting.length) {
+      seen = this.#waiting.length
+      await undefined
+    }
+
     const waiting = this.#waiting
     this.#waiting = []
-    for (let at = 0; at < waiting.length; at += recordLimits.signedTogether)
-      this.#signSome(waiting.slice(at, at + recordLimits.signedTogether))
+    for (let start = 0; start < waiting.length; start += recordLimits.signedTogether) {
+      this.#signBatch(waiting.slice(start, start + recordLimits.signedTogether))
+    }
   }
 
-  #signSome(waiting: readonly Waiting[]): void {
+  #signBatch(batch: readonly Waiting[]): void {
     try {
-      const writes = signWrites(
-        this.#signer,
-        waiting.map(({ parts }) => parts),
-      )
-      for (const [index, { signed }] of waiting.entries()) {
+      const unsigned = batch.map(({ parts }) => parts)
+      const writes = signWrites(this.#signer, unsigned)
+      for (const [index, { signed }] of batch.entries()) {
         const write = writes[index]!
         this.#verifier.trust(write)
         signed.resolve(write)
       }
     } catch (error) {
+      if (batch.length === 1) {
+        batch[0]!.signed.reject(error)
+        return
+      }
+
       // Retry one by one, so that a write that cannot be encoded does not fail the others.
-      if (waiting.length > 1) for (const one of waiting) this.#signSome([one])
-      else waiting[0]!.signed.reject(error)
+      for (const waiting of batch) this.#signBatch([waiting])
     }
   }
 }

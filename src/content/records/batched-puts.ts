@@ -4,9 +4,9 @@
 // once.
 import { codeOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Answer, Carried, Request } from './messages.ts'
+import type { Answer, Carried } from './messages.ts'
 import type { RecordsClient } from './peers.ts'
-import { expect, inMessages } from './sync.ts'
+import { expect, inMessages, type Put } from './sync.ts'
 
 interface Waiting {
   readonly record: Carried
@@ -25,6 +25,7 @@ export class BatchedPuts {
   put(peer: PeerId, record: Carried): Promise<Answer> {
     const answered = Promise.withResolvers<Answer>()
     if (this.#waiting.size === 0) void Promise.resolve().then(() => this.#flush())
+
     const waiting = this.#waiting.get(peer)
     if (waiting) waiting.push({ record, answered })
     else this.#waiting.set(peer, [{ record, answered }])
@@ -34,13 +35,15 @@ export class BatchedPuts {
   #flush(): void {
     const all = this.#waiting
     this.#waiting = new Map()
+
     let last: Put | undefined
-    for (const [peer, waiting] of all)
+    for (const [peer, waiting] of all) {
       for (const batch of inMessages(waiting, ({ record }) => record)) {
         const request = putOf(batch, last)
         void this.#send(peer, batch, request)
         last = request
       }
+    }
   }
 
   async #send(peer: PeerId, batch: readonly Waiting[], request: Put): Promise<void> {
@@ -50,17 +53,19 @@ export class BatchedPuts {
         answered.resolve({ type: 'kept', news: [news[index] ?? null], isOwner })
     } catch (error) {
       // Retry one by one, so that an invalid record does not fail the others.
-      if (codeOf(error) === 'RECORD_INVALID' && batch.length > 1)
+      if (codeOf(error) === 'RECORD_INVALID' && batch.length > 1) {
         for (const item of batch) void this.#send(peer, [item], putOf([item], undefined))
-      else for (const { answered } of batch) answered.reject(error)
+      } else {
+        for (const { answered } of batch) answered.reject(error)
+      }
     }
   }
 }
 
-type Put = Request & { type: 'put' }
-
 /** Builds the request for a batch. Reuses `last` if it has the same records, which saves encoding them again. */
 function putOf(batch: readonly Waiting[], last: Put | undefined): Put {
-  if (last?.records.length === batch.length && batch.every(({ record }, at) => record === last.records[at])) return last
+  const isSame = last?.records.length === batch.length && batch.every(({ record }, at) => record === last.records[at])
+  if (isSame) return last
+
   return { type: 'put', records: batch.map(({ record }) => record), missing: [], tells: true, known: false }
 }

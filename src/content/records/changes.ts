@@ -27,10 +27,13 @@ const pauseFactors: Record<Gap, number> = { likely: 2, possible: 100 }
 
 /** True if the version `next` has a write that a reader of `known` has not seen. Pure. */
 export function isNewer(next: string, known: string | undefined): boolean {
-  if (known === undefined || next === known) return next !== known
-  const a = parseVersion(next)
-  const b = parseVersion(known)
-  return !sameVersion(a, b) && [...a.seen].some(([store, count]) => !covers(b.seen, { store, count }))
+  if (known === undefined) return true
+  if (next === known) return false
+
+  const nextVersion = parseVersion(next)
+  const knownVersion = parseVersion(known)
+  if (sameVersion(nextVersion, knownVersion)) return false
+  return [...nextVersion.seen].some(([store, count]) => !covers(knownVersion.seen, { store, count }))
 }
 
 interface Seen {
@@ -72,16 +75,10 @@ export class Changes extends WakeableWorker {
   /** Follows `source` until the returned function is called. A peer gets a new source when it joins a cluster. */
   attach(source: ChangeSource): () => void {
     this.#source = source
-    const stopWatching = source.watch(this.#prefix, (found) => {
-      // The first listing may have marked this very change as seen without delivering it, so undo that. If the listing
-      // saw an even newer version, list again instead of delivering this one.
-      const seen = this.#seen.get(found.key)
-      if (seen?.isDelivered === false) this.#seen.delete(found.key)
-      if (seen?.isDelivered === false && isNewer(seen.version, found.context)) this.#noteGap('likely')
-      else this.#offer(found)
-    })
+    const stopWatching = source.watch(this.#prefix, (found) => this.#onNotified(found))
     const stopListening = source.onGap((gap) => this.#noteGap(gap))
     this.#noteGap('likely')
+
     return () => {
       this.#source = undefined
       this.#isBaseline = false
@@ -90,20 +87,37 @@ export class Changes extends WakeableWorker {
     }
   }
 
+  #onNotified(found: Found): void {
+    // The first listing may have marked this very change as seen without delivering it, so undo that. If the listing
+    // saw an even newer version, list again instead of delivering this one.
+    const seen = this.#seen.get(found.key)
+    if (seen && !seen.isDelivered) {
+      this.#seen.delete(found.key)
+      if (isNewer(seen.version, found.context)) {
+        this.#noteGap('likely')
+        return
+      }
+    }
+
+    this.#offer(found)
+  }
+
   /** Yields the current values, replacing the first listing. Must be consumed before the worker runs. */
   async *present(signal: AbortSignal): AsyncGenerator<Found> {
     this.#isBaseline = false
     this.#gap = undefined
+
     for await (const { entries, isComplete, isInconclusive } of this.#pages(signal)) {
       if (!isComplete) this.#gap ??= 'likely'
       for (const listed of entries) {
         // Read a stale entry again. Under a strict policy, a listing cannot distinguish a value that predates the
         // policy from a plain write that the policy excludes; only a strict read can.
-        const found =
-          listed.stale && this.#source ? acceptPartial(await this.#source.get(listed.key, { signal })) : listed
+        let found = listed
+        if (listed.stale && this.#source) found = acceptPartial(await this.#source.get(listed.key, { signal }))
+
         const unread = this.#unread.get(found.key)
         if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
-        this.#note(found, true)
+        this.#markSeen(found, { isDelivered: true })
         if (found.winner) yield isInconclusive ? { ...found, stale: true } : found
       }
     }
@@ -115,10 +129,11 @@ export class Changes extends WakeableWorker {
       const [found] = this.#unread.values()
       if (found) {
         this.#unread.delete(found.key)
-        this.#note(found, true)
+        this.#markSeen(found, { isDelivered: true })
         this.#onTaken()
         return found
       }
+
       const added = Promise.withResolvers<void>()
       this.#onAdded = added.resolve
       await abortable(added.promise, signal)
@@ -130,6 +145,7 @@ export class Changes extends WakeableWorker {
     const dueMs = this.#gap ? endedMs + tookMs * pauseFactors[this.#gap] : Number.POSITIVE_INFINITY
     const delayMs = dueMs - this.#clock.monotonicMs()
     if (delayMs > 0) return { next: 'later', delayMs }
+
     this.#gap = undefined
     try {
       await this.#compare(signal)
@@ -146,25 +162,35 @@ export class Changes extends WakeableWorker {
     const unlisted = new Map(this.#seen)
     let hasAll = false
     let hasFailed = false
+
     for await (const { entries, isComplete, isWorthRepeating, next } of this.#pages(signal)) {
       if (!isComplete) unlisted.clear()
       hasFailed ||= isWorthRepeating
       hasAll = next === undefined
+
       for (const found of entries) {
         unlisted.delete(found.key)
-        const isNotified = this.#seen.has(found.key) || this.#unread.get(found.key) !== undefined
-        if (this.#isBaseline && !isNotified && !this.#isRecent(found)) this.#note(found, false)
-        else if (found.stale) continue
-        else if (this.#isBaseline) this.#offer(found)
+        if (this.#belongsToBaseline(found)) {
+          this.#markSeen(found, { isDelivered: false })
+          continue
+        }
+        if (found.stale) continue
+
+        if (this.#isBaseline) this.#offer(found)
         else await this.#offerInTurn(found, signal)
       }
     }
+
     // Report keys that are no longer listed as removed: their tombstone expired, or this peer has left their cluster.
-    for (const [key, seen] of hasAll ? unlisted : []) {
-      if (this.#seen.get(key) !== seen || this.#unread.get(key)) continue
+    if (!hasAll) unlisted.clear()
+    for (const [key, seen] of unlisted) {
+      const hasChangedSince = this.#seen.get(key) !== seen || this.#unread.get(key) !== undefined
+      if (hasChangedSince) continue
+
       this.#seen.delete(key)
       if (seen.hasValue) await this.#offerInTurn(foundOf(key, emptySet), signal)
     }
+
     if (!hasFailed) return
     // Do not base the next pause on this listing's duration: it includes the wait for a member that did not answer.
     this.#lastListing.tookMs = 0
@@ -173,18 +199,29 @@ export class Changes extends WakeableWorker {
 
   async *#pages(signal: AbortSignal): AsyncGenerator<ListedVersions & { isInconclusive: boolean }> {
     const source = this.#source
+    if (!source) return
+
     let tookMs = 0
-    for (let after: string | undefined = ''; after !== undefined && source && source === this.#source; ) {
+    let after: string | undefined = ''
+    while (after !== undefined && source === this.#source) {
       const askedMs = this.#clock.monotonicMs()
       // An incomplete page removes nothing, and the prefix is listed again when members return.
       const read = await source.listVersions(this.#prefix, { after, signal })
       const page: ListedVersions = acceptPartial(read)
+
       const endedMs = this.#clock.monotonicMs()
       tookMs += endedMs - askedMs
       this.#lastListing = { endedMs, tookMs }
+
       after = page.next
       yield { ...page, isInconclusive: read instanceof Inconclusive }
     }
+  }
+
+  /** True if the first listing has found a version from before the watch began, which is not a change. */
+  #belongsToBaseline(found: Found): boolean {
+    const isNotified = this.#seen.has(found.key) || this.#unread.get(found.key) !== undefined
+    return this.#isBaseline && !isNotified && !this.#isRecent(found)
   }
 
   /** True if the record was written after the watch began. Its notification may have been lost. */
@@ -202,17 +239,21 @@ export class Changes extends WakeableWorker {
   /** Queues a version for the reader. Returns false if it has already been seen or queued. */
   #offer(found: Found): boolean {
     const { key, context } = found
-    if (!isNewer(context, this.#unread.get(key)?.context ?? this.#seen.get(key)?.version)) return false
-    for (const [dropped] of this.#unread.set(key, found)) {
+    const latest = this.#unread.get(key)?.context ?? this.#seen.get(key)?.version
+    if (!isNewer(context, latest)) return false
+
+    const evicted = this.#unread.set(key, found)
+    for (const [dropped] of evicted) {
       if (this.#seen.get(dropped)?.isDelivered === false) this.#seen.delete(dropped)
       this.#isBaseline = false
       this.#noteGap('likely')
     }
+
     this.#onAdded()
     return true
   }
 
-  #note({ key, context, winner }: Found, isDelivered: boolean): void {
+  #markSeen({ key, context, winner }: Found, { isDelivered }: { isDelivered: boolean }): void {
     this.#seen.set(key, { version: context, hasValue: winner !== undefined, isDelivered })
   }
 
@@ -223,6 +264,7 @@ export class Changes extends WakeableWorker {
 }
 
 function weightOf({ siblings }: Found): number {
-  const bytes = siblings.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 1_024)
-  return Math.min(bytes, recordLimits.watchedBytes)
+  const overheadBytes = 1_024
+  const valueBytes = siblings.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 0)
+  return Math.min(overheadBytes + valueBytes, recordLimits.watchedBytes)
 }

@@ -20,8 +20,8 @@ import { RecordsError, shownKey } from './errors.ts'
 import { recordLimits, recordTimes, strictTimes } from './limits.ts'
 import type { Answer, Carried, Request } from './messages.ts'
 import { type RecordsClient, setsOf } from './peers.ts'
-import { type Asked, planOf, tooFewOwners } from './plan.ts'
-import { countOf, needOf, type Plan } from './quorum.ts'
+import { type Asked, needsSeveral, planOf, tooFewOwners } from './plan.ts'
+import { countOf, type Group, needOf, type Plan } from './quorum.ts'
 import { QuorumCall, type Ticker } from './quorum-call.ts'
 import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
@@ -104,35 +104,7 @@ export class QuorumCoordinator {
    * a strict read, or if another read gets fewer answers than its explicit level.
    */
   async read(key: string, asked: Asked, what: 'read' | 'write' = 'read'): Promise<Outcome> {
-    return await this.#retryOnRingChange(async () => {
-      const plan = planOf(this.#deps, key, asked, { asksAll: false })
-      const request: Request = { type: 'get', key, strict: asked.isStrict, isSearch: false }
-      const { self } = this.#deps.membership
-      const known = new Map<PeerId, Answer>()
-      if (this.#counts(self, plan))
-        await this.#deps.peers.ask(self, request).then((answer) => known.set(self, answer), noAnswer)
-      const ask = async (peer: PeerId) => this.#checked(key, await this.#deps.peers.ask(peer, request))
-      const call = this.#newCall(plan, asked, known, ask)
-      const isEnough = await call.run()
-      const outcome = this.#outcome(key, plan, call, isEnough)
-      // Merge in a local copy that is held for other owners, although it does not count toward the quorum. After a long
-      // absence, use it only if no member has answered.
-      const isHidden = known.has(self) || (this.#deps.readiness.wasAway && call.answers.size > 0)
-      const own = isHidden ? undefined : this.#deps.replica.read(key)
-      if (own) outcome.set = this.#deps.rules.merge(outcome.set, own.set)
-      const isRefused = asked.isStrict ? call.answers.size === 0 : !isEnough && asked.level !== undefined
-      if (isRefused) throw this.#unavailable(plan, outcome, asked, what, 'none')
-      const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
-      const isSettled = isPlainWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
-      if (!isSettled) {
-        const searched = isEnough ? await this.#search(key, plan, asked, outcome) : new Map()
-        if (!outcome.isEnough) outcome.doubt = await this.#doubt(key, { plan, asked, call, searched }, outcome)
-      }
-      this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
-        this.#deps.log.debug(`could not update the outdated copies of record '${key}': ${sentenceOf(error)}`),
-      )
-      return outcome
-    })
+    return await this.#retryOnRingChange(() => this.#readOnce(key, asked, what))
   }
 
   /** Throws QUORUM_UNAVAILABLE or TOO_MANY_SIBLINGS. A retried write keeps its ID, so it is not duplicated. */
@@ -148,12 +120,16 @@ export class QuorumCoordinator {
   async present(key: string, asked: Asked): Promise<SiblingSet> {
     if (asked.isStrict) {
       const outcome = await this.read(key, asked, 'write')
-      if (!outcome.isEnough)
-        throw this.#unavailable(planOf(this.#deps, key, asked, { asksAll: false }), outcome, asked, 'write', 'none')
+      if (!outcome.isEnough) {
+        const plan = planOf(this.#deps, key, asked, { asksAll: false })
+        throw this.#unavailable(plan, outcome, asked, 'write', 'none')
+      }
       return outcome.set
     }
+
     const { self } = this.#deps.membership
     if (this.#deps.rings.isOwner(partitionOf(key), self)) return this.#deps.replica.read(key)?.set ?? emptySet
+
     const { signal } = asked
     return (await this.read(key, { level: undefined, isStrict: false, signal }, 'write')).set
   }
@@ -175,21 +151,28 @@ export class QuorumCoordinator {
       const isAmongVoters = asked.among === 'voters' && hasNonVoters(rings.view)
       // Skip former owners: they store nothing new, and the layout already keeps them from agreeing on another value.
       const plan = { ...whole, groups: whole.groups.slice(0, isAmongVoters ? 2 : 1) }
+
       const stored = early?.epoch === rings.epoch ? early.stored : undefined
-      let own: Promise<unknown> | undefined
-      const call = this.#newCall(plan, asked, new Map(), async (peer) => {
+      let ownPut: Promise<unknown> | undefined
+      const ask = async (peer: PeerId): Promise<Answer> => {
         const isStored = stored?.get(peer)
         if (isStored && (await isStored())) return { type: 'kept', news: [], isOwner: true }
+
         const putting = batchedPuts.put(peer, record)
-        if (peer === membership.self) own = putting.catch(noAnswer)
+        if (peer === membership.self) ownPut = putting.catch(noAnswer)
         return await putting
-      })
+      }
+      const call = this.#newCall(plan, asked, new Map(), ask)
       const isEnough = await call.run().finally(() => void this.#leaveHints(key, record[1], plan, call))
+
       // Voters that stored the value early can complete the quorum without this peer. Wait for the local copy too,
       // because the caller's next plain write replaces only the version stored here.
-      if (own && stored?.size) await abortable(own, asked.signal)
-      const awake = plan.groups[0]!.owners.filter((peer) => membership.member(peer)?.liveness === 'alive')
-      if (isEnough && isAmongVoters && awake.length > 1) await call.untilAnswers(2, strictTimes.secondCopyMs)
+      if (ownPut && stored?.size) await abortable(ownPut, asked.signal)
+
+      const awake = currentOwners(plan).filter((peer) => membership.member(peer)?.liveness === 'alive')
+      const wantsSecondCopy = isEnough && isAmongVoters && awake.length > 1
+      if (wantsSecondCopy) await call.untilAnswers(2, strictTimes.secondCopyMs)
+
       const outcome = { ...this.#outcome(key, plan, call, isEnough), set }
       if (!isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
       return { ...outcome, holders: call.drained().then(() => [...call.answers.keys()]) }
@@ -200,6 +183,42 @@ export class QuorumCoordinator {
   requireLevel(key: string, { level = 'quorum' }: Asked): void {
     const owners = this.#deps.rings.owners(partitionOf(key)).length
     if (owners === 0 || needOf(level, owners) === undefined) throw tooFewOwners(level, owners)
+  }
+
+  async #readOnce(key: string, asked: Asked, what: 'read' | 'write'): Promise<Outcome> {
+    const { membership, peers, readiness, replica, rules, log } = this.#deps
+    const { self } = membership
+    const plan = planOf(this.#deps, key, asked, { asksAll: false })
+    const request: Request = { type: 'get', key, strict: asked.isStrict, isSearch: false }
+
+    const known = new Map<PeerId, Answer>()
+    if (this.#counts(self, plan)) await peers.ask(self, request).then((answer) => known.set(self, answer), noAnswer)
+
+    const ask = async (peer: PeerId) => this.#checked(key, await peers.ask(peer, request))
+    const call = this.#newCall(plan, asked, known, ask)
+    const isEnough = await call.run()
+    const outcome = this.#outcome(key, plan, call, isEnough)
+
+    // Merge in a local copy that is held for other owners, although it does not count toward the quorum. After a long
+    // absence, use it only if no member has answered.
+    const isHidden = known.has(self) || (readiness.wasAway && call.answers.size > 0)
+    const own = isHidden ? undefined : replica.read(key)
+    if (own) outcome.set = rules.merge(outcome.set, own.set)
+
+    const isRefused = asked.isStrict ? call.answers.size === 0 : !isEnough && asked.level !== undefined
+    if (isRefused) throw this.#unavailable(plan, outcome, asked, what, 'none')
+
+    const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
+    const isSettled = isPlainWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
+    if (!isSettled) {
+      const searched = isEnough ? await this.#search(key, plan, asked, outcome) : new Map()
+      if (!outcome.isEnough) outcome.doubt = await this.#doubt(key, { plan, asked, call, searched }, outcome)
+    }
+
+    this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
+      log.debug(`could not update the outdated copies of record '${key}': ${sentenceOf(error)}`),
+    )
+    return outcome
   }
 
   /**
@@ -214,8 +233,9 @@ export class QuorumCoordinator {
     outcome: Outcome,
   ): Promise<ReadonlyMap<PeerId, Answer>> {
     const { peers, rules, rings } = this.#deps
-    const needsQuorum = level !== undefined && level !== 'one' && level !== 1
+    const needsQuorum = needsSeveral(level)
     if (!needsQuorum && !isStrict && !isRemoved(outcome.set)) return new Map()
+
     const options = { signal, timeoutMs: needsQuorum ? recordTimes.issueMs : recordTimes.settleMs }
     const ask = async (peer: PeerId) =>
       this.#checked(key, await peers.ask(peer, { type: 'get', key, strict: false, isSearch: true }, options))
@@ -223,11 +243,17 @@ export class QuorumCoordinator {
     const { answers, isExhaustive } = await search(this.#deps, key, plan.groups[0]!, ask)
     signal?.throwIfAborted()
     for (const bytes of answers.values().flatMap(setsOf)) outcome.set = rules.merge(outcome.set, decodeSet(key, bytes))
-    if ((isExhaustive && epoch === rings.epoch) || !isRemoved(outcome.set)) return answers
+
+    const isSameRing = epoch === rings.epoch
+    const isAbsenceProven = isExhaustive && isSameRing
+    if (isAbsenceProven || !isRemoved(outcome.set)) return answers
+
     outcome.isEnough = false
     if (!needsQuorum || isStrict) return answers
+
+    const code = isSameRing ? 'QUORUM_UNAVAILABLE' : 'RING_CHANGED'
     const sentence = `too few members answered to tell whether '${shownKey(key)}' exists; try again when more are back`
-    throw new RecordsError(epoch === rings.epoch ? 'QUORUM_UNAVAILABLE' : 'RING_CHANGED', sentence, { retryable: true })
+    throw new RecordsError(code, sentence, { retryable: true })
   }
 
   /**
@@ -244,8 +270,9 @@ export class QuorumCoordinator {
       outcome.set = rules.merge(outcome.set, this.#outcome(key, plan, call, false).set)
       if (!isRemoved(outcome.set)) return undefined
 
-      const doubt = silence.doubt(attendanceOf(membership, key, new Map([...call.answers, ...searched])), about)
-      if (!doubt || asked.isStrict || !plan.groups[0]!.owners.some(isSlow)) return doubt
+      const answers = new Map([...call.answers, ...searched])
+      const doubt = silence.doubt(attendanceOf(membership, key, answers), about)
+      if (!doubt || asked.isStrict || !currentOwners(plan).some(isSlow)) return doubt
 
       await abortable(call.untilAnswers(heard + 1, recordTimes.recordMs), asked.signal)
       if (call.answers.size === heard) return doubt
@@ -253,33 +280,37 @@ export class QuorumCoordinator {
   }
 
   async #writeOnce(write: Write, asked: Asked): Promise<Outcome> {
+    const { peers, batchedPuts } = this.#deps
     const { key } = write
     const plan = planOf(this.#deps, key, asked, { asksAll: true })
     const issued = await this.#issue(write, plan, asked)
+
     const record: Carried = [key, issued.set]
-    const missing = plan.groups[0]!.owners
-    const standIn: Request = { type: 'put', records: [record], missing, tells: true, known: false }
-    const isStandIn = (peer: PeerId) => plan.standIns.includes(peer)
+    const owners = currentOwners(plan)
+    const toStandIn: Request = { type: 'put', records: [record], missing: owners, tells: true, known: false }
     const ask = async (peer: PeerId) => {
       if (peer === issued.peer) return await issued.answer
-      const { peers, batchedPuts } = this.#deps
-      return this.#checked(key, await (isStandIn(peer) ? peers.ask(peer, standIn) : batchedPuts.put(peer, record)))
+
+      const putting = plan.standIns.includes(peer) ? peers.ask(peer, toStandIn) : batchedPuts.put(peer, record)
+      return this.#checked(key, await putting)
     }
+
     const call = this.#newCall(plan, asked, issued.known, ask)
     let isEnough = false
     try {
       const running = call.run()
-      if (issued.known.size === 0 && !asked.isQuiet)
-        issued.answer.then(() => this.#announce(key, missing, call)).catch(noAnswer)
+      const mustAnnounce = issued.known.size === 0 && !asked.isQuiet
+      if (mustAnnounce) issued.answer.then(() => this.#announce(key, owners, call)).catch(noAnswer)
       isEnough = await running
       // The write fails if its issuer cannot store it, however many other owners have.
       await abortable(issued.answer, asked.signal)
     } finally {
       void issued.answer.then(() => this.#leaveHints(key, issued.set, plan, call), handledElsewhere)
     }
+
     const outcome = this.#outcome(key, plan, call, isEnough)
-    if (!isEnough && (asked.level !== undefined || asked.isStrict))
-      throw this.#unavailable(plan, outcome, asked, 'write')
+    const requiresQuorum = asked.level !== undefined || asked.isStrict
+    if (requiresQuorum && !isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
     return outcome
   }
 
@@ -298,11 +329,13 @@ export class QuorumCoordinator {
   /** Tries the candidate issuers in order until one issues the write. */
   async #issue(write: Write, plan: Plan, asked: Asked): Promise<Issued> {
     const { membership, peers, log } = this.#deps
-    const owners = plan.groups[0]!.owners
+    const owners = currentOwners(plan)
+
     for (const peer of this.#issuers(plan)) {
       asked.signal?.throwIfAborted()
       const missing = owners.includes(peer) ? [] : owners
       if (peer === membership.self && missing.length === 0) return await this.#issueAsOwner(write)
+
       const request = { type: 'issue', write: write.bytes, missing, isQuiet: asked.isQuiet } as const
       try {
         const options = { signal: asked.signal, timeoutMs: recordTimes.issueMs }
@@ -330,12 +363,14 @@ export class QuorumCoordinator {
   #issuers(plan: Plan): PeerId[] {
     const { membership, rings } = this.#deps
     const { self } = membership
-    const owners = plan.groups[0]!.owners
+    const owners = currentOwners(plan)
     if (owners.includes(self)) return [self]
-    const live = (liveness: string) => owners.filter((owner) => plan.livenessOf(owner) === liveness)
-    const standIns = plan.standIns.length > 0 && rings.stays ? [...plan.standIns, self] : plan.standIns
-    const others = [...live('alive'), ...live('suspect'), ...standIns]
-    return [...new Set(plan.isPatient ? [...others, ...live('dead')] : others)]
+
+    const ownersThatAre = (liveness: string) => owners.filter((owner) => plan.livenessOf(owner) === liveness)
+    const issuers = [...ownersThatAre('alive'), ...ownersThatAre('suspect'), ...plan.standIns]
+    if (plan.standIns.length > 0 && rings.stays) issuers.push(self)
+    if (plan.isPatient) issuers.push(...ownersThatAre('dead'))
+    return [...new Set(issuers)]
   }
 
   #counts(peer: PeerId, plan: Plan): boolean {
@@ -344,8 +379,8 @@ export class QuorumCoordinator {
 
   #newCall(plan: Plan, asked: Asked, known: Map<PeerId, Answer>, ask: (peer: PeerId) => Promise<Answer>): QuorumCall {
     const { clock, ticker } = this.#deps
-    const isPatient = asked.level !== undefined && !asked.isStrict
-    const settleForMs = isPatient || (asked.isStrict && plan.asksAll) ? recordTimes.recordMs : recordTimes.settleMs
+    const waitsLong = asked.isStrict ? plan.asksAll : asked.level !== undefined
+    const settleForMs = waitsLong ? recordTimes.recordMs : recordTimes.settleMs
     return new QuorumCall(
       { clock, ticker, ask },
       { plan, known, settleForMs, limitMs: recordTimes.recordMs, signal: asked.signal },
@@ -354,19 +389,19 @@ export class QuorumCoordinator {
 
   /** Verifies the writes in an answer. Throws RECORD_INVALID, so that an invalid answer counts as no answer. */
   #checked(key: string, answer: Answer): Answer {
-    for (const bytes of setsOf(answer))
+    for (const bytes of setsOf(answer)) {
       for (const { write } of decodeSet(key, bytes).siblings) this.#deps.verifier.check(write)
+    }
     return answer
   }
 
   #outcome(key: string, plan: Plan, call: QuorumCall, isEnough: boolean): Outcome {
     const { rules } = this.#deps
     const group = plan.groups[0]!
-    const distinct: Uint8Array[] = []
-    for (const answer of call.answers.values())
-      for (const bytes of setsOf(answer)) if (!distinct.some((other) => sameBytes(other, bytes))) distinct.push(bytes)
+
     let set = emptySet
-    for (const bytes of distinct) set = rules.merge(set, decodeSet(key, bytes))
+    for (const bytes of distinctSets(call.answers.values())) set = rules.merge(set, decodeSet(key, bytes))
+
     const from = {
       owners: group.owners.filter((owner) => call.answers.has(owner)),
       standIns: plan.standIns.filter((peer) => call.answers.has(peer)),
@@ -379,12 +414,15 @@ export class QuorumCoordinator {
   /** Read repair: sends the merged set to the owners whose answer differed from it. */
   async #repair(key: string, plan: Plan, call: QuorumCall, set: SiblingSet): Promise<void> {
     if (set.siblings.length === 0 || this.#repairs >= recordLimits.repairsMax) return
+
     const bytes = encodeSet(set)
     const known = this.#deps.readiness.wasAway
     const request: Request = { type: 'put', records: [[key, bytes]], missing: [], tells: false, known }
+
     for (const [peer, answer] of call.answers) {
-      if (answer.type !== 'record' || !plan.groups[0]!.owners.includes(peer)) continue
+      if (answer.type !== 'record' || !currentOwners(plan).includes(peer)) continue
       if (answer.set && sameBytes(answer.set, bytes)) continue
+
       this.#repairs++
       await this.#deps.peers
         .ask(peer, request)
@@ -399,10 +437,12 @@ export class QuorumCoordinator {
    */
   async #leaveHints(key: string, set: Uint8Array, plan: Plan, call: QuorumCall): Promise<void> {
     await call.drained()
-    const owners = plan.groups[0]!.owners
-    const missing = owners.filter((owner) => call.answers.get(owner) === undefined)
-    const isKnown = [...call.answers.keys()].some((peer) => !owners.includes(peer))
-    if (missing.length === 0 || isKnown) return
+
+    const owners = currentOwners(plan)
+    const missing = owners.filter((owner) => !call.answers.has(owner))
+    const hasNonOwnerAnswered = [...call.answers.keys()].some((peer) => !owners.includes(peer))
+    if (missing.length === 0 || hasNonOwnerAnswered) return
+
     await this.#deps.replica
       .merge(key, set, missing)
       .catch((error) =>
@@ -423,30 +463,57 @@ export class QuorumCoordinator {
   #unavailable(
     plan: Plan,
     outcome: Outcome | undefined,
-    { level, isStrict, among }: Asked,
+    asked: Asked,
     what: 'read' | 'write',
     stored: 'some' | 'none' = 'some',
   ): RecordsError {
-    const group = (among && hasNonVoters(this.#deps.rings.view) && plan.groups[1]) || plan.groups[0]!
+    const group = this.#reportedGroup(plan, asked)
     const silent = group.owners.filter((peer) => !outcome?.from.owners.includes(peer))
-    const members = this.#deps.membership.members().filter(({ state }) => state === 'joined').length
     const answered = group === plan.groups[0] ? (outcome?.acks ?? 0) : group.owners.length - silent.length
-    const fewer = `, or ask for fewer with ${what === 'read' ? '-r' : '-w'}`
-    const advice =
-      isStrict || among
-        ? absenceAdvice(this.#deps, silent)
-        : `wait until more are back${level !== undefined ? fewer : ''}`
-    const trace = what === 'write' && answered > 0 && stored === 'some'
     const shortfall =
       answered < group.need
         ? `needs ${group.need} of ${group.owners.length} owners and ${answered} answered`
         : 'also needs the members that owned the record before the membership changed, and too few of them answered'
-    return new RecordsError(
-      'QUORUM_UNAVAILABLE',
-      `this ${what} ${shortfall} (the cluster has ${counted(members, 'member')}); ${advice}${trace ? '. The write was not undone, and may still reach the other owners' : ''}`,
-      { retryable: true },
-    )
+
+    const members = this.#deps.membership.members().filter(({ state }) => state === 'joined').length
+    const advice = this.#adviceOn(silent, asked, what)
+    const maySpread = what === 'write' && answered > 0 && stored === 'some'
+    const warning = maySpread ? '. The write was not undone, and may still reach the other owners' : ''
+
+    const sentence = `this ${what} ${shortfall} (the cluster has ${counted(members, 'member')}); ${advice}${warning}`
+    return new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
   }
+
+  /** The group whose numbers an error states: the voters if the plan was narrowed to them, and otherwise the owners. */
+  #reportedGroup({ groups }: Plan, { among }: Asked): Group {
+    const isNarrowed = among && hasNonVoters(this.#deps.rings.view)
+    if (isNarrowed && groups[1]) return groups[1]
+    return groups[0]!
+  }
+
+  #adviceOn(silent: PeerId[], { level, isStrict, among }: Asked, what: 'read' | 'write'): string {
+    if (isStrict || among) return absenceAdvice(this.#deps, silent)
+
+    const wait = 'wait until more are back'
+    const flag = what === 'read' ? '-r' : '-w'
+    return level === undefined ? wait : `${wait}, or ask for fewer with ${flag}`
+  }
+}
+
+/** The key's owners on the current ring. */
+function currentOwners(plan: Plan): readonly PeerId[] {
+  return plan.groups[0]!.owners
+}
+
+/** The encoded sets in the answers, without duplicates. */
+function distinctSets(answers: Iterable<Answer>): Uint8Array[] {
+  const distinct: Uint8Array[] = []
+  for (const answer of answers) {
+    for (const bytes of setsOf(answer)) {
+      if (!distinct.some((other) => sameBytes(other, bytes))) distinct.push(bytes)
+    }
+  }
+  return distinct
 }
 
 // Ignores an expected failure. For example, an incomplete store refuses strict reads even from its own peer.

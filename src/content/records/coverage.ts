@@ -96,7 +96,10 @@ export class PartitionCoverage {
   #ownsAllIn(view: View, copies: number): boolean {
     const ownersOf = recordOwnersIn(view, copies)
     const isOwned = (partition: number): boolean => ownersOf(partition).includes(this.#deps.membership.self)
-    return view.members.length <= copies ? isOwned(0) : Array(partitionCount).keys().every(isOwned)
+
+    // In a cluster this small, all partitions have the same owners.
+    if (view.members.length <= copies) return isOwned(0)
+    return Array(partitionCount).keys().every(isOwned)
   }
 
   has(partition: number): boolean {
@@ -104,22 +107,22 @@ export class PartitionCoverage {
     const base = this.#base
     if (!base || !rings.isOwner(partition)) return false
     if (this.isCurrent) return true
+
     // If `copies` was lowered, catch up first: a quorum of the fewer owners may include none that acknowledged an
     // earlier write.
     if (ringOf(base.view).owners(partition, base.copies).length > rings.copies) return false
     // A store that was alone knows nothing about the records of the members it has met since.
     if (base.view.members.length === 1) return false
-    return [base.view, ...rings.earlier].every((view) =>
-      recordOwners(view, partition, base.copies).includes(membership.self),
-    )
+
+    const views = [base.view, ...rings.earlier]
+    return views.every((view) => recordOwners(view, partition, base.copies).includes(membership.self))
   }
 
   async markCurrent(): Promise<void> {
     const { membership, rings, layouts, clusterTable } = this.#deps
     const base = { view: membership.view(), copies: rings.copies }
-    await clusterTable.write([
-      { put: coverageRow, value: rows.encode({ ...base, id: layouts.id, members: base.view.members }) },
-    ])
+    const value = rows.encode({ id: layouts.id, members: base.view.members, copies: base.copies })
+    await clusterTable.write([{ put: coverageRow, value }])
     this.#base = base
   }
 }
@@ -142,10 +145,24 @@ type CatchUpDeps = CoverageDeps & {
   log: Log
 }
 
+/** How far this store has caught up with one ring. */
+interface Progress {
+  readonly ring: string
+  /** The members with which this store has compared its records at all. */
+  readonly heard: Set<PeerId>
+  /** The members with which it has compared them after their hand-off ended. */
+  readonly compared: Set<PeerId>
+  attempts: number
+}
+
+function newProgress(ring: string): Progress {
+  return { ring, heard: new Set(), compared: new Set(), attempts: 0 }
+}
+
 export class CatchUpWorker extends WakeableWorker {
   readonly name = 'catch-up'
   readonly #deps: CatchUpDeps
-  #progress = { ring: '', compared: new Set<PeerId>(), heard: new Set<PeerId>(), attempts: 0 }
+  #progress = newProgress('')
 
   constructor(deps: CatchUpDeps) {
     super()
@@ -165,10 +182,12 @@ export class CatchUpWorker extends WakeableWorker {
 
   get membersToCompare(): number {
     const { membership, rings, coverage } = this.#deps
+    if (coverage.isCurrent || !rings.stays) return 0
+
     const { ring, heard } = this.#progress
-    const isOpen = (peer: PeerId): boolean =>
-      membership.member(peer)?.liveness !== 'dead' && !(ring === this.#ring && heard.has(peer))
-    return coverage.isCurrent || !rings.stays ? 0 : this.#sources.filter(isOpen).length
+    const isHeard = (peer: PeerId): boolean => ring === this.#ring && heard.has(peer)
+    const liveSources = this.#sources.filter((peer) => membership.member(peer)?.liveness !== 'dead')
+    return liveSources.filter((peer) => !isHeard(peer)).length
   }
 
   get #ring(): string {
@@ -183,7 +202,10 @@ export class CatchUpWorker extends WakeableWorker {
 
   async #compareFirst(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { coverage, peers, antiEntropy } = this.#deps
-    if (!coverage.isEmpty) return void (await antiEntropy.compareWith(peer, signal))
+    if (!coverage.isEmpty) {
+      await antiEntropy.compareWith(peer, signal)
+      return
+    }
 
     const { isNew } = expect(await peers.ask(peer, { type: 'fetch', keys: [] }, { signal }), 'records')
     await antiEntropy.compareWith(peer, signal)
@@ -194,20 +216,27 @@ export class CatchUpWorker extends WakeableWorker {
     const { membership, rings, layouts, coverage, peers, antiEntropy, log } = this.#deps
     if (coverage.isCurrent || layouts.lacksCluster || !rings.stays)
       return { next: 'later', delayMs: strictTimes.retry.mostMs }
-    if (this.#progress.ring !== this.#ring)
-      this.#progress = { ring: this.#ring, compared: new Set(), heard: new Set(), attempts: 0 }
+
+    if (this.#progress.ring !== this.#ring) this.#progress = newProgress(this.#ring)
     const { ring, compared, heard } = this.#progress
     const sources = this.#sources.filter((peer) => !compared.has(peer))
+
     for (const peer of sources) {
       if (membership.member(peer)?.liveness === 'dead') continue
+
       try {
         if (!heard.has(peer) || coverage.isEmpty) await this.#compareFirst(peer, signal)
         heard.add(peer)
-        if (!expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) continue
+
+        const handOff = expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done')
+        if (!handOff.isDone) continue
+
         // Do not count a member with a lower `copies` setting as done: it compares only some of the partitions that
         // this peer owns.
-        const theirs = expect(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes').copies
-        if (theirs !== undefined && theirs < Math.min(rings.copies, rings.owners(0).length)) continue
+        const { copies } = expect(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes')
+        const hasFewerCopies = copies !== undefined && copies < Math.min(rings.copies, rings.owners(0).length)
+        if (hasFewerCopies) continue
+
         await antiEntropy.compareWith(peer, signal)
         compared.add(peer)
       } catch (error) {
@@ -215,7 +244,9 @@ export class CatchUpWorker extends WakeableWorker {
       }
       if (signal.aborted || ring !== this.#ring) return { next: 'now' }
     }
+
     if (sources.every((peer) => compared.has(peer))) await coverage.markCurrent()
-    return { next: 'later', delayMs: backOffMs(++this.#progress.attempts, strictTimes.retry) }
+    this.#progress.attempts++
+    return { next: 'later', delayMs: backOffMs(this.#progress.attempts, strictTimes.retry) }
   }
 }

@@ -56,7 +56,8 @@ export class PartitionDigests {
 
   /** Partitions that hold anything, ascending. */
   held(): number[] {
-    return Array.from(Uint16Array.from(this.#tally.partitionsOf(kind)).sort())
+    const ascending = Uint16Array.from(this.#tally.partitionsOf(kind)).sort()
+    return Array.from(ascending)
   }
 
   holds(partition: number): boolean {

@@ -85,7 +85,11 @@ export class Dots {
   static async open(deps: DotsDeps): Promise<Dots> {
     const row = deps.table.get(storeRow)
     const reserved = deps.table.get(countRow)
-    if (row) return new Dots(deps, storeRows.decode(row), reserved ? countRows.decode(reserved) : nothingYet)
+    if (row) {
+      const counted = reserved ? countRows.decode(reserved) : nothingYet
+      return new Dots(deps, storeRows.decode(row), counted)
+    }
+
     const store = Buffer.from(deps.random.bytes(storeIdBytes)).toString('base64url')
     await deps.table.write([{ put: storeRow, value: storeRows.encode(store) }])
     return new Dots(deps, store, nothingYet)
@@ -95,23 +99,29 @@ export class Dots {
   async next(partition: number, set: SiblingSet): Promise<Dot> {
     this.#requireOpen()
     const run = this.#currentRun()
+
     if (!run.hasSkipped && !hasRoom(set.seen, this.#dotIn(partition, set).store)) {
       run.hasSkipped = true
       this.#last = Math.max(this.#last, Math.round(this.#deps.clock.nowMs()))
     }
+
     while (this.#last >= this.#reserved || this.#lossesKept !== this.#losses) {
       await this.#reserve()
       this.#requireOpen()
     }
     // This only reserves ahead. The write that needs the dots tries again, and reports the error.
-    if (this.#reserved - this.#last < recordLimits.dotsReserved / 2) this.#reserve().catch(() => {})
+    const isRunningLow = this.#reserved - this.#last < recordLimits.dotsReserved / 2
+    if (isRunningLow) this.#reserve().catch(handledElsewhere)
+
     const { store, count } = this.#dotIn(partition, set)
     this.#last++
+
+    const own = `${store}.${run.id}`
     const chosen = idFor(set.seen, store, run)
     // If the key's version already has this count or a higher one for a reused ID, use this run's own ID instead. Only
     // a rolled-back run or a forged version can cause that.
-    const isTaken = chosen !== `${store}.${run.id}` && (set.seen.get(chosen) ?? 0) >= count
-    return { store: isTaken ? `${store}.${run.id}` : chosen, count }
+    const isTaken = chosen !== own && (set.seen.get(chosen) ?? 0) >= count
+    return { store: isTaken ? own : chosen, count }
   }
 
   #dotIn(partition: number, set: SiblingSet): Dot {
@@ -159,10 +169,10 @@ export class Dots {
 
   /** Throws once closed. Joining a cluster reopens the store, and two instances would issue the same counts. */
   #requireOpen(): void {
-    if (this.#isClosed)
-      throw new RecordsError('RING_CHANGED', 'this machine is joining or leaving a cluster; try again', {
-        retryable: true,
-      })
+    if (!this.#isClosed) return
+
+    const sentence = 'this machine is joining or leaving a cluster; try again'
+    throw new RecordsError('RING_CHANGED', sentence, { retryable: true })
   }
 
   #reserve(): Promise<void> {
@@ -176,6 +186,7 @@ export class Dots {
     const reserved = Math.max(this.#reserved, this.#last) + recordLimits.dotsReserved
     const losses = this.#losses
     await this.#keep({ reserved, losses, isClean: false })
+
     this.#reserved = reserved
     this.#lossesKept = losses
   }
@@ -190,16 +201,16 @@ function runsIn(seen: Vector, store: StoreId): StoreId[] {
   return [...seen.keys()].filter((id) => id.startsWith(`${store}.`))
 }
 
+/** True if a key's version vector can take the ID of another run of `store`. */
 function hasRoom(seen: Vector, store: StoreId): boolean {
-  return (
-    seen.size < runLimits.idsMax &&
-    (seen.size < runLimits.ownIdsMax || runsIn(seen, store).length < runLimits.ownIdsMax)
-  )
+  if (seen.size >= runLimits.idsMax) return false
+  return seen.size < runLimits.ownIdsMax || runsIn(seen, store).length < runLimits.ownIdsMax
 }
 
 function idFor(seen: Vector, store: StoreId, { id, draw }: Run): StoreId {
   const own = `${store}.${id}`
   if (seen.has(own) || hasRoom(seen, store)) return own
+
   const earlier = runsIn(seen, store).sort()
   return earlier[Math.floor(draw * earlier.length)] ?? own
 }

@@ -84,6 +84,7 @@ export function signWrites(signer: Signer, several: readonly WriteParts[]): Writ
   const bodies = several.map(({ key, value, id, context, atMs }) =>
     body.encode([domain, key, value ?? null, author, id, context.seen, context.writes, atMs]),
   )
+
   const signed = signTogether(signer, bodies)
   return several.map((parts, index) => {
     const { signature, path } = signed[index]!
@@ -129,17 +130,21 @@ const siblingSet = message(
 /** Throws RECORD_INVALID for a set that peers could not decode or send. A merge of valid sets can exceed the limits. */
 export function encodeSet(set: SiblingSet): Uint8Array {
   requireConsistent(set.siblings[0]?.write.key, set)
+
   // Each write was checked when it was signed or decoded.
-  const bytes = siblingSet.encode([set.seen, set.siblings.map(({ dots, write }) => [dots, write.bytes]), set.past])
+  const siblings = set.siblings.map(({ dots, write }) => [dots, write.bytes] as const)
+  const bytes = siblingSet.encode([set.seen, siblings, set.past])
   if (bytes.byteLength > recordLimits.setBytesMax) throw invalid('a record that is too large')
+
   if (set.siblings[0]) remember(set.siblings[0].write.key, bytes, set)
   return bytes
 }
 
 /** A set of siblings of `key`; signatures are not checked here. Throws RECORD_INVALID. */
 export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
-  const known = decodedSets.get(key)?.find((one) => sameBytes(one.bytes, bytes))
+  const known = decodedSets.get(key)?.find((cached) => sameBytes(cached.bytes, bytes))
   if (known) return known.set
+
   const [seen, siblings, past] = siblingSet.decode(bytes)
   const set = { seen, siblings: siblings.map(([dots, write]) => ({ dots, write: decodeWrite(write) })), past }
   requireConsistent(key, set)
@@ -163,7 +168,8 @@ const decodedSets = new Lru<string, { bytes: Uint8Array; set: SiblingSet }[]>(re
 
 function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
   if (bytes.byteLength > recordLimits.setRememberedBytes) return
-  const before = decodedSets.get(key)?.find((one) => !sameBytes(one.bytes, bytes))
+
+  const before = decodedSets.get(key)?.find((cached) => !sameBytes(cached.bytes, bytes))
   decodedSets.set(key, before ? [{ bytes, set }, before] : [{ bytes, set }])
 }
 
@@ -175,12 +181,16 @@ const version = message(versionShape, { refuse: invalid })
  * owners' merged answers exceed them.
  */
 export function versionText({ seen, writes }: Version): string {
-  return seen.size === 0 ? 'none' : Buffer.from(encodeCbor(versionShape.pack([seen, writes]))).toString('base64url')
+  if (seen.size === 0) return 'none'
+
+  const encoded = encodeCbor(versionShape.pack([seen, writes]))
+  return Buffer.from(encoded).toString('base64url')
 }
 
 /** Throws VERSION_INVALID. */
 export function parseVersion(text: string): Version {
   if (text === 'none') return { seen: new Map(), writes: [] }
+
   try {
     const [seen, writes] = version.decode(Buffer.from(text, 'base64url'))
     if (seen.size > 0) return { seen, writes }

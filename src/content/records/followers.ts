@@ -38,7 +38,8 @@ export class Followers {
   notify(key: string, set: SiblingSet, before?: SiblingSet): void {
     if (!this.#listeners.wants(key)) return
 
-    const followed: Followed = { ...foundOf(key, set), ...(before && { previous: () => foundOf(key, before) }) }
+    const followed: Followed = foundOf(key, set)
+    if (before) followed.previous = () => foundOf(key, before)
     this.#listeners.notify(followed)
   }
 }

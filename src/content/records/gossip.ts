@@ -45,6 +45,14 @@ export interface GossipDeps {
   log: Log
 }
 
+/** A queued key with its current record. */
+interface Outgoing {
+  key: string
+  set: Uint8Array
+  version: string
+  recipients: readonly PeerId[]
+}
+
 /**
  * The pause before the next message. Above 100 writes per second, each pause is longer than the previous one, up to the
  * maximum. The pause also grows with the number of members, because each of them may process every message.
@@ -66,6 +74,7 @@ export class Gossip implements Disposable {
 
   constructor(deps: GossipDeps, onNews: (news: News, from: PeerId) => void) {
     this.#deps = deps
+
     const receive = ({ from, bytes }: { from: PeerId; bytes: Uint8Array }): void => {
       if (!deps.membership.member(from)) return
       try {
@@ -74,6 +83,7 @@ export class Gossip implements Disposable {
         deps.log.debug(`invalid record announcement from ${from}: ${sentenceOf(error)}`)
       }
     }
+
     const topics = [commonTopic, topicOf(deps.membership.self)]
     this.#subscriptions = topics.map((topic) => deps.broadcast.subscribe(topic, receive))
   }
@@ -99,7 +109,9 @@ export class Gossip implements Disposable {
     const { clock, log, membership } = this.#deps
     this.#isQuiet = this.#waiting.size === 0
     if (this.#isQuiet) return
-    this.#cancel = clock.timer(newsPauseMs(this.#fresh, membership.view().members.length), () => this.#flush())
+
+    const pauseMs = newsPauseMs(this.#fresh, membership.view().members.length)
+    this.#cancel = clock.timer(pauseMs, () => this.#flush())
     this.#fresh = 0
     this.#spread().catch((error) => log.debug(`could not announce changed records: ${sentenceOf(error)}`))
   }
@@ -109,10 +121,20 @@ export class Gossip implements Disposable {
     const isSmall = membership.view().members.length <= recordLimits.floodedMembersMax
     const forAll = new Set<News>()
     const byRecipient = new Map<PeerId, News[]>()
+
     for (const { news, recipients } of this.#take()) {
       const isFew = recipients.length <= recordLimits.newsRecipientsMax
-      if (isSmall || !isFew || !recipients.every((peer) => audience.hasReported(peer))) forAll.add(news)
-      else for (const peer of recipients) byRecipient.set(peer, [...(byRecipient.get(peer) ?? []), news])
+      const goesDirectly = !isSmall && isFew && recipients.every((peer) => audience.hasReported(peer))
+      if (!goesDirectly) {
+        forAll.add(news)
+        continue
+      }
+
+      for (const peer of recipients) {
+        const message = byRecipient.get(peer) ?? []
+        message.push(news)
+        byRecipient.set(peer, message)
+      }
     }
 
     for (const [peer, message] of byRecipient) {
@@ -126,7 +148,8 @@ export class Gossip implements Disposable {
   /** False if the member is not connected. It is then dialed for the next message. */
   async #sendDirectly(peer: PeerId, message: News[]): Promise<boolean> {
     const { broadcast, connect, log } = this.#deps
-    if ((await broadcast.publish(topicOf(peer), messages.encode(message))) > 0) return true
+    const reached = await broadcast.publish(topicOf(peer), messages.encode(message))
+    if (reached > 0) return true
     if (this.#connecting.has(peer)) return false
 
     this.#connecting.add(peer)
@@ -141,11 +164,13 @@ export class Gossip implements Disposable {
    * later writes.
    */
   #take(): { news: News; recipients: readonly PeerId[] }[] {
-    const message: [key: string, set: Uint8Array, version: string, recipients: readonly PeerId[]][] = []
+    const message: Outgoing[] = []
     let left: number = recordLimits.newsBytes
+
     for (const [key, recipients] of [...this.#waiting].reverse()) {
       const stored = this.#deps.replica.read(key)
       const version = stored ? contextOf(stored.set) : ''
+
       // Keys and versions get space first. Whole records fill the remainder below.
       const sizeBytes = 3 * key.length + version.length + 16
       if (sizeBytes > recordLimits.newsBytes) {
@@ -153,14 +178,16 @@ export class Gossip implements Disposable {
         this.#waiting.delete(key)
         continue
       }
+
       if (left < sizeBytes || message.length >= recordLimits.perMessage) break
       this.#waiting.delete(key)
       // The record may have been handed off since it was queued.
       if (!stored) continue
       left -= sizeBytes
-      message.push([key, stored.bytes, version, recipients])
+      message.push({ key, set: stored.bytes, version, recipients })
     }
-    return message.map(([key, set, version, recipients]) => {
+
+    return message.map(({ key, set, version, recipients }) => {
       if (set.byteLength > left) return { news: [key, null, version], recipients }
       left -= set.byteLength
       return { news: [key, set, version], recipients }

@@ -32,6 +32,7 @@ export class GroupCommitTable implements Table {
     this.#isWriting = true
     // Yield once, so that other writes of this turn join the commit.
     await Promise.resolve()
+
     while (this.#next) {
       const { resolve, reject } = this.#next
       const operations = this.#waiting

@@ -68,28 +68,29 @@ export class HandOffWorker extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { rings, readiness } = this.#deps
+    const { rings, readiness, membership } = this.#deps
+    const { handOffInFlight, handOffFailuresMax } = recordLimits
     await rings.update()
     // Clear `wasAway` before another owner joins. While it is set, the new owner would skip records whose keys it
     // lacks.
     if (readiness.isLastOwner) await readiness.met(true)
+
     const { epoch } = rings
     this.#hasRequestFailed = false
     let waiting = 0
     const partitions = this.toHandOver()
-    for (
-      let at = 0;
-      at < partitions.length && waiting < recordLimits.handOffFailuresMax;
-      at += recordLimits.handOffInFlight
-    ) {
+    for (let start = 0; start < partitions.length && waiting < handOffFailuresMax; start += handOffInFlight) {
       if (signal.aborted || rings.epoch !== epoch) return { next: 'now' }
-      const some = partitions.slice(at, at + recordLimits.handOffInFlight)
-      const gone = await Promise.all(some.map((partition) => this.#handOver(partition, signal)))
-      waiting += gone.filter((isGone) => !isGone).length
+
+      const batch = partitions.slice(start, start + handOffInFlight)
+      const deleted = await Promise.all(batch.map((partition) => this.#handOver(partition, signal)))
+      waiting += deleted.filter((isDeleted) => !isDeleted).length
     }
-    if (rings.earlier.length > 0) await rings.settle(await this.#done(signal), epoch)
+
+    if (rings.earlier.length > 0) await rings.settle(await this.#finishedMembers(signal), epoch)
+
     // Poll often while leaving: the leave waits for the hand-off, and this peer may still get new records.
-    const isLeaving = this.#deps.membership.member(this.#deps.membership.self)?.state === 'leaving'
+    const isLeaving = membership.member(membership.self)?.state === 'leaving'
     this.#isBusy = waiting > 0 || rings.earlier.length > 0 || isLeaving
 
     this.#failedSteps = this.#hasRequestFailed ? this.#failedSteps + 1 : 0
@@ -99,28 +100,30 @@ export class HandOffWorker extends WakeableWorker {
 
   /** Sends a partition to its owners. Returns true if it was then deleted here. */
   async #handOver(partition: number, signal: AbortSignal): Promise<boolean> {
-    const { rings, replica, rules, log } = this.#deps
+    const { rings, replica, rules, membership, readiness, log } = this.#deps
     // Keep a partition that has no owner to take it.
     const owners = rings.owners(partition)
     if (owners.length === 0) return false
-    const awaited = rings.stays ? owners : owners.filter((peer) => !isAsleep(this.#deps.membership, peer))
+
+    const awaited = rings.stays ? owners : owners.filter((peer) => !isAsleep(membership, peer))
     const hash = replica.digests.of(partition)
     for (const owner of rules.confirmers(awaited)) {
-      if (this.#deps.membership.member(owner)?.liveness === 'dead') return false
+      if (membership.member(owner)?.liveness === 'dead') return false
       try {
-        await sendPartition(this.#deps, owner, partition, { known: this.#deps.readiness.wasAway, signal })
+        await sendPartition(this.#deps, owner, partition, { known: readiness.wasAway, signal })
       } catch (error) {
         this.#hasRequestFailed = true
         log.debug(`partition ${partition} was not handed to ${owner}: ${sentenceOf(error)}`)
         return false
       }
     }
+
     if (rings.isOwner(partition)) return false
     return await replica.giveUp(partition, hash)
   }
 
   /** The members that have finished their hand-off. */
-  async #done(signal: AbortSignal): Promise<Set<PeerId>> {
+  async #finishedMembers(signal: AbortSignal): Promise<Set<PeerId>> {
     const { membership, rings, peers } = this.#deps
     const { view, copies } = rings
     if (this.#finished?.view !== view || this.#finished.copies !== copies)
@@ -131,8 +134,10 @@ export class HandOffWorker extends WakeableWorker {
     for (const peer of [...asked].sort()) {
       if (rings.view !== view) break
       if (peer === membership.self || done.has(peer) || membership.member(peer)?.liveness !== 'alive') continue
+
       try {
-        if (expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) done.add(peer)
+        const answer = await peers.ask(peer, { type: 'settled' }, { signal })
+        if (expect(answer, 'done').isDone) done.add(peer)
       } catch (error) {
         this.#hasRequestFailed = true
         this.#deps.log.debug(

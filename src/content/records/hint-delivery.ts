@@ -40,16 +40,21 @@ export class HintDelivery extends WakeableWorker {
   status(): string {
     const { hints } = this.#deps.replica
     if (hints.size === 0) return 'no missed records to deliver'
+
+    const updates = counted(hints.size, 'record update was', 'record updates were')
+    const members = counted(hints.owners().length, 'member')
     const doing = this.#delivering ? `delivering to ${this.#delivering}` : 'waiting for them to come back'
-    return `${counted(hints.size, 'record update was', 'record updates were')} missed by ${counted(hints.owners().length, 'member')}; ${doing}`
+    return `${updates} missed by ${members}; ${doing}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { replica, membership } = this.#deps
     let hasMore = false
+
     for (const owner of replica.hints.owners()) {
       if (signal.aborted) break
       if (this.#isAway(owner)) continue
+
       this.#delivering = owner
       try {
         if (await this.#deliver(owner, signal)) hasMore = true
@@ -58,6 +63,7 @@ export class HintDelivery extends WakeableWorker {
       }
       this.#delivering = undefined
     }
+
     if (hasMore && membership.members().length > 1) return { next: 'now' }
     return { next: 'later', delayMs: recordTimes.hintsPollMs, idleMs: times.idlePollMs }
   }
@@ -67,16 +73,21 @@ export class HintDelivery extends WakeableWorker {
     const { replica, peers } = this.#deps
     const keys = replica.hints.keysOf(owner, recordLimits.perMessage)
     const owned = keys.filter((key) => this.#isTheirs(key, owner) && !this.#isPassedOver(owner))
-    for (const key of keys) if (!owned.includes(key)) await this.#redirect(key, owner)
+    for (const key of keys) {
+      if (!owned.includes(key)) await this.#redirect(key, owner)
+    }
+
     for (const records of batches(owned, (key) => replica.bytesOf(key))) {
       const request: Request = { type: 'put', records, missing: [], tells: true, known: false }
       const answer = expect(await peers.ask(owner, request, { signal }), 'kept')
       if (!answer.isOwner) return false
+
       for (const [index, [key, set]] of records.entries()) {
         const news = answer.news[index]
         await replica.delivered(key, owner, set, news ?? undefined)
       }
     }
+
     return keys.length === recordLimits.perMessage
   }
 
@@ -85,11 +96,13 @@ export class HintDelivery extends WakeableWorker {
   async #redirect(key: string, owner: PeerId): Promise<void> {
     const { replica, rings, membership } = this.#deps
     const bytes = replica.bytesOf(key)
-    const owners = rings
-      .owners(partitionOf(key))
-      .filter((peer) => peer !== membership.self && !this.#isPassedOver(peer))
-    if (bytes) await replica.merge(key, bytes, rings.isOwner(partitionOf(key)) ? [] : owners)
-    if (bytes) await replica.delivered(key, owner, bytes, undefined)
+    if (!bytes) return
+
+    const partition = partitionOf(key)
+    const otherOwners = rings.owners(partition).filter((peer) => peer !== membership.self && !this.#isPassedOver(peer))
+    const missing = rings.isOwner(partition) ? [] : otherOwners
+    await replica.merge(key, bytes, missing)
+    await replica.delivered(key, owner, bytes, undefined)
   }
 
   #isTheirs(key: string, owner: PeerId): boolean {

@@ -54,8 +54,10 @@ export class Hints {
     for (const owner of owners) {
       const keys = this.#keysOf.get(owner) ?? new Set()
       if (keys.has(key)) continue
+
+      const missing = this.#ownersOf.get(key) ?? new Set()
       this.#keysOf.set(owner, keys.add(key))
-      this.#ownersOf.set(key, (this.#ownersOf.get(key) ?? new Set()).add(owner))
+      this.#ownersOf.set(key, missing.add(owner))
       this.#size++
     }
   }
@@ -63,9 +65,12 @@ export class Hints {
   /** Removes a hint from the in-memory index, once its row is deleted. */
   forget(key: string, owner: PeerId): void {
     const keys = this.#keysOf.get(owner)
-    if (!keys?.delete(key)) return
+    if (!keys?.has(key)) return
+
     this.#size--
+    keys.delete(key)
     if (keys.size === 0) this.#keysOf.delete(owner)
+
     const owners = this.#ownersOf.get(key)
     owners?.delete(owner)
     if (owners?.size === 0) this.#ownersOf.delete(key)

@@ -14,11 +14,13 @@ const rows = message(list('history', bytes('past write', recordLimits.pastBytesM
 
 /** Appends replaced writes to a history row, dropping the oldest ones beyond the limits. */
 export function addPast(row: Uint8Array | undefined, replaced: readonly Write[]): Uint8Array {
-  let kept = [...(row ? rows.decode(row) : []), ...replaced.map(({ bytes }) => bytes)].slice(-recordLimits.pastMax)
-  let size = kept.reduce((sum, { byteLength }) => sum + byteLength, 0)
-  while (size > recordLimits.pastBytesMax) {
-    size -= kept[0]!.byteLength
-    kept = kept.slice(1)
+  const earlier = row ? rows.decode(row) : []
+  const kept = [...earlier, ...replaced.map(({ bytes }) => bytes)].slice(-recordLimits.pastMax)
+
+  let sizeBytes = kept.reduce((sum, { byteLength }) => sum + byteLength, 0)
+  while (sizeBytes > recordLimits.pastBytesMax) {
+    const oldest = kept.shift()!
+    sizeBytes -= oldest.byteLength
   }
   return rows.encode(kept)
 }

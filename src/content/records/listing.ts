@@ -16,10 +16,10 @@ import type { Carried, Request } from './messages.ts'
 import type { Replica } from './replica.ts'
 import { foundOf } from './results.ts'
 import type { Rules } from './rules.ts'
-import type { SilenceJudge } from './silence.ts'
+import type { Attendance, SilenceJudge } from './silence.ts'
 import { type SurveyAnswer, type SurveyDeps, surveyHolders } from './survey.ts'
 import { expect } from './sync.ts'
-import type { Listed, ListOptions, PastWrite, RecordCopy } from './types.ts'
+import type { Found, Listed, ListOptions, PastWrite, RecordCopy } from './types.ts'
 import type { Verifier } from './verifier.ts'
 import type { SiblingSet, Write } from './version.ts'
 
@@ -56,56 +56,76 @@ export async function listRecords(
   const { after = '', limit = recordLimits.listed, target, signal } = options
   const most = Math.min(Math.max(1, limit), recordLimits.listed)
   const request: Request = { type: 'list', prefix, after, limit: most, target }
-  const {
-    answers: pages,
-    unreached,
-    isSteady,
-  } = await surveyHolders(deps, async (peer) => {
+
+  const askForPage = async (peer: PeerId): Promise<Page> => {
     const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
     const { epoch, isNew = false, isReceiving = false } = page
     return { ...checkedPage(deps, page, { prefix, after }), peer, epoch, isNew, isReceiving }
-  })
+  }
+  const { answers: pages, unreached, isSteady } = await surveyHolders(deps, askForPage)
   signal?.throwIfAborted()
 
-  const ends = pages.flatMap(({ records, more }) => (more ? [records.at(-1)?.[0] ?? after] : []))
-  const end = ends.sort(compareByCodePoint)[0]
-  const sets = new Map<string, SiblingSet>()
-  for (const [key, set] of pages.flatMap((page: Page) => page.records)) {
-    if (end !== undefined && compareByCodePoint(key, end) > 0) continue
-    const other = sets.get(key)
-    sets.set(key, other ? deps.rules.merge(other, set) : set)
-  }
+  const end = lowestCutOff(pages, after)
+  const sets = mergeUpTo(deps.rules, pages, end)
   const keys = [...sets.keys()].sort(compareByCodePoint)
   const shown = keys.slice(0, most)
   const next = shown.length < keys.length ? shown.at(-1) : end
-  const entries = shown.map((key) => ({
-    ...foundOf(key, sets.get(key)!),
-    ...(isHidden?.(key, sets.get(key)!) && { stale: true }),
-  }))
-  const latest = [...new Map(pages.map((page) => [page.peer, page])).values()]
-  const listed = { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(latest, sets) }) }
+  const entries = shown.map((key): Found => {
+    const set = sets.get(key)!
+    const found = foundOf(key, set)
+    return isHidden?.(key, set) ? { ...found, stale: true } : found
+  })
 
-  const storing = latest.filter(({ peer }) => deps.membership.member(peer)?.capacity !== 0)
-  const established = storing.filter(({ isNew }) => !isNew).map(({ peer }) => peer)
-  const empty = storing.filter(({ isNew }) => isNew).map(({ peer }) => peer)
-  const unknown = `the list of ${subjects.get(prefix.split('/')[0]!) ?? 'records'} may be incomplete`
+  // A member may have answered more than once.
+  const latest = [...new Map(pages.map((page) => [page.peer, page])).values()]
+  const listed: Listed = { entries, next, unreached }
+  if (options.withCopies) listed.copies = copiesIn(latest, sets)
+
+  const subject = subjects.get(prefix.split('/')[0]!) ?? 'records'
+  const unknown = `the list of ${subject} may be incomplete`
   if (!isSteady) {
     const sentence = `${unknown}: members are joining or leaving the cluster; try again`
     return new Inconclusive(listed, new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true }))
   }
 
-  const doubt = deps.silence.doubt({ silent: unreached, established, empty }, { unknown, prefix })
+  const doubt = deps.silence.doubt(attendanceIn(deps, latest, unreached), { unknown, prefix })
   return doubt ? new Inconclusive(listed, doubt) : listed
+}
+
+/** The lowest key at which a member's page was cut off; undefined if none was. */
+function lowestCutOff(pages: readonly Page[], after: string): string | undefined {
+  const cutOff = pages.filter(({ more }) => more)
+  const lastKeys = cutOff.map(({ records }) => records.at(-1)?.[0] ?? after)
+  return lastKeys.sort(compareByCodePoint)[0]
+}
+
+function mergeUpTo(rules: Rules, pages: readonly Page[], end: string | undefined): Map<string, SiblingSet> {
+  const sets = new Map<string, SiblingSet>()
+  for (const [key, set] of pages.flatMap((page) => page.records)) {
+    if (end !== undefined && compareByCodePoint(key, end) > 0) continue
+
+    const other = sets.get(key)
+    sets.set(key, other ? rules.merge(other, set) : set)
+  }
+  return sets
+}
+
+function attendanceIn({ membership }: ListingDeps, pages: readonly Page[], silent: readonly PeerId[]): Attendance {
+  const storing = pages.filter(({ peer }) => membership.member(peer)?.capacity !== 0)
+  const established = storing.filter(({ isNew }) => !isNew).map(({ peer }) => peer)
+  const empty = storing.filter(({ isNew }) => isNew).map(({ peer }) => peer)
+  return { silent, established, empty }
 }
 
 function copiesIn(pages: readonly Page[], merged: ReadonlyMap<string, SiblingSet>): Map<string, RecordCopy[]> {
   const copies = new Map(Array.from(merged.keys(), (key): [string, RecordCopy[]] => [key, []]))
-  for (const { peer, records } of pages)
+  for (const { peer, records } of pages) {
     for (const [key, { siblings }] of records) {
       const writes = new Set(siblings.map(({ write }) => write.id))
       const isCurrent = merged.get(key)?.siblings.every(({ write }) => writes.has(write.id)) === true
       copies.get(key)?.push({ peer, isCurrent })
     }
+  }
   return copies
 }
 
@@ -121,30 +141,34 @@ export async function historyOf(
     if (write.key === key) writes.set(write.id, write)
   }
   for (const write of deps.replica.past(key)) note(write)
-  const asked = owners.filter((peer) => peer !== deps.membership.self)
-  await Promise.all(
-    asked.map(async (peer) => {
-      try {
-        const answer = expect(await deps.peers.ask(peer, { type: 'past', key }, { signal }), 'past')
-        for (const bytes of answer.writes) {
-          const write = decodeWrite(bytes)
-          deps.verifier.check(write)
-          note(write)
-        }
-      } catch (error) {
-        signal?.throwIfAborted()
-        silent.push(peer)
-        deps.log.debug(`${peer} did not send the history of '${key}': ${sentenceOf(error)}`)
+
+  const ask = async (peer: PeerId): Promise<void> => {
+    try {
+      const answer = expect(await deps.peers.ask(peer, { type: 'past', key }, { signal }), 'past')
+      for (const bytes of answer.writes) {
+        const write = decodeWrite(bytes)
+        deps.verifier.check(write)
+        note(write)
       }
-    }),
-  )
-  const past = [...writes.values()].sort((a, b) => b.atMs - a.atMs || (a.id < b.id ? 1 : -1))
-  const shown = past.map(shownPast)
+    } catch (error) {
+      signal?.throwIfAborted()
+      silent.push(peer)
+      deps.log.debug(`${peer} did not send the history of '${key}': ${sentenceOf(error)}`)
+    }
+  }
+  const others = owners.filter((peer) => peer !== deps.membership.self)
+  await Promise.all(others.map(ask))
+  const shown = [...writes.values()].sort(newestFirst).map(shownPast)
 
   const established = owners.filter((peer) => !silent.includes(peer))
   const about = { unknown: 'the history may be incomplete', partition: partitionOf(key) }
   const doubt = deps.silence.doubt({ silent, established, empty: [] }, about)
   return doubt ? new Inconclusive(shown, doubt) : shown
+}
+
+function newestFirst(a: Write, b: Write): number {
+  if (a.atMs !== b.atMs) return b.atMs - a.atMs
+  return a.id < b.id ? 1 : -1
 }
 
 /** Throws RECORD_INVALID for invalid records or keys outside the request, so that the member counts as unreached. */
@@ -155,14 +179,17 @@ function checkedPage(
 ): Pick<Page, 'records' | 'more'> {
   const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
   // Also reject an empty page that announces more, or the same page would be requested forever.
-  if (!records.every(isAsked) || (more && records.length === 0))
-    throw invalid('a page of records that does not match the request')
+  const isStuck = more && records.length === 0
+  if (isStuck || !records.every(isAsked)) throw invalid('a page of records that does not match the request')
+
   return { records: records.map(([key, bytes]) => [key, checkedSet(deps, key, bytes)]), more }
 }
 
 function checkedSet({ verifier, replica }: ListingDeps, key: string, bytes: Uint8Array): SiblingSet {
   const set = decodeSet(key, bytes)
-  const known = replica.bytesOf(key)
-  if (!known || !Buffer.from(known).equals(bytes)) for (const { write } of set.siblings) verifier.check(write)
+  const local = replica.bytesOf(key)
+  if (local && Buffer.from(local).equals(bytes)) return set
+
+  for (const { write } of set.siblings) verifier.check(write)
   return set
 }

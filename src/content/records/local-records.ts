@@ -9,12 +9,16 @@ import type { Write } from './version.ts'
 
 /** The local records whose keys begin with `prefix`, which must end with a slash. */
 export function localRecords(table: Table, prefix: string): { key: string; siblings: Write[] }[] {
-  const rows = [...table.range({ from: indexRow(prefix), to: indexRow(`${prefix.slice(0, -1)}0`) })]
+  // '0' is the character after the slash.
+  const end = `${prefix.slice(0, -1)}0`
+  const rows = [...table.range({ from: indexRow(prefix), to: indexRow(end) })]
+
   return rows.map(([row]) => {
     const key = keyOfIndexRow(row)
-    const bytes =
-      table.get(rowOf(kinds.owned, partitionOf(key), key)) ?? table.get(rowOf(kinds.stoodIn, partitionOf(key), key))
-    return { key, siblings: bytes ? decodeSet(key, bytes).siblings.map(({ write }) => write) : [] }
+    const partition = partitionOf(key)
+    const bytes = table.get(rowOf(kinds.owned, partition, key)) ?? table.get(rowOf(kinds.stoodIn, partition, key))
+    const siblings = bytes ? decodeSet(key, bytes).siblings : []
+    return { key, siblings: siblings.map(({ write }) => write) }
   })
 }
 
@@ -22,5 +26,7 @@ export function localRecords(table: Table, prefix: string): { key: string; sibli
 export async function deleteLocalRecords(table: Table, key: string): Promise<void> {
   const hints = Array.from(table.range(hintRows), ([row]) => row).filter((row) => partsOfHintRow(row).key === key)
   const own = [kinds.owned, kinds.stoodIn, kinds.past].map((kind) => rowOf(kind, partitionOf(key), key))
-  await table.write([...[...own, indexRow(key), ...hints].map((row) => ({ delete: row })), discardSummary])
+
+  const deletions = [...own, indexRow(key), ...hints].map((row) => ({ delete: row }))
+  await table.write([...deletions, discardSummary])
 }

@@ -28,10 +28,12 @@ export function fingerprintOf({ multihash }: CID): number {
 }
 
 function fingerprintsIn(set: SiblingSet | undefined): number[] {
-  return (set?.siblings ?? []).flatMap(({ write: { value } }) => {
-    const target = value && targetOf(Buffer.from(value).toString())
-    return target ? [fingerprintOf(target)] : []
-  })
+  const fingerprints: number[] = []
+  for (const { write } of set?.siblings ?? []) {
+    const target = write.value && targetOf(Buffer.from(write.value).toString())
+    if (target) fingerprints.push(fingerprintOf(target))
+  }
+  return fingerprints
 }
 
 export class NameTargets {
@@ -60,22 +62,27 @@ export class NameTargets {
    */
   find(fingerprint: number, after: string): { keys: string[]; more: boolean } {
     const isAfter = (key: string | undefined): boolean => key !== undefined && compareByCodePoint(key, after) > 0
-    do this.#buildSlice()
-    while (!this.#isBuilt && !isAfter(this.#builtUpTo))
+    do {
+      this.#buildSlice()
+    } while (!this.#isBuilt && !isAfter(this.#builtUpTo))
 
     const keys = this.#keysOf(fingerprint).filter(isAfter).sort(compareByCodePoint)
     const last = this.#builtUpTo
     if (this.#isBuilt || last === undefined) return { keys, more: false }
 
-    return { keys: [...keys.filter((key) => compareByCodePoint(key, last) < 0), last], more: true }
+    const beforeLast = keys.filter((key) => compareByCodePoint(key, last) < 0)
+    return { keys: [...beforeLast, last], more: true }
   }
 
   #buildSlice(): void {
     if (this.#isBuilt) return
 
-    const keys = Iterator.from(this.#names.keys(namePrefix, this.#builtUpTo)).take(recordLimits.namesIndexed).toArray()
-    for (const key of keys)
-      for (const fingerprint of fingerprintsIn(this.#names.read(key)?.set)) this.#add(fingerprint, key)
+    const unindexed = this.#names.keys(namePrefix, this.#builtUpTo)
+    const keys = Iterator.from(unindexed).take(recordLimits.namesIndexed).toArray()
+    for (const key of keys) {
+      const set = this.#names.read(key)?.set
+      for (const fingerprint of fingerprintsIn(set)) this.#add(fingerprint, key)
+    }
 
     this.#builtUpTo = keys.at(-1)
     this.#isBuilt = keys.length < recordLimits.namesIndexed
@@ -88,14 +95,17 @@ export class NameTargets {
 
   // Most content has one name, and a set would take several times the memory of that key.
   #add(fingerprint: number, key: string): void {
-    const keys = this.#keys.get(fingerprint) ?? key
-    if (typeof keys !== 'string') keys.add(key)
-    else this.#keys.set(fingerprint, keys === key ? key : new Set([keys, key]))
+    const keys = this.#keys.get(fingerprint)
+    if (keys instanceof Set) keys.add(key)
+    else if (keys === undefined) this.#keys.set(fingerprint, key)
+    else if (keys !== key) this.#keys.set(fingerprint, new Set([keys, key]))
   }
 
   #delete(fingerprint: number, key: string): void {
     const keys = this.#keys.get(fingerprint)
-    const isEmptied = keys instanceof Set ? keys.delete(key) && keys.size === 0 : keys === key
+    if (keys instanceof Set) keys.delete(key)
+
+    const isEmptied = keys instanceof Set ? keys.size === 0 : keys === key
     if (isEmptied) this.#keys.delete(fingerprint)
   }
 }

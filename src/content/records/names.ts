@@ -57,9 +57,11 @@ export class Names {
   async set(name: string, value: string, { merge = false, ...options }: SetOptions = {}): Promise<NameInfo> {
     const key = keyOf(name)
     if (!merge) return written(await this.#records.put(key, Buffer.from(value), options))
+
     const { siblings, context } = requireConclusive(await this.#records.get(key, readBefore(options)))
     if (siblings.length < 2)
       throw new RecordsError('NO_CONFLICT', `${shown(name)} has no conflict to merge; set it without --merge`)
+
     return written(await this.#records.put(key, Buffer.from(value), { ...options, context }))
   }
 
@@ -67,6 +69,7 @@ export class Names {
   async remove(name: string, options: RemoveOptions = {}): Promise<NameInfo> {
     const reading = readBefore(options)
     const present = requireConclusive(await this.#records.get(keyOf(name), reading))
+
     // If a strict read missed its majority, the name may exist after all. Go on to the write, which then reports the
     // missing majority.
     if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
@@ -79,8 +82,9 @@ export class Names {
     policy: NamePolicy['policy'],
     options: Abortable = {},
   ): Promise<NamePolicy & { unreached: string[] }> {
-    if (!isName(start) && !isName(`${start}x`))
-      throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+    const canBeginName = isName(start) || isName(`${start}x`)
+    if (!canBeginName) throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+
     const normalized = start.normalize('NFC')
     const unreached = await this.#records.setPolicy(prefix + normalized, policy === 'strict', options)
     return { prefix: normalized, policy, unreached }
@@ -113,7 +117,8 @@ export class Names {
       if (left === 0) break
     }
 
-    if (gap && !(options.partial ?? options.r === 'one')) throw gap
+    const allowsPartial = options.partial ?? options.r === 'one'
+    if (gap && !allowsPartial) throw gap
   }
 
   /** A name that points at this content, or into it, by any of its values. Throws QUORUM_UNAVAILABLE if one may. */
@@ -168,10 +173,15 @@ export async function* watchNames(
 ): AsyncGenerator<NameInfo> {
   const keys = prefix + start.normalize('NFC')
   if (keyFault(keys) !== undefined) throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+
   await using scope = new Scope()
   const changes = new Changes(clock, keys)
   scope.defer(follow((records) => changes.attach(records)))
-  if (initial) for await (const found of changes.present(signal)) yield listed(found)
+
+  if (initial) {
+    for await (const found of changes.present(signal)) yield listed(found)
+  }
+
   runWorkers(scope, { clock, log }, [changes])
   for (;;) yield listed(await changes.take(signal))
 }
@@ -203,28 +213,30 @@ function readBefore({ strict = false, ifVersion, signal }: RemoveOptions): GetOp
 }
 
 function keyOf(name: string): string {
-  const parts = name.split('/')
-  const wrong =
-    name === ''
-      ? 'it is empty'
-      : Buffer.byteLength(name) > limits.nameKeyBytesMax
-        ? `it has more than ${limits.nameKeyBytesMax} bytes`
-        : controlCharacters.test(name) || !name.isWellFormed()
-          ? 'it has control characters'
-          : parts.some((part) => part === '.' || part === '..')
-            ? "it has '.' or '..' as a path segment"
-            : parts.includes('')
-              ? "it begins or ends with '/', or has two in a row"
-              : undefined
-  if (wrong) throw new RecordsError('KEY_INVALID', `${shown(name)} cannot be a name: ${wrong}`)
+  const fault = nameFault(name)
+  if (fault) throw new RecordsError('KEY_INVALID', `${shown(name)} cannot be a name: ${fault}`)
+
   // Normalize, because Unicode can encode the same letter in several ways that users cannot distinguish.
   return prefix + name.normalize('NFC')
+}
+
+/** What is wrong with a name; undefined if nothing is. */
+function nameFault(name: string): string | undefined {
+  if (name === '') return 'it is empty'
+  if (Buffer.byteLength(name) > limits.nameKeyBytesMax) return `it has more than ${limits.nameKeyBytesMax} bytes`
+  if (controlCharacters.test(name) || !name.isWellFormed()) return 'it has control characters'
+
+  const segments = name.split('/')
+  if (segments.includes('.') || segments.includes('..')) return "it has '.' or '..' as a path segment"
+  if (segments.includes('')) return "it begins or ends with '/', or has two in a row"
+  return undefined
 }
 
 const controlCharacters = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u
 
 function shown(name: string): string {
-  return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}…` : name)
+  const shortened = name.length > 80 ? `${name.slice(0, 80)}…` : name
+  return JSON.stringify(shortened)
 }
 
 function notFound(name: string): RecordsError {
@@ -272,6 +284,7 @@ function timeOf(atMs: number): string {
 /** Parses `one`, `quorum`, `all` or a number. Throws LEVEL_INVALID. */
 export function parseLevel(text: string): Level {
   if (text === 'one' || text === 'quorum' || text === 'all') return text
+
   const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
   if (count < 1)
     throw new RecordsError(

@@ -37,18 +37,24 @@ export class RecordsClient {
   async ask(peer: PeerId, request: Request, options: AskOptions = {}): Promise<Answer> {
     const { membership, layouts, local } = this.#deps
     if (peer === membership.self) return await local(request)
+
     const answer = await this.#call(peer, request, layouts.stamp, options)
     if (answer.type !== 'layout') return answer
+
     // Adopting a layout writes to disk. Ignore a failure unless this is a layout request, so that a full disk does not
     // make plain reads fail.
-    if (answer.layout)
+    if (answer.layout) {
       await layouts.adopt(answer.layout).catch((error: unknown) => {
         if (isLayoutRequest(request)) throw error
       })
+    }
+
     if ('stamp' in request) {
       const layout = layouts.require(request.stamp)
-      if (stampOf(answer.layout) < request.stamp) await this.#call(peer, { type: 'adopt', layout }, anyLayout, options)
+      const isPeerBehind = stampOf(answer.layout) < request.stamp
+      if (isPeerBehind) await this.#call(peer, { type: 'adopt', layout }, anyLayout, options)
     }
+
     const second = await this.#call(peer, request, anyLayout, options)
     if (second.type !== 'layout') return second
     if (second.layout) await layouts.adopt(second.layout)
@@ -58,15 +64,22 @@ export class RecordsClient {
   async #call(peer: PeerId, request: Request, stamp: string, options: AskOptions): Promise<Answer> {
     const { membership, rings, layouts, calls } = this.#deps
     const { epoch, copies } = rings
-    const answer = answers.decode(await calls.call(peer, this.#bytesOf(request, epoch, stamp), options))
-    if (isLayoutRequest(request)) layouts.noteRelease(peer, answer.type === 'refused' && !answer.hasLayouts)
-    if (answer.type !== 'epoch') return accepted(answer)
+    const reply = await calls.call(peer, this.#bytesOf(request, epoch, stamp), options)
+    const answer = answers.decode(reply)
+    if (isLayoutRequest(request)) {
+      const isOlderRelease = answer.type === 'refused' && !answer.hasLayouts
+      layouts.noteRelease(peer, isOlderRelease)
+    }
+    if (answer.type !== 'epoch') return unlessRefused(answer)
+
     membership.learn([...answer.claims])
     await rings.update()
     if (rings.epoch !== epoch) throw ringChanged()
+
     // The other member's ring is outdated: repeat the request with this peer's claims.
     const bytes = requests.encode({ epoch, claims: membership.claims(), request, stamp, copies })
-    const second = accepted(answers.decode(await calls.call(peer, bytes, options)))
+    const secondReply = await calls.call(peer, bytes, options)
+    const second = unlessRefused(answers.decode(secondReply))
     if (second.type === 'epoch') throw ringChanged()
     return second
   }
@@ -74,6 +87,7 @@ export class RecordsClient {
   #bytesOf(request: Request, epoch: string, stamp: string): Uint8Array {
     const known = this.#encoded.get(request)
     if (known?.epoch === epoch && known.stamp === stamp) return known.bytes
+
     const bytes = requests.encode({ epoch, claims: [], request, stamp, copies: this.#deps.rings.copies })
     this.#encoded.set(request, { epoch, stamp, bytes })
     return bytes
@@ -88,7 +102,7 @@ export function setsOf(answer: Answer): readonly Uint8Array[] {
 
 const refusals = new Set<string>(['TOO_MANY_SIBLINGS', 'NOT_MEMBER'])
 
-function accepted(answer: Answer): Answer {
+function unlessRefused(answer: Answer): Answer {
   if (answer.type !== 'refused') return answer
   const code = refusals.has(answer.code) ? (answer.code as RecordsErrorCode) : 'RECORD_INVALID'
   throw new RecordsError(code, answer.sentence)

@@ -33,6 +33,11 @@ export interface Asked {
   signal?: AbortSignal | undefined
 }
 
+/** True if a level explicitly asks for more than one answer. */
+export function needsSeveral(level: Level | undefined): boolean {
+  return level !== undefined && level !== 'one' && level !== 1
+}
+
 export function planOf(
   deps: PlanDeps,
   key: string,
@@ -40,34 +45,43 @@ export function planOf(
   { asksAll }: { asksAll: boolean },
 ): Plan {
   const { membership, rings } = deps
-  const partition = partitionOf(key)
-  const groups = rings.groups(partition)
   const livenessOf = (peer: PeerId) =>
     peer === membership.self ? 'alive' : (membership.member(peer)?.liveness ?? 'dead')
-  const need = (owners: number) => {
-    const wanted = needOf(level ?? 'quorum', owners)
-    if (wanted === undefined) throw tooFewOwners(level as Level, owners)
-    return isStrict ? Math.max(wanted, needOf('quorum', owners)!) : wanted
+
+  const partition = partitionOf(key)
+  const [owners = [], ...earlier] = rings.groups(partition)
+  if (owners.length === 0) throw tooFewOwners(level ?? 'quorum', 0)
+
+  const isNarrowed = among && hasNonVoters(rings.view)
+  const narrowed = isNarrowed ? groupsAmong(among, owners, votersOfKey(deps, partition), livenessOf) : undefined
+  const groups = narrowed ?? [
+    currentGroup(owners, level, isStrict),
+    ...earlier.map((each) => earlierGroup(each, level)),
+  ]
+
+  let standIns: PeerId[] = []
+  if (!isStrict && !narrowed) {
+    standIns = rings.standIns(partition).filter((peer) => livenessOf(peer) === 'alive')
+    // This peer is the stand-in of last resort, unless it is leaving and the write would be lost with it.
+    const isIncluded = owners.includes(membership.self) || standIns.includes(membership.self)
+    if (asksAll && !isIncluded && rings.stays) standIns.push(membership.self)
   }
-  const [present = [], ...earlier] = groups
-  if (present.length === 0) throw tooFewOwners(level ?? 'quorum', 0)
-  const standIns = rings.standIns(partition).filter((peer) => livenessOf(peer) === 'alive')
-  // This peer is the stand-in of last resort, unless it is leaving and the write would be lost with it.
-  const isLone = !present.includes(membership.self) && !standIns.includes(membership.self) && rings.stays
-  const narrowed =
-    among && hasNonVoters(rings.view)
-      ? groupsAmong(among, present, votersOfKey(deps, partition), livenessOf)
-      : undefined
-  return {
-    groups: narrowed ?? [
-      { owners: present, need: need(present.length) },
-      ...earlier.map((owners) => ({ owners, need: level === 'one' ? 1 : needOf('quorum', owners.length)! })),
-    ],
-    standIns: isStrict || narrowed ? [] : isLone && asksAll ? [...standIns, membership.self] : standIns,
-    asksAll,
-    isPatient: isStrict || level !== undefined,
-    livenessOf,
-  }
+
+  return { groups, standIns, asksAll, isPatient: isStrict || level !== undefined, livenessOf }
+}
+
+/** Throws QUORUM_UNAVAILABLE if there are fewer owners than the level asks for. */
+function currentGroup(owners: readonly PeerId[], level: Level | undefined, isStrict: boolean): Group {
+  const wanted = needOf(level ?? 'quorum', owners.length)
+  if (wanted === undefined) throw tooFewOwners(level as Level, owners.length)
+
+  const need = isStrict ? Math.max(wanted, needOf('quorum', owners.length)!) : wanted
+  return { owners, need }
+}
+
+function earlierGroup(owners: readonly PeerId[], level: Level | undefined): Group {
+  const need = level === 'one' ? 1 : needOf('quorum', owners.length)!
+  return { owners, need }
 }
 
 /** A partition's voters according to the layout, which may still list members that have since become sleepers. */
@@ -83,11 +97,16 @@ function groupsAmong(
   voters: readonly PeerId[],
   livenessOf: Plan['livenessOf'],
 ): Group[] | undefined {
-  if (among === 'awake')
-    return [{ owners, need: Math.max(1, owners.filter((peer) => livenessOf(peer) === 'alive').length) }]
+  if (among === 'awake') {
+    const awake = owners.filter((peer) => livenessOf(peer) === 'alive')
+    return [{ owners, need: Math.max(1, awake.length) }]
+  }
+
   const storing = voters.filter((peer) => owners.includes(peer))
   if (storing.length === 0) return undefined
-  const need = Math.max(1, majorityOf(voters.length) - (voters.length - storing.length))
+
+  const notStoring = voters.length - storing.length
+  const need = Math.max(1, majorityOf(voters.length) - notStoring)
   return [
     { owners, need },
     { owners: storing, need },
@@ -100,6 +119,7 @@ export function tooFewOwners(level: Level, owners: number): RecordsError {
       'QUORUM_UNAVAILABLE',
       `no member offers any space, so nothing can be stored: ${memberAdvice.offerSpace}`,
     )
+
   const members = owners === 1 ? 'one member' : `${owners} members`
   const choices = owners === 1 ? "ask for 'one'" : `ask for 'one', 'quorum', 'all', or a number up to ${owners}`
   return new RecordsError(

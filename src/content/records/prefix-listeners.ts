@@ -31,6 +31,8 @@ export class PrefixListeners {
   }
 
   notify(found: Found): void {
-    for (const [prefix, listeners] of [...this.#byPrefix]) if (found.key.startsWith(prefix)) listeners.emit(found)
+    for (const [prefix, listeners] of [...this.#byPrefix]) {
+      if (found.key.startsWith(prefix)) listeners.emit(found)
+    }
   }
 }

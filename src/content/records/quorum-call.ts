@@ -89,9 +89,13 @@ export class QuorumCall {
 
   /** Waits until there are `count` answers, no request is outstanding, or `mostMs` has passed. */
   async untilAnswers(count: number, mostMs: number): Promise<void> {
-    if (this.answers.size >= count || this.#inFlight === 0) return
+    const isOver = (): boolean => this.answers.size >= count || this.#inFlight === 0
+    if (isOver()) return
+
     const { promise, resolve } = Promise.withResolvers<void>()
-    this.#onSettled = () => void ((this.answers.size >= count || this.#inFlight === 0) && resolve())
+    this.#onSettled = () => {
+      if (isOver()) resolve()
+    }
     const cancel = this.#deps.clock.timer(mostMs, resolve)
     await promise
     cancel()
@@ -108,15 +112,17 @@ export class QuorumCall {
 
   #step(): void {
     if (this.#hasEnded) return
+
     const { plan, settleForMs, limitMs } = this.#options
     const elapsedMs = this.#elapsedMs
     const isLate = elapsedMs >= recordTimes.hedgeMs
     const { answers: answered } = this
     const { state, ask } = decide(plan, { asked: this.#asked, answered, failed: this.#failed, isLate })
     for (const peer of ask) void this.#ask(peer)
+
+    const isOutOfTime = elapsedMs >= limitMs || (elapsedMs >= settleForMs && answered.size > 0)
     if (state === 'done') this.#finish(true)
-    else if (state === 'exhausted' || elapsedMs >= limitMs) this.#finish(false)
-    else if (elapsedMs >= settleForMs && answered.size > 0) this.#finish(false)
+    else if (state === 'exhausted' || isOutOfTime) this.#finish(false)
   }
 
   #finish(isDone: boolean): void {
@@ -127,18 +133,22 @@ export class QuorumCall {
   async #ask(peer: PeerId): Promise<void> {
     this.#asked.add(peer)
     this.#inFlight++
-    let isHeard = false
+
+    let hasAnswered = false
     try {
       this.answers.set(peer, await this.#deps.ask(peer))
-      isHeard = true
+      hasAnswered = true
     } catch (error) {
       this.#failed.add(peer)
-      if (error instanceof RecordsError && error.code === 'RING_CHANGED' && !this.#hasEnded) this.#end.reject(error)
+      const hasRingChanged = error instanceof RecordsError && error.code === 'RING_CHANGED'
+      if (hasRingChanged && !this.#hasEnded) this.#end.reject(error)
     }
     this.#inFlight--
+
     // While other requests are outstanding, a successful answer never requires a new one, so only check the quorum.
-    if (!isHeard || this.#inFlight === 0) this.#step()
+    if (!hasAnswered || this.#inFlight === 0) this.#step()
     else if (!this.#hasEnded && isEnough(this.#options.plan, this.answers)) this.#finish(true)
+
     if (this.#inFlight === 0) this.#drained.resolve()
     this.#onSettled?.()
   }

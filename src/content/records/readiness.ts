@@ -10,7 +10,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Table } from '../../core/ports.ts'
 import { count, message } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
-import { invalid } from './errors.ts'
+import { invalid, RecordsError } from './errors.ts'
 import type { Formation } from './formation.ts'
 import { completeRow, lastMetRow } from './rows.ts'
 
@@ -74,9 +74,11 @@ export class Readiness {
     // Stay incomplete while an invited peer knows no other member. There must be some: it has not learned of them yet,
     // or has lost them in a crash.
     if (this.hasMetNobody || this.#deps.formation.isWaiting) return
+
     if (peer) this.#met.add(peer)
-    const isOpen = (other: PeerId) => other !== membership.self && !this.#met?.has(other)
-    if (membership.view().members.some((member) => member.capacity > 0 && isOpen(member.peer))) return
+    const isPending = (other: PeerId) => other !== membership.self && !this.#met?.has(other)
+    if (membership.view().members.some((member) => member.capacity > 0 && isPending(member.peer))) return
+
     await table.write([{ put: completeRow, value: new Uint8Array(0) }])
     this.#met = undefined
   }
@@ -88,11 +90,22 @@ export class Readiness {
   async met(isClear: boolean): Promise<void> {
     if (this.wasAway && !isClear) return
     this.#wasAway = false
+
     const { clock, table, activity } = this.#deps
     if (activity?.isIdle) return
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
-    if (this.#lastMs !== undefined && Math.abs(nowMs - this.#lastMs) < times.presenceEveryMs) return
+    const isRecorded = this.#lastMs !== undefined && Math.abs(nowMs - this.#lastMs) < times.presenceEveryMs
+    if (isRecorded) return
+
     this.#lastMs = nowMs
     await table.write([{ put: lastMetRow, value: wallTime.encode(nowMs) }])
   }
+}
+
+/** A wiped store has lost writes that it acknowledged, so it cannot vote until it has compared with all other members. */
+export function requireComplete({ isIncomplete }: Readiness): void {
+  if (!isIncomplete) return
+
+  const sentence = 'this store is new and refuses strict operations until it has compared records with all other owners'
+  throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
 }

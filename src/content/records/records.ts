@@ -4,58 +4,44 @@
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { copyOf } from '../../base/bytes.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { logged } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
 import { type Concluded, Inconclusive, mapRead } from '../../core/inconclusive.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { SummarizedTable } from '../../core/summary/summarized-table.ts'
 import { obstaclesToAbsence, type RecordsObstacle } from './absence.ts'
 import { AntiEntropyWorker } from './anti-entropy.ts'
-import { Audience } from './audience.ts'
 import { BatchSigner } from './batch-signer.ts'
 import { BatchedPuts } from './batched-puts.ts'
 import { type Asked, type Outcome, QuorumCoordinator } from './coordinator.ts'
-import { CatchUpWorker, PartitionCoverage } from './coverage.ts'
-import { summaryRules } from './digests.ts'
-import { Dots } from './dots.ts'
+import { CatchUpWorker } from './coverage.ts'
 import { decodeSet, keyFault, parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
-import { type Followed, Followers } from './followers.ts'
-import { Formation } from './formation.ts'
+import type { Followed } from './followers.ts'
+import type { Formation } from './formation.ts'
 import { Gossip, type News } from './gossip.ts'
-import { GroupCommitTable } from './group-commit.ts'
 import { HandOffWorker } from './hand-off.ts'
 import { HintDelivery } from './hint-delivery.ts'
-import { Acceptor } from './legacy/acceptor.ts'
 import { historyOf, listRecords } from './listing.ts'
 import { RecordsClient } from './peers.ts'
+import { needsSeveral } from './plan.ts'
 import { Ticker } from './quorum-call.ts'
-import { Readiness } from './readiness.ts'
-import { Replica } from './replica.ts'
 import { contextOf, foundOf, shownSiblings } from './results.ts'
-import { Rings } from './rings.ts'
-import { realRules } from './rules.ts'
 import { act, answerCalls, issueHere, type ServeDeps } from './serve.ts'
-import { SilenceJudge } from './silence.ts'
+import { openStorage, type Storage } from './storage.ts'
 import { StoredRecords } from './stored-records.ts'
-import { isStrictStore, type WriteRequest } from './strict/change.ts'
-import { LayoutStore } from './strict/layout-store.ts'
+import type { WriteRequest } from './strict/change.ts'
 import { LayoutWorker } from './strict/layout-worker.ts'
 import { isUnavailable, StrictOperations } from './strict/operations.ts'
 import { Reconfigurer } from './strict/reconfigure.ts'
-import { Registers } from './strict/registers.ts'
 import { Transfer } from './strict/transfer.ts'
 import { votesOf } from './strict/votes.ts'
-import { MachineLabels } from './strict/voting.ts'
 import { TombstoneCollector } from './tombstones.ts'
 import type {
   Found,
   GetOptions,
   GetResult,
-  Level,
   Listed,
   ListedVersions,
   ListOptions,
@@ -72,84 +58,20 @@ import type {
   StaleOptions,
   Votes,
 } from './types.ts'
-import { Verifier } from './verifier.ts'
-import { emptySet, type Version, versionOf, type Write } from './version.ts'
+import { type Version, versionOf, type Write } from './version.ts'
 import { WatchReporter } from './watch-reports.ts'
-import { type Gap, Watchers } from './watchers.ts'
+import type { Gap } from './watchers.ts'
 
 const protocol = '/potluck/records/1.0.0'
 const writeIdBytes = 12
-
-/** Opens the parts that keep state on this peer. */
-async function openStorage(opening: Scope, deps: RecordsDeps, options: RecordsOptions) {
-  const { copies, isInvited, expected = 0 } = options
-  const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
-  const summarized = await SummarizedTable.open(deps, { ...summaryRules(deps.facts), storedFrom: options.rowsInMemory })
-  const table = new GroupCommitTable(summarized)
-  const rings = await Rings.open({ membership, table, rules }, { copies })
-  const dots = await Dots.open({ table, random, rules, clock })
-  opening.defer(() =>
-    dots
-      .close()
-      .catch((error) => log.warn(`could not save the write counter of the records at shutdown: ${sentenceOf(error)}`)),
-  )
-  const verifier = new Verifier(signer, deps.permits)
-  const withoutHistory = deps.facts?.prefix
-  const replica = new Replica({ table, tally: summarized.tally, withoutHistory, dots, rings, rules, verifier, clock })
-  const acceptor = new Acceptor({ table, replica, verifier })
-
-  const formation = new Formation({ membership, clusterTable }, { expected })
-  const saveFormation = (): void => void formation.save().catch(logged(log, 'note that the cluster has formed'))
-  saveFormation()
-  opening.defer(membership.onChange(saveFormation))
-
-  const readiness = new Readiness({ ...deps, table, formation }, { isInvited })
-  const layouts = await LayoutStore.open(
-    { ...deps, clusterTable, formation },
-    { store: dots.store, isInvited, isComplete: !readiness.isIncomplete },
-  )
-  opening.defer(() => layouts.close())
-  await readiness.compared(undefined)
-  const coverage = new PartitionCoverage({ membership, clusterTable, rings, layouts, formation })
-  if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
-  const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
-  const watchers = new Watchers({ log, rules })
-  watchers.isHidden = (key, { siblings }) =>
-    layouts.policyOf(key) !== undefined && !siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))
-  const followers = new Followers({ replica, log })
-  replica.onChange = (key, set, before) => {
-    deps.activity?.note()
-    acceptor.noticed(key, set)
-    watchers.notify(key, set)
-    followers.notify(key, set, before)
-  }
-  replica.onGone = (key) => followers.notify(key, emptySet)
-  const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
-  const listingHooks: ServeDeps['listingHooks'] = new Map()
-  const labels = new MachineLabels()
-  const silence = new SilenceJudge({ membership, rings, coverage, formation, labels, log })
-  const audience = new Audience({ membership, replica, clock })
-  return {
-    ...deps,
-    ...stores,
-    summarized,
-    audience,
-    listingHooks,
-    rules,
-    verifier,
-    watchers,
-    followers,
-    labels,
-    silence,
-    formation,
-  }
-}
 
 /** Opens this peer's part of the records. The caller must run the `workers`. Closing keeps the table's data. */
 export async function openRecords(deps: RecordsDeps, options: RecordsOptions): Promise<Records> {
   await using opening = new Scope()
   const storage = await openStorage(opening, deps, options)
   const { membership, signer, clock, log, rings, layouts, verifier, audience } = storage
+
+  // Requests can arrive as soon as the protocol is open, which is before these parts exist.
   let transfer: Transfer | undefined
   let handOff: HandOffWorker | undefined
   let gossip: Gossip | undefined
@@ -162,6 +84,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     watched: () => reporter?.watched ?? { run: '', revision: 0, prefixes: [''] },
   }
   const calls = opening.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
+
   const peers = new RecordsClient({
     membership,
     rings,
@@ -169,7 +92,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     calls,
     local: (request) => act(serving, request, membership.self),
   })
-  const components = {
+  const components: Components = {
     ...storage,
     batchSigner: new BatchSigner({ signer, verifier }),
     peers,
@@ -181,6 +104,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     issueHere: (write, onDecided) => issueHere(serving, write, [], onDecided),
     announce: (key, recipients) => gossip?.announce(key, recipients),
   })
+
   const hints = new HintDelivery(components)
   const antiEntropy = new AntiEntropyWorker(components)
   handOff = new HandOffWorker(components)
@@ -189,12 +113,16 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   const reconfigurer = new Reconfigurer({ ...components, coordinator })
   const layoutWorker = new LayoutWorker({ ...components, coordinator, reconfigurer })
   layouts.onChange = () => layoutWorker.wake({ view: false })
+
   gossip = opening.use(gossipOf(components, coordinator))
   reporter = reporterOf(components, coordinator)
+
   opening.defer(
     membership.onChange(({ view }) => {
-      if (view) void rings.update().catch((error) => log.warn(`could not save the ring: ${sentenceOf(error)}`))
-      if (view) handOff.wake()
+      if (view) {
+        void rings.update().catch((error) => log.warn(`could not save the ring: ${sentenceOf(error)}`))
+        handOff.wake()
+      }
       hints.wake()
       reporter.wake()
       catchUp.wake()
@@ -202,22 +130,17 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
       storage.watchers.gaps.emit('likely')
     }),
   )
-  const all = { ...components, coordinator, antiEntropy, handOff, catchUp, reconfigurer, layoutWorker }
-  const voting = options.isAvailableOnly ? [] : [layoutWorker]
-  const workers: Worker[] = [
-    hints,
-    antiEntropy,
-    handOff,
-    new TombstoneCollector(components),
-    catchUp,
-    reporter,
-    ...voting,
-  ]
+
+  const tombstones = new TombstoneCollector(components)
+  const workers: Worker[] = [hints, antiEntropy, handOff, tombstones, catchUp, reporter]
+  if (!options.isAvailableOnly) workers.push(layoutWorker)
   workers.push(storage.summarized)
+
+  const all = { ...components, coordinator, antiEntropy, handOff, catchUp, reconfigurer, layoutWorker }
   return new Records({ ...all, strict: new StrictOperations(all), workers }, opening.move())
 }
 
-type Components = Awaited<ReturnType<typeof openStorage>> & {
+type Components = Storage & {
   batchSigner: BatchSigner
   peers: RecordsClient
   batchedPuts: BatchedPuts
@@ -251,12 +174,19 @@ async function handleGossip(
 ): Promise<void> {
   const { rings, replica, watchers, verifier, log } = components
   try {
-    if (set && rings.isOwner(partitionOf(key))) await replica.merge(key, set)
-    else if (watchers.wants(key) && !watchers.knows(key, version)) {
-      if (!set) return watchers.notify(key, (await coordinator.read(key, { level: undefined, isStrict: false })).set)
+    if (set && rings.isOwner(partitionOf(key))) {
+      await replica.merge(key, set)
+      return
+    }
+    if (!watchers.wants(key) || watchers.knows(key, version)) return
+
+    if (set) {
       const received = decodeSet(key, set)
       for (const { write } of received.siblings) verifier.check(write)
       watchers.notify(key, received)
+    } else {
+      const outcome = await coordinator.read(key, { level: undefined, isStrict: false })
+      watchers.notify(key, outcome.set)
     }
   } catch (error) {
     log.debug(`could not apply the announced change of '${key}': ${sentenceOf(error)}`)
@@ -299,23 +229,22 @@ export class Records implements AsyncDisposable {
     const { r: level, strict: isStrict = false, ownersOnly = false, amongVoters, signal } = options
     if (needsSeveral(level)) this.formation.require()
 
-    const plainly = () =>
-      coordinator.read(key, { level, isStrict: ownersOnly, ...(amongVoters && { among: 'voters' }), signal })
+    const asked: Asked = { level, isStrict: ownersOnly, signal }
+    if (amongVoters) asked.among = 'voters'
+    const plainly = () => coordinator.read(key, asked)
     const strictly = () => strict.read(key, { level, isStrict: true, signal })
-    const allowsStale = (level === 'one' || level === 1) && (!isStrict || layouts.policyOf(key) !== undefined)
-    const outcome = await (allowsStale ? plainly() : isStrict ? strictly() : this.#byPolicy(key, plainly, strictly))
-    const { set, acks, wanted, from, isEnough, older, refusal, doubt } = outcome
-    const stale = !isEnough || (allowsStale && layouts.policyOf(key) !== undefined)
-    const found = {
-      ...foundOf(key, set),
-      acks,
-      wanted,
-      from,
-      ...(stale && { stale }),
-      ...(older && { older }),
-      ...(refusal && { refusal }),
-    }
-    return doubt ? new Inconclusive(found, doubt) : found
+    const hasPolicy = (): boolean => layouts.policyOf(key) !== undefined
+
+    const isOneEnough = level === 'one' || level === 1
+    const allowsStale = isOneEnough && (!isStrict || hasPolicy())
+    let outcome: Outcome
+    if (allowsStale) outcome = await plainly()
+    else if (isStrict) outcome = await strictly()
+    else outcome = await this.#byPolicy(key, plainly, strictly)
+
+    const isStale = !outcome.isEnough || (allowsStale && hasPolicy())
+    const found = getResult(key, outcome, { isStale })
+    return outcome.doubt ? new Inconclusive(found, outcome.doubt) : found
   }
 
   /**
@@ -345,8 +274,10 @@ export class Records implements AsyncDisposable {
   /** Versions that were replaced, newest first: as many as the replicas keep. */
   async history(key: string, options: StaleOptions = {}): Promise<Concluded<PastWrite[]>> {
     requireKey(key)
-    if (options.r !== 'one' && this.#components.layouts.policyOf(key)) await this.get(key, { signal: options.signal })
-    return await historyOf(this.#components, key, this.#components.rings.owners(partitionOf(key)), options)
+    const { layouts, rings } = this.#components
+    if (options.r !== 'one' && layouts.policyOf(key)) await this.get(key, { signal: options.signal })
+
+    return await historyOf(this.#components, key, rings.owners(partitionOf(key)), options)
   }
 
   /** The policies known to this member, sorted by prefix. The longest matching prefix applies. */
@@ -388,10 +319,13 @@ export class Records implements AsyncDisposable {
     const { membership, rings, peers, watchers, log } = this.#components
     const owners = this.isOwner(key) ? [] : rings.owners(partitionOf(key))
 
-    for (const peer of owners.filter((owner) => membership.member(owner)?.liveness === 'alive'))
+    const liveOwners = owners.filter((owner) => membership.member(owner)?.liveness === 'alive')
+    for (const peer of liveOwners) {
       peers
         .ask(peer, { type: 'await', key })
         .catch((error) => log.debug(`${peer} may not announce the changes of '${key}': ${sentenceOf(error)}`))
+    }
+
     return watchers.addForKey(key, listener)
   }
 
@@ -453,6 +387,7 @@ export class Records implements AsyncDisposable {
     for (const key of replica.keys('', undefined)) {
       const stored = replica.read(key)
       if (!stored) continue
+
       const standIn = replica.isStandInFor(key)
       yield { key, standIn, siblings: shownSiblings(stored.set), context: contextOf(stored.set) }
     }
@@ -530,13 +465,17 @@ export class Records implements AsyncDisposable {
       mustExist,
       mayReturnChosen: options.mayReturnChosen,
     }
+
     const strictly = () => strict.write(request, { level, isStrict: true, signal }, options)
     const plainly = async () => {
       const asked: Asked = { level, isStrict: false, isQuiet: options.isQuiet, signal }
       const seen = request.context ?? versionOf(await coordinator.present(key, asked))
       return await coordinator.write(await request.sign(seen), asked)
     }
-    return putResult(key, await (isStrict || request.expected ? strictly() : this.#byPolicy(key, plainly, strictly)))
+
+    const isStrictWrite = isStrict || request.expected !== undefined
+    const outcome = isStrictWrite ? await strictly() : await this.#byPolicy(key, plainly, strictly)
+    return putResult(key, outcome)
   }
 
   /**
@@ -546,11 +485,14 @@ export class Records implements AsyncDisposable {
   async #byPolicy(key: string, plainly: () => Promise<Outcome>, strictly: () => Promise<Outcome>): Promise<Outcome> {
     const { layouts } = this.#components
     try {
-      const outcome = layouts.policyOf(key) ? undefined : await plainly()
-      if (outcome && !layouts.policyOf(key)) return outcome
+      if (!layouts.policyOf(key)) {
+        const outcome = await plainly()
+        if (!layouts.policyOf(key)) return outcome
+      }
     } catch (error) {
       if (!isUnavailable(error) || !layouts.policyOf(key)) throw error
     }
+
     return await strictly()
   }
 
@@ -564,12 +506,19 @@ export class Records implements AsyncDisposable {
   }
 }
 
-function putResult(key: string, { set, acks, wanted, from, older }: Outcome): PutResult {
-  return { key, version: contextOf(set), siblings: shownSiblings(set), acks, wanted, from, ...(older && { older }) }
+function getResult(key: string, outcome: Outcome, { isStale }: { isStale: boolean }): GetResult {
+  const { set, acks, wanted, from, older, refusal } = outcome
+  const result: GetResult = { ...foundOf(key, set), acks, wanted, from }
+  if (isStale) result.stale = true
+  if (older) result.older = older
+  if (refusal) result.refusal = refusal
+  return result
 }
 
-function needsSeveral(level: Level | undefined): boolean {
-  return level !== undefined && level !== 'one' && level !== 1
+function putResult(key: string, { set, acks, wanted, from, older }: Outcome): PutResult {
+  const result: PutResult = { key, version: contextOf(set), siblings: shownSiblings(set), acks, wanted, from }
+  if (older) result.older = older
+  return result
 }
 
 function requireKey(key: string): void {

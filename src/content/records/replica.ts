@@ -55,6 +55,14 @@ interface ChangeOptions {
   vote?: TableOperation
 }
 
+/** A new value of a record, and whether it is stored as an owner's or a stand-in's copy. */
+interface Update extends Stored {
+  readonly key: string
+  readonly partition: number
+  readonly before: SiblingSet
+  readonly isOwner: boolean
+}
+
 const present = new Uint8Array(0)
 
 export class Replica {
@@ -123,6 +131,7 @@ export class Replica {
     const { dots, rules, verifier } = this.#deps
     const change = async (set: SiblingSet, partition: number) => {
       if (knows(set, write.id)) return set
+
       verifier.check(write)
       const next = rules.issue(set, write, await dots.next(partition, set))
       const refusal = tooManySiblings(write.key, next)
@@ -139,6 +148,7 @@ export class Replica {
       const news = other.siblings.filter(({ write }) => !knows(set, write.id))
       // Ignore a set with a forbidden write. Throwing would keep anti-entropy from comparing the remaining keys.
       if (!news.every(({ write }) => this.#deps.verifier.permits(write))) return set
+
       for (const { write } of news) this.#deps.verifier.check(write)
       return this.#deps.rules.merge(set, other)
     })
@@ -160,44 +170,56 @@ export class Replica {
   async delivered(key: string, owner: PeerId, version: Uint8Array, news: Uint8Array | undefined): Promise<void> {
     const merged = news ? (await this.merge(key, news)).bytes : version
     await this.exclusively(key, async () => {
-      const now = this.bytesOf(key)
-      if (now && !sameBytes(now, merged)) return
-      const operations: TableOperation[] = [{ delete: hintRow(owner, key) }]
+      const current = this.bytesOf(key)
+      if (current && !sameBytes(current, merged)) return
+
       const others = [...(this.hints.ownersOf(key) ?? [])].filter((other) => other !== owner)
       const isDropped = others.length === 0 && this.#mayDropStandIn(key)
+      const operations: TableOperation[] = [{ delete: hintRow(owner, key) }]
       if (isDropped) operations.push(...this.#dropping(key))
       await this.#deps.table.write(operations)
+
       this.hints.forget(key, owner)
-      if (isDropped) this.#stoodIn.delete(key)
-      if (isDropped && !this.ownedBytesOf(key)) this.onGone(key)
+      if (!isDropped) return
+
+      this.#stoodIn.delete(key)
+      if (!this.ownedBytesOf(key)) this.onGone(key)
     })
   }
 
   /** Deletes a partition whose owners have confirmed the state `hash`. Returns false if it has changed since. */
   async giveUp(partition: number, hash: Uint8Array): Promise<boolean> {
     if (!sameBytes(this.digests.of(partition), hash)) return false
+
     const records = [...rowsOf(this.#deps.table, kinds.owned, partition)]
     const promises = [...rowsOf(this.#deps.table, kinds.promise, partition)].map(([row]) => ({ delete: row }))
+
     // Advance the generation before deleting the records. Then, even after a crash, this store issues no more dots in
     // this partition under the ID that the deleted ones had.
     const generation = this.#deps.dots.nextGeneration(partition)
     await this.#deps.table.write([generation.row, ...promises])
     generation.apply()
-    const gone = records.map(([row, bytes]) => this.#release(partition, partsOfRow(row).key, bytes))
-    return (await Promise.all(gone)).every(Boolean)
+
+    const released = await Promise.all(
+      records.map(([row, bytes]) => this.#release(partition, partsOfRow(row).key, bytes)),
+    )
+    return released.every(Boolean)
   }
 
   #release(partition: number, key: string, expected: Uint8Array): Promise<boolean> {
     return this.exclusively(key, async () => {
       const bytes = this.ownedBytesOf(key)
-      if (!bytes || !sameBytes(bytes, expected) || this.#deps.rings.isOwner(partition)) return bytes === undefined
+      if (!bytes) return true
+      if (!sameBytes(bytes, expected) || this.#deps.rings.isOwner(partition)) return false
+
+      // A stand-in's copy stays, and still needs its index row and its hints.
       const isKept = this.#stoodIn.has(key)
       const owners = isKept ? [] : [...(this.hints.ownersOf(key) ?? [])]
-      await this.#deps.table.write([
-        ...[kinds.owned, kinds.past, kinds.removed].map((kind) => ({ delete: rowOf(kind, partition, key) })),
-        ...(isKept ? [] : [{ delete: indexRow(key) }]),
-        ...owners.map((owner) => ({ delete: hintRow(owner, key) })),
-      ])
+      const operations = deletionsOfOwned(partition, key)
+      if (!isKept) operations.push({ delete: indexRow(key) })
+      for (const owner of owners) operations.push({ delete: hintRow(owner, key) })
+      await this.#deps.table.write(operations)
+
       for (const owner of owners) this.hints.forget(key, owner)
       if (!isKept) this.onGone(key)
       return true
@@ -205,14 +227,14 @@ export class Replica {
   }
 
   /** Deletes a tombstone that every owner has in this exact version. Returns false if the record has changed. */
-  async drop(key: string, hash: (bytes: Uint8Array) => boolean): Promise<boolean> {
+  async drop(key: string, isConfirmed: (bytes: Uint8Array) => boolean): Promise<boolean> {
     return await this.exclusively(key, async () => {
       const partition = partitionOf(key)
       const bytes = this.ownedBytesOf(key)
       if (!bytes) return true
-      if (!hash(bytes) || !isRemoved(decodeSet(key, bytes)) || this.#stoodIn.has(key)) return false
-      const rows = [kinds.owned, kinds.past, kinds.removed].map((kind) => ({ delete: rowOf(kind, partition, key) }))
-      await this.#deps.table.write([...rows, { delete: indexRow(key) }])
+      if (!isConfirmed(bytes) || !isRemoved(decodeSet(key, bytes)) || this.#stoodIn.has(key)) return false
+
+      await this.#deps.table.write([...deletionsOfOwned(partition, key), { delete: indexRow(key) }])
       return true
     })
   }
@@ -234,7 +256,9 @@ export class Replica {
 
   /** The local keys that begin with `prefix` and sort after `after`, in order. */
   *keys(prefix: string, after: string | undefined): Iterable<string> {
-    const first = after === undefined || compareByCodePoint(after, prefix) < 0 ? prefix : `${after}\0`
+    const startsAtPrefix = after === undefined || compareByCodePoint(after, prefix) < 0
+    const first = startsAtPrefix ? prefix : `${after}\0`
+
     for (const [row] of this.#deps.table.range({ from: indexRow(first), to: indexEnd })) {
       const key = keyOfIndexRow(row)
       if (!key.startsWith(prefix)) return
@@ -244,8 +268,11 @@ export class Replica {
 
   /** Keys of a partition that this peer has as an owner, after a key, with the hashes of their records. */
   *hashesIn(partition: number, after: string): Iterable<[key: string, hash: Uint8Array]> {
-    const from = after === '' ? rowOf(kinds.owned, partition, '') : `${rowOf(kinds.owned, partition, after)}\0`
-    const to = `${rowOf(kinds.owned, partition, '').slice(0, -1)}0`
+    const partitionStart = rowOf(kinds.owned, partition, '')
+    const from = after === '' ? partitionStart : `${rowOf(kinds.owned, partition, after)}\0`
+    // '0' is the character after the '/' that ends the partition's prefix.
+    const to = `${partitionStart.slice(0, -1)}0`
+
     for (const [row, bytes] of this.#deps.table.range({ from, to })) {
       const { key } = partsOfRow(row)
       yield [key, hashOfRecord(key, bytes)]
@@ -271,21 +298,21 @@ export class Replica {
       // Also do so instead of creating a stand-in's copy without a hint: that would stay here forever, whereas hand-off
       // moves an owner's copy.
       const isOwner = wasOwner || (missing.length === 0 && !rows.stoodIn)
+
       const before = this.#setOf(key, rows)
       const set = await decide(before, partition)
       const bytes = encodeSet(set)
       if (set === emptySet) return { set, bytes }
       if (!isOwner && !rows.stoodIn) this.#requireStandInRoom()
+
+      const old = isOwner ? rows.owned : rows.stoodIn
+      const isChanged = !old || !sameBytes(old, bytes)
       const operations = this.hints.operations(key, missing)
       if (vote) operations.push(vote)
-      const old = isOwner ? rows.owned : rows.stoodIn
-      if (!old || !sameBytes(old, bytes)) {
-        operations.push({ put: rowOf(isOwner ? kinds.owned : kinds.stoodIn, partition, key), value: bytes })
-        if (!rows.owned && !rows.stoodIn) operations.push({ put: indexRow(key), value: present })
-        operations.push(...this.#sideRows(partition, key, before, set, isOwner))
-      }
+      if (isChanged) operations.push(...this.#storing({ key, partition, before, set, bytes, isOwner }, rows))
       if (isOwner && rows.stoodIn) operations.push({ delete: rowOf(kinds.stoodIn, partition, key) })
       if (operations.length === 0) return { set, bytes }
+
       const writing = this.#deps.table.write(operations)
       onDecided?.(bytes)
       // Report a failed commit before the next change of this key takes a dot.
@@ -293,11 +320,12 @@ export class Replica {
         onLost?.()
         throw error
       })
+
       this.hints.note(key, missing)
       this.nameTargets.replace(key, before, set)
       if (isOwner) this.#stoodIn.delete(key)
       else this.#stoodIn.add(key)
-      if (!old || !sameBytes(old, bytes)) this.onChange(key, set, rows.owned && before)
+      if (isChanged) this.onChange(key, set, rows.owned && before)
       return { set, bytes }
     })
   }
@@ -317,21 +345,35 @@ export class Replica {
     return owned && stoodIn ? this.#deps.rules.merge(set, decodeSet(key, stoodIn)) : set
   }
 
-  /** Updates a record's auxiliary rows: its history, and the time of its removal. */
-  #sideRows(partition: number, key: string, before: SiblingSet, now: SiblingSet, isOwner: boolean): TableOperation[] {
-    if (!isOwner) return []
+  #storing(update: Update, rows: Rows): TableOperation[] {
+    const { key, partition, bytes, isOwner } = update
+    const kind = isOwner ? kinds.owned : kinds.stoodIn
+    const isNewKey = !rows.owned && !rows.stoodIn
+
+    const operations: TableOperation[] = [{ put: rowOf(kind, partition, key), value: bytes }]
+    if (isNewKey) operations.push({ put: indexRow(key), value: present })
+    if (isOwner) operations.push(...this.#sideRows(update))
+    return operations
+  }
+
+  /** Updates an owned record's auxiliary rows: its history, and the time of its removal. */
+  #sideRows({ key, partition, before, set }: Update): TableOperation[] {
+    const { table, clock, withoutHistory } = this.#deps
     const operations: TableOperation[] = []
-    const current = new Set(now.siblings.map(({ write }) => write.id))
-    const replaced = before.siblings.flatMap(({ write }) => (current.has(write.id) ? [] : [write]))
-    const { withoutHistory } = this.#deps
-    if (replaced.length > 0 && (withoutHistory === undefined || !key.startsWith(withoutHistory))) {
+
+    const current = new Set(set.siblings.map(({ write }) => write.id))
+    const replaced = before.siblings.map(({ write }) => write).filter(({ id }) => !current.has(id))
+    const keepsHistory = withoutHistory === undefined || !key.startsWith(withoutHistory)
+    if (replaced.length > 0 && keepsHistory) {
       const row = rowOf(kinds.past, partition, key)
-      operations.push({ put: row, value: addPast(this.#deps.table.get(row), replaced) })
+      operations.push({ put: row, value: addPast(table.get(row), replaced) })
     }
+
     const wasRemoved = before.siblings.length > 0 && isRemoved(before)
     const removedRow = rowOf(kinds.removed, partition, key)
-    if (isRemoved(now)) operations.push({ put: removedRow, value: encode(Math.max(0, this.#deps.clock.nowMs())) })
+    if (isRemoved(set)) operations.push({ put: removedRow, value: encode(Math.max(0, clock.nowMs())) })
     else if (wasRemoved) operations.push({ delete: removedRow })
+
     return operations
   }
 
@@ -360,10 +402,17 @@ export class Replica {
   }
 }
 
+/** Deletes an owner's copy with its auxiliary rows. */
+function deletionsOfOwned(partition: number, key: string): TableOperation[] {
+  return [kinds.owned, kinds.past, kinds.removed].map((kind) => ({ delete: rowOf(kind, partition, key) }))
+}
+
 export function tooManySiblings(key: string, { siblings }: SiblingSet): RecordsError | undefined {
-  const sizeBytes = siblings.reduce((sum, { write }) => sum + write.bytes.byteLength, 0)
   if (siblings.length < 2) return undefined
+
+  const sizeBytes = siblings.reduce((sum, { write }) => sum + write.bytes.byteLength, 0)
   if (siblings.length <= limits.recordSiblingsMax && sizeBytes <= recordLimits.siblingsBytesMax) return undefined
+
   return new RecordsError(
     'TOO_MANY_SIBLINGS',
     `'${shownKey(key)}' has ${siblings.length - 1} concurrent values already and cannot take another; read them, and write one merged value with the version that the read returned`,

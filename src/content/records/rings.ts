@@ -26,11 +26,15 @@ export interface RingsDeps {
 const placed = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
 /** The encoding of a ring member. A fourth field, `true`, marks a member that is often off. */
 const ringMember: Shape<RingMember> = {
-  pack: (member) => [...(placed.pack(member) as unknown[]), ...(member.sleeps ? [true] : [])],
-  read: (packed, refuse) => ({
-    ...placed.read(packed, refuse),
-    ...((packed as unknown[])[3] === true && { sleeps: true }),
-  }),
+  pack(member) {
+    const fields = placed.pack(member) as unknown[]
+    return member.sleeps ? [...fields, true] : fields
+  },
+  read(packed, refuse) {
+    const member = placed.read(packed, refuse)
+    const sleeps = (packed as unknown[])[3] === true
+    return sleeps ? { ...member, sleeps } : member
+  },
 }
 export const ring = list('ring', ringMember, limits.membersMax)
 const kept = message(list('list of rings', ring, recordLimits.ringsMax + 1), { refuse: invalid })
@@ -53,13 +57,10 @@ export class Rings {
   }
 
   static async open(deps: RingsDeps, { copies }: { copies: number }): Promise<Rings> {
-    const row = deps.table.get(ringsRow)
     const view = deps.membership.view()
-    // A new member has no stored ring. It assumes an earlier ring without itself, whose owners hold its partitions.
-    const others = view.members.filter(({ peer }) => peer !== deps.membership.self)
-    const known = row ? kept.decode(row).map(viewOf) : others.length > 0 ? [viewOf(others)] : []
-    const rings = new Rings(deps, copies, known)
-    rings.#earlier = known.filter(({ epoch }) => epoch !== view.epoch)
+    const earlier = knownRings(deps, view).filter(({ epoch }) => epoch !== view.epoch)
+
+    const rings = new Rings(deps, copies, earlier)
     await rings.#save()
     return rings
   }
@@ -91,6 +92,7 @@ export class Rings {
   async update(): Promise<boolean> {
     const view = this.#deps.membership.view()
     if (view.epoch === this.#present.epoch) return false
+
     const earlier = [...this.#earlier, this.#present].filter(({ epoch }) => epoch !== view.epoch)
     // Drop surplus rings from the middle. The oldest have the records from before a burst of joins.
     this.#earlier = earlier.toSpliced(recordLimits.ringsMax / 2, earlier.length - recordLimits.ringsMax)
@@ -106,8 +108,10 @@ export class Rings {
     if (known) return known
 
     const found = recordOwners(this.#present, partition, this.#copies)
-    const owners = this.#owners.lists.get(found.join()) ?? found
-    this.#owners.lists.set(partition, owners).set(found.join(), owners)
+    const text = found.join()
+    const owners = this.#owners.lists.get(text) ?? found
+    this.#owners.lists.set(partition, owners)
+    this.#owners.lists.set(text, owners)
     return owners
   }
 
@@ -130,11 +134,10 @@ export class Rings {
   groups(partition: number): readonly (readonly PeerId[])[] {
     const present = this.owners(partition)
     if (this.#earlier.length === 0) return [present]
+
     const earlier = this.#earlier.map((view) => this.#known(recordOwners(view, partition, this.#copies)))
-    return this.#deps.rules.groups(
-      present,
-      earlier.filter((owners) => owners.length > 0),
-    )
+    const answering = earlier.filter((owners) => owners.length > 0)
+    return this.#deps.rules.groups(present, answering)
   }
 
   /** Members that come after the owners on the ring, and may stand in for them. */
@@ -149,15 +152,20 @@ export class Rings {
     const copies = Math.min(theirCopies, this.#copies)
     const { self } = this.#deps.membership
     if (this.#shared.epoch !== this.epoch) this.#shared = { epoch: this.epoch, byPeer: new Map() }
-    const known = this.#shared.byPeer.get(`${copies} ${peer}`)
-    if (known) return known
+
+    const cacheKey = `${copies} ${peer}`
+    const cached = this.#shared.byPeer.get(cacheKey)
+    if (cached) return cached
+
     const shared: number[] = []
-    this.#shared.byPeer.set(`${copies} ${peer}`, shared)
+    this.#shared.byPeer.set(cacheKey, shared)
 
     // Only the list of this peer's own partitions needs a pass over the whole ring.
     const candidates = peer === self ? Array(partitionCount).keys() : this.sharedWith(self, copies)
     const ownersOf = recordOwnersIn(this.#present, copies)
-    for (const partition of candidates) if (ownersOf(partition).includes(peer)) shared.push(partition)
+    for (const partition of candidates) {
+      if (ownersOf(partition).includes(peer)) shared.push(partition)
+    }
     return shared
   }
 
@@ -177,6 +185,7 @@ export class Rings {
     if (epoch !== this.#present.epoch) return
     const open = this.#earlier.filter((view) => !this.#isSettled(view, done))
     if (open.length === this.#earlier.length) return
+
     this.#earlier = open
     await this.#save()
   }
@@ -186,21 +195,20 @@ export class Rings {
   #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
     const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
     if (known.isSubsetOf(done)) return true
+    const knownAndDone = known.intersection(done)
+
     const ownersThen = recordOwnersIn(view, this.#copies)
     const ownersNow = recordOwnersIn(this.#present, this.#copies)
     for (let partition = 0; partition < partitionCount; partition++) {
-      let owners = 0
-      let settled = 0
-      const all = ownersThen(partition)
-      for (const owner of all) {
-        if (!known.has(owner)) continue
-        owners++
-        if (done.has(owner)) settled++
-      }
-      if (settled >= Math.min(majorityOf(owners), owners)) continue
+      const former = ownersThen(partition)
+      const owners = countIn(former, known)
+      const finished = countIn(former, knownAndDone)
+      if (finished >= Math.min(majorityOf(owners), owners)) continue
+
       // Where the owners are the same, nothing has to move.
       const present = ownersNow(partition)
-      if (owners !== present.length || all.some((owner) => known.has(owner) && !present.includes(owner))) return false
+      const hasLostOwner = former.some((owner) => known.has(owner) && !present.includes(owner))
+      if (hasLostOwner || owners !== present.length) return false
     }
     return true
   }
@@ -217,6 +225,23 @@ export class Rings {
     const views = [...this.#earlier, this.#present].map(({ members }) => members)
     await this.#deps.table.write([{ put: ringsRow, value: kept.encode(views) }])
   }
+}
+
+function knownRings({ table, membership }: RingsDeps, view: View): View[] {
+  const row = table.get(ringsRow)
+  if (row) return kept.decode(row).map(viewOf)
+
+  // A new member has no stored ring. It assumes an earlier ring without itself, whose owners hold its partitions.
+  const others = view.members.filter(({ peer }) => peer !== membership.self)
+  return others.length > 0 ? [viewOf(others)] : []
+}
+
+function countIn(peers: readonly PeerId[], set: ReadonlySet<PeerId>): number {
+  let count = 0
+  for (const peer of peers) {
+    if (set.has(peer)) count++
+  }
+  return count
 }
 
 function firstAtLeast(ascending: readonly number[], wanted: number): number {

@@ -41,13 +41,16 @@ export async function search(
 ): Promise<{ answers: ReadonlyMap<PeerId, Answer>; isExhaustive: boolean }> {
   const candidates = candidatesOf(membership, key)
   const answers = new Map<PeerId, Answer>()
+
   // Hand-off deletes a record only after its owners have it, so asking the owners last cannot miss one in transit.
-  for (const peers of [candidates.filter((peer) => !group.owners.includes(peer)), group.owners]) {
+  const nonOwners = candidates.filter((peer) => !group.owners.includes(peer))
+  for (const peers of [nonOwners, group.owners]) {
     const reachable = peers.filter((peer) => membership.member(peer)?.liveness !== 'dead')
     await Promise.allSettled(reachable.map(async (peer) => answers.set(peer, await ask(peer))))
   }
-  const isExhaustive =
-    isConclusive(group, answers) || (!layouts.lacksCluster && candidates.every((peer) => answers.has(peer)))
+
+  const haveAllAnswered = candidates.every((peer) => answers.has(peer))
+  const isExhaustive = isConclusive(group, answers) || (!layouts.lacksCluster && haveAllAnswered)
   return { answers, isExhaustive }
 }
 
@@ -68,6 +71,7 @@ export function attendanceOf(membership: Membership, key: string, answers: Reado
 function candidatesOf(membership: Membership, key: string): PeerId[] {
   const holders = holdersOf(membership)
   if (holders.length <= strictLimits.searchedMax) return holders
+
   const near = ringOf(membership.view()).owners(partitionOf(key), strictLimits.searchedMax)
   return holders.filter((peer) => near.includes(peer) || membership.member(peer)?.state === 'leaving')
 }

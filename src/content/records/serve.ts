@@ -12,7 +12,7 @@ import type { PartitionCoverage } from './coverage.ts'
 import { hashOfRecord } from './digests.ts'
 import { decodeWrite } from './encoding.ts'
 import { RecordsError } from './errors.ts'
-import type { Acceptor } from './legacy/acceptor.ts'
+import { type LegacyServeDeps, serveLegacy } from './legacy/serve.ts'
 import { recordLimits } from './limits.ts'
 import {
   type Answer,
@@ -25,18 +25,17 @@ import {
   requests,
   type Watched,
 } from './messages.ts'
-import type { Readiness } from './readiness.ts'
+import { type Readiness, requireComplete } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
-import { type LayoutStore, layoutChanged } from './strict/layout-store.ts'
+import { type LayoutStore, requireNoPolicy } from './strict/layout-store.ts'
 import type { Registers } from './strict/registers.ts'
 import type { Write } from './version.ts'
 
-export interface ServeDeps {
+export interface ServeDeps extends LegacyServeDeps {
   membership: Membership
   rings: Rings
   replica: Replica
-  acceptor: Acceptor
   readiness: Readiness
   layouts: LayoutStore
   registers: Registers
@@ -73,19 +72,24 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
       'NOT_MEMBER',
       'the contacted peer has no proof that this peer is a member; join the cluster first',
     )
+
   const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
   layouts.noteRelease(from, stamp === undefined)
+
   if (epoch !== rings.epoch && ringMatters(request)) {
     if (claims.length > 0) membership.learn([...claims])
     await rings.update()
     if (epoch !== rings.epoch) return { type: 'epoch', claims: membership.claims() }
   }
-  const differs = (): boolean =>
-    'stamp' in request ? request.stamp !== layouts.stamp : stamp !== undefined && stamp < layouts.stamp
+
+  const hasOtherLayout = (): boolean => {
+    if ('stamp' in request) return request.stamp !== layouts.stamp
+    return stamp !== undefined && stamp < layouts.stamp
+  }
   try {
-    if (!differs()) return await act(deps, request, from, copies)
+    if (!hasOtherLayout()) return await act(deps, request, from, copies)
   } catch (error) {
-    if (!isLayoutRequest(request) || !differs()) throw error
+    if (!isLayoutRequest(request) || !hasOtherLayout()) throw error
   }
   return { type: 'layout', layout: layouts.current ?? null }
 }
@@ -112,32 +116,18 @@ async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId
     case 'adopt':
       await layouts.adopt(request.layout)
       break
-    case 'fill':
-      if (!(await deps.fill(request.stamp)))
-        throw new RecordsError(
-          'QUORUM_UNAVAILABLE',
-          'could not copy the state of strict operations: too few previous owners answered',
-        )
-      break
+    case 'fill': {
+      const isFilled = await deps.fill(request.stamp)
+      if (isFilled) break
+
+      const sentence = 'could not copy the state of strict operations: too few previous owners answered'
+      throw new RecordsError('QUORUM_UNAVAILABLE', sentence)
+    }
     case 'announce':
       deps.onIssued(request.key, request.missing)
   }
+
   return { type: 'done', isDone: true }
-}
-
-function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
-  if (layouts.policyOf(key))
-    throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy, which this write would bypass`)
-}
-
-/**
- * Throws unless the older protocol (legacy/compare-and-set.ts) may be used for the key. Its ballots bypass the registers
- * (strict/registers.ts), so it is refused for a key with a strict policy, and for all keys once a layout exists and
- * every member supports layouts.
- */
-function requireOlderMembers(deps: ServeDeps, key: string): void {
-  requireNoPolicy(deps, key)
-  if (deps.layouts.current && deps.layouts.older().length === 0) throw layoutChanged()
 }
 
 /** Executes a request. Throws RECORD_INVALID, TOO_MANY_SIBLINGS and the table's errors. */
@@ -147,25 +137,12 @@ export async function act(
   from: PeerId,
   copies = deps.rings.copies,
 ): Promise<Answer> {
-  const { replica, rings, acceptor } = deps
+  const { replica, rings } = deps
   if (isLayoutRequest(request)) return await actOnLayout(deps, request, from)
+
   switch (request.type) {
-    case 'get': {
-      if (request.strict) requireComplete(deps.readiness)
-      const partition = partitionOf(request.key)
-      const isOwner = rings.isOwner(partition)
-      // If this peer is not an owner, its copy could bring back a removed key. Hide the copy if this peer has been away
-      // for long, or if this is a search and the copy was kept as a stand-in and has already been delivered.
-      const isLeftover = request.isSearch && !replica.ownedBytesOf(request.key) && !replica.hints.ownersOf(request.key)
-      const isHidden = !isOwner && (deps.readiness.wasAway || isLeftover)
-      return {
-        type: 'record',
-        set: isHidden ? null : (replica.bytesOf(request.key) ?? null),
-        isOwner,
-        isPartial: !deps.coverage.has(partition),
-        isNew: deps.coverage.isNew,
-      }
-    }
+    case 'get':
+      return getHere(deps, request)
     case 'issue': {
       const write = decodeWrite(request.write)
       const answer = await issueHere(deps, write, request.missing)
@@ -175,12 +152,8 @@ export async function act(
     case 'put':
       return await putHere(deps, request, copies)
     case 'prepare':
-      requireOlderMembers(deps, request.key)
-      requireComplete(deps.readiness)
-      return await acceptor.prepare(request.key, request.ballot)
     case 'accept':
-      requireOlderMembers(deps, request.key)
-      return await acceptor.accept(request.key, request.ballot, request.write)
+      return await serveLegacy(deps, request)
     case 'list':
       return await listHere(deps, request)
     case 'past':
@@ -194,11 +167,7 @@ export async function act(
     case 'fetch':
       return carry(deps, request.keys, (key) => replica.ownedBytesOf(key))
     case 'drop':
-      // Keep the tombstone of a key whose register has a value, which may be the one that the tombstone removed.
-      return await dropHere(
-        replica,
-        request.keys.filter(([key]) => !deps.registers.hasValue(key)),
-      )
+      return await dropHere(deps, request.keys)
     case 'watch':
       deps.audience.learn(from, request.watched)
       return { type: 'watched', watched: deps.watched(), ...deps.audience.recent(request.added, request.withinMs) }
@@ -210,28 +179,27 @@ export async function act(
   }
 }
 
-// A wiped store has lost writes that it acknowledged, so it cannot vote until it has compared with all other members.
-function requireComplete({ isIncomplete }: Readiness): void {
-  if (!isIncomplete) return
-  throw new RecordsError(
-    'QUORUM_UNAVAILABLE',
-    'this store is new and refuses strict operations until it has compared records with all other owners',
-    {
-      retryable: true,
-    },
-  )
+function getHere(deps: ServeDeps, { key, strict, isSearch }: Request & { type: 'get' }): Answer {
+  const { replica, rings, readiness, coverage } = deps
+  if (strict) requireComplete(readiness)
+
+  const partition = partitionOf(key)
+  const isOwner = rings.isOwner(partition)
+  // If this peer is not an owner, its copy could bring back a removed key. Hide the copy if this peer has been away
+  // for long, or if this is a search and the copy was kept as a stand-in and has already been delivered.
+  const isLeftover = isSearch && !replica.ownedBytesOf(key) && !replica.hints.ownersOf(key)
+  const isHidden = !isOwner && (readiness.wasAway || isLeftover)
+
+  const set = isHidden ? null : (replica.bytesOf(key) ?? null)
+  return { type: 'record', set, isOwner, isPartial: !coverage.has(partition), isNew: coverage.isNew }
 }
 
 // Throws if this peer is leaving, which may have begun after it was chosen as a stand-in.
 function requireStay({ rings }: ServeDeps): void {
   if (rings.stays) return
-  throw new RecordsError(
-    'RING_CHANGED',
-    'this peer is leaving the cluster and accepts no more records for other members',
-    {
-      retryable: true,
-    },
-  )
+
+  const sentence = 'this peer is leaving the cluster and accepts no more records for other members'
+  throw new RecordsError('RING_CHANGED', sentence, { retryable: true })
 }
 
 /** Issues a write on this peer. `onDecided` receives the new set before it is durable. Throws like `act`. */
@@ -241,11 +209,13 @@ export async function issueHere(
   missing: readonly PeerId[] = [],
   onDecided?: (set: Uint8Array) => void,
 ): Promise<Answer> {
-  requireNoPolicy(deps, write.key)
+  requireNoPolicy(deps.layouts, write.key)
+
   const isOwner = deps.rings.isOwner(partitionOf(write.key))
   if (!isOwner && missing.length === 0)
     throw new RecordsError('RECORD_INVALID', `this peer does not own '${write.key}'`)
   if (!isOwner) requireStay(deps)
+
   const stored = await deps.replica.issue(write, missing, onDecided)
   return { type: 'record', set: stored.bytes, isOwner, isPartial: false, isNew: deps.coverage.isNew }
 }
@@ -258,25 +228,33 @@ async function putHere(
   copies: number,
 ): Promise<Answer> {
   const { replica, rings } = deps
+
   let isOwner = true
   const keep = async ([key, set]: Carried): Promise<Uint8Array | null> => {
     // Also act as an owner if the sender's `copies` setting makes this peer one, because the sender then counts this
     // answer as a stored copy.
     const isOwned = rings.isOwner(partitionOf(key)) || rings.isOwnerWith(partitionOf(key), copies)
     isOwner &&= isOwned
+
     if (!isOwned && missing.length === 0) return null
     if (!isOwned) requireStay(deps)
     if (known && !replica.bytesOf(key)) return null
+
     const { bytes } = await replica.merge(key, set, missing)
     return tells && !sameBytes(bytes, set) ? bytes : null
   }
-  return { type: 'kept', news: await Promise.all(records.map(keep)), isOwner }
+
+  const news = await Promise.all(records.map(keep))
+  return { type: 'kept', news, isOwner }
 }
 
-async function dropHere(replica: Replica, keys: readonly KeyHash[]): Promise<Answer> {
-  const dropped = await Promise.all(
-    keys.map(([key, hash]) => replica.drop(key, (bytes) => sameBytes(hashOfRecord(key, bytes), hash))),
-  )
+async function dropHere({ replica, registers }: ServeDeps, keys: readonly KeyHash[]): Promise<Answer> {
+  // Keep the tombstone of a key whose register has a value, which may be the one that the tombstone removed.
+  const droppable = keys.filter(([key]) => !registers.hasValue(key))
+  const dropIfUnchanged = ([key, hash]: KeyHash) =>
+    replica.drop(key, (bytes) => sameBytes(hashOfRecord(key, bytes), hash))
+
+  const dropped = await Promise.all(droppable.map(dropIfUnchanged))
   return { type: 'done', isDone: dropped.every(Boolean) }
 }
 
@@ -287,7 +265,10 @@ async function listHere(deps: ServeDeps, request: Request & { type: 'list' }): P
   if (hooks.length > 0) await Promise.allSettled(hooks.map(([prepare]) => prepare()))
 
   const bytesOf = (key: string): Uint8Array | undefined => replica.bytesOf(key)
-  if (target === undefined) return carry(deps, replica.keys(prefix, after === '' ? undefined : after), bytesOf, limit)
+  if (target === undefined) {
+    const cursor = after === '' ? undefined : after
+    return carry(deps, replica.keys(prefix, cursor), bytesOf, limit)
+  }
 
   const { keys, more } = replica.nameTargets.find(target, after)
   const page = carry(deps, keys, bytesOf, limit)
@@ -302,17 +283,17 @@ function carry(
   most: number = recordLimits.perMessage,
 ): Answer & { type: 'records' } {
   const state = { isNew: coverage.isNew, isReceiving: !coverage.isCurrent, epoch: rings.epoch }
+  const countMax = Math.min(most, recordLimits.perMessage)
   const records: Carried[] = []
   let sizeBytes = 0
+
   for (const key of keys) {
     const bytes = bytesOf(key)
     if (!bytes) continue
+
     sizeBytes += bytes.byteLength + key.length
-    if (
-      records.length > 0 &&
-      (records.length >= Math.min(most, recordLimits.perMessage) || sizeBytes > recordLimits.bytesPerMessage)
-    )
-      return { type: 'records', records, more: true, ...state }
+    const isFull = records.length >= countMax || sizeBytes > recordLimits.bytesPerMessage
+    if (isFull && records.length > 0) return { type: 'records', records, more: true, ...state }
     records.push([key, bytes])
   }
   return { type: 'records', records, more: false, ...state }

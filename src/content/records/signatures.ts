@@ -31,18 +31,25 @@ export interface Signed {
 export function signTogether(signer: Signer, messages: readonly Uint8Array[]): Signed[] {
   const paths = messages.map(() => '')
   let nodes = messages.map((message, index) => ({ hash: leafHash(message), leaves: [index] }))
+
   while (nodes.length > 1) {
     const above: typeof nodes = []
     for (let index = 0; index < nodes.length; index += 2) {
       const left = nodes[index]!
       const right = nodes[index + 1]
-      for (const leaf of right ? left.leaves : []) paths[leaf] += right!.hash
-      for (const leaf of right?.leaves ?? []) paths[leaf] += left.hash
       // An unpaired node moves up a level unchanged.
-      above.push(right ? { hash: nodeHash(left.hash, right.hash), leaves: [...left.leaves, ...right.leaves] } : left)
+      if (!right) {
+        above.push(left)
+        continue
+      }
+
+      for (const leaf of left.leaves) paths[leaf] += right.hash
+      for (const leaf of right.leaves) paths[leaf] += left.hash
+      above.push({ hash: nodeHash(left.hash, right.hash), leaves: [...left.leaves, ...right.leaves] })
     }
     nodes = above
   }
+
   const [root] = nodes
   if (!root) return []
   const signature = signer.sign(signedBytes(root.hash))
@@ -69,5 +76,6 @@ function leafHash(message: Uint8Array): Hash {
 }
 
 function nodeHash(a: Hash, b: Hash): Hash {
-  return sha256Text(Buffer.from(a < b ? `\x01${a}${b}` : `\x01${b}${a}`, 'latin1'))
+  const children = a < b ? a + b : b + a
+  return sha256Text(Buffer.from(`\x01${children}`, 'latin1'))
 }

@@ -12,6 +12,8 @@ import type { Answer, Carried, Request } from './messages.ts'
 import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 
+export type Put = Request & { type: 'put' }
+
 export interface SyncDeps {
   peers: RecordsClient
   replica: Replica
@@ -25,10 +27,13 @@ export async function hashesAt(
   options: Abortable,
 ): Promise<Map<string, Uint8Array>> {
   const hashes = new Map<string, Uint8Array>()
-  for (let after = ''; ; ) {
+  let after = ''
+
+  for (;;) {
     const answer = expect(await peers.ask(peer, { type: 'keys', partition, after }, options), 'keys')
     for (const [key, hash] of answer.keys) hashes.set(key, hash)
     if (hashes.size > recordLimits.inPartitionMax) throw invalid('too many records for one partition')
+
     const last = answer.keys.at(-1)?.[0]
     if (!answer.more || last === undefined || compareByCodePoint(last, after) <= 0) return hashes
     after = last
@@ -51,25 +56,25 @@ export async function sendPartition(
     const other = theirs.get(key)
     if (!other || !sameBytes(other, hash)) differing.push(key)
   }
+
   // With `known`, the peer accepts only keys that it already has, in case the others were removed. Exempt records with
   // a hint: they may be missing there only because they have not been delivered yet.
-  const isNew = (key: string) => !known || deps.replica.hints.ownersOf(key) !== undefined
-  const bytesOf = (key: string) => deps.replica.ownedBytesOf(key)
-  const fresh = [...batches(differing.filter(isNew), bytesOf)].map((records) => ({ records, known: false }))
-  const old = [
-    ...batches(
-      differing.filter((key) => !isNew(key)),
-      bytesOf,
-    ),
-  ].map((records) => ({ records, known: true }))
-  for (const part of [...fresh, ...old]) {
-    const { records } = part
-    const request: Request = { type: 'put', missing: [], tells: true, ...part }
+  const isUnconditional = (key: string) => !known || deps.replica.hints.ownersOf(key) !== undefined
+  const requestsFor = (keys: readonly string[], { known }: { known: boolean }): Put[] => {
+    const messages = batches(keys, (key) => deps.replica.ownedBytesOf(key))
+    return Array.from(messages, (records) => ({ type: 'put', records, missing: [], tells: true, known }))
+  }
+  const unconditional = differing.filter(isUnconditional)
+  const onlyIfKnown = differing.filter((key) => !isUnconditional(key))
+  const requests = [...requestsFor(unconditional, { known: false }), ...requestsFor(onlyIfKnown, { known: true })]
+
+  for (const request of requests) {
     const answer = expect(await deps.peers.ask(peer, request, options), 'kept')
     // A peer that is not an owner stores nothing. The ring has changed, and the worker's next step plans again.
     if (!answer.isOwner) throw invalid('an answer from a peer that does not own the partition')
-    await takeNews(deps, records, answer.news)
+    await takeNews(deps, request.records, answer.news)
   }
+
   return theirs
 }
 
@@ -83,12 +88,15 @@ export async function syncPartition(
   const theirs = await sendPartition(deps, peer, partition, options)
   for (const [key] of deps.replica.hashesIn(partition, '')) theirs.delete(key)
   const wanted = [...theirs.keys()]
+
   while (wanted.length > 0) {
     const keys = wanted.slice(0, recordLimits.perMessage)
     const answer = expect(await deps.peers.ask(peer, { type: 'fetch', keys }, options), 'records')
+
     const asked = new Set(keys)
     const records = answer.records.filter(([key]) => asked.has(key))
     await Promise.all(records.map(([key, set]) => deps.replica.merge(key, set)))
+
     // Request again the keys that did not fit into the answer. Other omitted keys no longer exist on the peer.
     const last = records.at(-1)?.[0]
     const done = answer.more && last !== undefined ? keys.indexOf(last) + 1 : keys.length
@@ -123,6 +131,7 @@ export function* batches(
 export function* inMessages<T>(items: Iterable<T>, recordOf: (item: T) => Carried): Generator<T[]> {
   let group: T[] = []
   let sizeBytes = 0
+
   for (const item of items) {
     const [key, bytes] = recordOf(item)
     const isFull =
@@ -132,6 +141,7 @@ export function* inMessages<T>(items: Iterable<T>, recordOf: (item: T) => Carrie
       group = []
       sizeBytes = 0
     }
+
     group.push(item)
     sizeBytes += bytes.byteLength + key.length
   }

@@ -46,21 +46,12 @@ export class TombstoneCollector implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { rings, replica, clock } = this.#deps
+    const { rings } = this.#deps
     const later: StepResult = whileActive(recordTimes.removalsEveryMs)
     // Delete nothing during a hand-off: a former owner may still have an older value, which would come back.
     if (rings.earlier.length > 0) return later
-    const beforeMs = clock.nowMs() - times.removalsKeptMs
-    const byPartition = new Map<number, Carried[]>()
-    let count = 0
-    for (const { partition, key, bytes } of replica.removedBefore(beforeMs)) {
-      if (!this.#isPrimary(partition)) continue
-      // Keep the tombstones of strictly written keys: a register may still hold the removed value.
-      if (this.#deps.registers.hasValue(key) || decodeSet(key, bytes).seen.keys().some(isStrictStore)) continue
-      byPartition.set(partition, [...(byPartition.get(partition) ?? []), [key, bytes]])
-      if (++count === recordLimits.perMessage) break
-    }
-    for (const [partition, records] of byPartition) {
+
+    for (const [partition, records] of this.#expiredByPartition()) {
       if (signal.aborted) break
       try {
         await this.#delete(rings.owners(partition), records, signal)
@@ -71,20 +62,51 @@ export class TombstoneCollector implements Worker {
     return later
   }
 
+  /** The expired tombstones that this member is to delete, up to the number that one message carries. */
+  #expiredByPartition(): Map<number, Carried[]> {
+    const { replica, clock } = this.#deps
+    const beforeMs = clock.nowMs() - times.removalsKeptMs
+    const byPartition = new Map<number, Carried[]>()
+    let count = 0
+
+    for (const { partition, key, bytes } of replica.removedBefore(beforeMs)) {
+      if (!this.#isPrimary(partition)) continue
+      // Keep the tombstones of strictly written keys: a register may still hold the removed value.
+      if (this.#wasWrittenStrictly(key, bytes)) continue
+
+      const records = byPartition.get(partition) ?? []
+      records.push([key, bytes])
+      byPartition.set(partition, records)
+
+      count++
+      if (count === recordLimits.perMessage) break
+    }
+    return byPartition
+  }
+
+  #wasWrittenStrictly(key: string, bytes: Uint8Array): boolean {
+    return this.#deps.registers.hasValue(key) || decodeSet(key, bytes).seen.keys().some(isStrictStore)
+  }
+
   async #delete(owners: readonly PeerId[], records: readonly Carried[], signal: AbortSignal): Promise<void> {
     const { peers, membership } = this.#deps
+    const others = owners.filter((owner) => owner !== membership.self)
+
+    // An owner confirms a tombstone by storing it and having nothing to add.
     const put: Request = { type: 'put', records, missing: [], tells: true, known: false }
     const confirmed = new Set(records.map(([key]) => key))
-    const others = owners.filter((owner) => owner !== membership.self)
     for (const owner of others) {
       const answer = expect(await peers.ask(owner, put, { signal }), 'kept')
       if (!answer.isOwner) return
-      for (const [index, [key]] of records.entries()) if (answer.news[index] !== null) confirmed.delete(key)
+      for (const [index, [key]] of records.entries()) {
+        if (answer.news[index] !== null) confirmed.delete(key)
+      }
     }
-    const keys = records.flatMap(([key, bytes]): KeyHash[] =>
-      confirmed.has(key) ? [[key, hashOfRecord(key, bytes)]] : [],
-    )
-    if (keys.length === 0) return
+
+    const deletable = records.filter(([key]) => confirmed.has(key))
+    if (deletable.length === 0) return
+
+    const keys = deletable.map(([key, bytes]): KeyHash => [key, hashOfRecord(key, bytes)])
     for (const owner of [...others, membership.self]) await peers.ask(owner, { type: 'drop', keys }, { signal })
     this.#deleted += keys.length
   }

@@ -26,8 +26,10 @@ export class Verifier {
   /** Throws RECORD_INVALID unless the author signed this write and was allowed to make it. */
   check(write: Write): void {
     if (!this.permits(write)) throw invalid('a write that the role of its author does not allow')
+
     const hash = sha256Text(write.bytes)
     if (this.#verified.get(hash)) return
+
     const [body, signature, path] = decodeSignedWrite(write.bytes)
     const root = rootOf(body, path)
     const name = `${write.author}/${textOf(signature)}`
@@ -36,6 +38,7 @@ export class Verifier {
         throw invalid('a write that its author did not sign')
       this.#signatures.set(name, root)
     }
+
     this.#verified.set(hash, true)
   }
 

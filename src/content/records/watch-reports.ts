@@ -45,9 +45,8 @@ const utf8BytesPerCharacterMax = 4
 
 /** A bounded list of prefixes that matches at least the keys that the watched ones match. Pure. */
 export function reportedPrefixes(watched: readonly string[]): string[] {
-  const shortened = watched.map((prefix) =>
-    [...prefix].slice(0, limits.recordKeyBytesMax / utf8BytesPerCharacterMax).join(''),
-  )
+  const charactersMax = limits.recordKeyBytesMax / utf8BytesPerCharacterMax
+  const shortened = watched.map((prefix) => [...prefix].slice(0, charactersMax).join(''))
   if (shortened.length <= recordLimits.watchedPrefixesMax) return [...new Set(shortened)]
 
   const firstSegments = new Set(shortened.map((prefix) => prefix.split('/')[0]!))
@@ -82,7 +81,8 @@ export class WatchReporter extends WakeableWorker {
     const prefixes = reportedPrefixes(watched)
     if (prefixes.length === this.#prefixes.size && prefixes.every((prefix) => this.#prefixes.has(prefix))) return
 
-    const added = { revision: ++this.#revision, sinceMs: this.#deps.clock.monotonicMs() }
+    this.#revision++
+    const added = { revision: this.#revision, sinceMs: this.#deps.clock.monotonicMs() }
     this.#prefixes = new Map(prefixes.map((prefix) => [prefix, this.#prefixes.get(prefix) ?? added]))
     this.wake()
   }
@@ -93,8 +93,9 @@ export class WatchReporter extends WakeableWorker {
     let nextMs = Number.POSITIVE_INFINITY
 
     // A member that returns need not wait for the back-off that its absence has caused.
-    for (const [peer, delivery] of this.#deliveries)
+    for (const [peer, delivery] of this.#deliveries) {
       if (membership.member(peer)?.liveness === 'dead' && Number.isFinite(delivery.dueMs)) delivery.dueMs = nowMs
+    }
 
     for (const { peer } of listeningMembers(membership)) {
       const delivery = this.#deliveries.get(peer) ?? { acknowledged: 0, failures: 0, dueMs: nowMs }
@@ -122,7 +123,8 @@ export class WatchReporter extends WakeableWorker {
       log.debug(`could not tell ${peer} which records this peer watches: ${sentenceOf(error)}`)
       // A release before 0.6.0 refuses the request, and gossips its writes to everybody.
       if (codeOf(error) === 'RECORD_INVALID') delivery.acknowledged = revision
-      delivery.dueMs = clock.monotonicMs() + backOffMs(++delivery.failures, recordTimes.reportRetry)
+      delivery.failures++
+      delivery.dueMs = clock.monotonicMs() + backOffMs(delivery.failures, recordTimes.reportRetry)
     }
     this.wake()
   }

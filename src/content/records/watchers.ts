@@ -62,13 +62,15 @@ export class Watchers {
   /** Notifies the key's listeners if `set` changes the version that they last received. */
   notify(key: string, set: SiblingSet): void {
     if (!this.wants(key)) return
-    const reported = this.#reported.get(key)
-    const now = reported ? this.#rules.merge(reported, set) : set
-    this.#reported.set(key, now)
-    if (reported && sameVersion(versionOf(reported), versionOf(now))) return
-    if (this.isHidden(key, now)) return
 
-    const found = foundOf(key, now)
+    const reported = this.#reported.get(key)
+    const merged = reported ? this.#rules.merge(reported, set) : set
+    this.#reported.set(key, merged)
+
+    const isUnchanged = reported && sameVersion(versionOf(reported), versionOf(merged))
+    if (isUnchanged || this.isHidden(key, merged)) return
+
+    const found = foundOf(key, merged)
     this.#listeners.notify(found)
     this.#awaiting.notify(found)
   }

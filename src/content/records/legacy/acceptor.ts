@@ -38,6 +38,7 @@ export class Acceptor {
     return this.#deps.replica.exclusively(key, async () => {
       const [promised, accepted] = this.#read(key)
       if (compareBallots(ballot, promised) <= 0) return { type: 'outbid', ballot: promised }
+
       // If the accepted write is in the record already, report only its ballot. The proposer need not complete that
       // write, but the ballot must still outrank writes that were accepted earlier.
       const reported: Accepted | undefined = accepted && [accepted[0], this.#open.has(key) ? accepted[1] : null]
@@ -54,8 +55,10 @@ export class Acceptor {
     return this.#deps.replica.exclusively(key, async () => {
       const [promised] = this.#read(key)
       if (compareBallots(ballot, promised) < 0) return { type: 'outbid', ballot: promised }
+
       const write = decodeWrite(bytes)
       this.#deps.verifier.check(write)
+
       await this.#write(key, ballot, [ballot, bytes])
       this.#open.set(key, write.id)
       return { type: 'done', isDone: true }

@@ -11,14 +11,18 @@ export type Accepted = readonly [ballot: Ballot, write: Uint8Array | null]
 
 export const noBallot: Ballot = [0, '']
 
-export function compareBallots(a: Ballot, b: Ballot): number {
-  return a[0] - b[0] || (a[1] < b[1] ? -1 : a[1] > b[1] ? 1 : 0)
+export function compareBallots([roundA, proposerA]: Ballot, [roundB, proposerB]: Ballot): number {
+  if (roundA !== roundB) return roundA - roundB
+  if (proposerA === proposerB) return 0
+  return proposerA < proposerB ? -1 : 1
 }
 
 /** The write accepted under the highest ballot: if a majority has accepted any write, it is this one. */
 export function highestAccepted(accepted: readonly (Accepted | undefined)[]): Accepted | undefined {
   let highest: Accepted | undefined
-  for (const candidate of accepted)
-    if (candidate && (!highest || compareBallots(candidate[0], highest[0]) > 0)) highest = candidate
+  for (const candidate of accepted) {
+    if (!candidate) continue
+    if (!highest || compareBallots(candidate[0], highest[0]) > 0) highest = candidate
+  }
   return highest
 }

@@ -65,12 +65,15 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
   const { key, expected, sign, asked } = request
   let own: Write | undefined
   let round = 0
+
   for (let attempt = 0; attempt < recordLimits.ballotsMax; attempt++) {
     if (attempt > 0) await sleep(deps.clock, recordTimes.ballotWaitMs * attempt * deps.random.unit(), asked.signal)
+
     const ballot: Ballot = [round + 1, deps.membership.self]
     const prepared = await majority(deps, key, { type: 'prepare', key, ballot }, asked)
     round = Math.max(round + 1, prepared.outbid)
     if (!prepared.isWon) continue
+
     const set = mergedSet(deps, key, prepared.answers)
     const begun = unfinished(deps, set, prepared.answers)
     if (own && knows(set, own.id)) return await deps.coordinator.write(own, asked)
@@ -78,14 +81,17 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
     // An empty `expected` (the key must have no value) also matches a tombstone that was written after `own` was
     // signed. `own` would not replace that tombstone, so give up.
     if (!begun && own && !sameVersion(own.context, versionOf(set))) break
-    own ??= begun ? undefined : await sign(versionOf(set))
+
+    if (!begun) own ??= await sign(versionOf(set))
     const write = begun ?? own!
     const accepted = await majority(deps, key, { type: 'accept', key, ballot, write: write.bytes }, asked)
     round = Math.max(round, accepted.outbid)
     if (!accepted.isWon) continue
+
     const outcome = await deps.coordinator.write(write, asked)
     if (write.id === own?.id) return outcome
   }
+
   throw new RecordsError(
     'QUORUM_UNAVAILABLE',
     `too many writers are changing '${shownKey(key)}' at the same time, and this write may or may not have happened; read the value, and try again`,
@@ -111,8 +117,9 @@ async function majority(deps: CompareAndSetDeps, key: string, request: Request, 
   const refused = new Set<PeerId>()
   let outbid = 0
   let ringChanged: unknown
-  const hasMajority = (has: { has(peer: PeerId): boolean }) =>
-    ownerSets.every((owners) => owners.filter((peer) => has.has(peer)).length >= majorityOf(owners.length))
+  const hasMajority = (): boolean =>
+    ownerSets.every((owners) => owners.filter((peer) => answers.has(peer)).length >= majorityOf(owners.length))
+
   const vote = Promise.withResolvers<void>()
   const ask = async (peer: PeerId) => {
     try {
@@ -120,16 +127,20 @@ async function majority(deps: CompareAndSetDeps, key: string, request: Request, 
       if (answer.type === 'outbid') {
         refused.add(peer)
         outbid = Math.max(outbid, answer.ballot[0])
-      } else answers.set(peer, answer)
+      } else {
+        answers.set(peer, answer)
+      }
     } catch (error) {
       if (codeOf(error) === 'RING_CHANGED') ringChanged = error
     }
-    if (hasMajority(answers)) vote.resolve()
+    if (hasMajority()) vote.resolve()
   }
+
   const all = Promise.all([...new Set(ownerSets.flat())].map(ask))
   await Promise.race([vote.promise, all])
   asked.signal?.throwIfAborted()
-  const isWon = hasMajority(answers)
+
+  const isWon = hasMajority()
   if (!isWon && ringChanged) throw ringChanged
   if (!isWon && refused.size === 0) throw unavailable(ownerSets[0]!.length, answers.size)
   return { isWon, answers: [...answers.values()], outbid }
@@ -139,8 +150,11 @@ function mergedSet({ rules, verifier }: CompareAndSetDeps, key: string, answers:
   let merged = emptySet
   for (const answer of answers) {
     if (answer.type !== 'promised' || !answer.set) continue
+
     const set = decodeSet(key, answer.set)
-    for (const { write } of set.siblings) if (!knows(merged, write.id)) verifier.check(write)
+    for (const { write } of set.siblings) {
+      if (!knows(merged, write.id)) verifier.check(write)
+    }
     merged = rules.merge(merged, set)
   }
   return merged
@@ -148,9 +162,10 @@ function mergedSet({ rules, verifier }: CompareAndSetDeps, key: string, answers:
 
 /** A write that may have been chosen and is not in the record yet. */
 function unfinished({ verifier }: CompareAndSetDeps, set: SiblingSet, answers: readonly Answer[]): Write | undefined {
-  const accepted = answers.map((answer) => (answer.type === 'promised' ? (answer.accepted ?? undefined) : undefined))
-  const highest = highestAccepted(accepted)
+  const promises = answers.filter((answer) => answer.type === 'promised')
+  const highest = highestAccepted(promises.map(({ accepted }) => accepted ?? undefined))
   if (!highest?.[1]) return undefined
+
   const write = decodeWrite(highest[1])
   if (knows(set, write.id)) return undefined
   verifier.check(write)

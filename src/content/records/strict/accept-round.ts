@@ -36,20 +36,31 @@ export class AcceptRounds {
     const { epoch } = rings
     const deciding: Proposal = { ...proposal, decidesIn: epoch }
     const first = quorum.need === 1 ? deciding : proposal
-    const own = quorum.owners.includes(membership.self) ? this.#voteHere(first) : undefined
-    const votesFirst = own && !isFinal && quorum.need === 2 && Math.min(...this.#ownVotesMs) <= strictTimes.ownVoteMs
-    const hasVoted = votesFirst && own.then(({ type }) => type === 'done').catch(() => false)
+
+    // If this member votes first, each other vote completes the majority.
+    const ownVote = quorum.owners.includes(membership.self) ? this.#voteHere(first) : undefined
+    const votesFirst = ownVote && !isFinal && quorum.need === 2 && this.#isDiskFast()
+    const hasVoted = votesFirst ? ownVote.then(({ type }) => type === 'done').catch(() => false) : undefined
+
     const stored = new Map<PeerId, () => Promise<boolean>>()
     const ask: AskVoter = async (peer, options) => {
-      const isOwn = own && peer === membership.self
-      const request = !isOwn && hasVoted && (await hasVoted) ? deciding : first
-      const answer = isOwn ? own : peers.ask(peer, request, options)
-      if (request === deciding) stored.set(peer, () => isStored(answer))
-      const given = await answer
-      if (given.type === 'rejected') onRejected()
-      return given.type === 'chosen' ? { type: 'done', isDone: true } : given
+      const isOwn = ownVote && peer === membership.self
+      const followsOwnVote = !isOwn && hasVoted && (await hasVoted)
+      const request = followsOwnVote ? deciding : first
+      const answering = isOwn ? ownVote : peers.ask(peer, request, options)
+      if (request === deciding) stored.set(peer, () => isStored(answering))
+
+      const answer = await answering
+      if (answer.type === 'rejected') onRejected()
+      return answer.type === 'chosen' ? { type: 'done', isDone: true } : answer
     }
-    return { ...(await vote(this.#deps, [quorum], ask, 'done', signal)), early: { epoch, stored } }
+
+    const accepted = await vote(this.#deps, [quorum], ask, 'done', signal)
+    return { ...accepted, early: { epoch, stored } }
+  }
+
+  #isDiskFast(): boolean {
+    return Math.min(...this.#ownVotesMs) <= strictTimes.ownVoteMs
   }
 
   async #voteHere(proposal: Proposal): Promise<Answer> {

@@ -79,24 +79,30 @@ export class Change {
   /** Throws QUORUM_UNAVAILABLE if it is no longer possible to tell whether an earlier proposal took effect. */
   async apply(value: SiblingSet, replicated: SiblingSet, lineage: string): Promise<Step> {
     const { key, sign, context, expected, mustExist } = this.#request
+
     const completed = this.#proposals.find(({ write }) => knows(value, write.id))
     if (completed) return { value, result: completed.value }
     if (this.#proposals.some((proposal) => mayBeForgotten(proposal.value, value))) {
       const sentence = `'${shownKey(key)}' changed too often to tell whether this write happened; read it and try again`
       throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
     }
+
     if (mustExist && isRemoved(value))
       return { value, result: new RecordsError('NAME_NOT_FOUND', `'${shownKey(key)}' does not exist`) }
     if (expected && !matches(value, expected)) return { value, result: mismatch(key, value) }
+
     // Under a strict policy, the replicas may hold plain writes that are not part of `value`. Count them as seen, so
     // that this write replaces them too.
     const current = { ...versionOf(value), seen: joined(value.seen, replicated.seen) }
-    const write = await sign(expected ? current : (context ?? current))
+    const replaced = expected ? current : (context ?? current)
+    const write = await sign(replaced)
+
     const store = strictStoreOf(lineage)
     const count = Math.max(value.seen.get(store) ?? 0, write.context.seen.get(store) ?? 0) + 1
     const next = this.#rules.issue(value, write, { store, count })
     const refusal = tooManySiblings(key, next)
     if (refusal) return { value, result: refusal }
+
     this.#proposals.push({ write, value: next })
     return { value: next, result: next }
   }

@@ -12,7 +12,7 @@ import type { Asked, EarlyCopies, QuorumCoordinator } from '../coordinator.ts'
 import { encodeSet } from '../encoding.ts'
 import { RecordsError, shownKey } from '../errors.ts'
 import { recordLimits, recordTimes, strictLimits, strictTimes } from '../limits.ts'
-import type { Request } from '../messages.ts'
+import type { AcceptedSet, Request } from '../messages.ts'
 import type { Rings } from '../rings.ts'
 import type { Rules } from '../rules.ts'
 import type { Verifier } from '../verifier.ts'
@@ -32,7 +32,7 @@ import {
   viewOfVoters,
 } from './layout.ts'
 import { type LayoutStore, uniqueId } from './layout-store.ts'
-import { type Registers, successor, verifiedSet } from './registers.ts'
+import { type Registers, successor, verifiedSet, wasVotedIn } from './registers.ts'
 import { type Quorum, seemsUp, type Vote, type VoteDeps, vote } from './vote.ts'
 import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
@@ -119,19 +119,23 @@ export class Proposer {
       isUnanimous,
       round: 0,
     }
+
     if (!change && !isUnanimous) {
       const layout = layouts.current!
       const observed = await this.#observe(operation, layout, null)
       if (observed?.isChosen) return { ...observed, result: observed.value, need: this.#owners(layout, key).need }
     }
+
     return await this.#turns.run(key, async () => {
       for (let attempt = 0; clock.monotonicMs() < operation.deadlineMs; attempt++) {
         const waitMs = recordTimes.ballotWaitMs * Math.min(attempt - 1, recordLimits.ballotsMax)
         if (waitMs > 0) await sleep(clock, waitMs * random.unit(), signal)
+
         signal?.throwIfAborted()
         const chosen = await this.#attempt(operation, layouts.current!)
         if (chosen) return chosen
       }
+
       const sentence = `the owners of '${shownKey(key)}' did not agree in time, so a write may or may not have happened; read it and try again`
       throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
     })
@@ -140,26 +144,29 @@ export class Proposer {
   /** One ballot. Undefined if it was lost to another proposer or to a new layout. */
   async #attempt(operation: Operation, layout: Layout): Promise<Chosen | undefined> {
     const { key, change, signal, isUnanimous } = operation
-    const { registers, clock } = this.#deps
+    const { clock } = this.#deps
     // Retry a unanimous ballot after the transition. Until then, the previous owners keep votes that it cannot replace.
     if (isUnanimous && layout.previous) return undefined
+
     const stamp = stampOf(layout)
     const quorum = this.#owners(layout, key)
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
+
     // A prepared ballot normally expires. With `isFinal` (a write to a bucket) it may be of any age, because the caller
     // has just reached a majority.
-    const prepared = this.#takePrepared(layout, key, isFinal ? Number.POSITIVE_INFINITY : strictTimes.preparedMs)
-    if (!prepared) operation.round = Math.max(operation.round, registers.promisedRound(layout, key)) + 2
-    const ballot: Ballot = prepared?.ballot ?? [layout.number, operation.round, `${this.#id}${this.#proposals++}`]
-    const observed = prepared
-      ? { value: prepared.value, replicated: emptySet, isChosen: false, isPublished: false, voters: [] }
-      : await this.#observe(operation, layout, ballot)
+    const ageMostMs = isFinal ? Number.POSITIVE_INFINITY : strictTimes.preparedMs
+    const prepared = this.#takePrepared(layout, key, ageMostMs)
+    const ballot = prepared?.ballot ?? this.#newBallot(operation, layout)
+    const observed = prepared ? assumedFrom(prepared) : await this.#observe(operation, layout, ballot)
     if (!observed) return undefined
+
     const { value, replicated } = observed
     const step = change ? await change.apply(value, replicated, layout.lineage) : { value, result: value }
+
     // Skip the accept round if the value is already chosen and this change has proposed nothing. Otherwise an earlier
     // proposal of the change could still be chosen later, which only choosing a higher ballot prevents.
     if (observed.isChosen && !change?.wasProposed && !isUnanimous) return { ...observed, ...step, need: quorum.need }
+
     const request: Request = {
       type: 'propose',
       stamp,
@@ -169,14 +176,17 @@ export class Proposer {
       isUnprepared: !!prepared,
       decidesIn: undefined,
     }
-    const asked = isUnanimous ? { ...quorum, need: quorum.owners.length } : isFinal ? this.#withoutDead(quorum) : quorum
+    const asked = this.#votersToAsk(quorum, { isUnanimous, isFinal })
     const countVotes = (count: number): void => {
       if (change && !(step.result instanceof RecordsError)) change.possibleVotes += count
     }
     countVotes(asked.owners.length)
     const accepted = await this.#accepting.run(asked, request, { signal, isFinal, onRejected: () => countVotes(-1) })
-    if (prepared && accepted.rejections.length > quorum.owners.length - quorum.need) operation.defeated = prepared
+
+    const isDefeated = accepted.rejections.length > quorum.owners.length - quorum.need
+    if (prepared && isDefeated) operation.defeated = prepared
     if (!this.#isWon(operation, layout, accepted)) return undefined
+
     this.#prepared.set(key, { stamp, ballot: successor(ballot), value: step.value, atMs: clock.monotonicMs() })
     const isPublished = observed.isPublished && step.value === value
     return {
@@ -189,11 +199,22 @@ export class Proposer {
     }
   }
 
-  /**
-   * Omits dead voters if enough others remain. A dead voter cannot reject a proposal, so a losing write that was sent
-   * to it could not be reported as refused until that voter is back.
-   */
-  #withoutDead(quorum: Quorum): Quorum {
+  /** Advances the operation's round past the last one known here, and past its successor, which is promised with it. */
+  #newBallot(operation: Operation, layout: Layout): Ballot {
+    const promised = this.#deps.registers.promisedRound(layout, operation.key)
+    operation.round = Math.max(operation.round, promised) + 2
+
+    const proposal = `${this.#id}${this.#proposals}`
+    this.#proposals++
+    return [layout.number, operation.round, proposal]
+  }
+
+  #votersToAsk(quorum: Quorum, { isUnanimous, isFinal }: { isUnanimous: boolean; isFinal: boolean }): Quorum {
+    if (isUnanimous) return { ...quorum, need: quorum.owners.length }
+    if (!isFinal) return quorum
+
+    // Omit dead voters if enough others remain. A dead voter cannot reject a proposal, so a losing write that was sent
+    // to it could not be reported as refused until that voter is back.
     const owners = quorum.owners.filter((peer) => seemsUp(this.#deps.membership, peer))
     return owners.length >= quorum.need ? { ...quorum, owners } : quorum
   }
@@ -202,45 +223,60 @@ export class Proposer {
     const { clock, membership } = this.#deps
     const prepared = this.#prepared.get(key)
     this.#prepared.delete(key)
+
     if (prepared?.stamp !== stampOf(layout) || clock.monotonicMs() - prepared.atMs > ageMostMs) return undefined
+
     const areAllUp = this.#owners(layout, key).owners.every((peer) => seemsUp(membership, peer))
     return areAllUp && this.#matchesRing(layout) ? prepared : undefined
   }
 
   /** The prepare round; without a ballot it only reads. */
   async #observe(operation: Operation, layout: Layout, ballot: Ballot | null): Promise<Observed | undefined> {
-    const { membership, rules, verifier } = this.#deps
+    const { rules, verifier } = this.#deps
     const { key, signal, defeated } = operation
     const quorum = this.#owners(layout, key)
-    const { previous } = layout
-    const quorums = previous
-      ? [quorum, { ...blocking(ownersOf(previous, partitionOf(key))), voters: previous }]
-      : [quorum]
+    const quorums = [quorum]
+    if (layout.previous) {
+      const previousOwners = ownersOf(layout.previous, partitionOf(key))
+      quorums.push({ ...blocking(previousOwners), voters: layout.previous })
+    }
+
     const stamp = stampOf(layout)
     const queried = await vote(this.#deps, quorums, { type: 'query', stamp, key, ballot }, 'register', signal)
     if (!this.#isWon(operation, layout, queried)) return undefined
+
+    // The registers: the value with the highest ballot counts, unless that ballot is known to have lost.
     const answers = [...queried.answers.values()]
     const latest = highest(answers.map(({ accepted }) => accepted))
-    const isLatest = (other: Ballot | undefined): boolean =>
-      !!latest && !!other && compareBallots(other, latest[0]) === 0
     const stored = latest ? verifiedSet(verifier, key, latest[1]) : emptySet
-    const registered = defeated?.stamp === stamp && isLatest(defeated.ballot) ? defeated.value : stored
+    const isLatestDefeated = defeated?.stamp === stamp && hasBallot(latest, defeated.ballot)
+    const registered = isLatestDefeated ? defeated.value : stored
+
+    // The replicas: they may hold plain writes, which join the value unless a strict policy excludes them.
     const replicas = answers.map(({ set }) => (set ? verifiedSet(verifier, key, set) : emptySet))
     let replicated = replicas.reduce((a, b) => rules.merge(a, b))
-    const since = strictPolicyOf(layout.policies, key)?.since
-    const ignoresPlain = latest !== undefined && since !== undefined && latest[0][0] >= since
-    // If no register has a value, ask the non-voters too: after a recovery, one of them may have the only copy.
-    const mayBeElsewhere = !latest && hasNonVoters(membership.view())
-    if (!ignoresPlain && (mayBeElsewhere || !this.#matchesRing(layout) || answers.some(({ isPartial }) => isPartial)))
-      replicated = rules.merge(replicated, await this.#readReplicas(operation, latest !== undefined))
-    const value = ignoresPlain || includes(registered, replicated) ? registered : rules.merge(registered, replicated)
+    const hasRegister = latest !== undefined
+    const ignoresPlain = hasRegister && isUnderPolicy(layout, key, latest[0])
+    if (!ignoresPlain && this.#mayMissWrites(layout, answers, hasRegister)) {
+      const fromOwners = await this.#readReplicas(operation, hasRegister)
+      replicated = rules.merge(replicated, fromOwners)
+    }
+    const addsPlain = !ignoresPlain && !includes(registered, replicated)
+    const value = addsPlain ? rules.merge(registered, replicated) : registered
+
     const voters = quorum.owners.filter((peer) => queried.answers.has(peer))
-    const agreeing = voters.filter((peer) => isLatest(queried.answers.get(peer)?.accepted?.[0]))
-    // A majority with the same ballot shows that the value was chosen only if they voted for it, because a transition
-    // also copies values that were never chosen. A copy's ballot has an earlier layout or round 0.
-    const isAgreed = !latest || (latest[0][0] === layout.number && latest[0][1] > 0 && agreeing.length >= quorum.need)
+    const agreeing = voters.filter((peer) => hasBallot(latest, queried.answers.get(peer)?.accepted?.[0]))
+    const isAgreed = !latest || (wasVotedIn(layout, latest[0]) && agreeing.length >= quorum.need)
     const isPublished = replicas.every((set) => includes(set, value))
     return { value, replicated, isChosen: isAgreed && value === stored, isPublished, voters }
+  }
+
+  /** True if other members may have writes that the voters who gave these answers lack. */
+  #mayMissWrites(layout: Layout, answers: readonly { isPartial: boolean }[], hasRegister: boolean): boolean {
+    // If no register has a value, ask the non-voters too: after a recovery, one of them may have the only copy.
+    if (!hasRegister && hasNonVoters(this.#deps.membership.view())) return true
+
+    return !this.#matchesRing(layout) || answers.some(({ isPartial }) => isPartial)
   }
 
   /** Reads the key from its owners on the ring, which may have plain writes that the layout's voters lack. */
@@ -273,16 +309,34 @@ export class Proposer {
    */
   #isWon(operation: Operation, layout: Layout, { missed, rejections, answers }: Vote<'done' | 'register'>): boolean {
     if (!missed) return true
+
     operation.round = Math.max(operation.round, ...rejections) + strictLimits.roundsSkipped
     if (rejections.length > 0 || this.#deps.layouts.stamp !== stampOf(layout)) return false
+
     const counts = `needs ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
     const doubt = operation.change?.wasProposed ? ' (it may still take effect)' : ''
+    const absent = missed.owners.filter((peer) => !answers.has(peer))
+    const advice = absenceAdvice(this.#deps, absent)
     const mayBePlain = operation.change?.isConditional === false && !strictPolicyOf(layout.policies, operation.key)
-    const advice = absenceAdvice(
-      this.#deps,
-      missed.owners.filter((peer) => !answers.has(peer)),
-    )
-    const sentence = `this ${operation.change ? 'write' : 'read'} ${counts}${doubt}; ${advice}${mayBePlain ? '. You can also write without --strict' : ''}`
+    const alternative = mayBePlain ? '. You can also write without --strict' : ''
+    const what = operation.change ? 'write' : 'read'
+    const sentence = `this ${what} ${counts}${doubt}; ${advice}${alternative}`
     throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
   }
+}
+
+/** What a proposer knows if it skips the prepare round. */
+function assumedFrom({ value }: Prepared): Observed {
+  return { value, replicated: emptySet, isChosen: false, isPublished: false, voters: [] }
+}
+
+function hasBallot(accepted: AcceptedSet | undefined, ballot: Ballot | undefined): boolean {
+  if (!accepted || !ballot) return false
+  return compareBallots(ballot, accepted[0]) === 0
+}
+
+/** True if the key has a strict policy that was already in effect at this ballot. */
+function isUnderPolicy({ policies }: Layout, key: string, [layoutNumber]: Ballot): boolean {
+  const since = strictPolicyOf(policies, key)?.since
+  return since !== undefined && layoutNumber >= since
 }

@@ -91,8 +91,10 @@ export class LayoutStore {
     const bytes = clusterTable.get(layoutRow)
     const saved = bytes && states.decode(bytes)
     if (saved?.store === store) return new LayoutStore(deps, saved, false)
+
     const isUpgrade = !saved && isComplete && (membership.member(membership.self)?.incarnation ?? 0) > 1
-    const others = membership.members().flatMap(({ peer }) => (peer === membership.self ? [] : [peer]))
+    const members = membership.members().map(({ peer }) => peer)
+    const others = members.filter((peer) => peer !== membership.self)
     const initial = {
       isFounder: !isInvited || isUpgrade,
       forgotten: forgottenCount(membership),
@@ -101,6 +103,7 @@ export class LayoutStore {
       promised: noBallot,
       accepted: null,
     }
+
     const opened = new LayoutStore(deps, { ...(saved ?? initial), store, id: uniqueId(random) }, isUpgrade)
     await opened.#save({})
     return opened
@@ -153,8 +156,10 @@ export class LayoutStore {
 
   noteRelease(peer: PeerId, isOlder: boolean): void {
     if (this.#older.has(peer) === isOlder) return
+
     if (isOlder) this.#older.add(peer)
     else this.#older.delete(peer)
+
     this.#turns
       .run(() => this.#save({}))
       .catch((error: unknown) =>
@@ -167,10 +172,13 @@ export class LayoutStore {
   adopt(layout: Layout): Promise<void> {
     return this.#turns.run(async () => {
       if (stampOf(layout) <= this.#stamp) return
+
       for (const { peer } of layout.voters) this.#older.delete(peer)
       await this.#save({ layout, promised: noBallot, accepted: null })
+
+      const transition = layout.previous ? ', in transition from the previous voters' : ''
       this.#deps.log.debug(
-        `switched to layout ${layout.number} with ${counted(layout.voters.length, 'member')}${layout.previous ? ', in transition from the previous voters' : ''}`,
+        `switched to layout ${layout.number} with ${counted(layout.voters.length, 'member')}${transition}`,
       )
       this.onChange()
     })
@@ -190,6 +198,7 @@ export class LayoutStore {
       if (!layout) this.#deps.formation.require()
       if (layout && !isVoter(layout.voters, this.#deps.membership.self, id)) throw notVoter()
       if (compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
+
       for (const { peer } of next?.voters ?? []) this.#older.delete(peer)
       await this.#save({ promised: ballot, accepted: next ? [ballot, next] : accepted })
       return { type: 'elected', accepted: next ? null : accepted }
@@ -207,12 +216,19 @@ export class LayoutStore {
 
   async #save(change: Partial<State>): Promise<void> {
     if (this.#isClosed) throw layoutChanged()
+
     const older = [...this.#older].filter((peer) => isMember(this.#deps.membership, peer))
     const next = { ...this.#state, ...change, older }
     await this.#deps.clusterTable.write([{ put: layoutRow, value: states.encode(next) }])
     this.#state = next
     this.#stamp = stampOf(next.layout)
   }
+}
+
+/** Guards a write that does not go through the key's register. Throws QUORUM_UNAVAILABLE. */
+export function requireNoPolicy(layouts: LayoutStore, key: string): void {
+  if (layouts.policyOf(key))
+    throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy, which this write would bypass`)
 }
 
 export function layoutChanged(): RecordsError {

@@ -42,8 +42,10 @@ export class LayoutWorker implements Worker {
   /** Set `view` if the ring or a local setting has changed, rather than just a member's liveness. */
   wake({ view }: { view: boolean }): void {
     this.#attempts = 0
-    if (view) this.#changedMs = this.#deps.clock.monotonicMs()
-    if (view) this.#deps.reconfigurer.obstacle = undefined
+    if (view) {
+      this.#changedMs = this.#deps.clock.monotonicMs()
+      this.#deps.reconfigurer.obstacle = undefined
+    }
     this.#wake()
   }
 
@@ -58,17 +60,24 @@ export class LayoutWorker implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { layouts, membership, reconfigurer, registers, clock, random } = this.#deps
     const idle: StepResult = { next: 'later', delayMs: strictTimes.retry.mostMs }
+
     const { stamp } = layouts
     if (stamp !== this.#prunedStamp && !layouts.current?.previous) await registers.prune()
     this.#prunedStamp = stamp
+
     const up = membership.members().filter(({ peer }) => seemsUp(membership, peer))
     const rank = up.findIndex(({ peer }) => peer === membership.self)
+    if (rank < 0 || this.#isCurrent()) return idle
     // A peer that is alone founds a layout only on demand: it may be about to meet its cluster.
-    if (rank < 0 || this.#isCurrent() || (!layouts.current && up.length < 2)) return idle
+    if (!layouts.current && up.length < 2) return idle
     if (rank >= strictLimits.initiatorsMax && this.#isOwnEntryCurrent()) return idle
-    await sleep(clock, strictTimes.staggerMs * Math.min(rank, turnsMax + random.unit()), signal)
+
+    const turn = Math.min(rank, turnsMax + random.unit())
+    await sleep(clock, strictTimes.staggerMs * turn, signal)
     if (!this.#isCurrent() && layouts.stamp === stamp) await abortable(reconfigurer.follow(), signal)
-    return { next: 'later', delayMs: withJitter(backOffMs(++this.#attempts, strictTimes.retry), random) }
+
+    this.#attempts++
+    return { next: 'later', delayMs: withJitter(backOffMs(this.#attempts, strictTimes.retry), random) }
   }
 
   /**
@@ -80,6 +89,7 @@ export class LayoutWorker implements Worker {
     const { layouts, reconfigurer, clock, random } = this.#deps
     const isDue = (): boolean => !this.#isCurrent() && layouts.older().length === 0
     const untilMs = (layouts.current ? sinceMs : clock.monotonicMs()) + strictTimes.followMs
+
     while (clock.monotonicMs() < untilMs && isDue()) {
       await abortable(reconfigurer.follow(), signal)
       if (!isDue() || (layouts.current && reconfigurer.obstacle)) return
@@ -94,14 +104,17 @@ export class LayoutWorker implements Worker {
   isReleased(): boolean {
     const { layouts, membership, reconfigurer, registers } = this.#deps
     const { current, id } = layouts
-    if (!current || ![current.voters, current.previous].some((voters) => isVoter(voters, membership.self, id)))
-      return true
-    if (reconfigurer.obstacle === 'lost') return true
+    if (!current) return true
+
+    const hasVote = isVoter(current.voters, membership.self, id) || isVoter(current.previous, membership.self, id)
+    if (!hasVote || reconfigurer.obstacle === 'lost') return true
+
     // If strict operations are unused, absent or outdated members do not keep this one from leaving.
     const isBlocked =
       layouts.older().length > 0 ||
       electorateOf(membership.view()).members.some(({ peer }) => !seemsUp(membership, peer))
-    return reconfigurer.obstacle === 'unreachable' && isBlocked && registers.isEmpty && current.policies.length === 0
+    if (reconfigurer.obstacle !== 'unreachable' || !isBlocked) return false
+    return registers.isEmpty && current.policies.length === 0
   }
 
   /** The state of the voters, from local knowledge only. */
@@ -112,10 +125,12 @@ export class LayoutWorker implements Worker {
     const quorums = layout ? toleranceOf(layout) : [{ voters: planned.map(({ peer }) => peer), absentMax: 0 }]
     const voters = [...new Set(quorums.flatMap((quorum) => quorum.voters))]
     const absent = voters.filter((peer) => !seemsUp(membership, peer))
+
     const isOutvoted = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
     const isLost = isOutvoted || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
     const common = { voters, absent, isInUse: this.#isInUse() }
     if (isLost) return { ...common, state: 'lost', advice: recoveryAdvice(membership.view()) }
+
     const isEnough = quorums.every(
       ({ voters, absentMax }) => voters.filter((peer) => absent.includes(peer)).length <= absentMax,
     )
@@ -135,15 +150,18 @@ export class LayoutWorker implements Worker {
       layouts.older().length === 0 &&
       membership.view().members.length > 1 &&
       membership.members().some(({ presence }) => presence !== undefined)
+
     if (isDue()) await this.catchUp(signal, clock.monotonicMs())
     if (!isDue() || reconfigurer.obstacle === 'lost') return undefined
+
     const { voters = [], previous } = layouts.current ?? {}
     const involved = [...electorateOf(membership.view()).members, ...voters, ...(previous ?? [])]
-    const absent = [...new Set(involved.map(({ peer }) => peer))].filter(
-      (peer) => isMember(membership, peer) && !seemsUp(membership, peer),
-    )
+    const involvedPeers = new Set(involved.map(({ peer }) => peer))
+    const absent = [...involvedPeers].filter((peer) => isMember(membership, peer) && !seemsUp(membership, peer))
+
     const isGivingUp = !this.#shouldVote() && isVoter(voters, membership.self, layouts.id)
-    return isGivingUp || (!reconfigurer.obstacle && layouts.current && absent.length === 0) ? absent : undefined
+    const canProceed = !reconfigurer.obstacle && layouts.current !== undefined && absent.length === 0
+    return isGivingUp || canProceed ? absent : undefined
   }
 
   /**
@@ -167,10 +185,10 @@ export class LayoutWorker implements Worker {
    */
   mayBeLost(): boolean {
     const { membership } = this.#deps
-    return (
-      !this.#isCurrent() ||
-      electorateOf(membership.view()).members.every(({ peer }) => peer === membership.self || membership.proven(peer))
-    )
+    if (!this.#isCurrent()) return true
+
+    const { members } = electorateOf(membership.view())
+    return members.every(({ peer }) => peer === membership.self || membership.proven(peer))
   }
 
   #isCurrent(): boolean {
@@ -189,8 +207,8 @@ export class LayoutWorker implements Worker {
     const find = (voters: Voters | null | undefined): Voter | undefined =>
       voters?.find(({ peer }) => peer === membership.self)
     const own = find(layouts.current?.voters)
-    return rings.stays && this.#shouldVote()
-      ? own?.id === layouts.id && own.copies === rings.copies
-      : !own && !find(layouts.current?.previous)
+
+    if (rings.stays && this.#shouldVote()) return own?.id === layouts.id && own.copies === rings.copies
+    return !own && !find(layouts.current?.previous)
   }
 }

@@ -14,12 +14,12 @@ import { counted } from '../../../core/units.ts'
 import type { Asked, Outcome } from '../coordinator.ts'
 import { RecordsError } from '../errors.ts'
 import type { Formation } from '../formation.ts'
-import { compareAndSet } from '../legacy/compare-and-set.ts'
+import { writeWithoutLayout } from '../legacy/write.ts'
 import { strictLimits } from '../limits.ts'
 import { type ListingDeps, listRecords } from '../listing.ts'
+import { needsSeveral } from '../plan.ts'
 import { foundOf } from '../results.ts'
 import type { Listed, ListOptions, PutOptions } from '../types.ts'
-import { versionOf } from '../version.ts'
 import { Change, type WriteRequest } from './change.ts'
 import { type Chosen, Proposer, type ProposerDeps } from './compare-and-set.ts'
 import { blocking, ownersOf } from './layout.ts'
@@ -52,44 +52,46 @@ export class StrictOperations {
     const { level, signal } = asked
     const older = await this.#olderMembers(key, asked)
     if (older.length > 0) return { ...(await coordinator.read(key, asked)), older }
+
     try {
       const chosen = await this.#run(key, undefined, signal)
       const { value, isPublished, need } = chosen
       if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
-      if (level === 'all' || (typeof level === 'number' && level > need))
-        return { ...(await coordinator.read(key, asked)), set: value, doubt: undefined }
+
+      const wantsMoreOwners = level === 'all' || (typeof level === 'number' && level > need)
+      if (wantsMoreOwners) return { ...(await coordinator.read(key, asked)), set: value, doubt: undefined }
       return outcomeOf(chosen, value)
     } catch (error) {
       if (!isUnavailable(error) || layouts.lacksCluster) throw error
       if (layouts.policyOf(key))
         throw unavailable(`${sentenceOf(error)}. The name has a strict policy; -r one reads a possibly stale value`)
-      return {
-        ...(await coordinator.read(key, { level: undefined, isStrict: false, signal })),
-        isEnough: false,
-        refusal: sentenceOf(error),
-      }
+
+      const plain = await coordinator.read(key, { level: undefined, isStrict: false, signal })
+      return { ...plain, isEnough: false, refusal: sentenceOf(error) }
     }
   }
 
   async write(request: WriteRequest, asked: Asked, { onChosen, onOutvoted }: PutOptions): Promise<Outcome> {
     const { key } = request
     const older = await this.#olderMembers(key, asked)
-    if (older.length > 0) return { ...(await this.#writeWithoutLayout(request, asked)), older }
+    if (older.length > 0) return { ...(await writeWithoutLayout(this.#deps, request, asked)), older }
+
     const change = new Change(this.#deps.rules, request)
     const chosen = await this.#run(key, change, asked.signal)
     const { result, isPublished } = chosen
-    if (!(result instanceof RecordsError)) {
-      onChosen?.()
-      if (!chosen.isFinal) return { ...(await this.#publish(key, chosen, asked)), set: result }
-      // If this fails, the next strict read publishes the value.
-      this.#publish(key, chosen, { ...asked, signal: undefined }).catch(
-        logged(this.#deps.log, 'publish a strict write'),
-      )
-      return outcomeOf(chosen, result)
+    if (result instanceof RecordsError) {
+      if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
+      if (change.possibleVotes > 0) onOutvoted?.()
+      throw result
     }
-    if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
-    if (change.possibleVotes > 0) onOutvoted?.()
-    throw result
+
+    onChosen?.()
+    if (!chosen.isFinal) return { ...(await this.#publish(key, chosen, asked)), set: result }
+
+    // If this fails, the next strict read publishes the value.
+    const publishing = this.#publish(key, chosen, { ...asked, signal: undefined })
+    publishing.catch(logged(this.#deps.log, 'publish a strict write'))
+    return outcomeOf(chosen, result)
   }
 
   async eraseOutvoted(key: string, signal: AbortSignal | undefined): Promise<void> {
@@ -106,35 +108,39 @@ export class StrictOperations {
     const { r, partial, signal } = options
     const read = await listRecords(this.#deps, prefix, options)
     const page = acceptPartial(read)
+
     const isRequired = r !== 'one' && !partial && layouts.policyOf(prefix) !== undefined
-    const asked: Asked = { level: undefined, isStrict: true, signal }
     if (isRequired) this.#requireComplete(page.unreached)
+
     const entries = [...page.entries]
     let isStale = r === 'one'
     const guarded = [...entries.entries()].filter(([, { key }]) => layouts.policyOf(key))
     await eachOf(guarded, strictLimits.concurrency, async ([index, found]) => {
       entries[index] = { ...found, stale: true }
+      if (isStale) return
+
       try {
-        if (!isStale) entries[index] = foundOf(found.key, (await this.read(found.key, asked)).set)
+        const { set } = await this.read(found.key, { level: undefined, isStrict: true, signal })
+        entries[index] = foundOf(found.key, set)
       } catch (error) {
         if (isRequired || !isUnavailable(error)) throw error
         isStale = true
       }
     })
+
     return mapRead(read, () => ({ ...page, entries: entries.filter(({ winner }) => winner) }))
   }
 
   /** Returns the members that have not received the policy yet. */
   async setPolicy(prefix: string, isStrict: boolean, signal: AbortSignal | undefined): Promise<PeerId[]> {
-    const unreached = await this.#explained(
-      abortable(this.#deps.reconfigurer.setPolicy(prefix, isStrict, signal), signal),
-      signal,
-    )
+    const setting = abortable(this.#deps.reconfigurer.setPolicy(prefix, isStrict, signal), signal)
+    const unreached = await this.#explained(setting, signal)
+    if (!isStrict || unreached.length === 0) return unreached
+
     // The unreached members may still accept plain writes. A key that was read strictly under the policy ignores those
     // writes, so read every existing key now.
     try {
-      if (isStrict && unreached.length > 0)
-        for await (const page of pagesBelow(this, prefix, { signal })) requireConclusive(page)
+      for await (const page of pagesBelow(this, prefix, { signal })) requireConclusive(page)
     } catch (error) {
       if (!isUnavailable(error)) throw error
       throw unavailable(
@@ -148,17 +154,16 @@ export class StrictOperations {
   #requireComplete(unreached: readonly PeerId[]): void {
     const { layouts, membership } = this.#deps
     const { voters } = layouts.current!
-    const missing = voters.filter(
-      ({ peer, capacity }) => capacity > 0 && (unreached.includes(peer) || !membership.member(peer)),
-    )
+    const missing = voters
+      .filter(({ peer, capacity }) => capacity > 0 && (unreached.includes(peer) || !membership.member(peer)))
+      .map(({ peer }) => peer)
     const { owners, need } = blocking(ownersOf(voters, 0))
-    if (missing.length > owners.length - need)
-      throw unavailable(
-        `${counted(missing.length, 'member')} did not answer; ${absenceAdvice(
-          this.#deps,
-          missing.map(({ peer }) => peer),
-        )}. These names have a strict policy; -r one lists possibly stale values`,
-      )
+    if (missing.length <= owners.length - need) return
+
+    const advice = absenceAdvice(this.#deps, missing)
+    throw unavailable(
+      `${counted(missing.length, 'member')} did not answer; ${advice}. These names have a strict policy; -r one lists possibly stale values`,
+    )
   }
 
   /**
@@ -184,7 +189,7 @@ export class StrictOperations {
   #unfounded(): RecordsError {
     const { layouts, membership, labels } = this.#deps
     const { members } = layouts.isFounder ? electorateOf(membership.view()) : membership.view()
-    const absent = members.flatMap(({ peer }) => (membership.member(peer)?.liveness === 'alive' ? [] : [peer]))
+    const absent = members.map(({ peer }) => peer).filter((peer) => membership.member(peer)?.liveness !== 'alive')
     const names = absent.length > 0 ? labels.list(absent) : undefined
     return unavailable(
       `strict operations start once all members have been online together; ${quorumAdvice.startFounders(names)}`,
@@ -198,6 +203,7 @@ export class StrictOperations {
       return await running
     } catch (error) {
       if (!isUnavailable(error) || !layoutWorker.mayBeLost()) throw error
+
       await abortable(reconfigurer.follow(), signal)
       if (reconfigurer.obstacle !== 'lost') throw error
       throw new RecordsError(
@@ -209,8 +215,9 @@ export class StrictOperations {
 
   async #publish(key: string, { value, early }: Chosen, asked: Asked): Promise<Outcome> {
     const { coordinator, log } = this.#deps
-    const wanted: Asked = [undefined, 'one', 1].includes(asked.level) ? { ...asked, among: 'voters' } : asked
+    const wanted: Asked = needsSeveral(asked.level) ? asked : { ...asked, among: 'voters' }
     const { holders, ...outcome } = await coordinator.replicate(key, value, wanted, early)
+
     this.#announce(key, outcome.from.owners, holders).catch((error: unknown) =>
       log.debug(`could not announce the new value of record '${key}': ${sentenceOf(error)}`),
     )
@@ -229,14 +236,6 @@ export class StrictOperations {
     const missing = stored && rings.owners(partition).filter((peer) => !stored.includes(peer))
     const announcer = owners.includes(membership.self) ? membership.self : owners[0]!
     await peers.ask(announcer, { type: 'announce', key, missing })
-  }
-
-  /** Writes with the protocol from before layouts, which is safe only while the membership does not change. */
-  async #writeWithoutLayout({ key, sign, context, expected }: WriteRequest, asked: Asked): Promise<Outcome> {
-    const { coordinator } = this.#deps
-    if (expected) return await compareAndSet(this.#deps, { key, sign, expected, asked })
-    const present = await coordinator.present(key, asked)
-    return await coordinator.write(await sign(context ?? versionOf(present)), asked)
   }
 }
 

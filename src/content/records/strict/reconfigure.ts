@@ -31,7 +31,7 @@ import {
 } from './layout.ts'
 import { isMember, type LayoutStore, uniqueId } from './layout-store.ts'
 import { type SalvageDeps, salvageVotes } from './salvage.ts'
-import { seemsUp, type VoteDeps, vote } from './vote.ts'
+import { type Quorum, seemsUp, type VoteDeps, vote } from './vote.ts'
 import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
 export interface ReconfigureDeps extends VoteDeps, SalvageDeps {
@@ -83,29 +83,26 @@ export class Reconfigurer {
     const { layouts, clock, random } = this.#deps
     const deadlineMs = clock.monotonicMs() + strictTimes.operationMs
     await this.follow()
+
     do {
       signal?.throwIfAborted()
-      const { layout, older, silent, answered } = await this.#survey()
-      if (isStrict && older.length > 0)
-        throw new RecordsError(
-          'MEMBERS_OUTDATED',
-          `policies need all members upgraded; upgrade or forget ${older.join(', ')}`,
-        )
-      const unknown = silent.filter((peer) => !layout?.voters.some((voter) => voter.peer === peer))
-      if (isStrict && unknown.length > 0)
-        throw unavailable(
-          `policies need all members upgraded, and ${unknown.join(', ')} could not be checked; start or forget them`,
-        )
+      const survey = await this.#survey()
+      const { layout, older, answered } = survey
+      if (isStrict) requireAllUpgraded(survey)
       if (!layout && !isStrict && older.length > 0) return []
       if (!layout || !canReach({ ...layout, previous: null }, layout.voters, answered)) break
+
       const policies = withPolicy(layout, prefix, isStrict)
       if (policies.length > strictLimits.policiesMax)
         throw new RecordsError('KEY_INVALID', `a cluster can have at most ${strictLimits.policiesMax} policies`)
+
       await this.#choose(layout, { ...layout, number: layout.number + 1, policies })
-      if (layouts.current !== layout && JSON.stringify(layouts.current?.policies) === JSON.stringify(policies))
-        return await this.#announce()
+      const isSet = layouts.current !== layout && JSON.stringify(layouts.current?.policies) === JSON.stringify(policies)
+      if (isSet) return await this.#announce()
+
       await sleep(clock, strictTimes.staggerMs * random.unit(), signal)
     } while (clock.monotonicMs() < deadlineMs)
+
     const { silent } = await this.#survey()
     throw unavailable(`changing a policy needs a majority of the members; ${absenceAdvice(this.#deps, silent)}`)
   }
@@ -115,32 +112,38 @@ export class Reconfigurer {
    * QUORUM_UNAVAILABLE.
    */
   async recover(acceptLoss: boolean, votedKeys: () => Promise<string[]>): Promise<Recovery> {
-    const { layouts, membership, labels } = this.#deps
+    const { layouts } = this.#deps
     await this.follow()
     const survey = await this.#survey()
-    const { layout, exists, answered } = survey
+    const { layout, exists } = survey
     const obstacle = this.#obstacleOf(survey)
     if (!obstacle) return { needed: false, recovered: false, lost: [] }
-    // A member that missed the recovery could go on voting in the old lineage.
+
     const former = [...(layout?.voters ?? []), ...(layout?.previous ?? [])]
-    const unheard = former.filter((voter) => exists(voter) && !answered(voter)).map(({ peer }) => peer)
-    const silent = membership
-      .view()
-      .members.filter(({ peer, capacity }) => capacity > 0 && [...survey.silent, ...unheard].includes(peer))
-    if (silent.length > 0) {
-      const couldRecoverAlone = silent.every(({ sleeps }) => sleeps) && !hasNonVoters(membership.view())
-      throw unavailable(
-        `${labels.list(silent.map(({ peer }) => peer))} did not answer; ${quorumAdvice.unblockRecovery({ couldRecoverAlone })}`,
-      )
-    }
+    this.#requireAllAnswered(survey, former)
     if (obstacle !== 'lost') throw unavailable('too few members are reachable; try again when more are back')
+
     const lost = [...new Set(former.filter((voter) => !exists(voter)).map(({ peer }) => peer))]
     if (!acceptLoss) return { needed: true, recovered: false, lost }
+
     if (layout) await salvageVotes(this.#deps, { layout, survivors: survey.present, keys: await votedKeys() })
     await layouts.adopt(this.#newLineage(survey))
     await this.#announce()
     this.obstacle = undefined
     return { needed: true, recovered: true, lost }
+  }
+
+  /** Throws if a member could miss a recovery, since it could then go on voting in the old lineage. */
+  #requireAllAnswered({ silent, exists, answered }: Survey, former: Voters): void {
+    const { membership, labels } = this.#deps
+    const silentFormer = former.filter((voter) => exists(voter) && !answered(voter)).map(({ peer }) => peer)
+    const unheard = new Set([...silent, ...silentFormer])
+    const absent = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && unheard.has(peer))
+    if (absent.length === 0) return
+
+    const couldRecoverAlone = absent.every(({ sleeps }) => sleeps) && !hasNonVoters(membership.view())
+    const names = labels.list(absent.map(({ peer }) => peer))
+    throw unavailable(`${names} did not answer; ${quorumAdvice.unblockRecovery({ couldRecoverAlone })}`)
   }
 
   async #follow(): Promise<void> {
@@ -157,7 +160,12 @@ export class Reconfigurer {
     const { layouts } = this.#deps
     if (!layout && older.length > 0) return undefined
     if (copiesOf(target) === 0 || layouts.lacksCluster) return 'unreachable'
-    if (!layout) return layouts.isOutnumbered ? 'lost' : silent.length > 0 ? 'unreachable' : undefined
+
+    if (!layout) {
+      if (layouts.isOutnumbered) return 'lost'
+      return silent.length > 0 ? 'unreachable' : undefined
+    }
+
     if (!canReach(layout, target, exists)) return 'lost'
     return canReach(layout, target, answered) ? undefined : 'unreachable'
   }
@@ -165,16 +173,23 @@ export class Reconfigurer {
   async #advance(survey: Survey): Promise<void> {
     const { layouts, membership } = this.#deps
     const { layout, target, older } = survey
-    if (!layout)
-      return this.obstacle || older.length > 0 ? undefined : await this.#choose(undefined, this.#newLineage(survey))
-    const next = { ...layout, number: layout.number + 1, older }
+    if (!layout) {
+      const mayFound = !this.obstacle && older.length === 0
+      if (mayFound) await this.#choose(undefined, this.#newLineage(survey))
+      return
+    }
+
     // A cluster's only member recovers automatically after its home directory is restored: no voter can disagree.
-    if (this.obstacle === 'lost' && membership.claims().length === 1 && layout.voters.length === 1 && !layout.previous)
-      return await layouts.adopt(this.#newLineage(survey))
-    if (layout.previous && (await this.#isFilled(layout, layout.previous)))
-      return await this.#choose(layout, { ...next, previous: null })
-    if (!layout.previous && !this.obstacle && fingerprint(target) !== fingerprint(layout.voters))
-      return await this.#choose(layout, { ...next, voters: target, previous: layout.voters })
+    const isAlone = membership.claims().length === 1 && layout.voters.length === 1 && !layout.previous
+    if (this.obstacle === 'lost' && isAlone) return await layouts.adopt(this.#newLineage(survey))
+
+    const next = { ...layout, number: layout.number + 1, older }
+    const endsTransition = layout.previous && (await this.#isFilled(layout, layout.previous))
+    if (endsTransition) return await this.#choose(layout, { ...next, previous: null })
+
+    const startsTransition = !layout.previous && !this.obstacle && fingerprint(target) !== fingerprint(layout.voters)
+    if (startsTransition) return await this.#choose(layout, { ...next, voters: target, previous: layout.voters })
+
     if (older.join() !== layout.older.join()) await this.#choose(layout, next)
   }
 
@@ -194,27 +209,42 @@ export class Reconfigurer {
   /** True once a majority of the new voters of every partition has copied its registers. */
   async #isFilled(layout: Layout, previous: Voters): Promise<boolean> {
     const quorums = movesOf(previous, layout.voters).map(({ to }) => majority(to))
-    return !(await vote(this.#deps, quorums, { type: 'fill', stamp: stampOf(layout) }, 'done')).missed
+    const filled = await vote(this.#deps, quorums, { type: 'fill', stamp: stampOf(layout) }, 'done')
+    return !filled.missed
   }
 
   /** One ballot. The layout that is chosen, if any, may be another member's proposal. */
   async #choose(current: Layout | undefined, proposal: Layout): Promise<void> {
-    const { layouts, membership, random } = this.#deps
-    // Before the first layout, members may have different member lists. Founding therefore needs every member on the
-    // list to agree, so that two members whose lists overlap cannot choose different layouts. The cluster's first
-    // machine is on every list, so when it proposes, it needs only the proposed voters.
-    const view = membership.view()
-    const founders = (hasNonVoters(view) && !layouts.isFounder ? view.members : proposal.voters).map(({ peer }) => peer)
-    const quorums = [current ? deciders(current.voters) : { owners: founders, need: founders.length }]
-    const ballot: Ballot = [proposal.number, ++this.#round, uniqueId(random)]
+    const { layouts, random } = this.#deps
+    const quorums = [current ? deciders(current.voters) : this.#founders(proposal)]
+
+    this.#round++
+    const ballot: Ballot = [proposal.number, this.#round, uniqueId(random)]
     const request: Request = { type: 'elect', stamp: stampOf(current), ballot, next: null }
     const prepared = await vote(this.#deps, quorums, request, 'elected')
     this.#round = Math.max(this.#round, ...prepared.rejections)
     if (prepared.missed) return
-    const next = highest([...prepared.answers.values()].map(({ accepted }) => accepted))?.[1] ?? proposal
-    if ((await vote(this.#deps, quorums, { ...request, next }, 'elected')).missed) return
+
+    const latest = highest([...prepared.answers.values()].map(({ accepted }) => accepted))
+    const next = latest?.[1] ?? proposal
+    const accepted = await vote(this.#deps, quorums, { ...request, next }, 'elected')
+    if (accepted.missed) return
+
     await layouts.adopt(next)
     void this.#announce()
+  }
+
+  /**
+   * The quorum for the first layout. Until then, members may have different member lists. Founding therefore needs
+   * every member on the list to agree, so that two members whose lists overlap cannot choose different layouts. The
+   * cluster's first machine is on every list, so when it proposes, it needs only the proposed voters.
+   */
+  #founders(proposal: Layout): Quorum {
+    const { layouts, membership } = this.#deps
+    const view = membership.view()
+    const needsAll = hasNonVoters(view) && !layouts.isFounder
+    const founders = needsAll ? view.members : proposal.voters
+    return { owners: founders.map(({ peer }) => peer), need: founders.length }
   }
 
   /**
@@ -224,28 +254,39 @@ export class Reconfigurer {
   async #announce(): Promise<PeerId[]> {
     const { layouts, membership } = this.#deps
     const answers = await this.#askAll({ type: 'adopt', layout: layouts.current! })
-    return membership.view().members.flatMap(({ peer }) => (answers.has(peer) ? [] : [peer]))
+    const members = membership.view().members.map(({ peer }) => peer)
+    return members.filter((peer) => !answers.has(peer))
   }
 
   async #survey(): Promise<Survey> {
     const { layouts, membership } = this.#deps
     const statuses = new Map<PeerId, Answer & { type: 'status' }>()
-    for (const [peer, answer] of await this.#askAll({ type: 'status' }))
+    const answers = await this.#askAll({ type: 'status' })
+    for (const [peer, answer] of answers) {
       if (answer.type === 'status') statuses.set(peer, answer)
+    }
+
     const layout = layouts.current
     // Without a layout, only other members can tell which version an unreachable member runs.
-    const reported = layout ? [] : [...statuses.values()].flatMap(({ older }) => older)
-    for (const peer of reported) if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
+    if (!layout) {
+      const reported = [...statuses.values()].flatMap(({ older }) => older)
+      for (const peer of reported) {
+        if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
+      }
+    }
     const older = layouts.older().filter((peer) => !statuses.has(peer))
+
     const members = electorateOf(membership.view()).members.filter(({ peer }) => !older.includes(peer))
-    const target = members.flatMap(({ sleeps: _, ...member }): Voter[] => {
+    const target: Voter[] = []
+    for (const { sleeps: _, ...member } of members) {
       const known = statuses.get(member.peer) ?? layout?.voters.find(({ peer }) => peer === member.peer)
-      return known ? [{ ...member, id: known.id, copies: known.copies }] : []
-    })
+      if (known) target.push({ ...member, id: known.id, copies: known.copies })
+    }
+
     const answered = ({ peer, id }: Voter): boolean => statuses.get(peer)?.id === id
     const exists = (voter: Voter): boolean =>
       statuses.has(voter.peer) ? answered(voter) : isMember(membership, voter.peer)
-    const silent = members.flatMap(({ peer }) => (statuses.has(peer) ? [] : [peer]))
+    const silent = members.map(({ peer }) => peer).filter((peer) => !statuses.has(peer))
     return { layout, target, older, silent, present: [...statuses.keys()], answered, exists }
   }
 
@@ -253,18 +294,32 @@ export class Reconfigurer {
     const { membership, peers, log } = this.#deps
     const answers = new Map<PeerId, Answer>()
     const reachable = membership.members().filter(({ peer }) => seemsUp(membership, peer))
+
     await eachOf(reachable, strictLimits.concurrency, async ({ peer }) => {
       try {
         const ask = (): Promise<Answer> => peers.ask(peer, request, { timeoutMs: strictTimes.surveyMs })
-        answers.set(
-          peer,
-          await ask().catch((error: unknown) => (codeOf(error) === 'RING_CHANGED' ? ask() : Promise.reject(error))),
-        )
+        const retryOnRingChange = (error: unknown) => (codeOf(error) === 'RING_CHANGED' ? ask() : Promise.reject(error))
+        answers.set(peer, await ask().catch(retryOnRingChange))
       } catch (error) {
         log.debug(`${peer} did not answer '${request.type}': ${sentenceOf(error)}`)
       }
     })
     return answers
+  }
+}
+
+/** Throws unless every member is known to support layouts. */
+function requireAllUpgraded({ layout, older, silent }: Survey): void {
+  if (older.length > 0) {
+    const sentence = `policies need all members upgraded; upgrade or forget ${older.join(', ')}`
+    throw new RecordsError('MEMBERS_OUTDATED', sentence)
+  }
+
+  const unknown = silent.filter((peer) => !layout?.voters.some((voter) => voter.peer === peer))
+  if (unknown.length > 0) {
+    throw unavailable(
+      `policies need all members upgraded, and ${unknown.join(', ')} could not be checked; start or forget them`,
+    )
   }
 }
 

@@ -50,6 +50,14 @@ export function successor([layout, round, proposal]: Ballot): Ballot {
   return [layout, round + 1, proposal]
 }
 
+/**
+ * True if a register's ballot stands for a vote in this layout. A transition also copies values that were never chosen,
+ * and a copy's ballot has an earlier layout or round 0.
+ */
+export function wasVotedIn(layout: Layout, [layoutNumber, round]: Ballot): boolean {
+  return layoutNumber === layout.number && round > 0
+}
+
 /** Decodes a set and checks its signatures. Throws RECORD_INVALID. */
 export function verifiedSet(verifier: Verifier, key: string, bytes: Uint8Array): SiblingSet {
   const set = decodeSet(key, bytes)
@@ -82,29 +90,31 @@ export class Registers {
   hasAllAcknowledged(key: string): boolean {
     const { layouts, replica, verifier } = this.#deps
     const layout = layouts.current
-    if (!layout || layout.previous || layouts.hasVotedForNext || layouts.older().length > 0) return false
+    if (!layout || layout.previous) return false
+    if (layouts.hasVotedForNext || layouts.older().length > 0) return false
+
     const voters = layout.voters.filter(({ capacity }) => capacity > 0)
     if (voters.length !== 2 || voters.some(({ copies }) => copies < 2)) return false
     if (!this.#votes(layout.voters, partitionOf(key))) return false
+
     const { accepted } = this.#load(layout, key)
     if (!accepted) return true
     const proposed = verifiedSet(verifier, key, accepted[1])
     const stored = replica.read(key)?.set ?? emptySet
     if (includes(stored, proposed)) return true
+
     // The register may be one write ahead of the replica if that write was interrupted when the other voter went
     // offline. That is harmless: the replica lacks the write, so it was never acknowledged.
-    const [number, round] = accepted[0]
-    return (
-      number === layout.number &&
-      round > 0 &&
-      strictWrites(proposed, layout.lineage) <= strictWrites(stored, layout.lineage) + 1
-    )
+    const isAtMostOneAhead = strictWrites(proposed, layout.lineage) <= strictWrites(stored, layout.lineage) + 1
+    return wasVotedIn(layout, accepted[0]) && isAtMostOneAhead
   }
 
   /** The value that this member has accepted last, if it votes on the key. */
   voteOn(key: string): SiblingSet {
     const layout = this.#deps.layouts.current
-    const accepted = layout && this.#votes(layout.voters, partitionOf(key)) && this.#load(layout, key).accepted
+    if (!layout || !this.#votes(layout.voters, partitionOf(key))) return emptySet
+
+    const { accepted } = this.#load(layout, key)
     return accepted ? decodeSet(key, accepted[1]) : emptySet
   }
 
@@ -118,9 +128,11 @@ export class Registers {
     return this.#turns.run(key, async () => {
       const layout = layouts.require(stamp)
       const register = this.#load(layout, key)
-      if (ballot && compareBallots(ballot, register.promised) < 0)
-        return { type: 'rejected', round: register.promised[1] }
-      if (ballot) await this.#save(key, { ...register, promised: ballot })
+      if (ballot) {
+        if (compareBallots(ballot, register.promised) < 0) return { type: 'rejected', round: register.promised[1] }
+        await this.#save(key, { ...register, promised: ballot })
+      }
+
       const isPartial = !coverage.has(partitionOf(key))
       return {
         type: 'register',
@@ -137,16 +149,24 @@ export class Registers {
     return this.#turns.run(key, async () => {
       const layout = layouts.require(stamp)
       if (!this.#votes(layout.voters, partitionOf(key))) throw notVoter()
+
       const { promised } = this.#load(layout, key)
       const proposed = verifiedSet(verifier, key, set)
       // A proposer that skipped the prepare round has not seen plain writes made since its last ballot. Reject its
       // value if this replica has such a write.
       const isOutdated = isUnprepared && !includes(proposed, replica.read(key)?.set ?? emptySet)
       if (isOutdated || compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
+
       const next: Register = { lineage: layout.lineage, promised: successor(ballot), accepted: [ballot, set] }
-      const isStored = decidesIn === rings.epoch && rings.isOwner(partitionOf(key)) && proposed.siblings.length > 0
-      await (isStored ? replica.mergeChosen(key, proposed, putOf(key, next)) : this.#save(key, next))
-      return isStored ? { type: 'chosen' } : { type: 'done', isDone: true }
+      const storesInReplica =
+        decidesIn === rings.epoch && rings.isOwner(partitionOf(key)) && proposed.siblings.length > 0
+      if (storesInReplica) {
+        await replica.mergeChosen(key, proposed, putOf(key, next))
+        return { type: 'chosen' }
+      }
+
+      await this.#save(key, next)
+      return { type: 'done', isDone: true }
     })
   }
 
@@ -154,27 +174,36 @@ export class Registers {
   async page({ stamp, after }: Request & { type: 'registers' }, peer: PeerId): Promise<Answer> {
     const { layouts, table, membership } = this.#deps
     layouts.require(stamp)
+
     // Wait for votes under the previous layout that are still being committed, since they count too.
     await Promise.all([...this.#turns.keys()].map((key) => this.#turns.run(key, async () => {})))
     const layout = layouts.require(stamp)
     const { previous, voters } = layout
     if (!previous || !isVoter(previous, membership.self, layouts.id)) throw notVoter()
+
     const unchanged = new Set(voters.filter(({ peer, id }) => isVoter(previous, peer, id)).map(({ peer }) => peer))
+    const isTakenOver = (partition: number): boolean => {
+      const before = ownersOf(previous, partition)
+      const now = ownersOf(voters, partition)
+      const stays = before.length === now.length && before.every((owner) => unchanged.has(owner) && now.includes(owner))
+      return now.includes(peer) && !stays
+    }
+
     const entries: [string, AcceptedSet][] = []
     let sizeBytes = 0
     const from = after === '' ? `${kinds.register}/` : `${rowOfKey(after)}\0`
     for (const [row, bytes] of table.range({ from, to: `${kinds.register}0` })) {
       const { partition, key } = partsOfRow(row)
-      const before = ownersOf(previous, partition)
-      const now = ownersOf(voters, partition)
-      const stays = before.length === now.length && before.every((owner) => unchanged.has(owner) && now.includes(owner))
-      const accepted = now.includes(peer) && !stays ? this.#load(layout, key).accepted : null
+      if (!isTakenOver(partition)) continue
+      const { accepted } = this.#load(layout, key)
       if (!accepted) continue
+
       sizeBytes += bytes.byteLength + Buffer.byteLength(key)
       const isFull = entries.length === recordLimits.perMessage || sizeBytes > recordLimits.bytesPerMessage
       if (isFull && entries.length > 0) return { type: 'registers', entries, more: true }
       entries.push([key, accepted])
     }
+
     return { type: 'registers', entries, more: false }
   }
 
@@ -186,10 +215,12 @@ export class Registers {
       const layout = this.#deps.layouts.require(stamp)
       const register = this.#load(layout, key)
       if (!accepted) return
+
       // A copied value must not be mistaken for a vote cast here in this layout. If its ballot belongs to this layout,
       // store it under round 0, which ranks below this layout's votes and above all earlier ones.
       const rank: Ballot = accepted[0][0] < layout.number ? accepted[0] : [layout.number, 0, '']
       if (compareBallots(rank, register.accepted?.[0] ?? noBallot) <= 0) return
+
       verifiedSet(this.#deps.verifier, key, accepted[1])
       await this.#save(key, { ...register, accepted: [rank, accepted[1]] })
     })
@@ -202,13 +233,14 @@ export class Registers {
       const layout = layouts.current
       return layout !== undefined && !layout.previous && !this.#votes(layout.voters, partition)
     }
+
     const deletions: Promise<void>[] = []
     for (const [row] of rowsOf(table, kinds.register)) {
       const { partition, key } = partsOfRow(row)
       if (!isObsolete(partition)) continue
-      deletions.push(
-        this.#turns.run(key, async () => (isObsolete(partition) ? table.write([{ delete: row }]) : undefined)),
-      )
+
+      const deleteIfObsolete = async () => (isObsolete(partition) ? table.write([{ delete: row }]) : undefined)
+      deletions.push(this.#turns.run(key, deleteIfObsolete))
       if (deletions.length === recordLimits.perMessage) await Promise.all(deletions.splice(0))
     }
     await Promise.all(deletions)

@@ -7,7 +7,7 @@ import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { strictLimits } from '../limits.ts'
 import { expect } from '../sync.ts'
-import { emptySet, issue, merge, type SiblingSet, type StoreId } from '../version.ts'
+import { type Dot, emptySet, issue, merge, type SiblingSet, type StoreId } from '../version.ts'
 import { strictStoreOf } from './change.ts'
 import type { ProposerDeps } from './compare-and-set.ts'
 import { highest, isVoter, type Layout, ownersOf, stampOf } from './layout.ts'
@@ -25,6 +25,7 @@ export async function salvageVotes(
     const ask = async (peer: PeerId) => {
       const request = { type: 'query', stamp: stampOf(layout), key, ballot: null } as const
       const { id, accepted, set } = expect(await peers.ask(peer, request), 'register')
+
       // Ignore a restored store or a former owner: it may have a vote that the voters have since erased.
       const counts = [layout.voters, layout.previous ?? []].some(
         (voters) => isVoter(voters, peer, id) && ownersOf(voters, partitionOf(key)).includes(peer),
@@ -32,10 +33,12 @@ export async function salvageVotes(
       return { accepted: counts ? accepted : null, set: set ? verifiedSet(verifier, key, set) : emptySet }
     }
     const answers = await Promise.all(survivors.map(ask))
+
     const latest = highest(answers.map(({ accepted }) => accepted))
     const replicated = answers.reduce((all, { set }) => merge(all, set), emptySet)
     const voted = latest ? verifiedSet(verifier, key, latest[1]) : emptySet
     const value = withVote(replicated, voted, strictStoreOf(uniqueId(random)))
+
     // Require only the online owners: the old majority is lost, and the new voters have all just answered.
     if (value.siblings.length > 0)
       await coordinator.replicate(key, value, { level: undefined, isStrict: true, among: 'awake', signal: undefined })
@@ -48,7 +51,10 @@ export async function salvageVotes(
  * dot would drop both. Pure.
  */
 export function withVote(replicated: SiblingSet, voted: SiblingSet, store: StoreId): SiblingSet {
-  return voted.siblings
-    .filter(({ dots }) => dots.every((dot) => dot.count > (replicated.seen.get(dot.store) ?? 0)))
-    .reduce((set, { write }, at) => issue(set, write, { store, count: at + 1 }), replicated)
+  const isUnseen = (dot: Dot): boolean => dot.count > (replicated.seen.get(dot.store) ?? 0)
+  const unseen = voted.siblings.filter(({ dots }) => dots.every(isUnseen))
+
+  let set = replicated
+  for (const [index, { write }] of unseen.entries()) set = issue(set, write, { store, count: index + 1 })
+  return set
 }

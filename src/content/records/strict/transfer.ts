@@ -42,12 +42,13 @@ export class Transfer {
     const { layouts, membership, log } = this.#deps
     const { previous, voters } = layouts.require(stamp)
     if (!previous || !isVoter(voters, membership.self, layouts.id)) throw notVoter()
+
     const moves = movesOf(previous, voters).filter(({ to }) => to.includes(membership.self))
     const isFilled = (): boolean => moves.every(({ from }) => isMet(blocking(from), (peer) => copied.has(peer)))
     if (isFilled()) return true
-    const sources = [...new Set(moves.flatMap(({ from }) => from))].filter(
-      (peer) => !copied.has(peer) && seemsUp(membership, peer),
-    )
+
+    const previousOwners = new Set(moves.flatMap(({ from }) => from))
+    const sources = [...previousOwners].filter((peer) => !copied.has(peer) && seemsUp(membership, peer))
     const enough = Promise.withResolvers<void>()
     const all = eachOf(sources, strictLimits.concurrency, async (peer) => {
       try {
@@ -58,16 +59,20 @@ export class Transfer {
         log.debug(`could not copy the state of strict operations from ${peer}: ${sentenceOf(error)}`)
       }
     })
+
     await Promise.race([all, enough.promise])
     return isFilled()
   }
 
   async #copy(stamp: string, peer: PeerId): Promise<void> {
     const { peers, registers } = this.#deps
-    for (let after = ''; ; ) {
-      const { entries, more } = expect(await peers.ask(peer, { type: 'registers', stamp, after }), 'registers')
+    let after = ''
+    for (;;) {
+      const answer = await peers.ask(peer, { type: 'registers', stamp, after })
+      const { entries, more } = expect(answer, 'registers')
       await Promise.all(entries.map(([key, accepted]) => registers.takeOver(stamp, key, accepted)))
       if (!more) return
+
       const last = entries.at(-1)?.[0] ?? after
       if (last === after) throw invalid('a page of registers that does not advance')
       after = last

@@ -49,14 +49,11 @@ export async function vote<T extends Answer['type']>(
 ): Promise<Vote<T>> {
   const answers: Vote<T>['answers'] = new Map()
   const rejections: number[] = []
-  const votesIn = ({ owners, voters }: Quorum): number =>
-    owners.filter((peer) => {
-      const answer: Answer | undefined = answers.get(peer)
-      return answer && (!voters || !('id' in answer) || isVoter(voters, peer, answer.id))
-    }).length
-  const firstMissed = (): Quorum | undefined => quorums.find((quorum) => votesIn(quorum) < quorum.need)
+  const firstMissed = (): Quorum | undefined => quorums.find((quorum) => votesIn(quorum, answers) < quorum.need)
+
   const isLikely = quorums.every((quorum) => isMet(quorum, (peer) => seemsUp(membership, peer)))
   const timeoutMs = isLikely ? recordTimes.recordMs : recordTimes.settleMs
+
   const decided = Promise.withResolvers<void>()
   let cancelTimer: (() => void) | undefined
   const askVoter: AskVoter =
@@ -68,20 +65,35 @@ export async function vote<T extends Answer['type']>(
         rejections.push(answer.round)
         // After a rejection, wait only briefly for the other voters. One may be down, and a new ballot is quicker.
         cancelTimer ??= clock.timer(recordTimes.tickMs, decided.resolve)
-      } else answers.set(peer, expect(answer, type))
+      } else {
+        answers.set(peer, expect(answer, type))
+      }
       if (!firstMissed()) decided.resolve()
     } catch (error) {
       log.debug(`${peer} did not vote: ${sentenceOf(error)}`)
     }
   }
-  const asked = [...new Set(quorums.flatMap(({ owners }) => owners))].filter((peer) => isMember(membership, peer))
+
+  const voters = new Set(quorums.flatMap(({ owners }) => owners))
+  const asked = [...voters].filter((peer) => isMember(membership, peer))
   void Promise.all(asked.map(ask)).then(() => decided.resolve())
   await abortable(decided.promise, signal)
   cancelTimer?.()
+
   const missed = firstMissed()
   return {
     answers: new Map(answers),
-    missed: missed && { ...missed, votes: votesIn(missed) },
+    missed: missed && { ...missed, votes: votesIn(missed, answers) },
     rejections: [...rejections],
   }
+}
+
+function votesIn({ owners, voters }: Quorum, answers: ReadonlyMap<PeerId, Answer>): number {
+  const hasVoted = (peer: PeerId): boolean => {
+    const answer = answers.get(peer)
+    if (!answer) return false
+    if (!voters || !('id' in answer)) return true
+    return isVoter(voters, peer, answer.id)
+  }
+  return owners.filter(hasVoted).length
 }

@@ -28,30 +28,40 @@ interface VotesDeps {
 
 export function votesOf(deps: VotesDeps): Votes {
   const { membership, layouts, layoutWorker, registers, replica, labels } = deps
+
   return {
     status: () => layoutWorker.voting(),
+
     restrictedTo() {
       const view = membership.view()
       if (!hasNonVoters(view)) return undefined
+
       const voters = layouts.current?.voters ?? electorateOf(view).members
-      return voters.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
+      return voters.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer)
     },
+
     hasMajority(key) {
       const layout = layouts.current
-      const quorum = layout && majority(ownersOf(layout.voters, partitionOf(key)))
-      return (
-        !quorum || isMet(quorum, (peer) => peer === membership.self || membership.member(peer)?.liveness === 'alive')
-      )
+      if (!layout) return true
+
+      const quorum = majority(ownersOf(layout.voters, partitionOf(key)))
+      return isMet(quorum, (peer) => peer === membership.self || membership.member(peer)?.liveness === 'alive')
     },
+
     readAlone: (key) => ({
       ...foundOf(key, replica.read(key)?.set ?? emptySet),
       hasAllAcknowledged: registers.hasAllAcknowledged(key),
     }),
-    readVoted: (key) =>
-      foundOf(key, withVote(replica.read(key)?.set ?? emptySet, registers.voteOn(key), strictStoreOf(''))),
+
+    readVoted(key) {
+      const stored = replica.read(key)?.set ?? emptySet
+      return foundOf(key, withVote(stored, registers.voteOn(key), strictStoreOf('')))
+    },
+
     eraseOutvoted: (key, { signal }) => deps.strict.eraseOutvoted(key, signal),
     followPresence: ({ signal }) => layoutWorker.followPresence(signal),
     advise: (absent) => absenceAdvice(deps, absent),
+
     useNames(names) {
       labels.names = names
     },

@@ -1,0 +1,113 @@
+// Opens the parts of the records component that keep state on this peer. records.ts adds those that use the network.
+
+import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
+import type { Scope } from '../../base/scope.ts'
+import { SummarizedTable } from '../../core/summary/summarized-table.ts'
+import { Audience } from './audience.ts'
+import { PartitionCoverage } from './coverage.ts'
+import { summaryRules } from './digests.ts'
+import { Dots } from './dots.ts'
+import { Followers } from './followers.ts'
+import { Formation } from './formation.ts'
+import { GroupCommitTable } from './group-commit.ts'
+import { Acceptor } from './legacy/acceptor.ts'
+import { Readiness } from './readiness.ts'
+import { Replica } from './replica.ts'
+import { Rings } from './rings.ts'
+import { realRules } from './rules.ts'
+import type { ServeDeps } from './serve.ts'
+import { SilenceJudge } from './silence.ts'
+import { isStrictStore } from './strict/change.ts'
+import { LayoutStore } from './strict/layout-store.ts'
+import { Registers } from './strict/registers.ts'
+import { MachineLabels } from './strict/voting.ts'
+import type { RecordsDeps, RecordsOptions } from './types.ts'
+import { Verifier } from './verifier.ts'
+import { emptySet, type SiblingSet } from './version.ts'
+import { Watchers } from './watchers.ts'
+
+/** The component's dependencies, and the parts that `openStorage` has opened. */
+export type Storage = Awaited<ReturnType<typeof openStorage>>
+
+export async function openStorage(opening: Scope, deps: RecordsDeps, options: RecordsOptions) {
+  const { copies, isInvited, expected = 0 } = options
+  const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
+
+  // The local records.
+  const summarized = await SummarizedTable.open(deps, { ...summaryRules(deps.facts), storedFrom: options.rowsInMemory })
+  const table = new GroupCommitTable(summarized)
+  const rings = await Rings.open({ membership, table, rules }, { copies })
+  const dots = await Dots.open({ table, random, rules, clock })
+  const warnOfUnsavedDots = (error: unknown): void =>
+    log.warn(`could not save the write counter of the records at shutdown: ${sentenceOf(error)}`)
+  opening.defer(() => dots.close().catch(warnOfUnsavedDots))
+
+  const verifier = new Verifier(signer, deps.permits)
+  const withoutHistory = deps.facts?.prefix
+  const replica = new Replica({ table, tally: summarized.tally, withoutHistory, dots, rings, rules, verifier, clock })
+  const acceptor = new Acceptor({ table, replica, verifier })
+
+  // How far this peer has joined its cluster.
+  const formation = new Formation({ membership, clusterTable }, { expected })
+  const saveFormation = (): void => void formation.save().catch(logged(log, 'note that the cluster has formed'))
+  saveFormation()
+  opening.defer(membership.onChange(saveFormation))
+
+  const readiness = new Readiness({ ...deps, table, formation }, { isInvited })
+  const layouts = await LayoutStore.open(
+    { membership, clusterTable, formation, random, log },
+    { store: dots.store, isInvited, isComplete: !readiness.isIncomplete },
+  )
+  opening.defer(() => layouts.close())
+  await readiness.compared(undefined)
+
+  const coverage = new PartitionCoverage({ membership, clusterTable, rings, layouts, formation })
+  if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
+  const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
+
+  // Listeners to the replica.
+  const watchers = new Watchers({ log, rules })
+  watchers.isHidden = (key, set) => layouts.policyOf(key) !== undefined && !hasStrictWrite(set)
+  const followers = new Followers({ replica, log })
+  replica.onChange = (key, set, before) => {
+    deps.activity?.note()
+    acceptor.noticed(key, set)
+    watchers.notify(key, set)
+    followers.notify(key, set, before)
+  }
+  replica.onGone = (key) => followers.notify(key, emptySet)
+
+  const listingHooks: ServeDeps['listingHooks'] = new Map()
+  const labels = new MachineLabels()
+  const silence = new SilenceJudge({ membership, rings, coverage, formation, labels, log })
+  const audience = new Audience({ membership, replica, clock })
+
+  return {
+    ...deps,
+    table,
+    clusterTable,
+    rings,
+    dots,
+    replica,
+    acceptor,
+    readiness,
+    layouts,
+    coverage,
+    registers,
+    summarized,
+    audience,
+    listingHooks,
+    rules,
+    verifier,
+    watchers,
+    followers,
+    labels,
+    silence,
+    formation,
+  }
+}
+
+function hasStrictWrite({ siblings }: SiblingSet): boolean {
+  return siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))
+}
