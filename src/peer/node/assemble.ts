@@ -38,7 +38,7 @@ import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openClu
 import { openFormerRights } from './former-rights.ts'
 import type { PublicPins } from './public-pins.ts'
 import { announced, providing } from './roots.ts'
-import { type Vault, VaultOpener } from './vault.ts'
+import { type StoragePorts, type Vault, type VaultDeps, VaultOpener } from './vault.ts'
 
 export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   dht: Dht
@@ -123,38 +123,39 @@ export interface Components extends AsyncDisposable {
 
 /** Wires an online peer and starts its background work. */
 export async function assemble(ports: Ports, settings: Settings): Promise<Components> {
-  const { network, tables } = ports
+  const { network, signer, envelopes, store, formerTable, activity, clock, random, log } = ports
   await using scope = new Scope()
+
   const cluster = scope.use(await openCluster(ports, settings))
   const { members, ledger, circles, records } = cluster
-  const keys = scope.use(new FolderKeys({ ...ports, ledger, self: network.self }))
-  const table = ports.formerTable
-  const formerLedgers = table ? openFormerRights({ ...ports, table }, ports.store.pins, keys) : []
-  const viewOf = (store: BlockStore, sealedOnly: boolean): SealedBlocks =>
-    new SealedBlocks({ store, aliases: ports.store.aliases, keyOf: (id) => keys.byId(id) }, { sealedOnly })
-  const { readable = ports.store } = ports
-  const sealed = { store: viewOf(ports.store, true), readable: viewOf(readable, true) }
-  const { exchange, findHere, findProviders } = await openFetching(
-    { ...ports, readable: viewOf(readable, false) },
-    settings,
-    {
-      ...cluster,
-      holders: (cid, options) => pins.holders(cid, options),
-    },
-  )
+
+  // The keys of private folders, and the views of the store that they allow.
+  const keys = scope.use(new FolderKeys({ self: network.self, ledger, envelopes, clock, random }))
+  const formerLedgers = formerTable
+    ? openFormerRights({ table: formerTable, signer, clock, log }, store.pins, keys)
+    : []
+  const { readable, sealed } = storeViews(ports, keys)
+
+  const holders: Pins['holders'] = (cid, options) => pins.holders(cid, options)
+  const { exchange, findHere, findProviders } = await openFetching(ports, settings, {
+    members,
+    ledger,
+    readable,
+    holders,
+  })
   scope.use(exchange)
+
   const { announcer, ipns, workers } = await openPublishing(ports, settings, circles.readable.membership)
   const roots = announced(ports.roots, announcer)
-  const kept = { ...ports, ...circles.readable, records, roots, fetcher: exchange, table: tables.pins }
-  const deps = { ...kept, openCalls: cluster.openCalls, provide: providing(ports.roots, announcer) }
-  const pins: Pins = scope.use(await openPins(ports.spoil?.(deps) ?? deps, settings))
-  const vault = scope.use(
-    await VaultOpener.open({ ...ports, ledger, sealed, circle: circles.vault, fetcher: exchange }, settings),
-  )
+
+  const pinsDeps = pinsDepsOf(ports, cluster, { exchange, announcer, roots })
+  const pins: Pins = scope.use(await openPins(ports.spoil?.(pinsDeps) ?? pinsDeps, settings))
+  const vault = scope.use(await VaultOpener.open(vaultDepsOf(ports, cluster, { exchange, sealed }), settings))
 
   // Replication would ask strangers for the cluster's blocks, and record the public pins as the cluster's.
   const pinWorkers = ports.publicPins ? [] : pins.workers
-  const loops = [...runWorkers(scope, ports, [...workers, ...pinWorkers, keys]), ...cluster.loops]
+  const loops = [...runWorkers(scope, { clock, log, activity }, [...workers, ...pinWorkers, keys]), ...cluster.loops]
+
   const names = new Names({ records })
   const closing = scope.move()
   return {
@@ -168,7 +169,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     formerLedgers,
     circles,
     keys,
-    envelopes: ports.envelopes,
+    envelopes,
     sealed,
     changePins(changed) {
       pins.updateSettings(changed)
@@ -187,33 +188,139 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   }
 }
 
+function storeViews(
+  { store, readable = store }: Ports,
+  keys: FolderKeys,
+): Pick<Components, 'sealed'> & { readable: BlockStore } {
+  const viewOf = (blocks: BlockStore, options: { sealedOnly: boolean }): SealedBlocks =>
+    new SealedBlocks({ store: blocks, aliases: store.aliases, keyOf: (id) => keys.byId(id) }, options)
+
+  return {
+    sealed: { store: viewOf(store, { sealedOnly: true }), readable: viewOf(readable, { sealedOnly: true }) },
+    readable: viewOf(readable, { sealedOnly: false }),
+  }
+}
+
+/** The ports through which pins, readable or sealed, use this machine's store. */
+function storagePorts(ports: Ports): StoragePorts {
+  return {
+    linksOf: ports.linksOf,
+    measure: ports.measure,
+    onReleased: ports.onReleased,
+    diskFreeBytes: ports.diskFreeBytes,
+    pendingWrites: ports.pendingWrites,
+    storedBytes: ports.storedBytes,
+    lockTable: ports.lockTable,
+    copyLog: ports.copyLog,
+  }
+}
+
+function pinsDepsOf(
+  ports: Ports,
+  { circles, records, openCalls }: ClusterComponents,
+  { exchange, announcer, roots }: Pick<Components, 'exchange' | 'announcer' | 'roots'>,
+): PinsDeps {
+  const { store, readable, tables, activities, activity, clock, random, log } = ports
+  const { membership, rights } = circles.readable
+
+  return {
+    ...storagePorts(ports),
+    store,
+    ...(readable && { readable }),
+    table: tables.pins,
+    roots,
+    provide: providing(ports.roots, announcer),
+    fetcher: exchange,
+    membership,
+    rights,
+    records,
+    openCalls,
+    activities,
+    activity,
+    clock,
+    random,
+    log,
+  }
+}
+
+function vaultDepsOf(
+  ports: Ports,
+  { ledger, circles }: ClusterComponents,
+  { exchange, sealed }: Pick<Components, 'exchange' | 'sealed'>,
+): VaultDeps {
+  const { network, broadcast, signer, admission, store, tables, activities, activity, clock, random, log } = ports
+
+  return {
+    network,
+    broadcast,
+    signer,
+    admission,
+    ledger,
+    circle: circles.vault,
+    fetcher: exchange,
+    store,
+    sealed,
+    storage: storagePorts(ports),
+    tables,
+    activities,
+    activity,
+    clock,
+    random,
+    log,
+  }
+}
+
+interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pick<Pins, 'holders'> {
+  /** The blocks to serve. */
+  readable: BlockStore
+}
+
+// The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
+// exchange's connected peers and the pins, which fetch through the exchange.
 async function openFetching(
   ports: Ports,
   settings: Settings,
-  { members, ledger, holders }: Pick<ClusterComponents, 'members' | 'ledger'> & Pick<Pins, 'holders'>,
+  { members, ledger, readable, holders }: FetchingDeps,
 ): Promise<Pick<Components, 'exchange' | 'findHere' | 'findProviders'>> {
-  const { network, dht, store, linksOf, clock, log } = ports
-  const trusted = settings.private ? membersOnly(network, { ...ports, membership: members }) : network
-  // The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
-  // exchange's connected peers and the pins, which fetch through the exchange.
+  const { network, admission, dht, store, linksOf, clock, log } = ports
+  const trusted = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
+  const mayServe = ports.publicPins?.hasBlock
+
+  const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
+  const search = { self: network.self, network, store, dht, holders, askConnected, clock, log }
+  // What this peer tells others must not reveal content that it does not serve.
+  const shownSearch = mayServe ? { ...search, store: { has: mayServe }, holders: async function* () {} } : search
+  const findHere = providerSearch(shownSearch)
+  const findProviders = providerSearch({ ...search, hubs: ports.hubs })
+
   // Members answer only other members, so a hub that asked them would only time out.
   const mayAsk = () => !settings.private || members.standing === 'member'
-  const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
-  const ways = { self: network.self, network, store, dht, holders, askConnected, clock, log }
-  const mayServe = ports.publicPins?.hasBlock
-  const shownWays = mayServe ? { ...ways, store: { has: mayServe }, holders: async function* () {} } : ways
-  const findHere = providerSearch(shownWays)
-  const findProviders = providerSearch({ ...ways, hubs: ports.hubs })
-  const running = () =>
-    mayAsk() ? members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead') : []
+  const membersToAsk = () => {
+    if (!mayAsk()) return []
+    return members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
+  }
+
   // Check the role for each request, because a stream stays open when its peer loses its role.
   const isBlind = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
-  const served = { network: trusted, store: ports.readable ?? store, isBlind, mayServe }
+
   const amongStrangers = settings.private ? {} : { https: ports.https, findAddresses: dht.findAddresses?.bind(dht) }
   const exchange: Exchange = await openExchange(
-    { ...served, ...amongStrangers, linksOf, findProviders, members: running, asksConnected: mayAsk, clock, log },
+    {
+      network: trusted,
+      store: readable,
+      linksOf,
+      isBlind,
+      mayServe,
+      findProviders,
+      members: membersToAsk,
+      asksConnected: mayAsk,
+      ...amongStrangers,
+      clock,
+      log,
+    },
     settings,
   )
+
   return { exchange, findHere, findProviders }
 }
 
@@ -222,12 +329,15 @@ async function openPublishing(
   settings: Settings,
   membership: Membership,
 ): Promise<Pick<Components, 'announcer' | 'ipns'> & { workers: Worker[] }> {
-  const deps = { dht, signer, self: signer.self, clock, random, log }
-  const ipns = new Ipns({ ...deps, table: tables.ipns, mayRenew: publicPins?.hasPath })
+  const common = { dht, signer, self: signer.self, clock, random, log }
+  const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath })
+
   const servers = settings.private ? undefined : dht.watch
   const following = servers && { servers, followName: (signal: AbortSignal) => ipns.follow(signal) }
   const cluster = settings.private ? { membership, network } : undefined
-  const opened = await openAnnouncer({ ...deps, table: tables.announcements, following, cluster })
-  const announcer = publicPins?.guard(opened) ?? opened
-  return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, announcer.follower ?? [], ipns].flat() }
+  const unguarded = await openAnnouncer({ ...common, table: tables.announcements, following, cluster })
+  const announcer = publicPins?.guard(unguarded) ?? unguarded
+
+  const followers = announcer.follower ? [announcer.follower] : []
+  return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, ...followers, ipns] }
 }

@@ -17,27 +17,38 @@ export async function catchUp(
   signal?: AbortSignal,
 ): Promise<PeerId[]> {
   const { members, ledger } = components
-  const present = (): PeerId[] =>
-    members
-      .members()
-      .filter(({ peer, state, liveness }) => peer !== members.self && state !== 'left' && liveness !== 'dead')
-      .map(({ peer }) => peer)
-  const before = present()
+  const before = presentPeers(members)
   const unreached = new Set<PeerId>()
+
   const compare = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
     // Ignore a failure: the first version of potluck (commit e252ece) has no ledger.
     await ledger.links?.syncWith(peer, { signal }).catch(() => signal.throwIfAborted())
     await members.compareWith(peer, { signal })
   }
-  const ask = (peer: PeerId): Promise<unknown> =>
-    withDeadline(clock, times.catchUpMs, 'comparing members', (signal) => compare(peer, signal), { signal }).catch(() =>
-      unreached.add(peer),
-    )
+  const ask = (peer: PeerId): Promise<unknown> => {
+    const comparing = withDeadline(clock, times.catchUpMs, 'comparing members', (signal) => compare(peer, signal), {
+      signal,
+    })
+    return comparing.catch(() => unreached.add(peer))
+  }
+
   // Compare only with connected members, which in a large cluster are not all. `machines.refresh` reaches the others.
-  await Promise.all(before.filter((peer) => members.proven(peer)).map(ask))
+  const connected = before.filter((peer) => members.proven(peer))
+  await Promise.all(connected.map(ask))
   signal?.throwIfAborted()
-  if (unreached.size === 0) for (const peer of await machines.refresh(signal)) unreached.add(peer)
-  return present().filter((peer) => unreached.has(peer) || !before.includes(peer))
+
+  if (unreached.size === 0) {
+    for (const peer of await machines.refresh(signal)) unreached.add(peer)
+  }
+
+  return presentPeers(members).filter((peer) => unreached.has(peer) || !before.includes(peer))
+}
+
+function presentPeers(members: Cluster['components']['members']): PeerId[] {
+  return members
+    .members()
+    .filter(({ peer, state, liveness }) => peer !== members.self && state !== 'left' && liveness !== 'dead')
+    .map(({ peer }) => peer)
 }
 
 /**
@@ -49,31 +60,35 @@ export async function learnMachines(
   typed: readonly unknown[],
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<void> {
-  const { members, ledger } = cluster.components
-  const { names } = cluster.machines
-  const current = () => members.members().filter(({ state }) => state !== 'left')
-  const isKnown = (given: unknown): boolean => current().some(({ peer }) => peer === given || names.get(peer) === given)
-  if (members.standing !== 'member' || typed.every(isKnown)) return
+  if (cluster.components.members.standing !== 'member' || areKnown(cluster, typed)) return
+
   const learn = async (signal: AbortSignal): Promise<void> => {
     for (let round = 1; ; round++) {
-      // The next round tries again.
+      // After a failure, the next round tries again.
       const unreached = await catchUp(cluster, clock, signal).catch(() => undefined)
-      // Do not wait for names that never come: a storage machine gets none, and the oldest potluck publishes none.
-      const areNamed =
-        ledger.roleOf(members.self) === 'storage' ||
-        current().every(
-          ({ peer, liveness }) => liveness === 'dead' || names.has(peer) || members.olderPeers().includes(peer),
-        )
-      if (typed.every(isKnown) || (unreached?.length === 0 && areNamed)) return
-      await sleep(
-        clock,
-        backOffMs(round, { firstMs: times.proofPollMs, mostMs: nodeTimes.machineNamesFirstMs / 4 }),
-        signal,
-      )
+      const hasLearnedAll = unreached?.length === 0 && !expectsMoreNames(cluster)
+      if (hasLearnedAll || areKnown(cluster, typed)) return
+
+      const delayMs = backOffMs(round, { firstMs: times.proofPollMs, mostMs: nodeTimes.machineNamesFirstMs / 4 })
+      await sleep(clock, delayMs, signal)
     }
   }
+
+  const learning = withDeadline(clock, nodeTimes.machineNameWaitMs, 'asking for names', learn, { signal })
   // Ignore a timeout. The caller's lookup reports any machine that is still unknown.
-  await withDeadline(clock, nodeTimes.machineNameWaitMs, 'asking for names', learn, { signal }).catch(() =>
-    signal?.throwIfAborted(),
-  )
+  await learning.catch(() => signal?.throwIfAborted())
+}
+
+function areKnown({ components, machines }: Cluster, typed: readonly unknown[]): boolean {
+  const current = components.members.members().filter(({ state }) => state !== 'left')
+
+  return typed.every((given) => current.some(({ peer }) => peer === given || machines.names.get(peer) === given))
+}
+
+/** Some names never come: a storage machine gets none, and the oldest potluck publishes none. */
+function expectsMoreNames({ components: { members, ledger }, machines }: Cluster): boolean {
+  if (ledger.roleOf(members.self) === 'storage') return false
+
+  const present = members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
+  return present.some(({ peer }) => !machines.names.has(peer) && !members.olderPeers().includes(peer))
 }

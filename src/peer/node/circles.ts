@@ -27,26 +27,41 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
   const { members, ledger, sync } = deps
   const isBlind = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
   const isReadable = (peer: PeerId): boolean => !isBlind(peer) && !isBlind(members.self)
+
   // Only a machine that has always been a storage machine is an outsider. One that had another role may have voted or
   // staged commits, so it is treated as a forgotten member instead.
   const isOutsider = (peer: PeerId): boolean => !isBlind(members.self) && wasOnlyStorage(ledger.state, peer)
-  const readable = new Circle(
-    deps,
-    isReadable,
-    (member) => (isBlind(member.peer) ? { ...member, capacity: 0 } : member),
+
+  const readable = new Circle(deps, {
+    includes: isReadable,
+    adjust: (member) => (isBlind(member.peer) ? { ...member, capacity: 0 } : member),
     isOutsider,
-  )
+  })
+
   // Treat a member that runs an earlier release as dead. Otherwise it would be chosen to coordinate the vault's groups,
   // which it cannot do.
-  const vault = new Circle(
-    deps,
-    () => true,
-    (member) => (sync.isOutdated(member.peer) ? { ...member, liveness: 'dead' } : member),
-  )
-  const refresh = (): void => {
-    for (const circle of [readable, vault]) circle.refresh()
-  }
-  return { readable, vault, [Symbol.dispose]: members.onChange(refresh) }
+  const vault = new Circle(deps, {
+    includes: () => true,
+    adjust: (member) => (sync.isOutdated(member.peer) ? { ...member, liveness: 'dead' } : member),
+  })
+
+  const stopListening = members.onChange(() => {
+    readable.refresh()
+    vault.refresh()
+  })
+
+  return { readable, vault, [Symbol.dispose]: stopListening }
+}
+
+interface CircleRules {
+  includes: (peer: PeerId) => boolean
+  /** How a member appears within the circle. */
+  adjust: (member: Member) => Member
+  /**
+   * True for a peer that has never been in the circle. Its claim is hidden too, because a claim without a matching
+   * member would be taken for a lost member.
+   */
+  isOutsider?: (peer: PeerId) => boolean
 }
 
 export class Circle {
@@ -59,63 +74,72 @@ export class Circle {
   readonly #deps: CirclesDeps
   readonly #adjust: (member: Member) => Member
   readonly #listeners: Listeners<{ view: boolean }>
-  #view: { of: View; state: Ledger['state']; view: View } | undefined
-  #toldKey: string
+  /** The circle's view, with the view of all members and the state of the ledger that it was computed from. */
+  #cached: { all: View; state: Ledger['state']; view: View } | undefined
+  /** The key of the view that the listeners last heard of. */
+  #notifiedKey: string
 
-  /**
-   * `isOutsider` is true for a peer that has never been in the circle. Its claim is hidden too, because a claim without
-   * a matching member would be taken for a lost member.
-   */
-  constructor(
-    deps: CirclesDeps,
-    includes: (peer: PeerId) => boolean,
-    adjust: (member: Member) => Member,
-    isOutsider?: (peer: PeerId) => boolean,
-  ) {
+  constructor(deps: CirclesDeps, { includes, adjust, isOutsider }: CircleRules) {
     const { members, ledger, log } = deps
     this.#deps = deps
     this.load = members
     this.includes = includes
     this.#adjust = adjust
     this.#listeners = new Listeners(log, 'members')
-    const isListed = (peer: PeerId): boolean => peer === members.self || includes(peer)
-    const member = (peer: PeerId): Member | undefined => {
-      const found = isListed(peer) ? members.member(peer) : undefined
-      return found && adjust(found)
-    }
+
     this.membership = {
       self: members.self,
-      members: () =>
-        ledger.isEmpty
-          ? members.members()
-          : members.members().flatMap((one) => (isListed(one.peer) ? adjust(one) : [])),
-      member,
+      members: () => this.#members(),
+      member: (peer) => this.#member(peer),
       view: () => this.#currentView(),
       proven: (peer) => members.proven(peer) && includes(peer),
       claims: () => members.claims(ledger.hasRoles ? isOutsider : undefined),
       learn: (claims) => members.learn(claims),
       onChange: (listener) => this.#listeners.add(listener),
     }
+
+    const isNonAdmin = (peer: PeerId): boolean => this.#isListed(peer) && ledger.roleOf(peer) !== 'admin'
     this.rights = {
       get hasRoles() {
         return ledger.hasRoles
       },
       get isRestricted() {
-        return ledger.admitted().some((peer) => isListed(peer) && ledger.roleOf(peer) !== 'admin')
+        return ledger.admitted().some(isNonAdmin)
       },
       roleOf: (peer) => ledger.roleOf(peer),
       wasAdmin: (peer, atMs) => ledger.wasAdmin(peer, atMs),
       onChange: (listener) => ledger.onChange(listener),
     }
-    this.#toldKey = viewKey(this.#currentView())
+
+    this.#notifiedKey = viewKey(this.#currentView())
   }
 
   /** Notifies the listeners. Call it when something that the circle depends on has changed. */
   refresh(): void {
     const key = viewKey(this.#currentView())
-    const view = key !== this.#toldKey
-    this.#toldKey = key
-    this.#listeners.emit({ view })
+    const hasViewChanged = key !== this.#notifiedKey
+
+    this.#notifiedKey = key
+    this.#listeners.emit({ view: hasViewChanged })
+  }
+
+  #isListed(peer: PeerId): boolean {
+    return peer === this.#deps.members.self || this.includes(peer)
+  }
+
+  #members(): readonly Member[] {
+    const { members, ledger } = this.#deps
+    if (ledger.isEmpty) return members.members()
+
+    const listed = members.members().filter(({ peer }) => this.#isListed(peer))
+    return listed.map((member) => this.#adjust(member))
+  }
+
+  #member(peer: PeerId): Member | undefined {
+    if (!this.#isListed(peer)) return undefined
+
+    const member = this.#deps.members.member(peer)
+    return member && this.#adjust(member)
   }
 
   /** Returns the same object for as long as the view is unchanged. */
@@ -124,18 +148,27 @@ export class Circle {
     const all = members.view()
     const { state } = ledger
     if (!ledger.hasRoles) return all
-    if (this.#view?.of !== all || this.#view.state !== state) {
-      const listed = all.members.filter(({ peer }) => peer === members.self || this.includes(peer))
-      const view = viewOf(
-        listed.map((one) => ({
-          ...one,
-          capacity: this.#adjust(members.member(one.peer)!).capacity,
-          ...(ledger.roleOf(one.peer) === 'storage' && { isStorage: true }),
-        })),
-      )
-      const before = this.#view?.view
-      this.#view = { of: all, state, view: before && viewKey(view) === viewKey(before) ? before : view }
-    }
-    return this.#view.view
+
+    const cached = this.#cached
+    if (cached?.all === all && cached.state === state) return cached.view
+
+    const computed = this.#restrict(all)
+    const isUnchanged = cached !== undefined && viewKey(computed) === viewKey(cached.view)
+    this.#cached = { all, state, view: isUnchanged ? cached.view : computed }
+
+    return this.#cached.view
+  }
+
+  #restrict(all: View): View {
+    const { members, ledger } = this.#deps
+    const listed = all.members.filter(({ peer }) => this.#isListed(peer))
+
+    return viewOf(
+      listed.map((entry) => ({
+        ...entry,
+        capacity: this.#adjust(members.member(entry.peer)!).capacity,
+        ...(ledger.roleOf(entry.peer) === 'storage' && { isStorage: true }),
+      })),
+    )
   }
 }

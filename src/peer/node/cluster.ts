@@ -53,25 +53,34 @@ export interface ClusterComponents extends AsyncDisposable {
 
 /** Opens the members and the records, and starts their background work. */
 export async function openCluster(ports: ClusterPorts, options: ClusterOptions): Promise<ClusterComponents> {
-  await using scope = new Scope()
+  const { broadcast, signer, tables, activities, activity, clock, random, log } = ports
   const { copies, isInvited, expected, rowsInMemory } = options
+  await using scope = new Scope()
+
   const opened = scope.use(await openMembership(ports, options))
   const { members, ledger, circles } = opened
+
   const rules = ports.rules?.(realRules) ?? realRules
-  const { membership } = circles.readable
   const openCalls = callsAmong(ports, circles.readable)
-  const deps = {
-    ...ports,
+  const recordsDeps = {
+    table: tables.records,
+    clusterTable: tables.members,
+    membership: circles.readable.membership,
+    broadcast,
+    openCalls,
+    signer,
     rules,
     facts: pinFacts,
-    membership,
     permits: (write: Parameters<Permits>[0]) => permitsReadable(ledger, write),
-    table: ports.tables.records,
-    clusterTable: ports.tables.members,
-    openCalls,
+    activities,
+    activity,
+    clock,
+    random,
+    log,
   }
-  const records = scope.use(await openRecords(deps, { copies, isInvited, expected, rowsInMemory }))
-  const loops = [...opened.loops, ...runWorkers(scope, ports, records.workers)]
+  const records = scope.use(await openRecords(recordsDeps, { copies, isInvited, expected, rowsInMemory }))
+
+  const loops = [...opened.loops, ...runWorkers(scope, { clock, log, activity }, records.workers)]
   const closing = scope.move()
   return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }
 }
@@ -81,63 +90,119 @@ export async function openMembership(
   ports: Omit<ClusterPorts, 'rules'>,
   { zone, capacity, presence }: MembersOptions,
 ): Promise<Pick<ClusterComponents, 'members' | 'ledger' | 'circles' | 'loops'> & AsyncDisposable> {
+  const { network, broadcast, signer, activities, clock, random, log } = ports
+  const table = ports.tables.members
   await using scope = new Scope()
-  const { network, tables } = ports
-  const ledger = new Ledger({ ...ports, table: tables.members })
-  const admission: Admission = {
-    proof: (to) => ports.admission.proof(to),
-    // With roles, a peer needs only a role in the ledger, since Noise has verified its identity and the network key.
-    // The proof is still checked first, because the keyring records the result.
-    proves: (peer, proof) =>
-      (ports.admission.proves(peer, proof) || ledger.hasRoles) && ledger.roleOf(peer) !== undefined,
-  }
-  // Record writes do not count as activity here, so they do not make the probes of members more frequent. They need
-  // not, since a failed request starts a probe.
-  const activity = ports.activities?.members
-  const deps = { ...ports, activity, admission, admissions: ledger, table: tables.members, openCalls: callsOf(ports) }
+
+  const ledger = new Ledger({ table, signer, clock, log })
+  const admission = admissionByRole(ports.admission, ledger)
+  const openCalls = callsOf({ network, clock, log })
+
+  // The ledger's sync is built first, and reaches the members and its calls once they are open.
   let calls: Calls | undefined
   let members: Members | undefined
-  const onOutdated = (): void => circles.vault.refresh()
-  const membership = {
-    proven: (peer: PeerId) => members?.proven(peer) === true,
-    member: (peer: PeerId) => members?.member(peer),
-  }
-  const sync = new LedgerSync({ ...ports, ledger, membership, calls: () => calls!, onOutdated })
+  const sync = new LedgerSync({
+    network,
+    admission: ports.admission,
+    ledger,
+    membership: {
+      proven: (peer: PeerId) => members?.proven(peer) === true,
+      member: (peer: PeerId) => members?.member(peer),
+    },
+    calls: () => calls!,
+    onOutdated: (): void => circles.vault.refresh(),
+    clock,
+    log,
+  })
+
   // Register the ledger protocol before opening the members: others assume that an authenticated member without this
   // protocol runs an older release.
-  if (admission.proof())
-    calls = scope.use(
-      await deps.openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),
-    )
-  members = scope.use(await openMembers(deps, { zone, capacity, presence }))
-  const circles = scope.use(openCircles({ members, ledger, sync, log: ports.log }))
+  if (admission.proof()) {
+    calls = scope.use(await openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }))
+  }
+
+  // Record writes do not count as activity here, so they do not make the probes of members more frequent. They need
+  // not, since a failed request starts a probe.
+  const activity = activities?.members
+  const membersDeps = {
+    network,
+    broadcast,
+    signer,
+    admission,
+    admissions: ledger,
+    openCalls,
+    table,
+    activities,
+    activity,
+    clock,
+    random,
+    log,
+  }
+  members = scope.use(await openMembers(membersDeps, { zone, capacity, presence }))
+
+  const circles = scope.use(openCircles({ members, ledger, sync, log }))
   ledger.links = linksOf(members, sync)
-  scope.defer(network.onPeer(({ peer }) => sync.reset(peer)))
-  scope.defer(ledger.onChange(() => sync.wake()))
-  scope.defer(members.onChange(() => ledger.isEmpty || sync.wake()))
-  const note = (): void => ports.activities?.members.note()
-  scope.defer(members.onChange(note))
-  scope.defer(watchZones(members, ports.log))
-  scope.defer(ledger.onChange(note))
-  scope.defer(network.onPeer(({ peer }) => members.member(peer) && note()))
+  followChanges(ports, { members, ledger, sync }, scope)
 
   // Under overload, replication and upkeep leave the processor to the workers that keep the cluster together.
-  const { cluster, store } = ports.activities ?? {}
-  for (const part of [cluster, store]) if (part) part.restMs = () => members.restMs
+  if (activities) {
+    activities.cluster.restMs = () => members.restMs
+    activities.store.restMs = () => members.restMs
+  }
 
-  const loops = runWorkers(scope, deps, [...members.workers, ...(calls ? [sync] : [])])
+  const workers = calls ? [...members.workers, sync] : members.workers
+  const loops = runWorkers(scope, { clock, log, activity }, workers)
   const closing = scope.move()
   return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
 }
 
-function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
-  const peersIn = (hasLeft: boolean): PeerId[] =>
-    members.members().flatMap(({ peer, state }) => ((state === 'left') === hasLeft ? [peer] : []))
+/** With roles, a peer needs only a role in the ledger, since Noise has verified its identity and the network key. */
+function admissionByRole(bySecret: Admission, ledger: Ledger): Admission {
   return {
-    roster: () => ({ present: peersIn(false), former: [...peersIn(true), ...members.formerPeers()] }),
-    syncWith: (peer, options) => sync.syncWith(peer, options),
-    push: () => sync.push(),
+    proof: (to) => bySecret.proof(to),
+    proves(peer, proof) {
+      // The proof is still checked first, because the keyring records the result.
+      const hasSecret = bySecret.proves(peer, proof)
+      return (hasSecret || ledger.hasRoles) && ledger.roleOf(peer) !== undefined
+    },
   }
+}
+
+/** Syncs the ledger, and counts it as activity, when the members, the ledger or the connections change. */
+function followChanges(
+  { network, activities, log }: Pick<ClusterPorts, 'network' | 'activities' | 'log'>,
+  { members, ledger, sync }: { members: Members; ledger: Ledger; sync: LedgerSync },
+  scope: Scope,
+): void {
+  scope.defer(network.onPeer(({ peer }) => sync.reset(peer)))
+  scope.defer(ledger.onChange(() => sync.wake()))
+  scope.defer(
+    members.onChange(() => {
+      if (!ledger.isEmpty) sync.wake()
+    }),
+  )
+
+  const noteActivity = (): void => activities?.members.note()
+  scope.defer(members.onChange(noteActivity))
+  scope.defer(watchZones(members, log))
+  scope.defer(ledger.onChange(noteActivity))
+  scope.defer(
+    network.onPeer(({ peer }) => {
+      if (members.member(peer)) noteActivity()
+    }),
+  )
+}
+
+function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
+  const roster = (): { present: PeerId[]; former: PeerId[] } => {
+    const all = members.members()
+    const present = all.filter(({ state }) => state !== 'left').map(({ peer }) => peer)
+    const left = all.filter(({ state }) => state === 'left').map(({ peer }) => peer)
+
+    return { present, former: [...left, ...members.formerPeers()] }
+  }
+
+  return { roster, syncWith: (peer, options) => sync.syncWith(peer, options), push: () => sync.push() }
 }
 
 /** Opens the calls of a protocol that only the members of a circle speak. */
@@ -145,31 +210,37 @@ export function callsAmong(
   ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
   { membership, includes, noteUnanswered, load }: Circle,
 ): ReturnType<typeof callsOf> {
-  const network = membersOnly(restricted(ports.network, includes), { ...ports, membership })
+  const { admission, clock, log } = ports
+  const network = membersOnly(restricted(ports.network, includes), { membership, admission, clock })
+
   const openStream: Network['open'] = async (peer, protocols, options) => {
     // Without the addresses of its claim, the first call to a new member would search the DHT for it.
     const target = typeof peer === 'string' ? { peer, addresses: membership.member(peer)?.addresses ?? [] } : peer
 
     // Leave the dialing to the membership, which backs off.
     while (load.isBehindOnConnections && !membership.proven(target.peer))
-      await sleep(ports.clock, nodeTimes.connectedPollMs, options?.signal)
+      await sleep(clock, nodeTimes.connectedPollMs, options?.signal)
 
     return await network.open(target, protocols, options)
   }
-  const open = callsOf({ ...ports, network: { ...network, open: openStream } })
+  const open = callsOf({ network: { ...network, open: openStream }, clock, log })
+
+  // Check on every call, because a stream stays open across a change of roles.
+  const requireIncluded = (peer: PeerId): void => {
+    if (!includes(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)
+  }
+
   return async ({ protocol, answer }) => {
-    // Check on every call, because a stream stays open across a change of roles.
-    const requireIncluded = (peer: PeerId): void => {
-      if (!includes(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)
-    }
     const checked: AnswerCall = async (request, from, options) => {
       requireIncluded(from)
       return await answer(request, from, options)
     }
     const calls = await open({ protocol, answer: checked })
+
     return {
       call: async (peer, request, options) => {
         requireIncluded(peer)
+
         const timeoutMs = (options?.timeoutMs ?? times.callMs) + nodeLimits.lagsPerCall * load.overloadMs
         try {
           return await calls.call(peer, request, { ...options, timeoutMs })

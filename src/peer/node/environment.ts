@@ -9,7 +9,6 @@ import { diskEvents } from '../../content/files/system/disk-events.ts'
 import type { Network } from '../../core/ports.ts'
 import { countEvicted } from '../../folders/disk/fs/evicted-count.ts'
 import { openDisk, requireDirectory } from '../../folders/disk/open-disk.ts'
-import type { StartOverPorts } from '../../folders/state/start-over.ts'
 import { type HostOptions, openHost } from '../../network/p2p/host.ts'
 import { newIdentity } from '../../network/p2p/identity.ts'
 import { newSecret } from '../../network/p2p/secrets/keys.ts'
@@ -51,14 +50,15 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
 
 /** Creates the identity and the cluster secret at the first start. */
 async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
-  const { home, store, pieces, clock, random, log, activities } = deps
-  const { withholds } = await enterNetwork(deps, config.network)
-  const publicPins = withholds ? new PublicPins(deps) : undefined
+  const { home, store, pieces, linksOf, clock, random, log, activities } = deps
+  const { withholds } = await enterNetwork({ home, store, log }, config.network)
+  const publicPins = withholds ? new PublicPins({ store, linksOf, log }) : undefined
 
   await using scope = new Scope()
   const identity = await readOrMake(home, 'identity.key', () => newIdentity())
   const secret =
     config.network === 'private' ? await readOrMake(home, 'cluster.key', () => newSecret(random)) : undefined
+
   // Register the hub's protocol before listening, so that even the first peer to connect sees that this is a hub.
   const beforeStart = async (network: Network): Promise<unknown> =>
     config.hub && (await serveHubPort(network, deps.hubPort))
@@ -68,10 +68,11 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
       hostOptions(config, identity, secret),
     ),
   )
-  await noticeCopy(deps)
+  await noticeCopy({ home, store, random, log })
+
   const begun = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
   const disk = { home: home.path, clock, random, log, begun }
-  const ports: OnlinePorts & StartOverPorts = {
+  const ports: OnlinePorts = {
     ...deps,
     host,
     assemble: (given, settings) => assemble({ ...given, publicPins }, settings),
@@ -80,6 +81,7 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
     openDisk: (parts, state, options) =>
       openDisk({ ...disk, ...parts, state }, { ...options, scansAlways: !deps.environment.diskEvents }),
   }
+
   return await assembleOnline(ports, config, scope)
 }
 
@@ -119,6 +121,7 @@ export async function readOrMake(
 ): Promise<Uint8Array> {
   const present = await home.readSecret(name)
   if (present) return present
+
   const made = await make()
   await home.writeSecret(name, made)
   return made

@@ -10,6 +10,7 @@ import { linksOf } from '../../content/files/unixfs/links.ts'
 import { blockSpace, type DiskSpace } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { PendingWrites } from '../../core/pending-writes.ts'
 import type { Calls } from '../../core/ports.ts'
 import { Conversions } from '../../folders/conversion/conversions.ts'
@@ -29,7 +30,7 @@ import type { Observer } from './observer.ts'
 
 export type BeforeFolderRename = (components: Components, from: string, to: string) => Promise<void>
 
-interface FoldersPorts extends ActivityDeps {
+export interface FoldersPorts extends Pick<ActivityDeps, 'activities'> {
   settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap' | 'limit.upload' | 'limit.download'>
   /** The calls of the staging protocol. Undefined at first, because they are opened after the folders. */
   staging: () => Calls | undefined
@@ -49,60 +50,105 @@ interface FoldersPorts extends ActivityDeps {
 
 /** Opens the folders of this machine. Undefined if it is not a member of a cluster. */
 export async function openFolders(deps: FoldersPorts, components: Components): Promise<AllFolders | undefined> {
-  const { store, home, onReleased, settings, openDisk, beforeFolderRename, observer, clock, random, log } = deps
-  if (components.members.standing !== 'member') return undefined
-  const headroom = new Headroom({ ...deps, space: () => blockSpace({ home, store }), collect: onReleased })
-  const ports = {
+  const { store, openDisk, settings, beforeFolderRename } = deps
+  const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components
+  if (members.standing !== 'member') return undefined
+
+  const common = commonPorts(deps)
+  const staging = stagingPort(deps, ledger)
+  const plainRecords = new FolderRecords(records, (author, atMs, to) => mayConvert(ledger, { author, atMs, to }))
+  await using scope = new Scope()
+
+  const plain = scope.use(
+    await Folders.open({
+      ...common,
+      membership: circles.readable.membership,
+      rights: circles.readable.rights,
+      records: plainRecords,
+      fetcher: exchange,
+      pins,
+      staging,
+      async measure(cid, { earlier, ...options } = {}) {
+        if (earlier) return measureLaterDag(store, cid, earlier, options)
+        return (await measureDag(store, cid, options)).dagBytes
+      },
+      isJoining: () => settings().bootstrap.length > 0 && members.view().members.length < 2,
+      beforeRename: async (from, to) => await beforeFolderRename?.(components, from, to),
+      openDisk: (state, options) => openDisk({ store, table: common.table }, state, options),
+    }),
+  )
+
+  const privateFolders = await PrivateFolders.open({
+    ...common,
+    membership: circles.vault.membership,
+    rights: circles.vault.rights,
+    exchange,
+    ledger,
+    keys,
+    sealed,
+    openVault,
+    staging,
+    linksOf,
+    isForgotten: (peer) => members.isForgotten(peer),
+  })
+
+  const conversions = new Conversions({
+    ...common,
+    membership: circles.readable.membership,
+    plain,
+    private: privateFolders,
+    records: plainRecords,
+    fetcher: exchange,
+    pins,
+  })
+
+  const all = new AllFolders(plain, plainRecords, privateFolders, conversions)
+  scope.move()
+  return all
+}
+
+/** The ports that plain folders, private folders and the conversions between them share. */
+function commonPorts(deps: FoldersPorts) {
+  const { home, store, pendingWrites, onReleased, settings, observer, activities, clock, random, log } = deps
+  const space = () => blockSpace({ home, store })
+
+  return {
     store,
-    headroom,
-    activities: deps.activities,
-    activity: deps.activities?.members,
-    openDisk,
+    headroom: new Headroom({ store, space, pendingWrites, collect: onReleased, clock, log }),
+    table: store.table('folders'),
+    openDisk: deps.openDisk,
     requireDirectory: deps.requireDirectory,
-    clock,
-    random,
-    log,
     copies: () => settings().copies,
     machine: () => settings().name,
     beforeSnapshot: deps.beforeSnapshot,
     onNews: () => observer?.folderChanged(),
+    activities,
+    activity: activities?.members,
+    clock,
+    random,
+    log,
   }
-  const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components
-  const staging: NonNullable<FoldersDeps['staging']> = {
-    call: (...given) => deps.staging()?.call(...given) ?? Promise.reject(new Error('this peer is starting')),
+}
+
+function stagingPort(
+  { staging, settings }: FoldersPorts,
+  ledger: Components['ledger'],
+): NonNullable<FoldersDeps['staging']> {
+  return {
+    call: (...given) => staging()?.call(...given) ?? Promise.reject(new Error('this peer is starting')),
     isLimited: () => settings()['limit.upload'] > 0 || settings()['limit.download'] > 0,
     isWriter: (id, peer) => !isPrivateId(id) || levelIn(ledger.state, id, peer) === 'write',
   }
-  const table = store.table('folders')
-  // If its author's clock was ahead, a conversion to a private folder can be dated after the author's removal. It is
-  // still accepted if the ledger has that private folder, which proves that the conversion came first.
-  const plainRecords = new FolderRecords(
-    records,
-    (author, atMs, to) =>
-      ledger.wasAdmin(author, atMs) || (leftAsAdmin(ledger.state, author) && ledger.state.folders.has(to)),
-  )
-  await using scope = new Scope()
-  const plain = scope.use(
-    await Folders.open({
-      ...ports,
-      ...circles.readable,
-      table,
-      fetcher: exchange,
-      pins,
-      measure: async (cid, { earlier, ...options } = {}) =>
-        earlier ? measureLaterDag(store, cid, earlier, options) : (await measureDag(store, cid, options)).dagBytes,
-      records: plainRecords,
-      staging,
-      isJoining: () => settings().bootstrap.length > 0 && members.view().members.length < 2,
-      beforeRename: async (from, to) => await beforeFolderRename?.(components, from, to),
-      openDisk: (state, options) => ports.openDisk({ store, table }, state, options),
-    }),
-  )
-  const isForgotten: Components['members']['isForgotten'] = (peer) => members.isForgotten(peer)
-  const parts = { table, exchange, ledger, keys, sealed, openVault, isForgotten, linksOf, staging }
-  const hidden = await PrivateFolders.open({ ...ports, ...circles.vault, ...parts })
-  const both = { plain, private: hidden, table, records: plainRecords, fetcher: exchange, pins }
-  const all = new AllFolders(plain, plainRecords, hidden, new Conversions({ ...ports, ...circles.readable, ...both }))
-  scope.move()
-  return all
+}
+
+/** Whether `author` had the right to convert a folder to the private folder `to`. */
+function mayConvert(
+  ledger: Components['ledger'],
+  { author, atMs, to }: { author: PeerId; atMs: number; to: string },
+): boolean {
+  if (ledger.wasAdmin(author, atMs)) return true
+
+  // If its author's clock was ahead, a conversion can be dated after the author's removal. It is still accepted if the
+  // ledger has that private folder, which proves that the conversion came first.
+  return leftAsAdmin(ledger.state, author) && ledger.state.folders.has(to)
 }

@@ -15,7 +15,7 @@ import { newIdentity, peerIdOf } from '../../network/p2p/identity.ts'
 import { Ed25519Signer } from '../../network/p2p/signer.ts'
 import { KeyRing } from '../../network/rights/keys.ts'
 import { Ledger, type LedgerDeps, ledgerRows } from '../../network/rights/ledger.ts'
-import { folderIdOf } from '../../network/rights/statement.ts'
+import { folderIdOf, type Statement } from '../../network/rights/statement.ts'
 import type { Change } from '../home/change.ts'
 import { type Home, secretText } from '../home/home.ts'
 import { clusterTables, vaultPrefix } from '../home/tables.ts'
@@ -39,45 +39,61 @@ function lockedIn(roots: Pick<NamedRoots, 'names'>): Set<string> {
 /** Returns the stored ledgers, the newest first, and gives `ring` the keys of the folders that are still locked. */
 export function openFormerRights(deps: LedgerDeps, roots: Pick<NamedRoots, 'names'>, ring: KeyRing): Ledger[] {
   const locked = lockedIn(roots)
-  const ledgers = [] as Ledger[]
-  while (locked.size > 0) {
+  if (locked.size === 0) return []
+
+  const ledgers: Ledger[] = []
+  for (;;) {
     const ledger = new Ledger({ ...deps, table: prefixed(deps.table, `${ledgers.length}/`) })
     if (ledger.isEmpty) break
+
     ledgers.push(ledger)
-    ring.read(
-      ledger.all().filter((one) => locked.has(one.content.kind === 'keys' ? one.content.folder : folderIdOf(one))),
-    )
+    ring.read(ledger.all().filter((statement) => locked.has(folderOf(statement))))
   }
+
   for (const folder of locked) {
     const envelope = deps.table.get(keysRow(folder))
     if (envelope) ring.take(folder, envelope)
   }
+
   return ledgers
+}
+
+function folderOf(statement: Statement): string {
+  return statement.content.kind === 'keys' ? statement.content.folder : folderIdOf(statement)
 }
 
 /** Extends a join or leave to save the ledgers and keys of locked folders. `successor` is the new identity, if any. */
 export async function withFormerRights(deps: KeepingDeps, change: Change, successor?: Uint8Array): Promise<Change> {
-  const { home, store, random } = deps
+  const { home, store, clock, random, log } = deps
   const locked = lockedIn(store.pins)
-  const identity = locked.size > 0 && (await home.readSecret('identity.key'))
-  if (!identity) return locked.size > 0 ? change : { ...change, tables: { ...change.tables, [formerRightsTable]: [] } }
+  if (locked.size === 0) return { ...change, tables: { ...change.tables, [formerRightsTable]: [] } }
+
+  const identity = await home.readSecret('identity.key')
+  if (!identity) return change
+
+  // Gather the keys that this machine has, from its present cluster and from former ones.
   const signer = new Ed25519Signer(identity)
   const envelopes = envelopesOf(identity, random)
   const ring = new KeyRing(signer.self, envelopes)
-  const present = new Ledger({ ...deps, signer, table: store.table(clusterTables.members) })
+  const present = new Ledger({ table: store.table(clusterTables.members), signer, clock, log })
   ring.read(present.all())
-  const former = openFormerRights({ ...deps, signer, table: store.table(formerRightsTable) }, store.pins, ring)
-  const rows = neededOf([present, ...former], locked).flatMap((ledger, at) =>
-    ledgerRows(ledger.statements()).map(([row, bytes]): [string, Uint8Array] => [`${at}/${row}`, bytes]),
-  )
+  const former = openFormerRights({ table: store.table(formerRightsTable), signer, clock, log }, store.pins, ring)
+
+  const rows: [string, Uint8Array][] = []
+  for (const [index, ledger] of neededOf([present, ...former], locked).entries()) {
+    for (const [row, bytes] of ledgerRows(ledger.statements())) rows.push([`${index}/${row}`, bytes])
+  }
+
   // The keys must be encrypted for the next identity, so it is generated now instead of at the next start.
-  const made = change.files['identity.key'] === null ? newIdentity() : undefined
+  const generated = change.files['identity.key'] === null ? newIdentity() : undefined
+  const nextPeer = peerIdOf(generated ?? successor ?? identity)
   for (const folder of locked) {
-    const envelope = ring.envelopeFor(peerIdOf(made ?? successor ?? identity), folder, envelopes)
+    const envelope = ring.envelopeFor(nextPeer, folder, envelopes)
     if (envelope) rows.push([keysRow(folder), envelope])
   }
+
   return {
-    files: { ...change.files, ...(made && { 'identity.key': secretText(made) }) },
+    files: { ...change.files, ...(generated && { 'identity.key': secretText(generated) }) },
     tables: {
       ...change.tables,
       [formerRightsTable]: rows.map(([row, bytes]) => [row, Buffer.from(bytes).toString('base64')]),
@@ -87,9 +103,12 @@ export async function withFormerRights(deps: KeepingDeps, change: Change, succes
 
 /** The ledgers that name a locked folder and are not contained in a newer one. */
 function neededOf(ledgers: readonly Ledger[], locked: ReadonlySet<string>): Ledger[] {
-  const ids = ledgers.map((ledger) => new Set(ledger.all().map(({ id }) => id)))
-  return ledgers.filter(
-    ({ state }, at) =>
-      !locked.isDisjointFrom(state.folders) && !ids.slice(0, at).some((newer) => ids[at]!.isSubsetOf(newer)),
-  )
+  const statementIds = ledgers.map((ledger) => new Set(ledger.all().map(({ id }) => id)))
+
+  return ledgers.filter(({ state }, index) => {
+    if (locked.isDisjointFrom(state.folders)) return false
+
+    const newer = statementIds.slice(0, index)
+    return !newer.some((ids) => statementIds[index]!.isSubsetOf(ids))
+  })
 }

@@ -81,22 +81,21 @@ export async function planJoin(
   const { invite, rendezvous, isDeclined } = await readInvite(deps.home, line, chosen)
   // Validate the zone before a ticket is used up.
   if (invite.zone !== undefined) parseSetting('zone', invite.zone, 'the invite')
-  const joined = await ('token' in invite
-    ? withTicket(deps, invite, online, options)
-    : withSecret(deps, invite, online, options)
-  ).catch((error: Error) => {
+
+  const joining =
+    'token' in invite ? withTicket(deps, invite, online, options) : withSecret(deps, invite, online, options)
+  const joined = await joining.catch((error: Error) => {
     if (!isDeclined || codeOf(error) !== 'JOIN_UNREACHED') throw error
+
     const hint = `the invite also names a rendezvous, which is off here: see '${commands.configRendezvous()}'`
     throw new NodeError('JOIN_UNREACHED', `${error.message}; ${hint}`, { retryable: true })
   })
+
   const { bootstrap, zone, change } = joined
-  const taken = { ...(zone && { zone }), ...(rendezvous && { rendezvous }) }
-  change.files['config.json'] = settingsText({
-    ...(await readSettings(deps.home)),
-    ...taken,
-    network: 'private',
-    bootstrap,
-  })
+  const settings = await readSettings(deps.home)
+  const adopted = { ...(zone && { zone }), ...(rendezvous && { rendezvous }) }
+  change.files['config.json'] = settingsText({ ...settings, ...adopted, network: 'private', bootstrap })
+
   await online?.components.members.saved()
   return { ...joined, change: withFormerMembers(deps.store, change), rendezvous }
 }
@@ -112,15 +111,18 @@ export async function readInvite(
 ): Promise<{ invite: Invite | Ticket; rendezvous: string | undefined; isDeclined: boolean }> {
   const invite = decodeInvite(line.trim())
   const setting = chosen ?? (await readSettings(home)).rendezvous
+
   // Ignore addresses that do not parse: a newer potluck may add other kinds.
   const further = invite.further?.filter(isAddress) ?? []
   const offered = nodesIn([...invite.addresses, ...further])
   const addresses = underSetting(invite.addresses, setting)
+
   if (addresses.length === 0 && offered && 'token' in invite)
     throw new NetError(
       'INVITE_INVALID',
       `this invite needs the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
     )
+
   return {
     invite: { ...invite, addresses, further: underSetting(further, setting) },
     rendezvous: setting === undefined ? offered : undefined,
@@ -136,70 +138,105 @@ export async function originOf(
 ): Promise<'own' | 'outdated' | 'other'> {
   const cluster = 'token' in invite && invite.cluster
   const own = cluster ? await ownLedger(deps, online) : undefined
-  if (own?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === cluster)) return 'own'
-  if (!knowsAny(deps, [...invite.addresses, ...(invite.further ?? [])])) return 'other'
-  return 'key' in invite && invite.generation < ((await secretsIn(deps.home))?.generation ?? 0) ? 'outdated' : 'own'
+  const isInOwnLedger = own?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === cluster)
+  if (isInOwnLedger) return 'own'
+
+  const addresses = [...invite.addresses, ...(invite.further ?? [])]
+  if (!knowsAny(deps, addresses)) return 'other'
+  if (!('key' in invite)) return 'own'
+
+  const ownGeneration = (await secretsIn(deps.home))?.generation ?? 0
+  return invite.generation < ownGeneration ? 'outdated' : 'own'
 }
 
 async function withSecret(deps: JoinDeps, invite: Invite, online: Running, options: Abortable): Promise<Joining> {
   const { key, generation, addresses } = invite
   const components = online?.components
   const own = await ownLedger(deps, online)
-  const isSame =
-    (await holds(deps.home, key.bytes)) ||
-    (components ? isRenewal(components, addresses) : own !== undefined && knowsAny(deps, addresses))
+
+  const isFromKnownMember = (): boolean => {
+    if (components) return isRenewal(components, addresses)
+    return own !== undefined && knowsAny(deps, addresses)
+  }
+  const isSame = (await hasSecret(deps.home, key.bytes)) || isFromKnownMember()
   if (!isSame) await requireNoPrivateFolders(own, options)
+
   const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
-  if (!online && key.kind === 'member' && knowsOthers(deps.store))
-    joined.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
+
+  const mayBeForgotten = !online && key.kind === 'member' && knowsOthers(deps.store)
+  if (mayBeForgotten) joined.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
+
   return { ...joined, change: await withFormerRights(deps, joined.change) }
 }
 
 async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
   const { home, store } = deps
   const issuer = issuerOf(ticket)
-  const { addresses } = ticket
-  const present = await identityOf(home)
-  const self = peerIdOf(present)
+  const currentIdentity = await identityOf(home)
+  const self = peerIdOf(currentIdentity)
   if (issuer === self)
     throw new NetError(
       'INVITE_INVALID',
       `this machine issued the invite; run '${commands.join()}' on the other machine`,
     )
+
   const own = await ownLedger(deps, online)
   const ledger = own?.ledger
   const components = online?.components
   const isStorage = (await secretsIn(home))?.current.kind === 'storage'
-  const check = async (isSame: boolean, becomesStorage: boolean): Promise<void> => {
+
+  const requireNoLoss = async ({
+    isSame,
+    becomesStorage,
+  }: {
+    isSame: boolean
+    becomesStorage: boolean
+  }): Promise<void> => {
     if (!isSame) await requireNoPrivateFolders(own, options)
     if (becomesStorage && !isStorage) requireNoReadableContent(store)
   }
+
   // Check before the ticket is used up, and again once the issuer has sent its ledger.
-  const seemsSame = components ? isRenewal(components, addresses) : knowsAny(deps, addresses)
+  const seemsSame = components ? isRenewal(components, ticket.addresses) : knowsAny(deps, ticket.addresses)
   const isForgotten = components?.members.standing === 'forgotten' || ledger?.standingOf(self) === 'forgotten'
-  const keepsRole = seemsSame && !isForgotten && (!ledger || ledger.roleOf(self) !== undefined)
-  await check(seemsSame, ticket.role === 'storage' && !keepsRole)
-  let identity = present
+  const hasRole = !ledger || ledger.roleOf(self) !== undefined
+  const keepsRole = seemsSame && !isForgotten && hasRole
+  await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' && !keepsRole })
+
+  // A forgotten identity cannot redeem the ticket, so the machine tries again with a new one.
+  let identity = currentIdentity
   let redeemed = isForgotten ? undefined : await redeem(deps, ticket, { ...options, identity })
   if (!redeemed) {
-    await check(seemsSame, ticket.role === 'storage')
-    // The new identity is derived, not random, so that a retry after a crash can still use a single-use ticket.
-    identity = identityFromSeed(
-      createHmac('sha256', present).update('potluck successor 1').update(ticket.token).digest(),
-    )
+    await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' })
+    identity = successorOf(currentIdentity, ticket)
     redeemed = await redeem(deps, ticket, { ...options, identity })
   }
   if (!redeemed) throw refused('forgotten')
+
   const isSame = ledger ? sharesStatement(ledger, redeemed.statements) : seemsSame
-  await check(isSame, redeemed.secrets.current.kind === 'storage' && !(isSame && ledger?.roleOf(self)))
+  const isAdmitted = isSame && ledger?.roleOf(self) !== undefined
+  await requireNoLoss({ isSame, becomesStorage: redeemed.secrets.current.kind === 'storage' && !isAdmitted })
+
   const joined = await changeTo(home, redeemed, ticket, isSame)
-  if (identity !== present) joined.change.files['identity.key'] = secretText(identity)
-  const graph = new Graph()
-  for (const bytes of isSame ? redeemed.statements : []) graph.add(decodeStatement(bytes))
-  const role = isSame ? roleIn(graph.state, peerIdOf(identity)) : undefined
+  if (identity !== currentIdentity) joined.change.files['identity.key'] = secretText(identity)
+
+  const role = isSame ? roleInStatements(redeemed.statements, identity) : undefined
   const keptRole = role === ticket.role ? undefined : role
   return { ...joined, keptRole, change: await withFormerRights(deps, joined.change, identity) }
+}
+
+/** The new identity is derived, not random, so that a retry after a crash can still use a single-use ticket. */
+function successorOf(identity: Uint8Array, { token }: Ticket): Uint8Array {
+  const seed = createHmac('sha256', identity).update('potluck successor 1').update(token).digest()
+  return identityFromSeed(seed)
+}
+
+function roleInStatements(statements: readonly Uint8Array[], identity: Uint8Array): Role | undefined {
+  const graph = new Graph()
+  for (const bytes of statements) graph.add(decodeStatement(bytes))
+
+  return roleIn(graph.state, peerIdOf(identity))
 }
 
 /** Builds a join's change. A machine that stays in its cluster keeps its ledger, and syncs it when it connects. */
@@ -210,19 +247,20 @@ async function changeTo(
   isSame: boolean,
 ): Promise<Joining> {
   const settings = await readSettings(home)
+
   // Drop the addresses of a previous cluster, whose peers would refuse this one from now on.
   const known = isSame ? mergeConfig({}, settings).bootstrap.filter((entry) => entry !== publicBootstrap) : []
   const bootstrap = [...new Set([...known, ...addresses, ...further])]
+
   const files: Change['files'] = {}
-  if (!(await holds(home, secrets.current.bytes))) files['cluster.key'] = secretText(encodeSecrets(secrets))
+  const isSecretStored = await hasSecret(home, secrets.current.bytes)
+  if (!isSecretStored) files['cluster.key'] = secretText(encodeSecrets(secrets))
+
   const rows = [...ledgerRows(statements), expectedRow(expectedByInvite)]
   const members = rows.map(([row, bytes]): [string, string] => [row, Buffer.from(bytes).toString('base64')])
-  return {
-    bootstrap,
-    isSame,
-    zone,
-    change: { files, tables: { [rejoinTable]: [], ...(!isSame && { members, ...arrivalDue, ...notDeparted }) } },
-  }
+  const tables = { [rejoinTable]: [], ...(!isSame && { members, ...arrivalDue, ...notDeparted }) }
+
+  return { bootstrap, isSame, zone, change: { files, tables } }
 }
 
 /** Returns the change that deletes the cluster's secret and tables. The next start creates a cluster of one. */
@@ -246,7 +284,7 @@ export async function secretsIn(home: Home): Promise<Secrets | undefined> {
   }
 }
 
-async function holds(home: Home, key: Uint8Array): Promise<boolean> {
+async function hasSecret(home: Home, key: Uint8Array): Promise<boolean> {
   const held = await secretsIn(home)
   return held !== undefined && equals(held.current.bytes, key)
 }
@@ -254,6 +292,7 @@ async function holds(home: Home, key: Uint8Array): Promise<boolean> {
 async function identityOf(home: Home): Promise<Uint8Array> {
   const present = await home.readSecret('identity.key')
   if (present) return present
+
   const made = newIdentity()
   await home.writeSecret('identity.key', made)
   return made
@@ -265,16 +304,24 @@ async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | u
     const { ledger, members } = online.components
     return ledger.isEmpty ? undefined : { ledger, self: members.self, folders: online.folders }
   }
-  const table = deps.store.table(clusterTables.members)
-  if (!ledgerRows([new Uint8Array(0)]).some(([firstRow]) => table.get(firstRow))) return undefined
-  const signer = new Ed25519Signer(await identityOf(deps.home))
-  return { ledger: new Ledger({ ...deps, table, signer }), self: signer.self, folders: undefined }
+
+  const { home, store, clock, log } = deps
+  const table = store.table(clusterTables.members)
+  const hasStatements = ledgerRows([new Uint8Array(0)]).some(([firstRow]) => table.get(firstRow))
+  if (!hasStatements) return undefined
+
+  const signer = new Ed25519Signer(await identityOf(home))
+  return { ledger: new Ledger({ table, signer, clock, log }), self: signer.self, folders: undefined }
 }
 
 /** Whether one of these addresses belongs to a stored member. It works without a running peer. */
 function knowsAny({ store }: JoinDeps, addresses: readonly string[]): boolean {
   const table = store.table(clusterTables.members)
-  return addresses.some((address) => table.get(`entry/${address.split('/p2p/').at(-1)?.slice(0, 100)}`) !== undefined)
+
+  return addresses.some((address) => {
+    const peer = address.split('/p2p/').at(-1)?.slice(0, 100)
+    return table.get(`entry/${peer}`) !== undefined
+  })
 }
 
 function sharesStatement(ledger: Ledger, statements: readonly Uint8Array[]): boolean {

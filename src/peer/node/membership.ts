@@ -27,6 +27,9 @@ type Leaving = Cluster & Pick<Components, 'records'>
 /** The readable records and pins, or the vault. */
 type RecordsAndPins = Pick<Components, 'records' | 'pins'>
 
+/** A shorter suffix of a peer ID could match by chance. */
+const idSuffixMin = 6
+
 /** Throws NO_MEMBER unless this machine is a member of a cluster. */
 export function requireMember<T extends Pick<Components, 'members'>>(components: T): T {
   const { standing } = components.members
@@ -36,6 +39,7 @@ export function requireMember<T extends Pick<Components, 'members'>>(components:
       'only a member of a cluster can do this; this peer is a hub, which only relays, or is in the open network, which has no members',
     )
   if (standing === 'forgotten') throw new NodeError('NO_MEMBER', components.members.status())
+
   return components
 }
 
@@ -47,12 +51,8 @@ export async function memberInfos(
 ): Promise<MemberInfo[]> {
   const { members, ledger } = components
   const roleOf = (peer: PeerId) => (ledger.hasRoles ? { role: ledger.roleOf(peer) } : {})
-  const seenOf = ({ peer, liveness }: Member): Pick<MemberInfo, 'lastSeen'> => {
-    // Rounded to the minute, so that the entries of live members do not change with every call.
-    const atMs = liveness === 'alive' ? Math.floor(clock.nowMs() / 60_000) * 60_000 : lastSeen?.get(peer)
-    return atMs === undefined ? {} : { lastSeen: new Date(Math.min(atMs, lastDateMs)).toISOString() }
-  }
   const ring = ringOf(members.view())
+
   const infos = members.members().map(async (member) => ({
     peerId: member.peer,
     name: names.get(member.peer),
@@ -61,7 +61,7 @@ export async function memberInfos(
     ...roleOf(member.peer),
     liveness: member.liveness,
     ...(member.presence && { presence: member.presence }),
-    ...seenOf(member),
+    ...lastSeenOf(member, clock, lastSeen),
     zone: member.zone,
     capacity: member.capacity,
     ...(await spaceOf(components, member, clock, options)),
@@ -70,12 +70,27 @@ export async function memberInfos(
     addresses: member.addresses,
     trouble: member.trouble && sentenceOfTrouble(member.trouble),
   }))
+
   // Machines that have redeemed an invite but never connected are listed too, because they already have its rights.
   const unseen = ledger.admitted().filter((peer) => !members.member(peer))
-  return [
-    ...(await Promise.all(infos)),
-    ...unseen.map((peerId) => ({ peerId, ...neverSeen, ...roleOf(peerId), addresses: [] })),
-  ]
+
+  const memberEntries = await Promise.all(infos)
+  const unseenEntries = unseen.map((peerId) => ({ peerId, ...neverSeen, ...roleOf(peerId), addresses: [] }))
+  return [...memberEntries, ...unseenEntries]
+}
+
+const minuteMs = 60_000
+
+function lastSeenOf(
+  { peer, liveness }: Member,
+  clock: Clock,
+  lastSeen: ReadonlyMap<PeerId, number | undefined> | undefined,
+): Pick<MemberInfo, 'lastSeen'> {
+  // Rounded to the minute, so that the entries of live members do not change with every call.
+  const atMs = liveness === 'alive' ? Math.floor(clock.nowMs() / minuteMs) * minuteMs : lastSeen?.get(peer)
+  if (atMs === undefined) return {}
+
+  return { lastSeen: new Date(Math.min(atMs, lastDateMs)).toISOString() }
 }
 
 const neverSeen = {
@@ -95,15 +110,18 @@ async function spaceOf(
   clock: Clock,
   options: Abortable,
 ): Promise<Pick<MemberInfo, 'used' | 'free' | 'stored'>> {
-  if (state === 'left' || (liveness !== 'alive' && peer !== members.self)) return { used: null }
-  const isInVault = [peer, members.self].some((one) => ledger.roleOf(one) === 'storage')
-  const ask = (signal: AbortSignal) => ((isInVault && vault()?.pins) || pins).space(peer, { signal })
+  const isReachable = liveness === 'alive' || peer === members.self
+  if (state === 'left' || !isReachable) return { used: null }
+
+  const isInVault = ledger.roleOf(peer) === 'storage' || ledger.roleOf(members.self) === 'storage'
+  const ask = (signal: AbortSignal) => {
+    const vaultPins = isInVault ? vault()?.pins : undefined
+    return (vaultPins ?? pins).space(peer, { signal })
+  }
+
   try {
-    const {
-      usedBytes: used,
-      freeBytes: free,
-      storedBytes: stored,
-    } = await withDeadline(clock, nodeTimes.usedBytesMs, `asking ${peer}`, ask, options)
+    const space = await withDeadline(clock, nodeTimes.usedBytesMs, `asking ${peer}`, ask, options)
+    const { usedBytes: used, freeBytes: free, storedBytes: stored } = space
     return { used, ...(free !== undefined && { free }), ...(stored !== undefined && { stored }) }
   } catch {
     options.signal?.throwIfAborted()
@@ -128,24 +146,18 @@ export async function leaveCluster(
   { signal = new AbortController().signal, onProgress, prepare, awaitWrites }: LeaveOptions,
 ): Promise<void> {
   const { members, ledger } = cluster
-  const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  // Do not hand off the vault if the ledger is empty. It is then open only for the locks of a former cluster, and no
-  // other member has a vault.
-  const vault = ledger.isEmpty ? undefined : cluster.vault()
+
   // This machine signs its 'left' statement last. If that exists, the handoff was completed before a crash.
   const isDone = ledger.standingOf(members.self) === 'left'
-  const parts: RecordsAndPins[] = []
-  const readers = others.filter(({ peer }) => !isStorage(peer))
-  if (!isDone && !isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
-  if (!isDone && vault && findHeirs(vault, others)) parts.push(vault)
+  const parts = isDone ? [] : partsToHandOff(cluster, others)
 
   const servesOthers = !isDone && others.length > 0
   if (servesOthers) await prepare?.(signal)
   await members.beginLeave()
 
   do {
-    for (const part of parts) await handOff({ ...part, members }, clock, { signal, onProgress })
+    for (const { records, pins } of parts) await handOff({ records, pins, members }, clock, { signal, onProgress })
   } while (servesOthers && awaitWrites && (await awaitWrites(signal)))
 
   const isAdmitted = ledger.hasRoles && ledger.roleOf(members.self) !== undefined
@@ -153,58 +165,94 @@ export async function leaveCluster(
   await abortable(members.finishLeave(), signal)
 }
 
+/** Readable data can go only to members that may read it, and the vault to any member. Throws NO_HEIR. */
+function partsToHandOff(cluster: Leaving, others: readonly Member[]): RecordsAndPins[] {
+  const { members, ledger } = cluster
+  const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
+  const parts: RecordsAndPins[] = []
+
+  const readers = others.filter(({ peer }) => !isStorage(peer))
+  if (!isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
+
+  // Do not hand off the vault if the ledger is empty. It is then open only for the locks of a former cluster, and no
+  // other member has a vault.
+  const vault = ledger.isEmpty ? undefined : cluster.vault()
+  if (vault && findHeirs(vault, others)) parts.push(vault)
+
+  return parts
+}
+
 async function handOff(
   { members, records, pins }: RecordsAndPins & Pick<Components, 'members'>,
   clock: Clock,
   { signal, onProgress }: LongOptions,
 ): Promise<void> {
-  const partitions = { total: 0, left: () => records.status().partitionsToHandOver }
-  const bytes = { total: 0, left: () => pins.bytesToHandOver() }
+  let totalPartitions = 0
+  let totalBytes = 0
+
   // Ask for fresh proofs at the end: copies that others had when the handoff began may have been lost since.
   while (!(records.drained() && pins.drained() && (await pins.proveDrained({ signal })))) {
+    const partitionsLeft = records.status().partitionsToHandOver
+    const bytesLeft = pins.bytesToHandOver()
+
     // The totals can grow as the other members learn that this one is leaving.
-    for (const each of [partitions, bytes]) each.total = Math.max(each.total, each.left())
-    const done = ({ total, left }: typeof bytes) => ({ done: total - left(), total })
-    const absent = members.members().filter(({ state, liveness }) => state === 'joined' && liveness === 'dead')
-    const awaited =
-      absent.length > 0
-        ? `(may wait for ${absent.map(({ peer }) => peer).join(', ')}; wake or start them, or forget one that is lost)`
-        : undefined
-    if (!records.drained()) {
-      const content = bytes.left() > 0 ? `and ${formatSize(bytes.left())} of content` : undefined
-      onProgress?.({ phase: 'handing off', ...done(partitions), unit: 'partitions', note: awaited ?? content })
-    } else
-      onProgress?.({
-        phase: 'copying',
-        ...done(bytes),
-        unit: 'bytes',
-        note:
-          awaited ??
-          (pins.orphansHere().length > 0
-            ? `(waits until '${commands.pinOrphans()}' lists none)`
-            : 'to other machines, and verifying their copies'),
-      })
+    totalPartitions = Math.max(totalPartitions, partitionsLeft)
+    totalBytes = Math.max(totalBytes, bytesLeft)
+
+    const absent = absentMembersNote(members)
+    if (records.drained()) {
+      const done = totalBytes - bytesLeft
+      onProgress?.({ phase: 'copying', done, total: totalBytes, unit: 'bytes', note: absent ?? copyingNote(pins) })
+    } else {
+      const done = totalPartitions - partitionsLeft
+      const content = bytesLeft > 0 ? `and ${formatSize(bytesLeft)} of content` : undefined
+      onProgress?.({ phase: 'handing off', done, total: totalPartitions, unit: 'partitions', note: absent ?? content })
+    }
+
     await sleep(clock, times.drainPollMs, signal)
   }
 }
 
+function absentMembersNote(members: Components['members']): string | undefined {
+  const absent = members.members().filter(({ state, liveness }) => state === 'joined' && liveness === 'dead')
+  if (absent.length === 0) return undefined
+
+  return `(may wait for ${absent.map(({ peer }) => peer).join(', ')}; wake or start them, or forget one that is lost)`
+}
+
+function copyingNote(pins: Components['pins']): string {
+  if (pins.orphansHere().length > 0) return `(waits until '${commands.pinOrphans()}' lists none)`
+
+  return 'to other machines, and verifying their copies'
+}
+
 // True if another member can take over. If none can, returns false when there is nothing to hand off, and otherwise
 // throws NO_HEIR: a leaving member no longer owns any records, so its data would become unreachable.
-function findHeirs({ records, pins }: RecordsAndPins, others: readonly Member[]): boolean {
+function findHeirs(part: RecordsAndPins, others: readonly Member[]): boolean {
   const heirs = others.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
+  if (heirs.some(({ liveness }) => liveness !== 'dead')) return true
+  if (!holdsData(part)) return false
+
+  if (heirs.length === 0)
+    throw new NodeError(
+      'NO_HEIR',
+      'no other member offers storage space, so no machine can take over the data of this peer; to discard this peer and its data for good, stop it and delete its home directory',
+      { retryable: false },
+    )
+
+  throw new NodeError(
+    'NO_HEIR',
+    `none of the members that could take over the data of this peer is online; try again when ${heirs.map(({ peer }) => peer).join(' or ')} is back`,
+    { retryable: true },
+  )
+}
+
+function holdsData({ records, pins }: RecordsAndPins): boolean {
   // Records of machine names do not count: a name is useless once its machine is gone.
   const holdsRecords =
     records.status().keys > 0 && [...records.local()].some(({ key }) => !key.startsWith(machinePrefix))
-  const holds = holdsRecords || pins.summary().pins > 0
-  if (heirs.some(({ liveness }) => liveness !== 'dead')) return true
-  if (!holds) return false
-  throw new NodeError(
-    'NO_HEIR',
-    heirs.length === 0
-      ? 'no other member offers storage space, so no machine can take over the data of this peer; to discard this peer and its data for good, stop it and delete its home directory'
-      : `none of the members that could take over the data of this peer is online; try again when ${heirs.map(({ peer }) => peer).join(' or ')} is back`,
-    { retryable: heirs.length > 0 },
-  )
+
+  return holdsRecords || pins.summary().pins > 0
 }
 
 /** Long enough for a direct and an indirect probe on a busy machine. */
@@ -218,9 +266,10 @@ async function untilProbed(
 ): Promise<void> {
   const isInDoubt = (): boolean => {
     const member = members.member(peer)
-    if (peer === members.self || member?.state !== 'joined' || member.liveness !== 'alive') return false
+    const seemsAlive = member?.state === 'joined' && member.liveness === 'alive'
+    if (peer === members.self || !seemsAlive) return false
 
-    return !host.network.connected().some((one) => one.peer === peer)
+    return !host.network.connected().some((connection) => connection.peer === peer)
   }
 
   const untilMs = clock.monotonicMs() + probeWait.mostMs
@@ -248,8 +297,10 @@ export async function forgetMember(
       'REQUEST_INVALID',
       `${member.peer} is online: run '${commands.leave()}' there, so that it first moves its copies to other machines`,
     )
-  if (acceptLoss !== true) await requireMayBeForgotten({ ...components, folders }, peer, { signal })
+
+  if (acceptLoss !== true) await requireMayBeForgotten({ ledger: components.ledger, folders }, peer, { signal })
   await abortable(members.forget(peer), signal)
+
   return { peerId: peer }
 }
 
@@ -266,12 +317,17 @@ export async function rotateSecret(
   const excluded = exclude.map((given) => excludable(components, machines.names, given))
   if (excluded.length === 0)
     requireNewer(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
+
   // Forget the excluded machines before the new secret cuts them off. They can then still learn of their removal, and
   // the others do not treat them as members that merely missed the new secret.
   const { members, ledger } = components
-  for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
+  for (const peer of excluded) {
+    if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
+  }
+
   const rotated = await rotations.rotate({ exclude: excluded }, { signal })
   if (excluded.length === 0) return rotated
+
   // In a cluster without roles, this step ends the excluded machines' access to private folders. Only log a failure,
   // because the background worker tries again.
   await folders?.private.step().catch(logged(log, 'end the access of excluded machines', signal))
@@ -283,6 +339,7 @@ export async function rotateSecret(
 function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[], nowMs: number): void {
   const endMs = Math.max(...previous.map(({ untilMs }) => untilMs))
   if (older.length < 2 || endMs <= nowMs) return
+
   throw new NodeError(
     'REQUEST_INVALID',
     `${older.join(' and ')} run an older potluck and could not connect to each other if the secret were replaced again now: update them first, or wait until ${new Date(endMs).toISOString().slice(0, 16)}Z`,
@@ -292,42 +349,58 @@ function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[],
 /** Finds a machine to exclude: a member, or a former member, which still has the secret. Throws REQUEST_INVALID. */
 function excludable(components: Components, names: MachineNames, given: string): PeerId {
   const { members, ledger } = components
+
+  const isNameOfMember = members.members().some(({ peer }) => names.get(peer) === given)
+  if (isNameOfMember) return admittedNamed(components, names, given)
+
   const isGone = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) === 'left'
   const isMeant = (peer: PeerId) => isGone(peer) && (peer === given || names.get(peer) === given)
-  const isMember = members.members().some(({ peer }) => names.get(peer) === given)
-  const gone = isMember ? undefined : [given as PeerId, ...names.keys()].find(isMeant)
+  const gone = [given as PeerId, ...names.keys()].find(isMeant)
+
   return gone ?? admittedNamed(components, names, given)
 }
 
 /** Like `memberNamed`, but a PeerId also finds a machine that is admitted and has never connected. */
 export function admittedNamed({ members, ledger }: Components, names: MachineNames, given: string): PeerId {
-  const isMeant = (peer: PeerId) => given.length >= 6 && peer.endsWith(given)
-  const [peer, ...others] = ledger.admitted().filter(isMeant)
-  return peer && others.length === 0 && !members.member(peer) ? peer : memberNamed(members, names, given).peer
+  const [peer, ...others] = ledger.admitted().filter((admitted) => isIdSuffix(given, admitted))
+  const isOnlyMatch = peer !== undefined && others.length === 0
+  if (isOnlyMatch && !members.member(peer)) return peer
+
+  return memberNamed(members, names, given).peer
+}
+
+function isIdSuffix(given: string, peer: PeerId): boolean {
+  return given.length >= idSuffixMin && peer.endsWith(given)
 }
 
 /** Finds a member by PeerId, PeerId suffix or name. Throws REF_NOT_FOUND, or REQUEST_INVALID if several match. */
 export function memberNamed(members: Components['members'], names: MachineNames, given: string): Member {
-  const isMeant = ({ peer }: Member) =>
-    peer === given || (given.length >= 6 && peer.endsWith(given)) || names.get(peer) === given
-  const exact = members.members().filter(isMeant)
-  const isSimilar = ({ peer }: Member) => names.has(peer) && isSameMachineName(names.get(peer)!, given)
-  // The exact name of a former member must not select a current one with a similar name.
-  const isExact = exact.length > 0 || [...names.values()].includes(given)
-  const known = isExact ? exact : members.members().filter(isSimilar)
-  const [member] = known
-  if (member && known.length === 1) return member
-  if (member) {
-    const peers = known.map(({ peer }) => peer).join(' and ')
+  const matches = membersMatching(members.members(), names, given)
+  if (matches.length === 1) return matches[0]!
+
+  if (matches.length > 1) {
+    const peers = matches.map(({ peer }) => peer).join(' and ')
     throw new NodeError(
       'REQUEST_INVALID',
-      `${known.length} machines are called '${given}': use one of their IDs, ${peers}`,
+      `${matches.length} machines are called '${given}': use one of their IDs, ${peers}`,
     )
   }
+
   // Mention a member without a known name: it may be the one meant, since names arrive a little after joining.
   const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
   const doubt = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
   throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${doubt}; '${commands.members()}' shows all of them`)
+}
+
+/** The members that match exactly or, failing that, those with a similar name. */
+function membersMatching(members: readonly Member[], names: MachineNames, given: string): Member[] {
+  const exact = members.filter(({ peer }) => peer === given || isIdSuffix(given, peer) || names.get(peer) === given)
+
+  // The exact name of a former member must not select a current one with a similar name.
+  const isKnownName = [...names.values()].includes(given)
+  if (exact.length > 0 || isKnownName) return exact
+
+  return members.filter(({ peer }) => names.has(peer) && isSameMachineName(names.get(peer)!, given))
 }
 
 /**
@@ -336,11 +409,15 @@ export function memberNamed(members: Components['members'], names: MachineNames,
  */
 export function isRenewal({ members }: Components, addresses: readonly string[]): boolean {
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  if (others.some(({ peer }) => addresses.some((address) => address.endsWith(`/p2p/${peer}`)))) return true
+  const isInviter = ({ peer }: Member): boolean => addresses.some((address) => address.endsWith(`/p2p/${peer}`))
+
+  if (others.some(isInviter)) return true
   if (members.standing !== 'member' || others.length === 0) return false
+
+  const noun = others.length === 1 ? 'member' : 'members'
   throw new NodeError(
     'IN_CLUSTER',
-    `this peer is in a cluster with ${others.length} other ${others.length === 1 ? 'member' : 'members'}: run '${commands.leave()}' first, or use another --home`,
+    `this peer is in a cluster with ${others.length} other ${noun}: run '${commands.leave()}' first, or use another --home`,
   )
 }
 

@@ -8,6 +8,7 @@ import type { Random } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
 import type { Store } from '../../content/store/open.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Calls } from '../../core/ports.ts'
@@ -20,7 +21,7 @@ import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Config } from '../home/config.ts'
 import type { Components } from './assemble.ts'
 
-export interface ObjectsDeps {
+export interface ObjectsDeps extends Pick<ActivityDeps, 'activity'> {
   store: Store
   components: Components
   folders: AllFolders
@@ -36,34 +37,35 @@ export async function openObjects(
   deps: ObjectsDeps,
   scope: Scope,
 ): Promise<{ objects: ObjectFolders; calls: Calls; loops: WorkerLoop[] }> {
-  const { store, folders, components, settings } = deps
+  const { store, folders, components, settings, onReleased, activity, clock, random, log } = deps
   const { records, ledger, circles, exchange, pins } = components
+
   const isAuthor = (id: string, peer: PeerId): boolean => !isPrivateId(id) || isAuthorIn(ledger.state, id, peer)
-  const common = { ...deps, records, isAuthor, passed: pins.passed, membership: circles.readable.membership }
+  const common = { records, isAuthor, passed: pins.passed, membership: circles.readable.membership, clock, log }
+
   // A machine that keeps the whole folder stores its content regardless of `capacity`, so only the disk limits it.
   const isWhole = (id: string): boolean =>
     folders.all().some(({ ids, state }) => ids.includes(id) && state.roots.keeps === 'all')
+
   const staging = scope.use(
     new Staging({
       ...common,
+      store,
+      onReleased,
       fetcher: exchange,
       freeBytes: (id) => (isWhole(id) ? deps.diskFreeBytes() : pins.freeBytes()),
       adopt: (...given) => objects.adopt(...given),
     }),
   )
-  const answer: AnswerCall = async (bytes, from, options) => {
-    const request = stageRequests.decode(bytes)
-    const edited = request.edit && folders.all().find(({ ids }) => ids.includes(request.id))
-    return stageAnswers.encode({
-      receipt: await edited?.replication.pushes.receive(request, from, options),
-      noRoom: request.edit ? undefined : await staging.stage(request, from, options),
-      takesBlocks: !settings()['limit.download'],
-    })
-  }
-  const calls = scope.use(await components.openCalls({ protocol: stagingProtocol, answer }))
+  const calls = scope.use(
+    await components.openCalls({ protocol: stagingProtocol, answer: answerStaging(deps, staging) }),
+  )
+
   const objects: ObjectFolders = scope.use(
     new ObjectFolders({
       ...common,
+      folders,
+      random,
       staging,
       calls,
       table: store.table('objects'),
@@ -77,7 +79,21 @@ export async function openObjects(
       holders: ({ options }) => circles[isPrivateId(options.id) ? 'vault' : 'readable'].membership,
     }),
   )
-  return { objects, calls, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
+
+  return { objects, calls, loops: runWorkers(scope, { clock, log, activity }, [staging, ...objects.workers]) }
+}
+
+/** A request either pushes an edit to an open folder, or asks this machine to stage a commit. */
+function answerStaging({ folders, settings }: ObjectsDeps, staging: Staging): AnswerCall {
+  return async (bytes, from, options) => {
+    const request = stageRequests.decode(bytes)
+    const edited = request.edit && folders.all().find(({ ids }) => ids.includes(request.id))
+
+    const receipt = await edited?.replication.pushes.receive(request, from, options)
+    const noRoom = request.edit ? undefined : await staging.stage(request, from, options)
+
+    return stageAnswers.encode({ receipt, noRoom, takesBlocks: !settings()['limit.download'] })
+  }
 }
 
 /**
@@ -89,6 +105,9 @@ export async function registerKeys(
   options: Abortable,
 ): Promise<string[]> {
   const plain = requireConclusive((await folders?.plain.known(options)) ?? [])
-  const ids = [...plain, ...(folders?.all() ?? [])].flatMap(({ ids }) => ids)
-  return [...new Set([...ids, ...components.ledger.state.folders.keys()])].map((id) => registerPrefix + id)
+  const open = folders?.all() ?? []
+  const knownIds = [...plain, ...open].flatMap(({ ids }) => ids)
+  const allIds = new Set([...knownIds, ...components.ledger.state.folders.keys()])
+
+  return Array.from(allIds, (id) => registerPrefix + id)
 }

@@ -45,6 +45,12 @@ import type { Online, OnlineDeps } from './online.ts'
 import { requireMayBeOpen, withFormerMembers } from './open-network.ts'
 import { unpinnedData } from './unpinned.ts'
 
+/** A shorter suffix of a peer ID could match by chance. */
+const idSuffixMin = 6
+
+/** The settings whose values are network addresses. */
+const addressSettings = /^(public\.)?(listen|announce|bootstrap)$/
+
 export class OnlineLifecycle implements AsyncDisposable {
   /** Reports the settings in force after the user has changed one. */
   readonly changes: Listeners<Config>
@@ -69,9 +75,12 @@ export class OnlineLifecycle implements AsyncDisposable {
     this.#deps = deps
     this.#config = config
     this.#defaultCapacity = this.#capacityOfDisks()
+
     this.onSetting('log.level', (changed) => deps.setLogLevel?.(changed['log.level']))
     // Listen for changes to the disks, because the removal of a disk can finish later, in the background.
-    deps.store.disks.changes.add(() => void this.followDisks().catch(logged(deps.log, 'apply a change of disks')))
+    deps.store.disks.changes.add(() => {
+      this.followDisks().catch(logged(deps.log, 'apply a change of disks'))
+    })
   }
 
   /** The settings in force. */
@@ -89,6 +98,7 @@ export class OnlineLifecycle implements AsyncDisposable {
    */
   follow(attach: (online: Online) => () => void): () => void {
     this.#followers.set(attach, this.#online && attach(this.#online))
+
     return () => {
       this.#followers.get(attach)?.()
       this.#followers.delete(attach)
@@ -107,21 +117,26 @@ export class OnlineLifecycle implements AsyncDisposable {
   /** `visible`, plus what third parties would learn if the invite turns the rendezvous on. Throws INVITE_INVALID. */
   async preview(line: string | undefined): Promise<JoinPreview> {
     if (!line) return this.visible
+
     const { invite, rendezvous: nodes } = await readInvite(this.#deps.home, line, this.#chosenRendezvous)
     const storage = 'role' in invite && invite.role === 'storage'
     const origin = await originOf(this.#deps, invite, this.#online)
+
     return { ...this.visible, origin, ...(storage && { storage }), ...(nodes && { disclosure: disclosureOf(nodes) }) }
   }
 
   /** The `rendezvous` setting, or undefined if it is 'off' and no flag set it, since that may be just the default. */
   get #chosenRendezvous(): string | undefined {
     const { rendezvous } = this.#config
-    return rendezvous !== 'off' || this.#deps.flags?.rendezvous !== undefined ? rendezvous : undefined
+    const isChosen = rendezvous !== 'off' || this.#deps.flags?.rendezvous !== undefined
+
+    return isChosen ? rendezvous : undefined
   }
 
   /** Throws NO_PEER when this peer is offline. */
   need(): Online {
     if (this.#online) return this.#online
+
     if (this.#failure === undefined)
       throw new NodeError('NO_PEER', `no peer is running: start one with '${commands.start()}'`)
     throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#failure}`, {
@@ -135,6 +150,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     this.#session = new AbortController()
     this.#reopen = undefined
     this.#failure = undefined
+
     for (const attach of this.#followers.keys()) this.#followers.set(attach, attach(this.#online))
     this.#deps.observer?.wake()
   }
@@ -143,10 +159,12 @@ export class OnlineLifecycle implements AsyncDisposable {
   join(line: string, { signal }: Abortable): Promise<Joined> {
     return this.#inTurn({ signal }, async () => {
       const joined = await this.#joinOnce(line, { signal })
-      if (!joined.connected || (await this.#isWelcome(joined.bootstrap, { signal })) !== false)
-        return await this.#arrived(joined, { signal })
+      const isRejected = joined.connected && (await this.#isWelcome(joined.bootstrap, { signal })) === false
+      if (!isRejected) return await this.#arrived(joined, { signal })
+
       // This peer has just learned that it was excluded or forgotten, so it joins again with a new identity.
-      return await this.#arrived({ ...joined, ...(await this.#joinOnce(line, { signal })) }, { signal })
+      const rejoined = await this.#joinOnce(line, { signal })
+      return await this.#arrived({ ...joined, ...rejoined }, { signal })
     })
   }
 
@@ -159,12 +177,14 @@ export class OnlineLifecycle implements AsyncDisposable {
     const table = store.table(rejoinTable)
     const { signal } = this.#stop
     if (!table.get(rejoinRow)) return
+
     try {
       const online = this.need()
       const { bootstrap } = this.#config
       const { members } = online.components
-      const others = members.members().flatMap(({ peer }) => (peer === members.self ? [] : `/p2p/${peer}`))
-      const isWelcome = await this.#isWelcome([...bootstrap, ...others], { signal })
+      const others = members.members().filter(({ peer }) => peer !== members.self)
+      const isWelcome = await this.#isWelcome([...bootstrap, ...others.map(({ peer }) => `/p2p/${peer}`)], { signal })
+
       await this.#inTurn({}, async () => {
         if (isWelcome === undefined || online !== this.#online) return
         if (isWelcome) return await table.write([{ delete: rejoinRow }])
@@ -178,10 +198,12 @@ export class OnlineLifecycle implements AsyncDisposable {
     } catch (error) {
       if (!signal.aborted) log.warn(`the join is not finished: ${sentenceOf(error)}`)
     }
-    sleep(clock, backOffMs(attempt, { firstMs: times.welcomeMs, mostMs: times.idleDiscoveryMs }), signal)
+
+    const delayMs = backOffMs(attempt, { firstMs: times.welcomeMs, mostMs: times.idleDiscoveryMs })
+    sleep(clock, delayMs, signal)
       .then(() => this.finishJoin(attempt + 1))
       // `finishJoin` logs its own failures, so only the shutdown ends up here.
-      .catch(() => {})
+      .catch(handledElsewhere)
   }
 
   /** Adds the other members and the renamed folders to the result. If no member answers, folders are renamed later. */
@@ -190,65 +212,76 @@ export class OnlineLifecycle implements AsyncDisposable {
     const warning = components && ownZoneWarning(components.members)
     const joined = { ...result, ...(warning && { warning }) }
     if (!joined.visible || !folders || !components) return joined
+
     const { names } = folders.plain
-    const isListed = await names.relist({ signal }).catch(() => void signal?.throwIfAborted())
+    const isListed = await names.relist({ signal }).catch(() => {
+      signal?.throwIfAborted()
+      return undefined
+    })
+
     const others = components.members.view().members.filter(({ peer }) => peer !== components.members.self)
     const renamed = Array.from(names.renamed, ([from, to]) => ({ from, to }))
     return { ...joined, members: others.map(({ peer }) => peer), ...(isListed && { renamed }) }
   }
 
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
-    const options = { signal, chosen: this.#chosenRendezvous }
-    const { bootstrap, change, isSame, zone, rendezvous, keptRole } = await planJoin(
-      this.#deps,
-      line,
-      this.#online,
-      options,
-    )
-    const visible = isSame ? keptRole && { keptRole } : { visible: this.visible }
-    const placed = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
-    if (!this.#online && !this.#reopen) {
+    const plan = await planJoin(this.#deps, line, this.#online, { signal, chosen: this.#chosenRendezvous })
+    const { bootstrap, change, isSame, zone, rendezvous, keptRole } = plan
+    const details = isSame ? keptRole && { keptRole } : { visible: this.visible }
+    const adopted = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
+
+    const isMeantToBeOnline = this.#online !== undefined || this.#reopen !== undefined
+    if (!isMeantToBeOnline) {
       await changeHome(this.#deps, change)
-      return { bootstrap, connected: false, ...placed, ...visible }
+      return { bootstrap, connected: false, ...adopted, ...details }
     }
+
     const before = this.#config
     await this.#close()
-    const back = await inverseChange(this.#deps, change)
+    const rollback = await inverseChange(this.#deps, change)
+
     try {
       await changeHome(this.#deps, change)
-      await this.open(
-        mergeConfig({ ...before, ...placed, ...this.#deps.fromEnvironment, network: 'private', bootstrap }, {}),
+      const config = mergeConfig(
+        { ...before, ...adopted, ...this.#deps.fromEnvironment, network: 'private', bootstrap },
+        {},
       )
+      await this.open(config)
     } catch (error) {
-      await this.#return(async () => {
-        await changeHome(this.#deps, back)
+      await this.#reopenOrRetry(async () => {
+        await changeHome(this.#deps, rollback)
         await this.open(before)
       })
       throw error
     }
+
     await connectToAny({ host: this.need().host, clock: this.#deps.clock }, bootstrap, { signal })
-    return { bootstrap, connected: true, ...placed, ...visible }
+    return { bootstrap, connected: true, ...adopted, ...details }
   }
 
   /** False if the cluster has forgotten this peer. Undefined if no member answers in time. */
   async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean | undefined> {
     const { members } = this.need().components
-    const inviting = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
     const { clock } = this.#deps
-    const untilMs = clock.monotonicMs() + times.welcomeMs
+    const inviters = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
+
     // Exchange member lists now, because the user's next command may run on the inviter and refer to this machine.
-    const introduce = (peer: PeerId): Promise<boolean> =>
-      withDeadline(clock, times.welcomeMs, 'joining', (signal) => members.compareWith(peer, { signal }), {
-        signal,
-      }).then(
+    const introduce = (peer: PeerId): Promise<boolean> => {
+      const compare = (signal: AbortSignal) => members.compareWith(peer, { signal })
+      return withDeadline(clock, times.welcomeMs, 'joining', compare, { signal }).then(
         () => true,
         () => false,
       )
+    }
+
+    const untilMs = clock.monotonicMs() + times.welcomeMs
     while (clock.monotonicMs() < untilMs && members.standing === 'member') {
-      const inviter = inviting.find((peer) => members.proven(peer))
+      const inviter = inviters.find((peer) => members.proven(peer))
       if (inviter && (await introduce(inviter))) return !members.isForgotten(members.self)
+
       await sleep(clock, times.proofPollMs, signal)
     }
+
     return members.standing === 'forgotten' ? false : undefined
   }
 
@@ -260,7 +293,11 @@ export class OnlineLifecycle implements AsyncDisposable {
     const online = this.need()
     const components = requireMember(online.components)
     const peerId = components.members.self
-    await requireMayLeave({ ...components, folders: online.folders }, { signal })
+    await requireMayLeave(
+      { members: components.members, ledger: components.ledger, folders: online.folders },
+      { signal },
+    )
+
     // Count the pins that will lack copies. This is only for the result, so a failure does not prevent leaving.
     const short = await components.pins.preview({ kind: 'leave', peer: peerId }, { signal }).then(
       ({ short }) => short,
@@ -268,30 +305,38 @@ export class OnlineLifecycle implements AsyncDisposable {
     )
     // Measure this before the handoff, which releases the roots that show what is pinned.
     const unpinned = await unpinnedData(this.#deps.store, components.pins, { signal })
+
+    // The handoff ends when the caller aborts it, or when the online part closes.
     const { controller, detach } = linkedController(signal)
     const onClose = () => controller.abort(this.#session.signal.reason)
     const session = this.#session.signal
     session.addEventListener('abort', onClose, { once: true })
+
     try {
       await leaveCluster(components, this.#deps.clock, { ...steps, signal: controller.signal })
     } finally {
       detach()
       session.removeEventListener('abort', onClose)
     }
+
     return await this.#inTurn({}, async () => {
       session.throwIfAborted()
       await components.members.saved()
       const planned = withFormerMembers(this.#deps.store, await planLeave(this.#deps.home))
       const change = await withFormerRights(this.#deps, planned)
+
       await this.#close()
       const before = this.#config
+
       // Once the change is on disk it is never rolled back, because the other members have taken over.
       const failure = await journalChange(this.#deps.home, change).catch((error: Error) => error)
-      await this.#return(async () => {
+      await this.#reopenOrRetry(async () => {
         await finishChange(this.#deps)
-        await this.open(failure ? before : mergeConfig({ ...before, bootstrap: [] }, {}))
+        const config = failure ? before : mergeConfig({ ...before, bootstrap: [] }, {})
+        await this.open(config)
       })
       if (failure) throw failure
+
       this.#online?.collectSoon()
       return { peerId, ...(short > 0 && { short }), ...(unpinned && { unpinned }) }
     })
@@ -302,33 +347,38 @@ export class OnlineLifecycle implements AsyncDisposable {
     return this.#inTurn({ signal }, () => rotateSecret(this.need(), exclude, { clock, signal }))
   }
 
+  /** Shows all settings or one of them, or changes one if `value` is given. */
   configure(key?: string, value?: string): Promise<Partial<Config>> {
-    const { home } = this.#deps
     if (value === undefined) return this.#show(key)
-    return this.#inTurn({}, async () => {
-      const set = { [key as ConfigKey]: parseSetting(key as ConfigKey, value) }
-      // Validate addresses now: an invalid one would make the next start fail.
-      if (key && /^(public\.)?(listen|announce|bootstrap)$/.test(key))
-        for (const text of set[key] as string[])
-          if (!key.endsWith('bootstrap') || text !== publicBootstrap) parseAddress(text)
-      if (key === 'zone' && !this.#online) await this.#warnOfStoredZones(set[key] as string)
-      if (set.network === 'open') {
-        await this.#online?.components.members.saved()
-        await requireMayBeOpen(this.#deps)
-      }
-      if (key === 'bootstrap')
-        return await this.#setBootstrap(set[key] as string[], this.#deps.fromEnvironment?.bootstrap)
-      if (configKeys[key as ConfigKey].atOnce && !this.#isFromEnvironment(key as ConfigKey)) {
-        const config = mergeConfig(set, this.#config)
-        // Apply the value before saving it, so that a rejected value is not saved.
-        await this.#appliers.get(key as ConfigKey)?.(config)
-        await this.#online?.change(config)
-        this.#config = config
-        this.changes.emit(config)
-        this.#deps.observer?.wake()
-      }
-      return await configure(home, key, value)
-    })
+
+    return this.#inTurn({}, () => this.#set(key as ConfigKey, value))
+  }
+
+  async #set(key: ConfigKey, value: string): Promise<Partial<Config>> {
+    const parsed = parseSetting(key, value)
+
+    // Validate addresses now: an invalid one would make the next start fail.
+    if (addressSettings.test(key)) requireAddresses(key, parsed as string[])
+    if (key === 'zone' && !this.#online) await this.#warnOfStoredZones(parsed as string)
+    if (key === 'network' && parsed === 'open') {
+      await this.#online?.components.members.saved()
+      await requireMayBeOpen(this.#deps)
+    }
+
+    if (key === 'bootstrap') return await this.#setBootstrap(parsed as string[], this.#deps.fromEnvironment?.bootstrap)
+
+    // Apply the value before saving it, so that a rejected value is not saved.
+    if (configKeys[key].atOnce && !this.#isFromEnvironment(key)) {
+      const config = mergeConfig({ [key]: parsed }, this.#config)
+      await this.#appliers.get(key)?.(config)
+      await this.#online?.change(config)
+
+      this.#config = config
+      this.changes.emit(config)
+      this.#deps.observer?.wake()
+    }
+
+    return await configure(this.#deps.home, key, value)
   }
 
   #isFromEnvironment(key: ConfigKey): boolean {
@@ -350,12 +400,13 @@ export class OnlineLifecycle implements AsyncDisposable {
   /** Stops dialing a non-member hub, given by its address, peer ID or ID suffix. Undefined if there is no such hub. */
   forgetHub(given: string): Promise<{ peerId: PeerId; hub: true }> | undefined {
     const { knownHubs, components } = this.need()
-    const hub = knownHubs
-      .wanted()
-      .find(({ peer }) => given.length >= 6 && (peer.endsWith(given) || given.endsWith(`/p2p/${peer}`)))
+    const isMeant = ({ peer }: { peer: PeerId }): boolean => peer.endsWith(given) || given.endsWith(`/p2p/${peer}`)
+    const hub = knownHubs.wanted().find((hub) => given.length >= idSuffixMin && isMeant(hub))
     if (!hub || components.members.member(hub.peer)) return undefined
+
     const isOther = (address: string): boolean =>
       !isAddressOf(address, hub) && !address.includes(`/${hub.peer}/p2p-circuit`)
+
     return this.#inTurn({}, async () => {
       const { bootstrap = [] } = await this.#show('bootstrap')
       await this.#setBootstrap(bootstrap.filter(isOther), this.#config.bootstrap.filter(isOther))
@@ -376,9 +427,12 @@ export class OnlineLifecycle implements AsyncDisposable {
     const { home } = this.#deps
     const { bootstrap: before = [] } = await readSettings(home)
     const remembered = this.#hubs.shownWith(before).slice(before.length)
-    await configure(home, 'bootstrap', bootstrap.filter((address) => !remembered.includes(address)).join(' '))
+    const saved = bootstrap.filter((address) => !remembered.includes(address))
+
+    await configure(home, 'bootstrap', saved.join(' '))
     await this.#hubs.retain(bootstrap)
     this.#online?.knownHubs.retain(dialed)
+
     return { bootstrap }
   }
 
@@ -387,12 +441,15 @@ export class OnlineLifecycle implements AsyncDisposable {
     return this.#inTurn({}, async () => {
       const before = this.#defaultCapacity
       const capacity = this.#capacityOfDisks()
-      const follows = capacity !== before && this.#config.capacity === before && !this.#isFromEnvironment('capacity')
-      if (follows && (await readSettings(this.#deps.home)).capacity === undefined) {
+
+      const hasOutdatedDefault =
+        capacity !== before && this.#config.capacity === before && !this.#isFromEnvironment('capacity')
+      if (hasOutdatedDefault && (await readSettings(this.#deps.home)).capacity === undefined) {
         const config = mergeConfig({ capacity }, this.#config)
         await this.#online?.change(config)
         this.#config = config
       }
+
       this.#defaultCapacity = capacity
     })
   }
@@ -406,7 +463,9 @@ export class OnlineLifecycle implements AsyncDisposable {
     const stored = await configure(home, key)
     const shown = { ...stored, ...(stored.bootstrap && { bootstrap: this.#hubs.shownWith(stored.bootstrap) }) }
     if (shown.capacity === undefined || !store.disks.areUsed) return shown
-    return { ...shown, capacity: (await readSettings(home)).capacity ?? this.#capacityOfDisks() }
+
+    const settings = await readSettings(home)
+    return { ...shown, capacity: settings.capacity ?? this.#capacityOfDisks() }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -421,6 +480,7 @@ export class OnlineLifecycle implements AsyncDisposable {
       this.#stop.signal.throwIfAborted()
       return work()
     })
+
     this.#last = turn.catch(handledElsewhere)
     return turn
   }
@@ -428,34 +488,45 @@ export class OnlineLifecycle implements AsyncDisposable {
   async #close(): Promise<void> {
     const online = this.#online
     this.#online = undefined
+
     for (const [attach, detach] of this.#followers) {
       detach?.()
       this.#followers.set(attach, undefined)
     }
+
     this.#session.abort(new NodeError('STOPPING', 'this peer has joined or left a cluster meanwhile'))
     await online?.[Symbol.asyncDispose]()
   }
 
   /** Runs `reopen`. If that fails, retries it in the background until it succeeds. */
-  async #return(reopen: () => Promise<void>): Promise<void> {
+  async #reopenOrRetry(reopen: () => Promise<void>): Promise<void> {
     try {
       await reopen()
     } catch (error) {
-      this.#reopen = reopen
       const why = sentenceOf(error)
+      this.#reopen = reopen
       if (why !== this.#failure) this.#deps.log.error(`this peer is offline, and keeps trying to go online: ${why}`)
       this.#failure = why
+
       // Each attempt logs its own failure, so only the shutdown ends up here.
-      void this.#tryAgain().catch(() => {})
+      this.#tryAgain().catch(handledElsewhere)
     }
   }
 
   async #tryAgain(): Promise<void> {
     const pending = this.#reopen
     await sleep(this.#deps.clock, nodeTimes.onlineRetryMs, this.#stop.signal)
+
     // Skip the retry if a join has brought the peer online meanwhile.
     await this.#inTurn({}, async () => {
-      if (pending && pending === this.#reopen) await this.#return(pending)
+      if (pending && pending === this.#reopen) await this.#reopenOrRetry(pending)
     })
+  }
+}
+
+function requireAddresses(key: ConfigKey, addresses: readonly string[]): void {
+  for (const address of addresses) {
+    const isKeyword = key.endsWith('bootstrap') && address === publicBootstrap
+    if (!isKeyword) parseAddress(address)
   }
 }

@@ -9,7 +9,7 @@ import type { CountingLog } from '../../base/failures.ts'
 import type { LogLevel } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
-import type { WorkerLoop } from '../../base/worker.ts'
+import type { Worker, WorkerLoop } from '../../base/worker.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { measureDag } from '../../content/files/read/dag.ts'
 import type { DiskEvents } from '../../content/files/system/disk-events.ts'
@@ -29,6 +29,7 @@ import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
 import type { BeforeSnapshot } from '../../folders/open/open-folder.ts'
 import type { OpenDisk } from '../../folders/private/private-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { StartOverPorts } from '../../folders/state/start-over.ts'
 import type { ExchangeOptions } from '../../network/exchange/exchange.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
 import type { Host } from '../../network/p2p/host.ts'
@@ -41,10 +42,10 @@ import type { Home } from '../home/home.ts'
 import { removable } from '../home/reserve.ts'
 import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
-import type { assemble, Components, Ports } from './assemble.ts'
+import type { assemble, Components, Ports, Settings } from './assemble.ts'
 import { type BucketAnswers, type BucketProtocols, openBucketProtocols } from './bucket-protocols.ts'
 import { expectedMembers } from './expected-members.ts'
-import { type BeforeFolderRename, openFolders } from './folders.ts'
+import { type BeforeFolderRename, type FoldersPorts, openFolders } from './folders.ts'
 import { formerRightsTable } from './former-rights.ts'
 import { answerKeyHandover, type InheritKey, keyHandoverProtocol } from './key-handover.ts'
 import { KnownHubs } from './known-hubs.ts'
@@ -122,6 +123,7 @@ export interface OnlineHost extends Omit<Host, 'dht' | 'broadcast' | typeof Symb
 export interface OnlinePorts extends OnlineDeps {
   host: OnlineHost
   openDisk: OpenDisk
+  requireDirectory?: StartOverPorts['requireDirectory']
   /** The simulator passes its own, to shorten periods and to inject bugs. */
   assemble: typeof assemble
 }
@@ -163,12 +165,15 @@ export interface Online extends AsyncDisposable {
 }
 
 /** The disk space accounting that folders, buckets and replicas share. */
-function spacePorts(
-  deps: OnlinePorts,
-  collecting: Collecting,
-): { diskFreeBytes: () => Promise<number>; pendingWrites: PendingWrites; onReleased: () => void } {
+interface SpacePorts {
+  diskFreeBytes: () => Promise<number>
+  pendingWrites: PendingWrites
+  onReleased: () => void
+}
+
+function spacePorts({ home, store }: OnlinePorts, collecting: Collecting): SpacePorts {
   return {
-    diskFreeBytes: async () => spareOf(await blockSpace(deps)),
+    diskFreeBytes: async () => spareOf(await blockSpace({ home, store })),
     pendingWrites: new PendingWrites(),
     onReleased: () => collecting.soon(),
   }
@@ -176,79 +181,71 @@ function spacePorts(
 
 /** Wires everything above the ports, and starts it. The result takes over the scope. */
 export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
-  const { host, store, clock, log } = deps
-  await prepareArrival(store)
-  const hubs = openHubs(deps, config)
-  const collecting = new Collecting({ store, space: () => blockSpace(deps), clock, log }, config)
-  const space = spacePorts(deps, collecting)
-  const components: Components = scope.use(
-    await deps.assemble(
-      {
-        ...deps,
-        ...portsOf(host),
-        roots: removable(rootsOf(store.pins), deps.environment),
-        hubs,
-        https: publicHttps(),
-        measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
-        ...space,
-        storedBytes: () => store.stats().bytes,
-        tables: tablesOf(store),
-        copyLog: store.pins.log,
-        lockTable: store.table('locks'),
-        formerTable: store.table(formerRightsTable),
-      },
-      {
-        ...config,
-        ...arrivalOf(deps, config),
-        private: config.network === 'private',
-        ...replicaSettingsOf(config),
-        ...ratesOf(config),
-        trashMs: times.trashMs,
-      },
-    ),
-  )
+  const { home, host, store, activity, clock, random, log } = deps
   let inForce = config
+  const settings = (): Config => inForce
+
+  await prepareArrival(store)
+
+  // Members, records, pins and the block exchange.
+  const hubs = openHubs(deps, config)
+  const collecting = new Collecting({ store, space: () => blockSpace({ home, store }), clock, log }, config)
+  const space = spacePorts(deps, collecting)
+  const components = scope.use(await deps.assemble(componentPorts(deps, hubs, space), componentSettings(deps, config)))
+  const { members, ledger, records, vault } = components
+
+  // Folders and buckets. Only a member has them.
   let staging: Calls | undefined
-  const folders = await openFolders({ ...deps, ...space, settings: () => inForce, staging: () => staging }, components)
+  const folders = await openFolders(folderPorts(deps, space, { settings, staging: () => staging }), components)
   if (folders) scope.use(folders)
-  const shared = { ...deps, ...space, components, settings: () => inForce }
-  const { objects, calls, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
-  staging = calls
+
+  const { diskFreeBytes, onReleased } = space
+  const objectPorts = { store, components, settings, diskFreeBytes, onReleased, activity, clock, random, log }
+  const buckets = folders && (await openObjects({ ...objectPorts, folders }, scope))
+  staging = buckets?.calls
   scope.defer(offerRecovery(host, components, folders?.private, () => inForce['lock.rescue']))
+
+  // The cluster's secret, and the other machines.
   const table = store.table(clusterTables.members)
-  scope.defer(host.onOwnCopy((place) => components.members.noteDuplicate(place)))
-  const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)
-  const knownHubs = scope.use(new KnownHubs({ host, members: components.members, table, log }, config))
-  const machines = scope.use(new MachineNameSync({ ...components, table }, config))
-  components.records.votes.useNames(machines.names)
+  scope.defer(host.onOwnCopy((place) => members.noteDuplicate(place)))
+  const secrets = await openClusterSecrets({ home, host, components, table, clock, random, log }, config, scope)
+  const knownHubs = scope.use(new KnownHubs({ host, members, table, log }, config))
+  const machines = scope.use(new MachineNameSync({ members, ledger, records, vault, table }, config))
+  records.votes.useNames(machines.names)
+
   const questions = await openQuestions(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
+
+  // Background work.
   const kept = announceKept(store.pins, components.announcer, { isUrgent: components.publicPins !== undefined })
-  const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
-  const ofStore = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
-  const housekeeping = runWorkers(scope, deps, [machines, kept, uptime, ...workers])
-  const loops = [...host.loops, ...components.loops, ...objectLoops, ...ofStore, ...housekeeping]
+  const uptimeDeps = { table: store.table(uptimeTable), activity, clock, log }
+  const uptime = scope.use(uptimeWorker(uptimeDeps, () => inForce.presence === ''))
+  const storeLoops = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
+  const housekeeping = runWorkers(scope, { clock, log, activity }, [machines, kept, uptime, ...secrets.workers])
+
   const closing = scope.move()
   return {
     host,
     components,
     folders,
-    objects,
+    objects: buckets?.objects,
     machines,
     ...questions,
     problemCalls,
     hubs,
     knownHubs,
-    loops,
-    ...secrets,
+    loops: [...host.loops, ...components.loops, ...(buckets?.loops ?? []), ...storeLoops, ...housekeeping],
+    rotations: secrets.rotations,
+    access: secrets.access,
     log,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence
       await changeParts({ host, hubs, components, machines, collecting }, config)
       inForce = config
       deps.activities?.machine.note()
+
       // Update the voters before returning, because the user may put the machine to sleep right afterwards.
-      if (isPresenceNew) await components.records.votes.followPresence({})
+      if (isPresenceNew) await records.votes.followPresence({})
     },
     collectSoon: () => collecting.soon(),
     finishDeletionsSoon: () => collecting.finishDeletionsSoon(),
@@ -256,30 +253,107 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   }
 }
 
+function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePorts): Ports {
+  const { host, store, readable, environment, linksOf, activities, activity, clock, random, log } = deps
+
+  return {
+    network: host.network,
+    dht: host.dht,
+    broadcast: host.broadcast,
+    signer: host.signer,
+    admission: host.admission,
+    envelopes: host.envelopes,
+    hubs,
+
+    store,
+    readable,
+    linksOf,
+    roots: removable(rootsOf(store.pins), environment),
+    https: publicHttps(),
+    measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
+    diskFreeBytes: space.diskFreeBytes,
+    pendingWrites: space.pendingWrites,
+    onReleased: space.onReleased,
+    storedBytes: () => store.stats().bytes,
+
+    tables: tablesOf(store),
+    copyLog: store.pins.log,
+    lockTable: store.table('locks'),
+    formerTable: store.table(formerRightsTable),
+
+    activities,
+    activity,
+    clock,
+    random,
+    log,
+  }
+}
+
+function componentSettings(deps: OnlinePorts, config: Config): Settings {
+  return {
+    ...config,
+    ...arrivalOf(deps, config),
+    private: config.network === 'private',
+    ...replicaSettingsOf(config),
+    ...ratesOf(config),
+    trashMs: times.trashMs,
+  }
+}
+
 /** Whether this peer has a cluster to find, and how many members of it. */
 function arrivalOf({ host, store }: OnlinePorts, config: Config): { isInvited: boolean; expected: number } {
   const hasRecords = host.secrets()?.current.kind === 'member'
   const expected = hasRecords ? expectedMembers(store, config) : 0
+  const isInvited = expected === 0 ? config.bootstrap.length > 0 : expected > 1
 
-  return { expected, isInvited: expected === 0 ? config.bootstrap.length > 0 : expected > 1 }
+  return { expected, isInvited }
+}
+
+function folderPorts(
+  deps: OnlinePorts,
+  { pendingWrites, onReleased }: SpacePorts,
+  { settings, staging }: Pick<FoldersPorts, 'settings' | 'staging'>,
+): FoldersPorts {
+  return {
+    home: deps.home,
+    store: deps.store,
+    openDisk: deps.openDisk,
+    requireDirectory: deps.requireDirectory,
+    pendingWrites,
+    onReleased,
+    settings,
+    staging,
+    beforeFolderRename: deps.beforeFolderRename,
+    beforeSnapshot: deps.beforeSnapshot,
+    observer: deps.observer,
+    activities: deps.activities,
+    clock: deps.clock,
+    random: deps.random,
+    log: deps.log,
+  }
 }
 
 function runStoreWorkers(
-  deps: OnlineDeps,
+  { home, store, pieces, environment, activities, clock, log }: OnlineDeps,
   { collecting, folders, repair }: Pick<Online, 'folders'> & { collecting: Collecting; repair: () => void },
   scope: Scope,
 ): WorkerLoop[] {
-  const { store, activities } = deps
-  const events = deps.environment.diskEvents
-  const scrub = new Scrub({ ...deps, table: store.table('scrub'), onRot: repair })
-  const missing = new MissingFiles({ ...deps, onMissing: repair })
+  const scrub = new Scrub({ store, table: store.table('scrub'), onRot: repair, activities, clock, log })
+  const missing = new MissingFiles({ store, onMissing: repair, clock, log })
   const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
-  const folderPaths = (): string[] => folders?.all().flatMap(({ options }) => options.path ?? []) ?? []
-  const watch = activities && events ? [scope.use(new StoreWatch({ ...deps, activities, events, folderPaths }))] : []
-  return [
-    ...runWorkers(scope, { ...deps, activity: events && activities?.store }, [collecting, missing, disks, ...watch]),
-    ...runWorkers(scope, { ...deps, activity: activities?.store }, [scrub, deps.pieces]),
-  ]
+  const diskWorkers: Worker[] = [collecting, missing, disks]
+
+  const events = environment.diskEvents
+  if (activities && events) {
+    const folderPaths = (): string[] => folders?.all().flatMap(({ options }) => options.path ?? []) ?? []
+    diskWorkers.push(scope.use(new StoreWatch({ home, store, activities, events, folderPaths, clock })))
+  }
+
+  // Without events, the workers that watch the disks must keep polling while the store is idle.
+  const diskLoops = runWorkers(scope, { clock, log, activity: events && activities?.store }, diskWorkers)
+  const otherLoops = runWorkers(scope, { clock, log, activity: activities?.store }, [scrub, pieces])
+
+  return [...diskLoops, ...otherLoops]
 }
 
 async function openQuestions(
@@ -302,10 +376,17 @@ async function openQuestions(
 }
 
 async function observe(observer: Observer | undefined, components: Components, scope: Scope): Promise<Calls> {
-  scope.defer(components.members.onChange(() => observer?.membersChanged()))
-  scope.defer(components.ledger.onChange(() => components.ledger.state.kits.size > 0 && observer?.folderChanged()))
+  const { members, ledger, openCalls } = components
+
+  scope.defer(members.onChange(() => observer?.membersChanged()))
+  scope.defer(
+    ledger.onChange(() => {
+      if (ledger.state.kits.size > 0) observer?.folderChanged()
+    }),
+  )
+
   const answer = observer?.answer ?? (async (): Promise<Uint8Array> => new Uint8Array())
-  return scope.use(await components.openCalls({ protocol: problemsProtocol, answer }))
+  return scope.use(await openCalls({ protocol: problemsProtocol, answer }))
 }
 
 type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { collecting: Collecting }
@@ -313,18 +394,16 @@ type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { co
 async function changeParts({ host, hubs, components, machines, collecting }: Changing, config: Config): Promise<void> {
   // Change the host first, because it can reject a setting.
   await host.change({ announce: config.announce, relayRate: config['relay.rate'], rendezvous: config.rendezvous })
+
   hubs.configured = config.hubs
   machines.rename(config.name)
   collecting.capacity = config.capacity
   collecting.cacheBytes = config['cache.size']
+
   components.records.change(config)
   components.changePins(replicaSettingsOf(config))
   components.exchange.change(ratesOf(config))
   await components.members.move(config)
-}
-
-function portsOf({ network, dht, broadcast, signer, admission, envelopes }: OnlineHost) {
-  return { network, dht, broadcast, signer, admission, envelopes }
 }
 
 /** The settings for storing and repairing replicas. */
@@ -363,6 +442,7 @@ export const fetchLate: typeof fetch = (...given) => fetch(...given)
 function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {
   const token = () => host.hubTokens()?.[0]
   const { neighborhood } = host
+
   return new HubIndex(
     { network: host.network, fetch: fetchLate, isAddress, neighborhood, token, clock, log, onSelf: host.suspectCopyAt },
     { hubs: config.hubs, kind: config.network },

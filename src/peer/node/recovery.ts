@@ -26,52 +26,65 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
 /** Returns a function that stops serving. */
 export function offerRecovery(
   { door }: Pick<Host, 'door'>,
-  { ledger, formerLedgers, members, openVault, records }: Components,
+  components: Components,
   folders: PrivateFolders | undefined,
   rescues: () => boolean,
 ): () => void {
+  const { ledger, formerLedgers, openVault, records } = components
   const ledgers = [ledger, ...formerLedgers]
-  const isMember = (): boolean => members.standing === 'member' && ledger.roleOf(members.self) !== undefined
-  const isLettingGo = (): boolean => {
-    const own = members.member(members.self)
-    return ledger.roleOf(members.self) === 'storage' && (own?.capacity === 0 || own?.state !== 'joined')
-  }
   const services = [
-    {
-      name: recoveryService,
-      serve: serveRecovery,
-      isNeeded: () => ledgers.some(({ state }) => state.folders.values().some(({ recovery }) => recovery.size > 0)),
-    },
+    { name: recoveryService, serve: serveRecovery, isNeeded: () => ledgers.some(hasRecoveryKey) },
     { name: kitService, serve: serveKit, isNeeded: () => ledgers.some(({ state }) => state.kits.size > 0) },
   ]
+
+  const handlerOf =
+    (serve: (typeof services)[number]['serve']): DoorHandler =>
+    async (channel, accept) => {
+      const vault = await openVault()
+      const deps = {
+        ...vault,
+        ledger,
+        formerLedgers,
+        folders,
+        votes: records.votes,
+        isMember: isAdmitted(components),
+        isLettingGo: isGivingUpStorage(components),
+        rescues: rescues(),
+      }
+
+      return serve(deps, channel, accept)
+    }
+
   const closers = new Map<string, () => void>()
-  const update = (): void => {
+  const registerNeeded = (): void => {
     for (const { name, serve, isNeeded } of services) {
-      if (closers.has(name) || !isNeeded()) continue
-      const handler: DoorHandler = async (channel, accept) =>
-        serve(
-          {
-            ...(await openVault()),
-            ledger,
-            formerLedgers,
-            folders,
-            votes: records.votes,
-            isMember: isMember(),
-            isLettingGo: isLettingGo(),
-            rescues: rescues(),
-          },
-          channel,
-          accept,
-        )
-      closers.set(name, door.handle(name, handler))
+      if (!closers.has(name) && isNeeded()) closers.set(name, door.handle(name, handlerOf(serve)))
     }
   }
-  update()
-  const stopListening = ledger.onChange(update)
+
+  registerNeeded()
+  const stopListening = ledger.onChange(registerNeeded)
+
   return () => {
     stopListening()
     for (const close of closers.values()) close()
   }
+}
+
+function hasRecoveryKey({ state }: Components['ledger']): boolean {
+  return state.folders.values().some(({ recovery }) => recovery.size > 0)
+}
+
+function isAdmitted({ members, ledger }: Components): boolean {
+  return members.standing === 'member' && ledger.roleOf(members.self) !== undefined
+}
+
+/** True for a storage machine that offers no space any more, or is leaving. */
+function isGivingUpStorage({ members, ledger }: Components): boolean {
+  if (ledger.roleOf(members.self) !== 'storage') return false
+
+  const self = members.member(members.self)
+  return self?.capacity === 0 || self?.state !== 'joined'
 }
 
 /** A client that connects to the doors of holders with the identity derived from a recovery key. */
@@ -87,6 +100,7 @@ export function visitorOf(
   seed: Uint8Array,
 ): Visitor {
   const identity = identityFromSeed(seed)
+
   return {
     identity: peerIdOf(identity),
     envelopes: envelopesOf(identity, random),

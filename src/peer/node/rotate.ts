@@ -41,39 +41,40 @@ export async function openClusterSecrets(
   { bootstrap }: Pick<Config, 'bootstrap'>,
   scope: Scope,
 ): Promise<{ rotations: Rotations | undefined; access: Access | undefined; workers: Worker[] }> {
-  const { home, host, components } = deps
-  const { members, ledger, pins, records } = components
+  const { home, host, components, table, clock, random, log } = deps
+  const { members, ledger, keys, pins, records } = components
+  const { network, signer } = host
+
   const held = host.secrets()
   if (!held) return { rotations: undefined, access: undefined, workers: [] }
-  const adopt = async (secrets: Secrets, options?: Parameters<Host['changeSecrets']>[1]) => {
-    await home.writeSecret('cluster.key', encodeSecrets(secrets))
-    host.changeSecrets(secrets, options)
+
+  const secrets = () => host.secrets()
+  const adopt = async (next: Secrets, options?: Parameters<Host['changeSecrets']>[1]) => {
+    await home.writeSecret('cluster.key', encodeSecrets(next))
+    host.changeSecrets(next, options)
     renewal.changed()
   }
-  const common = {
-    ...deps,
-    ledger,
-    members,
-    network: host.network,
-    membership: members,
-    secrets: () => host.secrets(),
-    adopt,
-  }
+  const common = { network, membership: members, secrets, adopt, clock, random, log }
+
   const known = bootstrap.flatMap((address) => (/\/p2p\/([^/]+)$/.exec(address)?.[1] as PeerId | undefined) ?? [])
   // A machine that is in the ledger must not be treated as a hub, whatever protocols it speaks.
   const isForgotten = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) !== undefined
-  const hub = { ...common, isForgotten, known }
-  const renewal = new HubRenewal(hub)
-  scope.use(renewal)
-  if (held.current.kind === 'hub') scope.defer(await serveHubRenewal(hub))
-  const rotations = scope.use(await openRotations({ ...common, signer: host.signer }))
-  if (held.current.kind === 'hub') return { rotations, access: undefined, workers: [rotations, renewal] }
+  const renewalDeps = { ...common, isForgotten, known }
+  const renewal = scope.use(new HubRenewal(renewalDeps))
+
+  const isHub = held.current.kind === 'hub'
+  if (isHub) scope.defer(await serveHubRenewal(renewalDeps))
+
+  const rotations = scope.use(await openRotations({ ...common, ledger, signer }))
+  if (isHub) return { rotations, access: undefined, workers: [rotations, renewal] }
+
   const requireUpgraded = async (options: Abortable): Promise<void> => {
     // The members that this one has yet to meet may have roles already, and would be left out of new ones.
     records.formation.require()
     await pins.pool.upgrades.requireRoles('using roles', options)
   }
-  const roles = scope.use(new RoleChanges({ ...common, rotations, requireUpgraded }))
-  const tickets = scope.use(await TicketIssuer.open({ ...common, roles, keys: components.keys }))
+  const roles = scope.use(new RoleChanges({ ledger, members, rotations, secrets, requireUpgraded, table }))
+  const tickets = scope.use(await TicketIssuer.open({ host, ledger, keys, members, roles, table, clock, random, log }))
+
   return { rotations, access: { roles, tickets }, workers: [rotations, renewal, roles] }
 }

@@ -36,6 +36,7 @@ export class StoreWatch implements Worker, Disposable {
   constructor(deps: StoreWatchDeps) {
     const { store, events, activities } = deps
     this.#deps = deps
+
     const onOverflow = (): void => activities.disks.note()
     this.#stops = [store.onLost(this.#note), store.disks.changes.add(this.#note), events.onOverflow(onOverflow)]
   }
@@ -46,21 +47,30 @@ export class StoreWatch implements Worker, Disposable {
 
   async step(signal?: AbortSignal): Promise<StepResult> {
     const { home, store, activities, events, folderPaths, clock } = this.#deps
-    const added = store.disks.all().slice(1)
-    const paths = [home.path, ...added.map(({ place }) => place.path), ...folderPaths()]
+    const addedDisks = store.disks.all().slice(1)
+
+    const paths = [home.path, ...addedDisks.map(({ place }) => place.path), ...folderPaths()]
     const layout = await abortable(events.places(paths), signal)
     if (layout !== this.#layout) activities.disks.note()
+    this.#layout = layout
+
     const usage = JSON.stringify([store.stats(), store.garbage()])
     if (usage !== this.#usage) this.#note()
-    ;[this.#layout, this.#usage] = [layout, usage]
-    if (!activities.store.isIdle) {
-      const places = added.flatMap(({ isReadable, place }) => (isReadable ? [place] : []))
+    this.#usage = usage
+
+    if (activities.store.isIdle) {
+      this.#cancelRest = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+    } else {
+      const places = addedDisks.filter(({ isReadable }) => isReadable).map(({ place }) => place)
       const directories = [home.path, ...places.map(({ path }) => path)]
-      const watching = await events.watch(directories, [home.at('blocks'), ...places.map(blocksDirectory)], this.#note)
+      const blockDirectories = [home.at('blocks'), ...places.map(blocksDirectory)]
+      const watching = await events.watch(directories, blockDirectories, this.#note)
+
       this.#watching?.[Symbol.dispose]()
       this.#watching = watching
       if (!watching) this.#note()
-    } else this.#cancelRest = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+    }
+
     return { next: 'later', delayMs: times.idleCheckMs / 2, idleMs: times.idleCheckMs }
   }
 

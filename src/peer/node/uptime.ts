@@ -31,10 +31,13 @@ export function afterTick(before: Uptime | undefined, nowMs: number): Uptime {
   const { watchedMs = 0, onMs = 0, lastMs = nowMs } = before ?? {}
   const gapMs = nowMs - lastMs
   if (gapMs <= 0 || gapMs > windowMs) return { watchedMs, onMs, lastMs: nowMs }
-  const faded = (ms: number): number => Math.round(ms * Math.min(1, windowMs / (watchedMs + gapMs)))
+
+  const uptimeMs = gapMs <= 1.5 * everyMs ? gapMs : 0
+  const scale = Math.min(1, windowMs / (watchedMs + gapMs))
+
   return {
-    watchedMs: faded(watchedMs + gapMs),
-    onMs: faded(onMs + (gapMs <= 1.5 * everyMs ? gapMs : 0)),
+    watchedMs: Math.round((watchedMs + gapMs) * scale),
+    onMs: Math.round((onMs + uptimeMs) * scale),
     lastMs: nowMs,
   }
 }
@@ -45,20 +48,29 @@ export function uptimeWorker(
   isWanted: () => boolean,
 ): Worker & AsyncDisposable {
   let unstored: Uptime | undefined
+  let stopListening: (() => void) | undefined
+
   const store = async (): Promise<void> => {
     if (unstored) await table.write([{ put: key, value: rows.encode(unstored) }])
     unstored = undefined
   }
-  let stopListening: (() => void) | undefined
+
   return {
     name: 'noting how long this machine is on',
     status: () => (isWanted() ? 'records the uptime every hour' : 'does nothing, because presence is set'),
     onWork(wake) {
-      stopListening = activity?.onResume(() => unstored && wake())
+      stopListening = activity?.onResume(() => {
+        if (unstored) wake()
+      })
     },
     async step(): Promise<StepResult> {
-      if (isWanted()) unstored = afterTick(unstored ?? uptimeIn(table), Math.max(0, Math.round(clock.nowMs())))
+      if (isWanted()) {
+        const before = unstored ?? uptimeIn(table)
+        const nowMs = Math.max(0, Math.round(clock.nowMs()))
+        unstored = afterTick(before, nowMs)
+      }
       if (!activity?.isIdle) await store()
+
       return { next: 'later', delayMs: everyMs }
     },
     async [Symbol.asyncDispose]() {

@@ -10,7 +10,7 @@ import { openPins, type Pins } from '../../content/pins/pins.ts'
 import type { PinsDeps, PinsSettings, Roots } from '../../content/pins/ports.ts'
 import { lockRootPrefix } from '../../content/pins/retention.ts'
 import { openRecords, type Records } from '../../content/records/records.ts'
-import type { AnswerCall, Broadcast, Fetcher, TransactionalTable } from '../../core/ports.ts'
+import type { Broadcast, Fetcher, TransactionalTable } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { type NamedRoots, RootsView } from '../../core/roots.ts'
 import type { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
@@ -28,30 +28,25 @@ export interface Vault {
   readonly loops: readonly WorkerLoop[]
 }
 
-type VaultDeps = Omit<ClusterPorts, 'rules'> & { tables: Record<'members' | 'pins', TransactionalTable> } & Pick<
-    PinsDeps,
-    | 'store'
-    | 'readable'
-    | 'linksOf'
-    | 'measure'
-    | 'onReleased'
-    | 'diskFreeBytes'
-    | 'pendingWrites'
-    | 'storedBytes'
-    | 'lockTable'
-    | 'copyLog'
-  > & {
-    ledger: Ledger
-    circle: Circle
-    fetcher: Fetcher
-    sealed: Record<'store' | 'readable', SealedBlocks>
-  }
+export type StoragePorts = Pick<
+  PinsDeps,
+  'linksOf' | 'measure' | 'onReleased' | 'diskFreeBytes' | 'pendingWrites' | 'storedBytes' | 'lockTable' | 'copyLog'
+>
+
+export interface VaultDeps extends Omit<ClusterPorts, 'rules' | 'tables'> {
+  ledger: Ledger
+  circle: Circle
+  fetcher: Fetcher
+  store: PinsDeps['store']
+  sealed: Record<'store' | 'readable', SealedBlocks>
+  storage: StoragePorts
+  tables: Record<'members' | 'pins', TransactionalTable>
+}
 
 type VaultSettings = PinsSettings & { isInvited: boolean }
 
 /** The most owners that a record has. With more, every write would cost too many messages. */
 const ownersMax = 16
-const prefix = vaultPrefix
 
 export class VaultOpener implements AsyncDisposable {
   opened: Vault | undefined
@@ -64,19 +59,29 @@ export class VaultOpener implements AsyncDisposable {
   private constructor(deps: VaultDeps, settings: VaultSettings) {
     this.#deps = deps
     this.#settings = settings
+
     this.#stopListening = deps.ledger.onChange(() => {
       this.need().catch((error: unknown) => deps.log.warn(`private folders are not available: ${sentenceOf(error)}`))
     })
-    deps.ledger.whenApplied = async () => void (await this.#opening?.catch(handledElsewhere))
+    deps.ledger.whenApplied = async () => {
+      await this.#opening?.catch(handledElsewhere)
+    }
   }
 
   static async open(deps: VaultDeps, settings: VaultSettings): Promise<VaultOpener> {
     const opener = new VaultOpener(deps, settings)
+    const { ledger, store } = deps
+
     // Open the vault for locks even if the ledger is empty. Locks remain after this machine has left its cluster, and
     // they expire only while the vault is open.
-    if (!deps.ledger.isEmpty || deps.store.pins.names(prefix + lockRootPrefix).length > 0) await opener.need()
-    // Otherwise any vault roots are left over from a cluster that this machine has left.
-    else await deps.store.pins.release(deps.store.pins.names(prefix), { kind: 'leftover' })
+    const isNeeded = !ledger.isEmpty || store.pins.names(vaultPrefix + lockRootPrefix).length > 0
+    if (isNeeded) {
+      await opener.need()
+    } else {
+      // Any vault roots are left over from a cluster that this machine has left.
+      await store.pins.release(store.pins.names(vaultPrefix), { kind: 'leftover' })
+    }
+
     return opener
   }
 
@@ -100,43 +105,73 @@ export class VaultOpener implements AsyncDisposable {
   }
 
   async #open(): Promise<Vault> {
-    const { ledger, circle, tables } = this.#deps
+    const { activity, clock, log } = this.#deps
     await using scope = new Scope()
-    const calls = callsAmong(this.#deps, circle)
-    const openCalls = ({ protocol, answer }: { protocol: string; answer: AnswerCall }) =>
-      calls({ protocol: protocol.replace('/potluck/', '/potluck/vault-'), answer })
-    const common = { ...this.#deps, ...circle, openCalls }
-    const records = scope.use(
-      await openRecords(
-        {
-          ...common,
-          table: prefixed(tables.members, `${prefix}records/`),
-          broadcast: vaultBroadcast(this.#deps),
-          permits: (write) => permitsSealed(ledger, write),
-        },
-        { copies: ownersMax, isInvited: this.#settings.isInvited, isAvailableOnly: true },
-      ),
-    )
-    const stores = storeOf(this.#deps)
-    const pins = scope.use(
-      await openPins(
-        {
-          ...common,
-          records,
-          roots: noRoots,
-          ...stores,
-          table: prefixed(tables.members, `${prefix}pins/`),
-          readableTable: tables.pins,
-          lockTable: this.#deps.lockTable && prefixed(this.#deps.lockTable, prefix),
-          standby: (peer) => ledger.roleOf(peer) === 'storage',
-        },
-        { ...this.#settings, copies: ownersMax },
-      ),
-    )
-    const loops = runWorkers(scope, this.#deps, [...records.workers, ...pins.workers])
+    const openCalls = vaultCalls(this.#deps)
+
+    const recordsOptions = { copies: ownersMax, isInvited: this.#settings.isInvited, isAvailableOnly: true }
+    const records = scope.use(await openRecords(recordsDepsOf(this.#deps, openCalls), recordsOptions))
+
+    const pinsDeps = pinsDepsOf(this.#deps, records, openCalls)
+    const pins = scope.use(await openPins(pinsDeps, { ...this.#settings, copies: ownersMax }))
+
+    const loops = runWorkers(scope, { clock, log, activity }, [...records.workers, ...pins.workers])
     this.#scope.use(scope.move())
-    this.opened = { records, pins, roots: stores.store.pins, loops }
+
+    this.opened = { records, pins, roots: pinsDeps.store.pins, loops }
     return this.opened
+  }
+}
+
+type OpenCalls = ReturnType<typeof callsAmong>
+
+/** The vault speaks the protocols of records and pins under names of its own. */
+function vaultCalls({ network, admission, circle, clock, log }: VaultDeps): OpenCalls {
+  const openCalls = callsAmong({ network, admission, clock, log }, circle)
+
+  return ({ protocol, answer }) => openCalls({ protocol: protocol.replace('/potluck/', '/potluck/vault-'), answer })
+}
+
+function recordsDepsOf(deps: VaultDeps, openCalls: OpenCalls): Parameters<typeof openRecords>[0] {
+  const { ledger, circle, signer, tables, activities, activity, clock, random, log } = deps
+
+  return {
+    table: prefixed(tables.members, `${vaultPrefix}records/`),
+    membership: circle.membership,
+    broadcast: vaultBroadcast(deps),
+    openCalls,
+    signer,
+    permits: (write) => permitsSealed(ledger, write),
+    activities,
+    activity,
+    clock,
+    random,
+    log,
+  }
+}
+
+function pinsDepsOf(deps: VaultDeps, records: Records, openCalls: OpenCalls): PinsDeps {
+  const { ledger, circle, fetcher, sealed, storage, tables, activities, activity, clock, random, log } = deps
+
+  return {
+    ...storage,
+    store: sealedStore(deps),
+    readable: sealed.readable,
+    table: prefixed(tables.members, `${vaultPrefix}pins/`),
+    readableTable: tables.pins,
+    lockTable: storage.lockTable && prefixed(storage.lockTable, vaultPrefix),
+    roots: noRoots,
+    fetcher,
+    membership: circle.membership,
+    rights: circle.rights,
+    standby: (peer) => ledger.roleOf(peer) === 'storage',
+    records,
+    openCalls,
+    activities,
+    activity,
+    clock,
+    random,
+    log,
   }
 }
 
@@ -146,37 +181,37 @@ function vaultBroadcast({ broadcast, circle }: VaultDeps): Broadcast {
     const { members } = circle.membership.view()
     return members.length > ownersMax || members.some(({ capacity }) => capacity === 0)
   }
+
   return {
     publish: async (topic, bytes) => (isNeeded() ? await broadcast.publish(`${topic}/vault`, bytes) : 0),
     subscribe: (topic, listener) => broadcast.subscribe(`${topic}/vault`, listener),
   }
 }
 
-function storeOf({ store, sealed }: VaultDeps): Pick<PinsDeps, 'store' | 'readable'> {
+/** The store as the vault's pins see it: only sealed blocks, and only the vault's roots. */
+function sealedStore({ store, sealed }: VaultDeps): PinsDeps['store'] {
   const blocks = sealed.store
+
   return {
-    readable: sealed.readable,
-    store: {
-      pins: new RootsView(store.pins, { prefix }),
-      has: (cid) => blocks.has(cid),
-      sizeOf: (cid) => blocks.sizeOf(cid),
-      isReference: (cid) => blocks.isReference(cid),
-      get: (cid, options) => blocks.get(cid, options),
-      unverified: (cid, options) => blocks.unverified(cid, options),
-      lease: (reason, options) => blocks.lease(reason, options),
-      writer: (lease) => blocks.writer(lease),
-      onLost: (listener) => store.onLost(listener),
-      countHeld: (begin) => store.countHeld(begin),
-      heldSizeOf: (cid) => store.heldSizeOf(blocks.sourceOf(cid)?.hidden ?? cid),
-      get hasLosses() {
-        return store.hasLosses
-      },
-      get heldBytes() {
-        return store.heldBytes
-      },
-      get lostBytes() {
-        return store.lostBytes
-      },
+    pins: new RootsView(store.pins, { prefix: vaultPrefix }),
+    has: (cid) => blocks.has(cid),
+    sizeOf: (cid) => blocks.sizeOf(cid),
+    isReference: (cid) => blocks.isReference(cid),
+    get: (cid, options) => blocks.get(cid, options),
+    unverified: (cid, options) => blocks.unverified(cid, options),
+    lease: (reason, options) => blocks.lease(reason, options),
+    writer: (lease) => blocks.writer(lease),
+    onLost: (listener) => store.onLost(listener),
+    countHeld: (begin) => store.countHeld(begin),
+    heldSizeOf: (cid) => store.heldSizeOf(blocks.sourceOf(cid)?.hidden ?? cid),
+    get hasLosses() {
+      return store.hasLosses
+    },
+    get heldBytes() {
+      return store.heldBytes
+    },
+    get lostBytes() {
+      return store.lostBytes
     },
   }
 }

@@ -4,6 +4,7 @@ import * as commands from '../../../advice/commands.ts'
 import type { RoleChanged } from '../../../api/cluster.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Trouble } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import type { Role } from '../../../core/rights.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
@@ -19,26 +20,39 @@ export async function giveRole(
   options: Abortable,
 ): Promise<RoleChanged> {
   const role = parseRole(asked.role)
-  const { members, ledger } = requireMember(components)
+  const { members, ledger, records, pins } = requireMember(components)
   if (!access) throw new NodeError('CONFIG_INVALID', 'an open network has no roles')
+
   const peer = admittedNamed(components, machines.names, asked.machine)
-  const requirePresent = (): Role => {
-    const present = members.member(peer)?.state === 'left' ? undefined : ledger.roleOf(peer)
-    if (present) return present
-    throw new NodeError('REQUEST_INVALID', `${peer} has left the cluster, and needs a new invite`)
+  const previous = requireCurrentRole(components, peer)
+  await requireMayBecome({ members, ledger, records, pins, folders }, { peer, role, copies: asked.copies }, options)
+
+  const decide = (): Role => {
+    // The machine may have left while the checks ran.
+    requireCurrentRole(components, peer)
+    return role
   }
-  const previous = requirePresent()
-  await requireMayBecome({ ...components, folders }, { peer, role, copies: asked.copies }, options)
-  const rotated = await access.roles.assign(peer, () => requirePresent() && role, options)
+  const rotated = await access.roles.assign(peer, decide, options)
+
   return { peerId: peer, role, previous, ...(rotated && { rotated }) }
+}
+
+function requireCurrentRole({ members, ledger }: Components, peer: PeerId): Role {
+  const hasLeft = members.member(peer)?.state === 'left'
+  const role = hasLeft ? undefined : ledger.roleOf(peer)
+  if (!role) throw new NodeError('REQUEST_INVALID', `${peer} has left the cluster, and needs a new invite`)
+
+  return role
 }
 
 /** Why the others do not count this machine as a member; undefined if they do. */
 export function missingAdmission({ members, ledger }: Components): Trouble | undefined {
   if (members.standing !== 'member' || ledger.roleOf(members.self)) return undefined
+
   const what =
     ledger.standingOf(members.self) === 'left'
       ? 'this machine has left its cluster, and is not admitted any more'
       : 'this machine is not admitted to its cluster: no admin has signed its admission, or the admission was overruled'
+
   return { what, mend: `ask an admin for a new invite, and run '${commands.join('INVITE')}'` }
 }

@@ -50,12 +50,15 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
   /** Like `enable`, then assigns a role. `decide` runs after all earlier changes, and can throw to refuse this one. */
   assign(peer: PeerId, decide: () => Role, options: Abortable = {}): Promise<Rotated | undefined> {
     const { ledger, table } = this.#deps
+
     return this.#inTurn(async () => {
       const first = await this.#enable(options)
+
       const before = ledger.roleOf(peer)
       const role = decide()
-      if (before !== undefined && (before === 'storage') !== (role === 'storage'))
-        await table.write([{ put: dueRow, value: Uint8Array.of(1) }])
+      const changesSecret = before !== undefined && (before === 'storage') !== (role === 'storage')
+      if (changesSecret) await table.write([{ put: dueRow, value: Uint8Array.of(1) }])
+
       await ledger.assign(peer, role)
       return (await this.#rotateIfNeeded(options)) ?? first
     })
@@ -67,13 +70,19 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { ledger, members, table } = this.#deps
+
     await this.#inTurn(async () => {
       if (!ledger.hasRoles || !this.#isAdmin) return
+
       // Remove the roles of forgotten machines. One can have a role if another admin enabled roles before that admin
       // learned that the machine was forgotten.
-      for (const peer of members.formerPeers()) if (ledger.roleOf(peer)) await ledger.assign(peer, 'forgotten')
+      for (const peer of members.formerPeers()) {
+        if (ledger.roleOf(peer)) await ledger.assign(peer, 'forgotten')
+      }
+
       if (table.get(dueRow)) await this.#rotateIfNeeded({ signal })
     })
+
     return { next: 'later', delayMs: times.rotationOverlapMs }
   }
 
@@ -90,15 +99,18 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
   async #enable(options: Abortable): Promise<Rotated | undefined> {
     const { ledger, members, secrets, requireUpgraded } = this.#deps
     requireRight(ledger, members.self, 'changeRoles')
+
     if (!ledger.hasRoles) {
       const held = secrets()
       // Refuse if the cluster has roles but our ledger has none, e.g. after the catalog was lost. Founding the ledger a
       // second time would make every machine an admin.
       if (held && rotationOf(held)?.roles)
         throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
+
       await requireUpgraded(options)
       await ledger.found()
     }
+
     return await this.#rotateIfNeeded(options)
   }
 
@@ -106,9 +118,12 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     const { ledger, rotations, secrets, table } = this.#deps
     const held = secrets()
     const isDue = table.get(dueRow) !== undefined
-    if (!held || !this.#isAdmin || !(isDue || needsReplacing(ledger, rotationOf(held), false))) return undefined
+    if (!held || !this.#isAdmin) return undefined
+    if (!isDue && !needsReplacing(ledger, rotationOf(held), false)) return undefined
+
     const rotated = await rotations.rotate({ exclude: [], keepsTickets: true }, options)
     if (isDue) await table.write([{ delete: dueRow }])
+
     return rotated
   }
 

@@ -12,20 +12,23 @@ import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Components } from '../assemble.ts'
 
 type Cluster = Pick<Components, 'members' | 'ledger' | 'records' | 'pins'> & { folders: AllFolders | undefined }
+type Readers = Pick<Cluster, 'ledger' | 'folders'>
 
 const refused = (sentence: string): CoreError => new CoreError('ROLE_REFUSED', sentence)
 
 /** Throws ROLE_REFUSED. */
-export async function requireMayLeave(cluster: Cluster, options: Abortable): Promise<void> {
+export async function requireMayLeave(cluster: Readers & Pick<Cluster, 'members'>, options: Abortable): Promise<void> {
   const { members, ledger } = cluster
   const hasOthers = members.members().some(({ peer, state }) => peer !== members.self && state !== 'left')
+
   if (ledger.hasRoles && hasOthers) requireOtherAdmin(cluster, members.self)
   await requireOtherReaders(cluster, members.self, options)
 }
 
 /** Throws ROLE_REFUSED if `peer` is a private folder's only reader: once forgotten, it cannot return with its keys. */
-export async function requireMayBeForgotten(cluster: Cluster, peer: PeerId, options: Abortable): Promise<void> {
+export async function requireMayBeForgotten(cluster: Readers, peer: PeerId, options: Abortable): Promise<void> {
   if ((await countSoleReads(cluster, peer, options)) === 0) return
+
   throw refused(
     `${peer} is the only reader of a private folder, which would then open only with its recovery key or a recovery kit; if that machine is lost for good, add --accept-loss`,
   )
@@ -39,19 +42,28 @@ export async function requireMayBecome(
 ): Promise<void> {
   const { members, ledger } = cluster
   if (role !== 'admin') requireOtherAdmin(cluster, peer)
-  if (role !== 'storage' || ledger.roleOf(peer) === 'storage') return
+
+  const becomesStorage = role === 'storage' && ledger.roleOf(peer) !== 'storage'
+  if (!becomesStorage) return
+
   if (peer === members.self)
     throw refused(
       'a machine cannot make itself a storage machine, since it would know the new secret; use another admin',
     )
+
   await requireOtherReaders(cluster, peer, options)
   await requireOtherHolders(cluster, peer, copies, options)
 }
 
 /** Throws if `peer` is the last admin. An admin that has never connected, or is leaving, does not count. */
-function requireOtherAdmin({ members, ledger }: Cluster, peer: PeerId): void {
-  const admins = members.members().filter((one) => one.state === 'joined' && ledger.roleOf(one.peer) === 'admin')
-  if (ledger.roleOf(peer) !== 'admin' || admins.some((admin) => admin.peer !== peer)) return
+function requireOtherAdmin({ members, ledger }: Pick<Cluster, 'members' | 'ledger'>, peer: PeerId): void {
+  if (ledger.roleOf(peer) !== 'admin') return
+
+  const admins = members
+    .members()
+    .filter((member) => member.state === 'joined' && ledger.roleOf(member.peer) === 'admin')
+  if (admins.some((admin) => admin.peer !== peer)) return
+
   throw refused(
     `${peer} is the last admin; make another machine an admin first with '${commands.role('MACHINE', 'admin')}'`,
   )
@@ -61,26 +73,28 @@ function requireOtherAdmin({ members, ledger }: Cluster, peer: PeerId): void {
  * Counts the private folders that only `peer` reads. Removed folders count too, unless this machine has their keys and
  * so can see the removal.
  */
-export async function countSoleReads(
-  { ledger, folders }: Pick<Cluster, 'ledger' | 'folders'>,
-  peer: PeerId,
-  options: Abortable,
-): Promise<number> {
+export async function countSoleReads({ ledger, folders }: Readers, peer: PeerId, options: Abortable): Promise<number> {
   const ids = new Set(ledger.soleReaderOf(peer))
-  for (const folder of (await folders?.private.current()) ?? []) {
+  const openFolders = (await folders?.private.current()) ?? []
+
+  for (const folder of openFolders) {
     if (!ids.has(folder.id)) continue
+
     const found = await folder.records.find(folder.name, options)
     // Do not count a folder that was never created. An interrupted recovery can leave keys for such a folder.
     const isAbandoned = found === undefined && peer === folder.self && folder.folders.all().length === 0
-    if (isAbandoned || (found !== 'unreached' && found?.isEnded)) ids.delete(folder.id)
+    const isRemoved = found !== 'unreached' && found?.isEnded
+    if (isAbandoned || isRemoved) ids.delete(folder.id)
   }
+
   return ids.size
 }
 
-async function requireOtherReaders(cluster: Cluster, peer: PeerId, options: Abortable): Promise<void> {
-  const length = await countSoleReads(cluster, peer, options)
-  if (length === 0) return
-  const folders = length === 1 ? 'a private folder' : `${length} private folders`
+async function requireOtherReaders(cluster: Readers, peer: PeerId, options: Abortable): Promise<void> {
+  const count = await countSoleReads(cluster, peer, options)
+  if (count === 0) return
+
+  const folders = count === 1 ? 'a private folder' : `${count} private folders`
   throw refused(
     `${peer} is the only reader of ${folders}; run '${commands.folderGrant('NAME', 'MACHINE')}' there first`,
   )
@@ -88,30 +102,40 @@ async function requireOtherReaders(cluster: Cluster, peer: PeerId, options: Abor
 
 async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: number, options: Abortable): Promise<void> {
   const { members, ledger, records, pins } = cluster
+  const advice = `give another member room for a copy, or run '${commands.leave()}' there and invite it as a storage machine`
   const others = members
     .members()
-    .filter((one) => one.peer !== peer && one.state === 'joined' && ledger.roleOf(one.peer) !== 'storage')
-  const owners = Math.min(copies - 1, others.filter(({ capacity }) => capacity > 0).length)
-  const advice = `give another member room for a copy, or run '${commands.leave()}' there and invite it as a storage machine`
-  if (owners === 0 && (members.member(peer)?.capacity ?? 0) > 0)
+    .filter((member) => member.peer !== peer && member.state === 'joined' && ledger.roleOf(member.peer) !== 'storage')
+
+  // How many other members store each record.
+  const otherOwners = Math.min(copies - 1, others.filter(({ capacity }) => capacity > 0).length)
+  const storesRecords = (members.member(peer)?.capacity ?? 0) > 0
+  if (otherOwners === 0 && storesRecords)
     throw refused(`${peer} is the only machine that stores some records of names, pins and folders; ${advice}`)
+
   // Only copies on machines that are online can replace the copy on `peer`.
-  const readers = new Set(others.flatMap((one) => (one.liveness === 'alive' ? [one.peer] : [])))
-  for (const prefix of [pinPrefix, groupPrefix])
+  const alive = others.filter(({ liveness }) => liveness === 'alive')
+  const onlinePeers = new Set(alive.map((member) => member.peer))
+
+  for (const prefix of [pinPrefix, groupPrefix]) {
     for await (const read of pagesBelow(records, prefix, options)) {
       const page = acceptPartial(read)
-      if (read instanceof Inconclusive || page.unreached.length > owners)
+      if (read instanceof Inconclusive || page.unreached.length > otherOwners)
         throw refused(`cannot check what only ${peer} holds without an answer from ${page.unreached.join(', ')}`)
+
       for (const entry of page.entries) {
         const pin = pinOf(entry)
-        if (!pin || !isOnlyHolder(pin, peer, readers)) continue
+        if (!pin || !isOnlyHolder(pin, peer, onlinePeers)) continue
+
         const proven = await pins.provenHolders(entry.key, options)
-        if (proven.some((holder) => readers.has(holder))) continue
+        if (proven.some((holder) => onlinePeers.has(holder))) continue
+
         throw refused(
           `${peer} is the only holder of ${describe(pin)}: no other online machine has a proven copy; ${advice}`,
         )
       }
     }
+  }
 }
 
 function isOnlyHolder(
@@ -119,8 +143,12 @@ function isOnlyHolder(
   peer: PeerId,
   others: ReadonlySet<PeerId>,
 ): boolean {
-  const mayHold = [...holders, ...proven, ...pinRequests.map(({ by }) => by)].includes(peer)
-  return !set && pinRequests.length > 0 && mayHold && !proven.some((holder) => others.has(holder))
+  if (set || pinRequests.length === 0) return false
+
+  const mayHold = holders.includes(peer) || proven.includes(peer) || pinRequests.some(({ by }) => by === peer)
+  const isProvenElsewhere = proven.some((holder) => others.has(holder))
+
+  return mayHold && !isProvenElsewhere
 }
 
 function describe({ group, label, cid }: Pin): string {

@@ -72,9 +72,11 @@ export class TicketIssuer implements AsyncDisposable {
 
   static async open(deps: TicketIssuerDeps): Promise<TicketIssuer> {
     const issuer = new TicketIssuer(deps)
+
     // A full disk must not keep the peer from starting.
     await issuer.#store.prune(issuer.#state).catch(logged(deps.log, 'delete expired invites'))
     if (issuer.#store.count > 0) await issuer.#serve()
+
     return issuer
   }
 
@@ -85,6 +87,7 @@ export class TicketIssuer implements AsyncDisposable {
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
     const { host, roles, random, ledger } = this.#deps
     const rotated = await roles.enable(options)
+
     return await this.#inTurn(async () => {
       await this.#store.prune(this.#state)
       if (this.#store.count >= ticketLimits.storedMax)
@@ -92,26 +95,20 @@ export class TicketIssuer implements AsyncDisposable {
           'REQUEST_INVALID',
           `this machine has too many open invites; '${commands.rotate()}' revokes them`,
         )
+
       const token = random.bytes(tokenBytes)
       const { generation, current } = this.#secrets
-      const unused = { usedBy: undefined, isAssigned: false }
-      await this.#store.put(token, { ...terms, ...unused, issuedMs: this.#state.nowMs, generation })
+      const issuedMs = this.#state.nowMs
+      await this.#store.put(token, { ...terms, usedBy: undefined, isAssigned: false, issuedMs, generation })
       await this.#serve()
+
       const { networkKey } = keysOf(current)
       const cluster = terms.role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
-      return {
-        line: encodeTicket({
-          token,
-          role: terms.role,
-          addresses: host.network.addresses(),
-          networkKey,
-          zone,
-          further,
-          cluster,
-          grants: terms.folders?.map((id) => id.slice(-grantCharacters)),
-        }),
-        rotated,
-      }
+      const grants = terms.folders?.map((id) => id.slice(-grantCharacters))
+      const addresses = host.network.addresses()
+      const line = encodeTicket({ token, role: terms.role, addresses, networkKey, zone, further, cluster, grants })
+
+      return { line, rotated }
     })
   }
 
@@ -131,23 +128,32 @@ export class TicketIssuer implements AsyncDisposable {
 
   async #serve(): Promise<void> {
     if (this.#isServing) return
+
     const { door, network } = this.#deps.host
     const { streamsMax } = ticketLimits
-    this.#serving.defer(await network.handle(ticketProtocol, { streamsMax }, (one) => this.#answer(one, () => {})))
+
+    // Only a connection to the door has to be accepted.
+    const answerConnected = (channel: Channel) => this.#answer(channel, () => {})
+    this.#serving.defer(await network.handle(ticketProtocol, { streamsMax }, answerConnected))
     this.#serving.defer(door.handle(ticketProtocol, (channel, accept) => this.#answer(channel, accept)))
+
     const forwarded = { streamsMax: doorLimits.forwardedMax }
     this.#serving.defer(await network.handle(forwardedProtocol, forwarded, (channel) => door.receive(channel)))
+
     this.#isServing = true
   }
 
   async #answer(channel: Channel, accept: () => void): Promise<void> {
     const { clock, host, members } = this.#deps
+
     const reader = new ByteReader((options) => channel.read(options))
     const read = (signal: AbortSignal) => reader.frame(ticketLimits.requestBytesMax, { signal })
     const request = await withDeadline(clock, times.callMs, 'reading an invite', read)
     const { token, peer, signature } = redeemRequests.decode(request ?? new Uint8Array(0))
+
     const isKnown = this.#store.get(token) && host.signer.verify(peer, redemptionBytes(members.self, token), signature)
     const answer = isKnown ? await this.#inTurn(() => this.#redeem(token, peer, accept)) : refused('unknown')
+
     await channel.write([frameOf([redeemAnswers.encode(answer)])])
     await channel.close()
   }
@@ -158,40 +164,57 @@ export class TicketIssuer implements AsyncDisposable {
     const state = this.#state
     if (!ticket) return refused('unknown')
     if (!may(ledger, members.self, 'invite')) return refused('no admin')
-    const decide = () =>
-      decideRedemption(
-        ticket,
-        { peer, standing: members.isForgotten(peer) ? 'forgotten' : ledger.standingOf(peer) },
-        state,
-      )
+
+    const decide = () => {
+      const standing = members.isForgotten(peer) ? 'forgotten' : ledger.standingOf(peer)
+      return decideRedemption(ticket, { peer, standing }, state)
+    }
     const decision = decide()
     if ('refusal' in decision) return refused(decision.refusal)
-    if (!ledger.roleOf(peer) && ledger.admitted().length >= limits.membersMax) return refused('full')
+
+    const isNewMember = !ledger.roleOf(peer)
+    if (isNewMember && ledger.admitted().length >= limits.membersMax) return refused('full')
+
     accept()
+
     // Mark the ticket as used first, so that after a crash only the same machine can retry.
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer })
     await roles.assign(peer, () => roleIn(decide()))
+
     // Skip the grants when a completed redemption is retried, since they may have been revoked in the meantime.
     if (ticket.folders && !ticket.isAssigned) await this.#grant(ticket.folders, peer)
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer, isAssigned: true })
-    const form = formFor(ledger, rotationOf(this.#secrets)!, peer)
-    const signed = this.#secrets.rotation!
-    const rotation = form === 'storage' ? storageFormOf(signed) : form && signed
+
+    const rotation = this.#rotationFor(peer)
     if (!rotation) return refused('no admin')
+
     log.info(`${peer} has redeemed an invite, and has the role ${ledger.roleOf(peer)}`)
     return { kind: 'admitted', rotation, statements: ledger.statements() }
+  }
+
+  /** The current secret in the form that `peer` may have. Undefined if it may have none. */
+  #rotationFor(peer: PeerId) {
+    const form = formFor(this.#deps.ledger, rotationOf(this.#secrets)!, peer)
+    if (!form) return undefined
+
+    const signed = this.#secrets.rotation!
+    return form === 'storage' ? storageFormOf(signed) : signed
   }
 
   /** Grants `peer` write access. The folder keys are encrypted for it, and it receives them as part of the ledger. */
   async #grant(folders: readonly string[], peer: PeerId): Promise<void> {
     const { ledger, keys, members, log } = this.#deps
+
     for (const folder of folders) {
       const writes = (machine: PeerId): boolean => levelIn(ledger.state, folder, machine) === 'write'
       const grant = { kind: 'access', folder, peer, level: 'write' } as const
-      await ledger.record(() => (writes(members.self) && !writes(peer) ? grant : undefined), { isPushed: false })
+      const statementToSign = () => (writes(members.self) && !writes(peer) ? grant : undefined)
+      await ledger.record(statementToSign, { isPushed: false })
+
       if (writes(members.self)) await keys.handOut(folder)
       else log.warn(`${folder} was not granted to ${peer}, because this machine no longer has write access to it`)
     }
+
     await ledger.links?.push()
   }
 

@@ -46,13 +46,21 @@ export function decideRedemption(
   issuer: IssuerState,
 ): { role: Role } | { refusal: Refusal } {
   const isRetry = ticket.usedBy === peer
-  const end = endOf(isRetry ? { ...ticket, usedBy: undefined } : ticket, issuer)
+  const unusedByPeer = isRetry ? { ...ticket, usedBy: undefined } : ticket
+  const end = endOf(unusedByPeer, issuer)
   if (end) return { refusal: end }
+
   if (standing === 'forgotten') return { refusal: isRetry ? 'used' : 'forgotten' }
   if (standing === 'storage' && ticket.folders) return { refusal: 'storage' }
-  const present = standing === 'left' ? undefined : standing
-  if (isRetry && ticket.isAssigned) return present ? { role: present } : { refusal: 'used' }
+
+  const currentRole = standing === 'left' ? undefined : standing
+  if (isRetry && ticket.isAssigned) return currentRole ? { role: currentRole } : { refusal: 'used' }
+
   // Old tickets lack `namesRole`. Admin is the default, so only another role is known to have been chosen explicitly.
-  if (present && !(ticket.namesRole ?? ticket.role !== 'admin')) return { role: present }
-  return { role: roles.find((role) => role === present || role === ticket.role)! }
+  const isRoleChosen = ticket.namesRole ?? ticket.role !== 'admin'
+  if (currentRole && !isRoleChosen) return { role: currentRole }
+
+  // `roles` lists the highest first.
+  const higherRole = roles.find((role) => role === currentRole || role === ticket.role)!
+  return { role: higherRole }
 }
