@@ -20,78 +20,100 @@ import { requireMember } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
 import { foldersToGrant, requireMayGrant } from './invited-folders.ts'
 
+type Inviter = Pick<Online, 'components' | 'access' | 'folders'> & {
+  host: Pick<Host, 'secrets' | 'network' | 'status'>
+}
+
+const defaultPort = 4101
+
 /**
  * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a forgotten machine, whose invite would lead to no other
  * member. For a ticket also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
  */
 export async function invitation(
-  {
-    host,
-    components,
-    access,
-    folders,
-  }: Pick<Online, 'components' | 'access' | 'folders'> & { host: Pick<Host, 'secrets' | 'network' | 'status'> },
+  { host, components, access, folders }: Inviter,
   options: InviteOptions,
   clock: Clock,
 ): Promise<Invited> {
   requireMayGrant(options)
-  const { hub = false, role: given, folders: chosen, zone: place, signal } = options
+
+  // An invite that grants folders can be used once, and expires soon.
+  const { hub = false, role: givenRole, folders: chosen, signal } = options
   const once = chosen !== undefined || (options.once ?? false)
   const expiresMs = options.expiresMs ?? (chosen && Math.round(clock.nowMs()) + ticketLimits.grantingMs)
-  if (components.members.standing === 'forgotten') requireMember(components)
+
+  const { members, ledger } = components
+  if (members.standing === 'forgotten') requireMember(components)
   const secrets = host.secrets()
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invite: anybody may connect')
+
   const addresses = host.network.addresses()
-  const { members } = components
-  const others = members
-    .members()
-    .filter((one) => one.peer !== members.self && one.state === 'joined' && one.liveness !== 'dead')
   // Leave out other members' addresses for a hub, because it trusts every machine in its invite.
-  const further = hub ? [] : furtherAddresses(addresses, others)
-  const advice = adviceOn([...addresses.filter((one) => !isRendezvous(one)), ...further], host.status().rendezvous, hub)
-  const zone = place === undefined ? undefined : (parseSetting('zone', place, 'invite') as string)
+  const further = hub ? [] : furtherAddresses(addresses, otherLiveMembers(members))
+  const direct = addresses.filter((address) => !isRendezvous(address))
+  const advice = adviceOn([...direct, ...further], host.status().rendezvous, { hub })
+
+  const zone = options.zone === undefined ? undefined : (parseSetting('zone', options.zone, 'invite') as string)
   const warning = zone && zoneWarning(zone, members.members())
-  const noted = { ...advice, ...(zone !== undefined && { zone }), ...(warning && { warning }) }
-  const hasTerms = given !== undefined || expiresMs !== undefined || once
+  const notes = { ...advice, ...(zone !== undefined && { zone }), ...(warning && { warning }) }
+
+  const hasTerms = givenRole !== undefined || expiresMs !== undefined || once
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
+
   // Check the secret too: it still shows that roles are in use if this machine has lost its ledger.
-  const usesRoles = components.ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
-  if (hub || !access || !(hasTerms || usesRoles))
-    return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...noted }
-  const role = parseRole(given ?? 'admin')
-  if (expiresMs !== undefined && !(Number.isSafeInteger(expiresMs) && expiresMs > clock.nowMs()))
-    throw new NodeError('REQUEST_INVALID', 'the expiry of an invite must be a time in the future')
-  if (addresses.length === 0)
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `this machine has no address that an invited machine could connect to: set one with '${commands.configListen()}' first`,
-    )
+  const usesRoles = ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
+  const needsTicket = !hub && (hasTerms || usesRoles)
+  if (!needsTicket || !access) return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...notes }
+
+  const role = parseRole(givenRole ?? 'admin')
+  if (expiresMs !== undefined) requireFutureExpiry(expiresMs, clock)
+  requireAddress(addresses)
+
   const granted = chosen && folders && (await foldersToGrant(folders, chosen, { signal }))
-  const terms = {
-    role,
-    namesRole: given !== undefined,
-    expiresMs,
-    once,
-    zone,
-    further,
-    folders: granted?.map(({ id }) => id),
-  }
+  const namesRole = givenRole !== undefined
+  const terms = { role, namesRole, expiresMs, once, zone, further, folders: granted?.map(({ id }) => id) }
   const { line, rotated } = await access.tickets.issue(terms, { signal })
+
   const grants = granted && { grants: granted.map(({ name }) => name), expires: timeOf(expiresMs!) }
-  return { line, ...noted, role, ...grants, ...(rotated && { rotated }) }
+  return { line, ...notes, role, ...grants, ...(rotated && { rotated }) }
+}
+
+function otherLiveMembers(members: Inviter['components']['members']) {
+  return members
+    .members()
+    .filter(({ peer, state, liveness }) => peer !== members.self && state === 'joined' && liveness !== 'dead')
+}
+
+function requireFutureExpiry(expiresMs: number, clock: Clock): void {
+  if (Number.isSafeInteger(expiresMs) && expiresMs > clock.nowMs()) return
+
+  throw new NodeError('REQUEST_INVALID', 'the expiry of an invite must be a time in the future')
+}
+
+function requireAddress(addresses: readonly string[]): void {
+  if (addresses.length > 0) return
+
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `this machine has no address that an invited machine could connect to: set one with '${commands.configListen()}' first`,
+  )
 }
 
 function adviceOn(
   addresses: readonly string[],
   { state }: RendezvousStatus,
-  hub: boolean,
+  { hub }: { hub: boolean },
 ): Pick<Invited, 'note' | 'disclosure'> {
   const isBlocked = state === 'blocked' && !hub
-  const note = placesOfInvite(isBlocked ? addresses.filter((one) => !isRendezvous(one)) : addresses, { hub })
+  const usable = isBlocked ? addresses.filter((address) => !isRendezvous(address)) : addresses
+
+  const note = placesOfInvite(usable, { hub })
   if (note === undefined) return {}
   if (isBlocked) return { note: `no node of the rendezvous answers ('${commands.doctor()}' says more), so ${note}` }
-  return { note, ...(state === 'off' && !hub && { disclosure: disclosureOf('public') }) }
+
+  const offersRendezvous = state === 'off' && !hub
+  return { note, ...(offersRendezvous && { disclosure: disclosureOf('public') }) }
 }
 
 /** Advice on where an invite with these addresses works; undefined if it works from anywhere on the internet. */
@@ -100,11 +122,15 @@ export function placesOfInvite(
   { hub = false }: { hub?: boolean } = {},
 ): string | undefined {
   if (addresses.some(worksElsewhere)) return undefined
+
   const all = addresses.map(parseAddress)
   if (hub)
     return `a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with '${commands.connect()}' and the address that its '${commands.start()}' shows`
-  const port = all.flatMap((address) => tcpEndpoint(address)?.port ?? [])[0] ?? 4101
+
   if (all.every(isLoopbackAddress))
     return `the invite works only on this machine, because the peer has only loopback addresses. Connect to a network, or run '${commands.configListen('/ip4/0.0.0.0/tcp/4101')}' and restart the peer without --listen; then invite again`
-  return `the invite works only in your local network. For a machine elsewhere, forward TCP port ${port} of your router to this or another member, and set the router's public address on that member: '${commands.configAnnounce(`/ip4/ADDRESS/tcp/${port}`)}'. Or rent a small machine as a hub: '${commands.inviteHub()}'`
+
+  const port = all.flatMap((address) => tcpEndpoint(address)?.port ?? [])[0] ?? defaultPort
+  const announce = commands.configAnnounce(`/ip4/ADDRESS/tcp/${port}`)
+  return `the invite works only in your local network. For a machine elsewhere, forward TCP port ${port} of your router to this or another member, and set the router's public address on that member: '${announce}'. Or rent a small machine as a hub: '${commands.inviteHub()}'`
 }

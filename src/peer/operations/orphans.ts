@@ -31,40 +31,68 @@ export async function manageOrphans(
 ): Promise<OrphanInfo[]> {
   if (restore !== undefined && release !== undefined)
     throw new NodeError('REQUEST_INVALID', 'an orphan is either restored or released; give one of the two')
+
   const before = infosOf(await ask(components, undefined, { signal }))
   const id = restore ?? release
   if (id === undefined) return before
-  if (!before.some((orphan) => orphan.id === id))
+
+  const copies = before.filter((orphan) => orphan.id === id)
+  if (copies.length === 0)
     throw new NodeError(
       'REF_NOT_FOUND',
       `no reachable machine has an orphan with this ID; '${commands.pinOrphans()}' lists them`,
     )
-  // Refuse to release an orphan whose pin or folder still exists, as happens if only some of its records were lost.
-  const cid =
-    before.find((one) => one.id === release && one.cid)?.cid ??
-    (release?.startsWith(pinSetPrefix) ? await components.pins.pinOfSet(release, { signal }) : undefined)
-  const known = release === undefined ? [] : requireConclusive(await folders().known({ signal }))
-  const user = cid
-    ? (await components.pins.status(CID.parse(cid), { signal }))?.cid
-    : known.find(({ ids }) => ids.includes(id))?.name
-  if (user !== undefined)
-    throw new NodeError('REQUEST_INVALID', `'${user}' still exists and may need this orphan; use --restore instead`)
-  const name = before.find((one) => one.id === restore && !one.cid && !id.startsWith(pinSetPrefix) && one.label)?.label
-  if (name !== undefined) await folders().plain.names.restore({ id, name }, { signal })
-  const answers = await ask(components, { id, action: restore === undefined ? 'release' : 'restore' }, { signal })
+
+  const action = restore === undefined ? 'release' : 'restore'
+  if (action === 'release') {
+    await requireUnused(components.pins, folders, { id, copies, signal })
+  } else {
+    const name = folderNameOf(id, copies)
+    if (name !== undefined) await folders().plain.names.restore({ id, name }, { signal })
+  }
+
+  const answers = await ask(components, { id, action }, { signal })
   const after = infosOf(answers)
+
   const hasAnswered = ({ peerId }: OrphanInfo): boolean => answers.some((byPeer) => byPeer.has(peerId))
-  if (after.some((orphan) => orphan.id === id) || before.some((orphan) => orphan.id === id && !hasAnswered(orphan)))
+  const isStillListed = after.some((orphan) => orphan.id === id)
+  if (isStillListed || !copies.every(hasAnswered))
     throw new PinsError(
       'PINS_UNREACHED',
       `${id} is still an orphan, because too few members answer; try again when they are back`,
       { retryable: true },
     )
+
   return after
 }
 
+/** Refuses to release an orphan whose pin or folder still exists, as happens if only some of its records were lost. */
+async function requireUnused(
+  pins: Pins,
+  folders: () => AllFolders,
+  { id, copies, signal }: Abortable & { id: string; copies: readonly OrphanInfo[] },
+): Promise<void> {
+  let cid = copies.find((copy) => copy.cid)?.cid
+  if (cid === undefined && id.startsWith(pinSetPrefix)) cid = await pins.pinOfSet(id, { signal })
+
+  const knownFolders = requireConclusive(await folders().known({ signal }))
+  const user = cid
+    ? (await pins.status(CID.parse(cid), { signal }))?.cid
+    : knownFolders.find(({ ids }) => ids.includes(id))?.name
+
+  if (user !== undefined)
+    throw new NodeError('REQUEST_INVALID', `'${user}' still exists and may need this orphan; use --restore instead`)
+}
+
+/** The name of the folder that an orphan belongs to. Undefined for a pin. */
+function folderNameOf(id: string, copies: readonly OrphanInfo[]): string | undefined {
+  if (id.startsWith(pinSetPrefix)) return undefined
+
+  return copies.find(({ cid, label }) => !cid && label)?.label
+}
+
 function allPins({ pins, vault }: Pools): Pins[] {
-  return [pins, vault()?.pins].filter((one) => one !== undefined)
+  return [pins, vault()?.pins].filter((pool) => pool !== undefined)
 }
 
 type Answers = Awaited<ReturnType<Pins['orphans']>>[]

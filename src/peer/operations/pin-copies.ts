@@ -32,11 +32,14 @@ export function setPinCopies(
 
     const { pins, ledger, members } = deps.online()!.components
     const chosen = all ? await everyPin(deps, signal) : await pinsNamed(deps, refs, { ...options, signal })
+
     const lowered = chosen.filter((pin) => pin.copies > copies).length
-    if (lowered > 0 && options.isByKey)
-      throw new NodeError('ACCESS_DENIED', 'an access key cannot lower the copies of a pin; an admin can')
-    if (lowered > 0) requireRight(ledger, members.self, 'lowerCopies')
-    if (lowered > 0 && !lower) throw unconfirmed(lowered, copies)
+    if (lowered > 0) {
+      if (options.isByKey)
+        throw new NodeError('ACCESS_DENIED', 'an access key cannot lower the copies of a pin; an admin can')
+      requireRight(ledger, members.self, 'lowerCopies')
+      if (!lower) throw unconfirmed(lowered, copies)
+    }
 
     const results = chosen.map(({ cid, copies: before }) => ({ cid, before, copies }))
     await eachOf(results, writesAtOnce, async (result) => {
@@ -58,7 +61,9 @@ const isOfFolder = ({ open }: PinInfo): boolean => open !== undefined
 
 async function everyPin(deps: TrashDeps, signal: AbortSignal): Promise<Chosen[]> {
   const chosen: Chosen[] = []
-  for await (const pin of listPins(deps.pinning(), { signal })) if (!isOfFolder(pin)) chosen.push(chosenOf(deps, pin))
+  for await (const pin of listPins(deps.pinning(), { signal })) {
+    if (!isOfFolder(pin)) chosen.push(chosenOf(deps, pin))
+  }
 
   return chosen
 }
@@ -98,7 +103,7 @@ function notesOf(
 ): string[] {
   const notes: string[] = []
 
-  const missed = results.filter((one) => one.copies !== copies).length
+  const missed = results.filter((result) => result.copies !== copies).length
   if (missed > 0) notes.push(`${counted(missed, 'pin was', 'pins were')} changed or removed meanwhile, and not set`)
 
   const possible = holdersPossible(pinning(), undefined)

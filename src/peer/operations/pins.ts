@@ -21,6 +21,7 @@ import { FingerprintSet, seededHash } from '../../content/store/marks.ts'
 import type { Store } from '../../content/store/open.ts'
 import { otherVersionOf, parseCid } from '../../core/cid.ts'
 import { limits } from '../../core/limits.ts'
+import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Progress } from '../../core/progress.ts'
 import { lastName, parseRef } from '../../core/ref.ts'
@@ -67,26 +68,40 @@ export function requireNoPinOptions(request: PinRequestOptions): void {
 /** Throws COPIES_INVALID, REQUEST_INVALID, NO_PEER and NO_MEMBER before any work is done. */
 export function requireValidPinRequest(pinning: PinningDeps, request: PinRequestOptions): void {
   if (!hasClusterOptions(request)) return
+
   const { copies, wait, expiresMs } = request
   requireCount('copies', copies)
   requireCount('wait', wait)
+
   const wanted = copies ?? pinning.copies
   if (wait !== undefined && wait > wanted)
     throw new PinsError(
       'COPIES_INVALID',
       `waiting for ${wait} of ${wanted} copies would never end; ask for --copies ${wait} too`,
     )
-  if (expiresMs !== undefined && !(expiresMs > pinning.clock.nowMs() && expiresMs <= lastDateMs))
-    throw new NodeError('REQUEST_INVALID', 'the expiry of a pin must be in the future, and before the year 275760')
+
+  if (expiresMs !== undefined) requireFutureExpiry(expiresMs, pinning.clock.nowMs())
+
   if (!pinning.components)
     throw new NodeError('NO_PEER', `copies need a running peer: start one with '${commands.start()}'`)
   requireMember(pinning.components)
 }
 
 function requireCount(name: string, count: number | undefined): void {
-  if (count === undefined || (Number.isInteger(count) && count >= 1 && count <= limits.copiesMax)) return
-  throw new PinsError('COPIES_INVALID', `${name} must be a number from 1 to ${limits.copiesMax}, not ${count}`)
+  if (count === undefined) return
+
+  const isValid = Number.isInteger(count) && count >= 1 && count <= limits.copiesMax
+  if (!isValid)
+    throw new PinsError('COPIES_INVALID', `${name} must be a number from 1 to ${limits.copiesMax}, not ${count}`)
 }
+
+function requireFutureExpiry(expiresMs: number, nowMs: number): void {
+  if (expiresMs > nowMs && expiresMs <= lastDateMs) return
+
+  throw new NodeError('REQUEST_INVALID', 'the expiry of a pin must be in the future, and before the year 275760')
+}
+
+type StoredDagOptions = Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed' | 'tag' | 'writer'>
 
 /**
  * Pins a DAG whose blocks are all stored here and leased. When it resolves, the pin is durable here and the other
@@ -97,35 +112,46 @@ export async function pinContent(
   pinning: PinningDeps,
   cid: CID,
   request: PinRequestOptions,
-  {
-    dagBytes,
-    ...options
-  }: Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed' | 'tag' | 'writer'>,
+  { dagBytes, ...options }: StoredDagOptions,
 ): Promise<PinInfo> {
   const { signal } = options
   const pins = clusterPins(pinning)
+
   const needsSize = pins !== undefined || request.maxSize !== undefined
-  const isMeasured = dagBytes === undefined && needsSize
-  const estimate = isMeasured ? await estimateOf(pinning, cid, { ...request, signal }) : { dagBytes: dagBytes ?? 0 }
-  const sizeBytes = estimate.dagBytes
-  requireWithin(request, sizeBytes)
+  let estimate: DagEstimate = { dagBytes: dagBytes ?? 0 }
+  if (dagBytes === undefined && needsSize) estimate = await estimateOf(pinning, cid, { ...request, signal })
+  requireWithin(request, estimate.dagBytes)
 
   if (!pins) {
     await pinLocally(pinning, cid, options.writer)
-    const isForgotten = pinning.components?.members.standing === 'forgotten'
-    const note = isForgotten && `only this machine keeps it: ${pinning.components!.members.status()}`
+
+    const members = pinning.components?.members
+    const note = members?.standing === 'forgotten' && `only this machine keeps it: ${members.status()}`
     return { ...localInfo(pinning, cid), ...(note && { note }) }
   }
 
+  const pinned = await pins.pin(cid, { ...clusterPinOptions(request, estimate), ...options })
+
+  // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
+  const predicted = isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })
+  return withNotes(pinning, request, predicted ?? pinned, pinned)
+}
+
+function clusterPinOptions(request: PinRequestOptions, { dagBytes: sizeBytes, base }: DagEstimate) {
   const { copies, expiresMs, offload } = request
   const label = request.label === undefined ? undefined : labelOf(request.label)
-  const given = { copies, sizeBytes, expiresMs, offload, ...(label !== undefined && { label }) }
-  const replaced = sizeBytes > limits.smallPinBytesMax ? parseCid(request.replaces?.trim()) : undefined
-  const earlier = { ...(estimate.base && { base: estimate.base }), ...(replaced && { replaced }) }
-  const pinned = await pins.pin(cid, { ...given, ...options, ...earlier })
-  // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
-  const status = (isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })) ?? pinned
-  return withNotes(pinning, request, status, pinned)
+  const isLarge = sizeBytes > limits.smallPinBytesMax
+  const replaced = isLarge ? parseCid(request.replaces?.trim()) : undefined
+
+  return {
+    copies,
+    sizeBytes,
+    expiresMs,
+    offload,
+    ...(label !== undefined && { label }),
+    ...(base && { base }),
+    ...(replaced && { replaced }),
+  }
 }
 
 /** An upper bound on a DAG's size, or its exact size if the bound exceeds `maxSize`. */
@@ -146,8 +172,8 @@ async function estimateOf(
  */
 async function pinLocally(pinning: PinningDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
-  const note = { put: repinnedPrefix + cid.toString(), value: cid.bytes }
-  const rows = table.prepare([{ delete: registeredRow }, ...(isClusterPin(table, cid) ? [note] : [])])
+  const notes = isClusterPin(table, cid) ? [{ put: repinnedPrefix + cid.toString(), value: cid.bytes }] : []
+  const rows = table.prepare([{ delete: registeredRow }, ...notes])
 
   await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true })
 }
@@ -158,18 +184,26 @@ export async function streamingPins(
   { copies, signal }: PinRequestOptions & Abortable,
 ): Promise<Pins | undefined> {
   const pins = clusterPins(pinning)
-  const others = pinning.components?.members.members().filter(({ peer, state, capacity, liveness }) => {
-    return peer !== pinning.components?.members.self && state === 'joined' && capacity > 0 && liveness !== 'dead'
-  })
-  if (!pins || (others?.length ?? 0) < (copies ?? defaultOffloadCopies(pinning))) return undefined
-  return (await pins.pool.upgrades.check({ signal })).length === 0 ? pins : undefined
+  if (!pins) return undefined
+
+  const { members } = pinning.components!
+  const receivers = members
+    .members()
+    .filter((member) => member.peer !== members.self && canHold(member) && member.liveness !== 'dead')
+  const wanted = copies ?? defaultOffloadCopies(pinning)
+  if (receivers.length < wanted) return undefined
+
+  const outdated = await pins.pool.upgrades.check({ signal })
+  return outdated.length === 0 ? pins : undefined
 }
 
 /** The default label for a pin of this REF: its last path segment, or undefined if that is a CID. */
 export function defaultLabelOf(ref: string): string | undefined {
   const name = lastName(ref)
+
   try {
-    return parseRef(name) && undefined
+    parseRef(name)
+    return undefined
   } catch {
     return name
   }
@@ -195,21 +229,32 @@ export async function waitForCopies(
   { signal, onProgress: report, pinned }: LongOptions & { pinned?: PinInfo | undefined },
 ): Promise<PinInfo | undefined> {
   const pins = clusterPins(pinning)
+  const count = copiesToAwait(pinning, request)
+  if (!pins || count === 0) return undefined
+
   // Include the CID in the progress, so that a user who cancels the wait knows what has been pinned.
   const onProgress = report && ((progress: Progress) => report({ ...progress, note: noted(cid, progress) }))
-  const count = Math.max(request.wait ?? 0, request.offload ? (request.copies ?? defaultOffloadCopies(pinning)) : 0)
-  if (!pins || count === 0) return undefined
+
   const onStalled = async (info: PinInfo): Promise<void> => {
     const lost = await lostFilesOfPin(pinning.components!, info, { isStalled: true, signal })
     // Fail only if files are lost and no offline machine could still have their blocks.
-    if (lost?.away.length !== 0) return
+    if (!lost || lost.away.length > 0) return
+
     throw new PinsError('COPIES_UNAVAILABLE', `no copy of ${cid} can be made: ${lostText(lost)}; add it again`)
   }
+
   const options = { signal, onProgress, onStalled }
   const status = request.offload
     ? await handOver(pinning, pins, { ...options, cid, count })
     : await pins.wait(cid, count, options)
+
   return withNotes(pinning, request, status, pinned)
+}
+
+function copiesToAwait(pinning: PinningDeps, { wait = 0, offload, copies }: PinRequestOptions): number {
+  if (!offload) return Math.max(wait, 0)
+
+  return Math.max(wait, copies ?? defaultOffloadCopies(pinning))
 }
 
 // Waits until `count` other members have proven their copies, and then releases this peer's own. If this peer is also a
@@ -220,32 +265,40 @@ async function handOver(
   { cid, count, ...options }: WaitOptions & { cid: CID; count: number },
 ): Promise<PinInfo> {
   const { signal } = options
+
   try {
     for (;;) {
-      const possible = holdersPossible(pinning, pinning.components?.members.self)
-      if (possible < count)
-        throw new PinsError(
-          'COPIES_UNAVAILABLE',
-          `too few other machines can store it (${count} needed, ${possible} available)`,
-          {
-            retryable: true,
-          },
-        )
+      requireOtherHolders(pinning, count)
+
       const status = await pins.wait(cid, count, options)
-      if (heldByOthers(pinning, status) >= count && (await pins.releaseOwnCopy(cid, { signal }))) return status
+      const hasEnoughCopies = heldByOthers(pinning, status) >= count
+      if (hasEnoughCopies && (await pins.releaseOwnCopy(cid, { signal }))) return status
+
       await sleep(pinning.clock, times.pinWaitMs, signal)
     }
   } catch (error) {
     if (codeOf(error) !== 'COPIES_UNAVAILABLE') throw error
+
     const why = `${cid} stays on this machine: ${sentenceOf(error)}`
     throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true, cause: error })
   }
 }
 
+function requireOtherHolders(pinning: PinningDeps, count: number): void {
+  const possible = holdersPossible(pinning, pinning.components?.members.self)
+  if (possible >= count) return
+
+  const why = `too few other machines can store it (${count} needed, ${possible} available)`
+  throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
+}
+
 function heldByOthers({ components }: PinningDeps, { places, held, groups }: PinInfo): number {
-  const isSelf = ({ peerId }: { peerId: PeerId }) => peerId === components?.members.self
-  if (groups !== undefined) return places.some((place) => isSelf(place) && place.state === 'held') ? 0 : held
-  return places.filter((place) => place.state === 'held' && !isSelf(place)).length
+  const holders = places.filter(({ state }) => state === 'held')
+  const others = holders.filter(({ peerId }) => peerId !== components?.members.self)
+  if (groups === undefined) return others.length
+
+  const isHeldHere = others.length < holders.length
+  return isHeldHere ? 0 : held
 }
 
 /** Throws NOT_PINNED. */
@@ -259,6 +312,7 @@ export async function unpinContent(
   const onStillPinned = (other: string): void => {
     info = { ...info, ...stillPinned(other) }
   }
+
   if (await pins?.unpin(cid, { isFinal: now, isAutomatic, onStillPinned, signal })) return info
   if (await pins?.isRemoved(cid, { signal })) throw notPinned(cid)
 
@@ -272,9 +326,12 @@ export async function unpinContent(
   // Remove the root here only if the pin is local. For a cluster pin, src/content/pins releases the copies, including
   // this peer's.
   const table = pinning.store.table(clusterTables.pins)
-  const rows = table.prepare(isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : [])
-  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows } as const
-  if (!(await rootsIn(pinning).remove(cid, change))) throw notPinned(cid)
+  const notes = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
+  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows: table.prepare(notes) } as const
+
+  const wasPinned = await rootsIn(pinning).remove(cid, change)
+  if (!wasPinned) throw notPinned(cid)
+
   return { ...info, final: true }
 }
 
@@ -297,31 +354,42 @@ export function unpinnedInfo(cid: string): PinInfo {
 
 /** Throws NOT_REMOVED. */
 export async function restorePin(pinning: PinningDeps, cid: CID, options: Abortable): Promise<PinInfo> {
-  if (!(await clusterPins(pinning)?.restore(cid, options)))
+  const isRestored = await clusterPins(pinning)?.restore(cid, options)
+  if (!isRestored)
     throw new NodeError(
       'NOT_REMOVED',
       `${cid} cannot be restored; '${commands.pinLsRemoved()}' lists the pins that can be restored`,
     )
+
   return await pinStatus(pinning, cid, options)
 }
 
 /** Throws NOT_PINNED. */
 export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortable): Promise<PinInfo> {
   const pins = clusterPins(pinning)
+
   const status = await pins?.status(cid, options)
-  const lost = status?.held === 0 ? await lostFilesOfPin(pinning.components!, status, options) : undefined
-  if (status) return { ...status, ...(lost && { state: 'waiting', lost }) }
-  if (!rootsIn(pinning).has(cid) || (await pins?.isRemoved(cid, options))) throw notPinned(cid)
+  if (status) {
+    const lost = status.held === 0 ? await lostFilesOfPin(pinning.components!, status, options) : undefined
+    return { ...status, ...(lost && { state: 'waiting', lost }) }
+  }
+
+  const isLocalPin = rootsIn(pinning).has(cid) && !(await pins?.isRemoved(cid, options))
+  if (!isLocalPin) throw notPinned(cid)
+
   return localInfo(pinning, cid)
 }
 
 /** The fields about the pin in the result of `add`. */
 export function copiesAdded(info: PinInfo | undefined): Pick<Added, 'copies' | 'held' | 'note' | 'overruled'> {
   if (!info) return {}
+
   const note = info.note === undefined ? {} : { note: info.note }
-  const overruled = info.overruled && { overruled: info.overruled }
   // A size of null marks a local pin, which has no copies in the cluster to report.
-  return info.size === null ? note : { copies: info.copies, held: info.held, ...overruled, ...note }
+  if (info.size === null) return note
+
+  const { copies, held, overruled } = info
+  return { copies, held, ...(overruled && { overruled }), ...note }
 }
 
 /** Lists the cluster's pins, then the local-only ones. With `removed`, lists the pins that can be restored instead. */
@@ -329,7 +397,11 @@ export async function* listPins(
   pinning: PinningDeps,
   options: Abortable & { removed?: boolean | undefined },
 ): AsyncGenerator<PinInfo> {
-  if (options.removed) return yield* clusterPins(pinning)?.list(options) ?? []
+  if (options.removed) {
+    yield* clusterPins(pinning)?.list(options) ?? []
+    return
+  }
+
   const listed = new FingerprintSet(seededHash(0))
   const begunMs = pinning.clock.nowMs()
   for await (const status of clusterPins(pinning)?.list(options) ?? []) {
@@ -338,8 +410,11 @@ export async function* listPins(
   }
 
   for (const { cid, addedMs } of pinning.store.pins.list()) {
+    if (listed.has(cid.toV1().bytes)) continue
+
     // The listing may have missed the record of a root that was added meanwhile.
-    if (listed.has(cid.toV1().bytes) || (addedMs > begunMs && addedMs <= pinning.clock.nowMs())) continue
+    const isAddedMeanwhile = addedMs > begunMs && addedMs <= pinning.clock.nowMs()
+    if (isAddedMeanwhile) continue
 
     const isRemoved = await clusterPins(pinning)?.isRemoved(cid, options)
     // The root may have been released since the listing began.
@@ -357,23 +432,32 @@ function rootsIn({ components, store }: PinningDeps): Roots {
 }
 
 function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
-  const here = pinning.store.has(cid)
-  const holders = here && pinning.components ? [pinning.components.members.self] : []
-  const orphans = clusterPins(pinning)?.orphansHere()
-  const alone = orphans?.some((orphan) => orphan.cid === cid.toString())
-    ? `the cluster has no record of it; '${commands.pinOrphans()}' restores or releases it`
-    : orphans && 'kept on this peer alone: the other members do not know of this pin yet'
+  const isHere = pinning.store.has(cid)
+  const holders = isHere && pinning.components ? [pinning.components.members.self] : []
+  const why = whyOnlyLocal(pinning, cid)
   const other = otherLocalVersion(pinning, cid)
+
   return {
     ...nowhere,
     cid: cid.toString(),
     ...(other && { alsoAs: other.toString() }),
     copies: 1,
-    held: here ? 1 : 0,
+    held: isHere ? 1 : 0,
     holders,
-    state: here ? 'held' : 'incomplete',
-    ...(alone !== undefined && { why: alone }),
+    state: isHere ? 'held' : 'incomplete',
+    ...(why !== undefined && { why }),
   }
+}
+
+/** Explains a local pin on a member. Undefined on other peers, where all pins are local. */
+function whyOnlyLocal(pinning: PinningDeps, cid: CID): string | undefined {
+  const orphans = clusterPins(pinning)?.orphansHere()
+  if (!orphans) return undefined
+
+  const isOrphan = orphans.some((orphan) => orphan.cid === cid.toString())
+  if (isOrphan) return `the cluster has no record of it; '${commands.pinOrphans()}' restores or releases it`
+
+  return 'kept on this peer alone: the other members do not know of this pin yet'
 }
 
 const nowhere = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
@@ -381,7 +465,11 @@ const nowhere = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
 /** Counts the members that can hold copies, other than `except`. */
 export function holdersPossible({ components }: PinningDeps, except: PeerId | undefined): number {
   const members = components?.members.members() ?? []
-  return members.filter(({ peer, state, capacity }) => state === 'joined' && capacity > 0 && peer !== except).length
+  return members.filter((member) => canHold(member) && member.peer !== except).length
+}
+
+function canHold({ state, capacity }: Member): boolean {
+  return state === 'joined' && capacity > 0
 }
 
 /** The largest capacity of any member. */
@@ -392,7 +480,8 @@ function largestRoom({ components }: PinningDeps): number {
 
 /** The default number of copies that other members must hold before an offloaded pin is released here. */
 function defaultOffloadCopies(pinning: PinningDeps): number {
-  return Math.max(1, Math.min(pinning.copies, holdersPossible(pinning, pinning.components?.members.self)))
+  const possible = holdersPossible(pinning, pinning.components?.members.self)
+  return Math.max(1, Math.min(pinning.copies, possible))
 }
 
 function noted(cid: CID, { note }: Progress): string {
@@ -406,51 +495,73 @@ function withNotes(
   status: PinInfo,
   pinned: PinInfo | undefined,
 ): PinInfo {
-  const notes = [pinned && overruledNote(request, pinned), noteOf(pinning, request, status).note]
-  const note = notes.filter((one) => one !== undefined).join('; ')
+  const notes = [pinned && overruledNote(request, pinned), missingCopiesNote(pinning, request, status)]
+  const note = notes.filter((text) => text !== undefined).join('; ')
+
   return { ...status, ...(pinned?.overruled && { overruled: pinned.overruled }), ...(note && { note }) }
 }
 
 function overruledNote({ copies }: PinRequestOptions, status: PinInfo): string | undefined {
-  const kept: string[] = []
-  if (status.overruled?.includes('copies')) kept.push(`keeps ${status.copies} copies instead of ${copies}`)
-  if (status.overruled?.includes('expiry'))
-    kept.push(status.expires === undefined ? 'does not expire' : `does not expire until ${status.expires}`)
-  if (kept.length === 0) return undefined
+  const keepsCopies = status.overruled?.includes('copies')
+  const keepsExpiry = status.overruled?.includes('expiry')
+  if (!keepsCopies && !keepsExpiry) return undefined
 
-  if (!status.overruled?.includes('expiry'))
-    return `it was already pinned, and ${kept[0]}; to lower that, run '${commands.pinSet(status.cid, `${copies}`)}'`
+  const keptCopies = `keeps ${status.copies} copies instead of ${copies}`
+  if (!keepsExpiry)
+    return `it was already pinned, and ${keptCopies}; to lower that, run '${commands.pinSet(status.cid, `${copies}`)}'`
 
-  const removals = [status.cid, ...(status.alsoAs ? [status.alsoAs] : [])].map((cid) => `'${commands.pinRm(cid)}'`)
-  return `it was already pinned, and ${kept.join(' and ')}; to lower that, run ${removals.join(' and ')} and pin it again`
+  const keptExpiry = status.expires === undefined ? 'does not expire' : `does not expire until ${status.expires}`
+  const kept = keepsCopies ? `${keptCopies} and ${keptExpiry}` : keptExpiry
+  const cids = status.alsoAs ? [status.cid, status.alsoAs] : [status.cid]
+  const removals = cids.map((cid) => `'${commands.pinRm(cid)}'`).join(' and ')
+
+  return `it was already pinned, and ${kept}; to lower that, run ${removals} and pin it again`
+}
+
+// Explains why a pin lacks copies. Too few members are mentioned only if the caller asked for a number of copies,
+// because the default adapts to the size of the cluster.
+function missingCopiesNote(
+  pinning: PinningDeps,
+  { copies, offload }: PinRequestOptions,
+  status: PinInfo,
+): string | undefined {
+  const { held, places, why } = status
+  const { self, trouble } = pinning.components?.members ?? {}
+
+  if (trouble) {
+    const prefix = held === 1 ? 'only this machine keeps it: ' : ''
+    return `${prefix}${sentenceOfTrouble(trouble)}`
+  }
+
+  const sizeBytes = status.size ?? 0
+  const roomBytes = largestRoom(pinning)
+  if (sizeBytes > roomBytes && status.groups === undefined) return tooLargeNote(pinning, sizeBytes, roomBytes)
+
+  const possible = holdersPossible(pinning, offload ? self : undefined)
+  const isHindered = places.some(({ state }) => state === 'full' || state === 'away' || state === 'failing')
+  const lacksCopies = held < Math.min(status.copies, possible)
+  if (why !== undefined && isHindered && lacksCopies)
+    return `${held} of ${status.copies} copies are made, and no more can be made for now: ${why}`
+
+  if (copies === undefined || copies <= possible) return undefined
+  return fewMembersNote(possible, { offload })
+}
+
+function tooLargeNote(pinning: PinningDeps, sizeBytes: number, roomBytes: number): string {
+  const pending = clusterPins(pinning)?.pool.upgrades.pending() ?? []
+  const advice = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
+
+  return `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(roomBytes)}; ${advice}`
 }
 
 const ordinals = ['first', 'second', 'third']
 
-// Explains why a pin lacks copies. Too few members are mentioned only if the caller asked for a number of copies,
-// because the default adapts to the size of the cluster.
-function noteOf(pinning: PinningDeps, { copies, offload }: PinRequestOptions, status: PinInfo): { note?: string } {
-  const { held, places, why } = status
-  const sizeBytes = status.size ?? 0
-  const { self, trouble } = pinning.components?.members ?? {}
-  if (trouble) return { note: `${held === 1 ? 'only this machine keeps it: ' : ''}${sentenceOfTrouble(trouble)}` }
-  const most = largestRoom(pinning)
-  if (sizeBytes > most && status.groups === undefined) {
-    const pending = clusterPins(pinning)?.pool.upgrades.pending() ?? []
-    const advice = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
-    return {
-      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(most)}; ${advice}`,
-    }
-  }
-  const possible = holdersPossible(pinning, offload ? self : undefined)
-  const isHindered = places.some(({ state }) => state === 'full' || state === 'away' || state === 'failing')
-  if (why !== undefined && isHindered && held < Math.min(status.copies, possible))
-    return { note: `${held} of ${status.copies} copies are made, and no more can be made for now: ${why}` }
-  if (copies === undefined || copies <= possible) return {}
-  const there = `${possible === 1 ? 'there is 1' : `there are ${possible}`}${offload ? ' other' : ''}`
-  const members = possible === 1 ? 'member' : 'members'
+function fewMembersNote(possible: number, { offload }: Pick<PinRequestOptions, 'offload'>): string {
+  const other = offload ? ' other' : ''
+  const members = possible === 1 ? `there is 1${other} member` : `there are ${possible}${other} members`
   const next = ordinals[possible] ?? `${possible + 1}th`
-  return { note: `${there} ${members} that can hold it; it gets a ${next} copy when another joins` }
+
+  return `${members} that can hold it; it gets a ${next} copy when another joins`
 }
 
 function notPinned(cid: CID): NodeError {

@@ -3,7 +3,7 @@
 import { type Gives, listOperations } from '../../api/operation.ts'
 import { operations } from '../../api/operations.ts'
 import { CoreError } from '../../core/block.ts'
-import { actions, permissions, requireRight } from '../../core/rights.ts'
+import { type Action, actions, permissions, requireRight } from '../../core/rights.ts'
 import type { Home } from '../home/home.ts'
 import { secretsIn } from '../node/join.ts'
 import type { Online } from '../node/online.ts'
@@ -11,12 +11,42 @@ import type { Reading } from './reading.ts'
 
 /** Operations allowed on a storage machine. If one is given a REF, as `status` can be, resolving it is refused. */
 const storageOperations = new Set([
-  ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
-  ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
-  ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks', 'overview.activity'],
+  'status',
+  'doctor',
+  'config',
+  'stop',
+  'stopCheck',
+  'ui',
+  'events',
+  'gc',
+  'verify',
+  'wait',
+  'setup',
+  'peers',
+  'connect',
+  'members',
+  'machines',
+  'join',
+  'joinPreview',
+  'leave',
+  'overview.space',
+  'overview.settings',
+  'overview.risk',
+  'overview.setup',
+  'overview.activity',
+  'alerts.test',
+  'service.status',
+  'service.install',
+  'service.remove',
+  'disks.add',
+  'disks.list',
+  'disks.remove',
+  'folders.locks',
   // A machine may have had mounts before it became a storage machine.
-  ...['mounts.list', 'mounts.remove', 'follows.list', 'follows.remove'],
-  ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait', 'setup', 'stopCheck'],
+  'mounts.list',
+  'mounts.remove',
+  'follows.list',
+  'follows.remove',
 ])
 
 /** Status displays ask for these lists, which are empty on a storage machine. */
@@ -35,40 +65,69 @@ export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): vo
     const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), peer as object)
     guard(owner, name, operation.gives, deps)
   }
+
   // Guard the resolving of REFs too, because the gateway and links read content without calling an API operation.
   guard(peer.reading, ['reading', 'resolve'], 'one', deps)
 }
 
 function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
   const name = path.join('.')
-  const key = path.at(-1)!
-  const restricted = actions.filter(
-    (action) => permissions[action].operation === (name === 'friendPreview' ? 'invite' : name),
-  )
+  const restricted = restrictedActionsOf(name)
   if (storageOperations.has(name) && restricted.length === 0) return
+
+  const key = path.at(-1)!
   const method = (Reflect.get(owner, key) as Method).bind(owner)
-  const call = (isStorage: boolean, given: never[]): unknown => {
-    const { ledger, members } = online()?.components ?? {}
-    for (const action of restricted) {
-      const { option } = permissions[action]
-      const applies = option === undefined || given[0]?.[option]
-      if (applies && ledger && members?.standing === 'member') requireRight(ledger, members.self, action)
-    }
-    if (!isStorage || storageOperations.has(name)) return method(...given)
-    // Allow restoring locked data on a storage machine. Otherwise an admin could hide that data by making its holder a
-    // storage machine.
-    if (name === 'folders.restore' && (given[2] as { locked?: unknown } | undefined)?.locked) return method(...given)
+
+  const checkAndCall = async (running: Online | undefined, given: never[]): Promise<unknown> => {
+    const isStorage = running ? isStorageMachine(running) : await hasStorageKey(home)
+    requireRights(online(), restricted, given[0])
+
+    if (!isStorage || isAllowedOnStorage(name, given)) return method(...given)
     if (emptyOnStorage.has(name)) return []
     throw storageRefusal()
   }
+
   const guarded = (...given: never[]): unknown => {
     const running = online()
-    if (running && !isStorageMachine(running) && restricted.length === 0) return method(...given)
-    const answer = async (): Promise<unknown> =>
-      call(running ? isStorageMachine(running) : await hasStorageKey(home), given)
+    const needsNoCheck = running && !isStorageMachine(running) && restricted.length === 0
+    if (needsNoCheck) return method(...given)
+
+    const answer = () => checkAndCall(running, given)
     return gives === 'one' ? answer() : streamOf(answer)
   }
+
   Reflect.set(owner, key, guarded)
+}
+
+/** The actions, each of which needs a right, that an operation can perform. */
+function restrictedActionsOf(name: string): Action[] {
+  const operation = name === 'friendPreview' ? 'invite' : name
+  return actions.filter((action) => permissions[action].operation === operation)
+}
+
+/** Throws ROLE_REFUSED. An action that is tied to an option needs its right only if that option is given. */
+function requireRights(
+  online: Online | undefined,
+  restricted: readonly Action[],
+  options: Record<string, unknown> | undefined,
+): void {
+  if (online?.components.members.standing !== 'member') return
+
+  const { ledger, members } = online.components
+  for (const action of restricted) {
+    const { option } = permissions[action]
+    if (option === undefined || options?.[option]) requireRight(ledger, members.self, action)
+  }
+}
+
+function isAllowedOnStorage(name: string, given: readonly unknown[]): boolean {
+  if (storageOperations.has(name)) return true
+  if (name !== 'folders.restore') return false
+
+  // Allow restoring locked data on a storage machine. Otherwise an admin could hide that data by making its holder a
+  // storage machine.
+  const options = given[2] as { locked?: unknown } | undefined
+  return Boolean(options?.locked)
 }
 
 /** Throws ROLE_REFUSED on a storage machine. For entry points that `guardOperations` does not cover. */

@@ -5,6 +5,7 @@ import type { PeerConnection } from '../../api/cluster.ts'
 import type { CheckResult, Status } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { pinSetPrefix } from '../../content/pins/pin.ts'
+import type { Pins } from '../../content/pins/pins.ts'
 import type { Shortage } from '../../content/pins/ports.ts'
 import { sentenceOfTrouble } from '../../network/members/problems.ts'
 import { certificateCheck } from '../health/doctor/certificate-check.ts'
@@ -36,7 +37,8 @@ export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock' | 
 }
 
 export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<Status> {
-  const { store, home, clock, online, page } = own
+  const { store, home, clock, online, monitor, page } = own
+
   const mounts = await own.mounts.infos()
   const offline = {
     version,
@@ -46,80 +48,117 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
     ...(mounts.length > 0 && { mounts }),
   }
   if (!online) return offline
-  return {
-    ...offline,
-    ...(await statusOf(online, { ...own, uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
-    failures: Array.from(own.log.failures?.counts ?? [], ([task, count]) => ({ task, count })),
-    network: own.config.network,
-    gateway: page.gateway,
-    ...page.protocols,
-  }
+
+  const uptimeMs = clock.monotonicMs() - own.startedMs
+  const running = await onlineStatus(online, { monitor, uptimeMs }, options)
+  const failures = Array.from(own.log.failures?.counts ?? [], ([task, count]) => ({ task, count }))
+
+  return { ...offline, ...running, failures, network: own.config.network, gateway: page.gateway, ...page.protocols }
 }
 
-async function statusOf(
+type Safety = Awaited<ReturnType<Monitor['safety']>>
+
+async function onlineStatus(
   online: Online,
   { monitor, uptimeMs }: Pick<OwnFacts, 'monitor'> & { uptimeMs: number },
   options: Abortable,
 ): Promise<Omit<Status, 'version' | 'home' | 'store'>> {
-  const { host, components, machines, loops } = online
+  const { host, components, machines } = online
   const { bytesSent, bytesReceived } = components.exchange.status()
   const { keys, hints, partitionsToHandOver } = components.records.status()
   const members = components.members.members().filter(({ state }) => state !== 'left')
   const { state, voters, absent } = components.records.votes.status()
   const connected = host.network.connected()
+
   const safety = await monitor.safety(online, options)
   const problems = await monitor.list(options)
   const notices = monitor.notices().map(sentenceOfTrouble)
+
   const exclusion = exclusionOf(online)
-  const { replicas, offSite } = safety
-  const {
-    isCopying: _,
-    doubt: __,
-    backlogs: ___,
-    ...waiting
-  } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
-  const verdict = (exclusion ?? replicas) && safetyOf({ ...safety, exclusion })
-  const stated = verdict && problemOfVerdict({ ...safety, exclusion }, problems)
-  const lost = [
-    ...safety.folders.flatMap(({ name, lost }) => (lost ? [{ name, ...lost }] : [])),
-    ...(safety.lost ?? []),
-  ]
+  const evidence = { ...safety, exclusion }
+  const verdict = (exclusion ?? safety.replicas) && safetyOf(evidence)
+  // The verdict already states one of the problems, which is therefore not repeated as a trouble.
+  const stated = verdict && problemOfVerdict(evidence, problems)
+  const troubles = problems.filter((problem) => problem !== stated)
+
+  const away = members.filter(({ liveness }) => liveness !== 'alive')
+  const isLeaving = components.members.member(host.network.self)?.state === 'leaving'
+  const lost = lostContent(safety)
   const locked = lockedHere(components)
+
   return {
     running: true,
     peerId: host.network.self,
     name: machines.names.get(host.network.self),
     safety: verdict,
-    ...(verdict && { findings: findingInfos({ ...safety, exclusion }) }),
-    ...(offSite && { offSite: { ...offSite, missing: offSite.missing.map(({ isPrivate: _, ...lack }) => lack) } }),
+    ...(verdict && { findings: findingInfos(evidence) }),
+    ...offSiteOf(safety),
+
     addresses: host.network.addresses(),
     reachability: host.reach(),
     connections: connected.length,
     connectionsRelayed: connected.filter(({ relayed }) => relayed).length,
     relaying: host.status().relaying,
     dhtServers: host.dht.size(),
+
     membership: missingAdmission(components)?.what ?? components.members.status(),
     problems: problems.map(infoOf),
-    troubles: problems.filter((one) => one !== stated).map(sentenceOfTrouble),
+    troubles: troubles.map(sentenceOfTrouble),
     ...(notices.length > 0 && { notices }),
     ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
-    ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),
+    ...(isLeaving && { leaving: true }),
     ...(components.members.hasCancelledLeave && { leaveCancelled: true }),
     ...(safety.waiting && backlogOf(safety.waiting)),
     members: members.length,
-    membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
-    membersAway: members.flatMap(({ peer, liveness }) => (liveness === 'alive' ? [] : peer)),
+    membersAlive: members.length - away.length,
+    membersAway: away.map(({ peer }) => peer),
+
     records: keys,
     hints,
     partitionsToHandOver,
-    ...(replicas && { replicas: { ...replicas, bytesToHandOver: components.pins.bytesToHandOver() }, waiting }),
+    ...replicasOf(safety, components.pins),
     ...(lost.length > 0 && { lost }),
     ...(locked.length > 0 && { locked }),
+
     bytesSent,
     bytesReceived,
-    workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
+    workers: workerStatuses(online),
     uptimeSeconds: Math.round(uptimeMs / 1000),
   }
+}
+
+function offSiteOf({ offSite }: Safety): Pick<Status, 'offSite'> {
+  if (!offSite) return {}
+
+  const missing = offSite.missing.map(({ isPrivate: _, ...shown }) => shown)
+  return { offSite: { ...offSite, missing } }
+}
+
+function replicasOf({ replicas, waiting }: Safety, pins: Pins): Pick<Status, 'replicas' | 'waiting'> {
+  if (!replicas) return {}
+
+  const shortage: Partial<Shortage> & NonNullable<Status['waiting']> = waiting ?? {
+    pins: 0,
+    reasons: [],
+    unreached: [],
+  }
+  const { isCopying: _isCopying, doubt: _doubt, backlogs: _backlogs, ...shown } = shortage
+
+  return { replicas: { ...replicas, bytesToHandOver: pins.bytesToHandOver() }, waiting: shown }
+}
+
+function lostContent(safety: Safety): NonNullable<Status['lost']> {
+  const ofFolders: NonNullable<Status['lost']> = []
+  for (const { name, lost } of safety.folders) {
+    if (lost) ofFolders.push({ name, ...lost })
+  }
+
+  return [...ofFolders, ...(safety.lost ?? [])]
+}
+
+function workerStatuses({ loops, components }: Online) {
+  const vaultLoops = components.vault()?.loops ?? []
+  return [...loops, ...vaultLoops].map((loop) => loop.status())
 }
 
 function backlogOf({ backlogs = [], unreached, isPartial }: Shortage): Pick<Status, 'short' | 'receiving'> {
@@ -150,6 +189,8 @@ export async function* checkup(
 ): AsyncGenerator<CheckResult> {
   const { home, store, clock, config, online, monitor } = own
   const facts = online && (await factsOf(online, monitor, options))
+  const isOffline = facts?.isOffline === true
+
   yield* diagnose({
     home: home.path,
     disk: await home.space(),
@@ -159,18 +200,26 @@ export async function* checkup(
     online: facts,
     problems: await monitor.list(options),
   })
+
   // Report only healthy mounts here. The others are in the list of problems.
-  for (const mount of await own.mounts.infos())
-    if (mount.state !== 'failed' && !mount.stagedWhy) yield passedCheck('mount', mountLine(mount))
-  if (!facts?.isOffline) yield* monitor.alerts.checks()
+  for (const mount of await own.mounts.infos()) {
+    const isHealthy = mount.state !== 'failed' && !mount.stagedWhy
+    if (isHealthy) yield passedCheck('mount', mountLine(mount))
+  }
+
+  if (!isOffline) yield* monitor.alerts.checks()
+
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate?.ok) yield certificate
-  const rendezvous =
-    online &&
-    rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline: facts?.isOffline === true })
+
+  if (!online) return
+
+  const rendezvous = rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline })
   if (rendezvous) yield rendezvous
-  const members = online?.components.members
-  if (members?.standing !== 'member') return
+
+  const { members } = online.components
+  if (members.standing !== 'member') return
+
   const isIgnored =
     config.presence === 'sometimes' &&
     members.view().members.some(({ peer, sleeps }) => peer === members.self && !sleeps)
@@ -184,6 +233,7 @@ function rendezvousFacts({
 }: Online): Omit<RendezvousFacts, 'setting' | 'isOffline'> {
   const connected = new Set(host.network.connected().map(({ peer }) => peer))
   const ownZone = members.member(members.self)?.zone
+
   const unconnected = members
     .members()
     .filter(({ peer, state }) => peer !== members.self && state !== 'left' && !connected.has(peer))
@@ -191,6 +241,7 @@ function rendezvousFacts({
       const isElsewhere = liveness === 'alive' || zone !== ownZone
       return { peer, name: machines.names.get(peer) ?? peer, addresses, isElsewhere }
     })
+
   return {
     status: host.status().rendezvous,
     addresses: host.network.addresses(),
@@ -200,17 +251,20 @@ function rendezvousFacts({
 }
 
 async function factsOf(online: Online, monitor: Monitor, options: Abortable): Promise<OnlineFacts> {
-  const { host, components, loops, hubs } = online
+  const { host, components, hubs } = online
   if (online.knownHubs.unconnected().length > 0) await host.dht.joining?.(options)
+
   const { unreached, refusing, clocksAheadMs, connections } = host.status()
   const { members } = components
-  const former = [
-    ...members.formerPeers(),
-    ...members.members().flatMap(({ peer, state }) => (state === 'left' ? peer : [])),
-  ]
+  const departed = members.members().filter(({ state }) => state === 'left')
+  const former = [...members.formerPeers(), ...departed.map(({ peer }) => peer)]
+
   const isExpected = (address: string): boolean => !former.some((peer) => address.endsWith(`/p2p/${peer}`))
+  const isConnected = (address: string): boolean => host.network.connected().some(({ peer }) => address.endsWith(peer))
+
+  const safety = await monitor.safety(online, options)
   return {
-    ...(await monitor.safety(online, options)),
+    ...safety,
     reach: host.reach(),
     clocksAheadMs,
     members: members.members(),
@@ -219,11 +273,9 @@ async function factsOf(online: Online, monitor: Monitor, options: Abortable): Pr
     isOpen: host.secrets() === undefined,
     connections,
     // Ignore unreachable addresses of connected peers: a machine behind a NAT answers only through its relay.
-    unreached: unreached.filter(
-      (one) => isExpected(one) && !host.network.connected().some(({ peer }) => one.endsWith(peer)),
-    ),
+    unreached: unreached.filter((address) => isExpected(address) && !isConnected(address)),
     refusing: refusing.filter(isExpected),
-    workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
+    workers: workerStatuses(online),
     announcedLateMs: host.dht.size() === 0 ? 0 : components.announcer.lateMs(),
     findability: await components.announcer.probe(options),
     absentHubs: online.knownHubs.unconnected(),

@@ -28,46 +28,76 @@ export interface TrashDeps {
 type Options<Name extends keyof typeof pinOperations> = OptionsOf<(typeof pinOperations)[Name]> & KeyOptions
 
 /** For a caller with an access key, the trash has no folders, and unpinning releases no custody. */
-export function peerTrash({
-  operations,
-  reading,
-  pinning,
-  online,
-}: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
-  const folders = () => (online()?.components.members.standing === 'member' ? online()?.folders?.ended : undefined)
+export function peerTrash(deps: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
   return {
-    pinRemove: (ref, { now, force, ...options }: Options<'pinRemove'> = {}) =>
-      reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {
-        const cid = await rootOf(content, resolved, signal)
-        const components = online()?.components
-        if (!force && components) await requireUnnamed(components, cid, { signal })
-        return await unpinContent(pinning(), cid, { now, isAutomatic: options.isByKey === true, signal })
-      }),
-    pinList: ({ removed, partial, ...options }: Options<'pinList'> = {}) =>
-      operations.stream(options, async function* (signal) {
-        const endings = (removed && (await folders()?.list({ signal }))) || []
-        const ended = acceptPartial(endings)
-        if (!options.isByKey)
-          for (const one of ended) yield { ...asPin(one), expires: timeOf(one.atMs + restorableMs(one)) }
-        const states = new Set(ended.flatMap(({ states }) => states))
-        const gaps: unknown[] = endings instanceof Inconclusive ? [endings.error] : []
-        const pins = untilGap(listPins(pinning(), { removed, signal }), (gap) => gaps.push(gap))
-        for await (const pin of pins) if (!states.has(pin.cid)) yield pin
-        if (gaps.length > 0 && !partial) throw gaps.at(-1)
-      }),
-    pinRestore: (ref, options: Options<'pinRestore'> = {}) =>
-      operations.run(options, async (signal) => {
-        const trash = options.isByKey ? undefined : folders()
-        const ended = folderMeant(acceptPartial(await trash?.list({ signal })) ?? [], ref)
-        if (!trash || !ended)
-          return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>
-            restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),
-          )
-        await trash.restore(ended, { signal })
-        const note = `the folder is back with its versions; open it on each machine: ${commands.folderOpen(ended.name, 'PATH')}`
-        return { ...asPin(ended), note }
-      }),
+    pinRemove: (ref, options = {}) => removePin(deps, ref, options),
+    pinList: (options = {}) => listPinsAndFolders(deps, options),
+    pinRestore: (ref, options = {}) => restore(deps, ref, options),
   }
+}
+
+function removePin(
+  { reading, pinning, online }: TrashDeps,
+  ref: string,
+  { now, force, ...options }: Options<'pinRemove'>,
+): Promise<PinInfo> {
+  return reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {
+    const cid = await rootOf(content, resolved, signal)
+
+    const components = online()?.components
+    if (!force && components) await requireUnnamed(components, cid, { signal })
+
+    return await unpinContent(pinning(), cid, { now, isAutomatic: options.isByKey === true, signal })
+  })
+}
+
+function listPinsAndFolders(
+  { operations, pinning, online }: TrashDeps,
+  { removed, partial, ...options }: Options<'pinList'>,
+): AsyncGenerator<PinInfo> {
+  return operations.stream(options, async function* (signal) {
+    const folderListing = removed ? await removedFolders(online())?.list({ signal }) : undefined
+    const folders = acceptPartial(folderListing) ?? []
+    if (!options.isByKey) {
+      for (const folder of folders) yield { ...asPin(folder), expires: timeOf(folder.atMs + restorableMs(folder)) }
+    }
+
+    const folderStates = new Set(folders.flatMap(({ states }) => states))
+    const gaps: unknown[] = folderListing instanceof Inconclusive ? [folderListing.error] : []
+    const pins = untilGap(listPins(pinning(), { removed, signal }), (gap) => gaps.push(gap))
+    for await (const pin of pins) {
+      if (!folderStates.has(pin.cid)) yield pin
+    }
+
+    if (gaps.length > 0 && !partial) throw gaps.at(-1)
+  })
+}
+
+/** Restores the removed folder that `ref` names, or else the removed pin. */
+function restore(
+  { operations, reading, pinning, online }: TrashDeps,
+  ref: string,
+  options: Options<'pinRestore'>,
+): Promise<PinInfo> {
+  return operations.run(options, async (signal) => {
+    const trash = options.isByKey ? undefined : removedFolders(online())
+    const folders = acceptPartial(await trash?.list({ signal })) ?? []
+    const folder = folderMeant(folders, ref)
+
+    if (trash && folder) {
+      await trash.restore(folder, { signal })
+      const note = `the folder is back with its versions; open it on each machine: ${commands.folderOpen(folder.name, 'PATH')}`
+      return { ...asPin(folder), note }
+    }
+
+    return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>
+      restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),
+    )
+  })
+}
+
+function removedFolders(online: Online | undefined) {
+  return online?.components.members.standing === 'member' ? online.folders?.ended : undefined
 }
 
 /**
@@ -76,9 +106,13 @@ export function peerTrash({
  */
 function folderMeant(all: readonly Ended[], ref: string): Ended | undefined {
   const named = all.filter(({ name }) => name === ref.normalize('NFC'))
+
   const namesakes = named.map(({ ids }) => ({ id: ids[0]! }))
-  if (new Set(namesakes.map(({ id }) => isPrivateId(id))).size > 1) throw ambiguousName(ref, namesakes)
-  return named[0] ?? all.find(({ ids, states }) => [...ids.map(typedIdOf), ...states].includes(ref))
+  const kinds = new Set(namesakes.map(({ id }) => isPrivateId(id)))
+  if (kinds.size > 1) throw ambiguousName(ref, namesakes)
+
+  const hasIdOrState = ({ ids, states }: Ended): boolean => ids.map(typedIdOf).includes(ref) || states.includes(ref)
+  return named[0] ?? all.find(hasIdOrState)
 }
 
 function asPin({ name, states }: Ended): PinInfo {

@@ -36,6 +36,7 @@ export class UnpinnedBlocks {
   /** Collects the deleted blocks now if `cid` (or, if undefined, any block) is deleted but not yet collected. */
   async finishDeleting(cid: CID | undefined, signal: AbortSignal): Promise<void> {
     const { store, operations, environment } = this.#deps
+
     // Two rounds, because a collection that is already running may have begun before the deletion.
     for (let round = 0; round < 2 && store.loose.awaitsCollection(cid); round++) {
       this.#collecting ??= operations
@@ -54,14 +55,20 @@ export class UnpinnedBlocks {
   async #reserve(bytes: number, signal: AbortSignal): Promise<Disposable> {
     const { store } = this.#deps
     const capacity = this.#deps.capacity()
-    const fits = (): boolean =>
-      capacity === 0 || bytes === 0 || (store.heldBytes ?? store.stats().bytes) + this.#comingBytes + bytes <= capacity
+    const fits = (): boolean => {
+      if (capacity === 0 || bytes === 0) return true
+
+      const usedBytes = store.heldBytes ?? store.stats().bytes
+      return usedBytes + this.#comingBytes + bytes <= capacity
+    }
+
     if (!fits()) await this.finishDeleting(undefined, signal)
     if (!fits())
       throw new StoreError(
         'STORE_FULL',
         `the capacity of ${formatSize(capacity)} is used up; delete blocks, or raise the capacity`,
       )
+
     this.#comingBytes += bytes
     return {
       [Symbol.dispose]: () => {

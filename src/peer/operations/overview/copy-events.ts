@@ -55,35 +55,49 @@ const changes: Record<AdditionReason | RemovalReason, string> = {
  */
 export function copyHappenings(entries: readonly CopyLogEntry[], names: Names): Happening[] {
   const runs: CopyLogEntry[][] = []
-  const open = new Map<string, CopyLogEntry[]>()
-  // Hide the release of a temporary copy if this machine is one of the holders, since it still has the content.
-  const isKept = ({ event, provers }: CopyLogEntry): boolean => event === 'written' && provers.includes(names.self!)
-  for (const entry of entries.filter((one) => !isKept(one))) {
+  const latestRuns = new Map<string, CopyLogEntry[]>()
+
+  for (const entry of entries) {
+    // Hide the release of a temporary copy if this machine is one of the holders, since it still has the content.
+    if (entry.event === 'written' && entry.provers.includes(names.self!)) continue
+
     const key = [entry.event, entry.subject, entry.holder, entry.reason, entry.provers.toSorted()].join()
-    const run = open.get(key)
-    if (run && run.at(-1)!.atMs - entry.atMs <= operationTimes.activityPauseMs) run.push(entry)
-    else {
-      runs.push([entry])
-      open.set(key, runs.at(-1)!)
+    const run = latestRuns.get(key)
+
+    if (run && run.at(-1)!.atMs - entry.atMs <= operationTimes.activityPauseMs) {
+      run.push(entry)
+    } else {
+      const newRun = [entry]
+      runs.push(newRun)
+      latestRuns.set(key, newRun)
     }
   }
+
   return runs.map((run) => happeningOf(run[0]!, run.length, names))
 }
 
 function happeningOf(entry: CopyLogEntry, count: number, { self, nameOf, subjectOf }: Names): Happening {
-  const { atMs, event, reason, provers, holder: peerId = self } = entry
+  const { atMs, reason, provers, holder: peerId = self } = entry
   const { title, ...subject } = subjectOf(entry.subject)
+
   const whole = reason === 'new' ? `new content in ${title}` : title
   const what = count > 1 ? `${whole} (${count} parts)` : whole
-  const sentence =
-    entry.holder === undefined
-      ? `this machine released ${copies[entry.event]} ${what}: ${releases[entry.reason]}`
-      : `${nameOf(entry.holder)} ${event === 'added' ? 'became' : 'is no longer'} a holder of ${what}: ${changes[entry.reason]}`
+  const proof = provers.length > 0 ? `; copies were proven on ${provers.map(nameOf).join(', ')}` : ''
+  const change = entry.holder === undefined ? 'released' : entry.event
+
   return {
     at: new Date(atMs).toISOString(),
     ...subject,
-    text: provers.length > 0 ? `${sentence}; copies were proven on ${provers.map(nameOf).join(', ')}` : sentence,
+    text: `${sentenceFor(entry, what, nameOf)}${proof}`,
     ...(peerId && { peerId, machine: nameOf(peerId) }),
-    copy: { change: entry.holder === undefined ? 'released' : entry.event, reason, provers: [...provers] },
+    copy: { change, reason, provers: [...provers] },
   }
+}
+
+function sentenceFor(entry: CopyLogEntry, what: string, nameOf: Names['nameOf']): string {
+  if (entry.holder === undefined)
+    return `this machine released ${copies[entry.event]} ${what}: ${releases[entry.reason]}`
+
+  const verb = entry.event === 'added' ? 'became' : 'is no longer'
+  return `${nameOf(entry.holder)} ${verb} a holder of ${what}: ${changes[entry.reason]}`
 }

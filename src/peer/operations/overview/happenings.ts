@@ -11,24 +11,21 @@ import type { MachineEvent } from './machine-log.ts'
 
 /** Makes one entry for each run of changes by one machine without a long pause. `changes` must be newest first. */
 export function inFolder(folder: string, changes: readonly Change[], { isAll = true } = {}): Happening[] {
-  const runs: Change[][] = []
-  for (const change of changes) {
-    const run = runs.at(-1)
-    const last = run?.at(-1)
-    const isNext = last?.machine === change.machine && last.atMs - change.atMs <= operationTimes.activityPauseMs
-    if (run && isNext) run.push(change)
-    else runs.push([change])
-  }
+  const runs = runsOf(changes, ({ machine }) => machine)
+
   return runs.map((run, index) => {
     const [{ machine, atMs, path }] = run as [Change]
     const paths = new Set(run.map(({ path }) => path))
+
     // The oldest run may have more changes than were read.
-    const least = isAll || index < runs.length - 1 ? '' : 'at least '
-    const what = paths.size === 1 ? `'${path}'` : `${least}${paths.size} files`
+    const mayHaveMore = !isAll && index === runs.length - 1
+    const count = mayHaveMore ? `at least ${paths.size}` : paths.size
+    const what = paths.size === 1 ? `'${path}'` : `${count} files`
+
     return {
       at: dateOf(atMs),
       about: 'folder',
-      text: `${machine} ${verbFor(run)} ${what} in ${folder}`,
+      text: `${machine} ${verbFor(run, paths)} ${what} in ${folder}`,
       machine,
       folder,
       ...(paths.size === 1 && { path }),
@@ -36,11 +33,27 @@ export function inFolder(folder: string, changes: readonly Change[], { isAll = t
   })
 }
 
+/** Splits events, newest first, wherever their author changes or there is a long pause. */
+function runsOf<T extends { atMs: number }>(events: readonly T[], authorOf: (event: T) => string): T[][] {
+  const continues = (last: T, event: T): boolean =>
+    authorOf(last) === authorOf(event) && last.atMs - event.atMs <= operationTimes.activityPauseMs
+
+  const runs: T[][] = []
+  for (const event of events) {
+    const run = runs.at(-1)
+    if (run && continues(run.at(-1)!, event)) run.push(event)
+    else runs.push([event])
+  }
+
+  return runs
+}
+
 /** The verb for a run of changes. A single file that was added and then edited counts as added. */
-function verbFor(run: readonly Change[]): string {
+function verbFor(run: readonly Change[], paths: ReadonlySet<string>): string {
   const kinds = new Set(run.map(({ what }) => what))
   if (kinds.size === 1) return run[0]!.what
-  return kinds.has('deleted') ? 'changed' : new Set(run.map(({ path }) => path)).size === 1 ? 'added' : 'changed'
+
+  return paths.size === 1 && !kinds.has('deleted') ? 'added' : 'changed'
 }
 
 type NameOf = (peer: PeerId) => string
@@ -56,28 +69,30 @@ export function keptOf({ cid, label, by, since, held }: PinInfo): Kept | undefin
 
 /** Makes one entry for each run of pins that one machine added without a long pause. */
 export function pinAddedEntries(all: readonly Kept[], nameOf: NameOf): Happening[] {
-  const runs: Kept[][] = []
-  for (const kept of all.toSorted((a, b) => b.atMs - a.atMs)) {
-    const last = runs.at(-1)?.at(-1)
-    if (last?.by === kept.by && last.atMs - kept.atMs <= operationTimes.activityPauseMs) runs.at(-1)!.push(kept)
-    else runs.push([kept])
-  }
-  return runs.map((run) => {
+  const newestFirst = all.toSorted((a, b) => b.atMs - a.atMs)
+
+  return runsOf(newestFirst, ({ by }) => by).map((run) => {
     const [{ cid, label, held, by, atMs }] = run as [Kept]
     const machine = nameOf(by)
-    const what = label === undefined ? 'content without a name' : `'${label}'`
-    const more = run.length > 1 ? ` and ${run.length - 1} more` : ''
-    const kept = run.length > 1 ? '' : `, kept on ${held === 1 ? '1 machine' : `${held} machines`}`
-    const text = `${machine} added ${what}${more}${kept}`
-    return { at: dateOf(atMs), about: 'content', text, machine, peerId: by, ...(run.length === 1 && { cid }) }
+    const isSingle = run.length === 1
+
+    const holders = held === 1 ? '1 machine' : `${held} machines`
+    const details = isSingle ? `, kept on ${holders}` : ` and ${run.length - 1} more`
+    const text = `${machine} added ${titleOf(label)}${details}`
+
+    return { at: dateOf(atMs), about: 'content', text, machine, peerId: by, ...(isSingle && { cid }) }
   })
 }
 
 export function pinRemovedEntry({ cid, label, expires }: PinInfo): Happening | undefined {
   if (expires === undefined) return undefined
+
   const removedMs = new Date(expires).getTime() - times.trashMs
-  const what = label === undefined ? 'content without a name' : `'${label}'`
-  return { at: dateOf(removedMs), about: 'content', text: `${what} was removed, and can be restored`, cid }
+  return { at: dateOf(removedMs), about: 'content', text: `${titleOf(label)} was removed, and can be restored`, cid }
+}
+
+function titleOf(label: string | undefined): string {
+  return label === undefined ? 'content without a name' : `'${label}'`
 }
 
 const eventTexts: Record<MachineEvent['what'], string> = {

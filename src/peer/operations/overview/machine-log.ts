@@ -19,16 +19,23 @@ export type MachineEvent = TypeOf<typeof event>
 const seen = row('seen machine', { peer: peerId, is: word('state', ['here', 'away', 'left']) })
 type Seen = TypeOf<typeof seen>
 
-const kept = message(
+const storedLog = message(
   row('machine log', {
     events: list('machine events', event, operationLimits.machineEventsMax),
     seen: list('seen machines', seen, limits.membersMax + limits.forgottenMax),
   }),
   { refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} in its machine log`) },
 )
-export type MachineLogState = ReturnType<typeof kept.decode>
+export type MachineLogState = ReturnType<typeof storedLog.decode>
 
 type ObservedMember = Pick<Member, 'peer' | 'state' | 'liveness'>
+type News = Pick<MachineEvent, 'peer' | 'what'>
+
+interface Noticed {
+  news: News[]
+  seen: Seen[]
+  doubted: Map<PeerId, Seen['is']>
+}
 
 /**
  * Compares the members with their last known states. A machine counts as away, or back, only once two checks in a row
@@ -39,21 +46,43 @@ export function noticed(
   before: readonly Seen[],
   doubted: ReadonlyMap<PeerId, Seen['is']>,
   members: readonly ObservedMember[],
-): { news: Pick<MachineEvent, 'peer' | 'what'>[]; seen: Seen[]; doubted: Map<PeerId, Seen['is']> } {
+): Noticed {
   const known = new Map(before.map(({ peer, is }) => [peer, is]))
-  const result = { news: [] as Pick<MachineEvent, 'peer' | 'what'>[], seen: [] as Seen[], doubted: new Map() }
-  for (const { peer, state, liveness } of members) {
-    const was = known.get(peer)
-    const is = state === 'left' ? 'left' : liveness === 'dead' ? 'away' : 'here'
-    const isSure = is === 'left' || was === undefined || doubted.get(peer) === is
-    if (is !== was && !isSure) result.doubted.set(peer, is)
-    result.seen.push({ peer, is: isSure ? is : was! })
-    // The very first check logs no events, because the machines that it finds may have joined long ago.
-    if (is === was || !isSure || before.length === 0) continue
-    const came = was === undefined || was === 'left' ? 'joined' : 'back'
-    if (was !== undefined || is !== 'left') result.news.push({ peer, what: is === 'here' ? came : is })
+  // The very first check logs no events, because the machines that it finds may have joined long ago.
+  const isFirstCheck = before.length === 0
+  const result: Noticed = { news: [], seen: [], doubted: new Map() }
+
+  for (const member of members) {
+    const { peer } = member
+    const previous = known.get(peer)
+    const current = stateOf(member)
+
+    const isConfirmed = current === 'left' || previous === undefined || doubted.get(peer) === current
+    if (!isConfirmed) {
+      if (current !== previous) result.doubted.set(peer, current)
+      result.seen.push({ peer, is: previous })
+      continue
+    }
+
+    result.seen.push({ peer, is: current })
+    const what = isFirstCheck ? undefined : eventBetween(previous, current)
+    if (what) result.news.push({ peer, what })
   }
+
   return result
+}
+
+function stateOf({ state, liveness }: ObservedMember): Seen['is'] {
+  if (state === 'left') return 'left'
+  return liveness === 'dead' ? 'away' : 'here'
+}
+
+function eventBetween(previous: Seen['is'] | undefined, current: Seen['is']): News['what'] | undefined {
+  if (current === previous) return undefined
+  if (current === 'left' && previous === undefined) return undefined
+  if (current !== 'here') return current
+
+  return previous === 'away' ? 'back' : 'joined'
 }
 
 const key = 'machines'
@@ -68,7 +97,7 @@ export class MachineLog {
     this.#table = table
     this.#clock = clock
     const bytes = table.get(key)
-    this.#state = bytes ? kept.decode(bytes) : { events: [], seen: [] }
+    this.#state = bytes ? storedLog.decode(bytes) : { events: [], seen: [] }
   }
 
   /** The oldest first. */
@@ -81,11 +110,11 @@ export class MachineLog {
     const { news, seen, doubted } = noticed(this.#state.seen, this.#doubted, members)
     this.#doubted = doubted
     if (news.length === 0 && seen.length === this.#state.seen.length) return
+
     const atMs = Math.max(0, Math.round(this.#clock.nowMs()))
-    const events = [...this.#state.events, ...news.map((one) => ({ ...one, atMs }))].slice(
-      -operationLimits.machineEventsMax,
-    )
-    this.#state = { events, seen }
-    await this.#table.write([{ put: key, value: kept.encode(this.#state) }])
+    const events = [...this.#state.events, ...news.map((event) => ({ ...event, atMs }))]
+
+    this.#state = { events: events.slice(-operationLimits.machineEventsMax), seen }
+    await this.#table.write([{ put: key, value: storedLog.encode(this.#state) }])
   }
 }

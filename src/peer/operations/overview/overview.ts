@@ -66,9 +66,11 @@ export class Overview implements PeerOverview, Worker {
 
   risk: PeerOverview['risk'] = (machine, options = {}) => {
     const { operations, clock, needOnline } = this.#deps
+
     return operations.run(options, async (signal) => {
-      if (machine !== undefined && !zoneNamed(needOnline(), machine))
-        await learnMachines(needOnline(), [machine], { clock, signal })
+      const mayBeMachineName = machine !== undefined && !zoneNamed(needOnline(), machine)
+      if (mayBeMachineName) await learnMachines(needOnline(), [machine], { clock, signal })
+
       return await this.report({ machine, zone: options.zone, signal })
     })
   }
@@ -77,6 +79,7 @@ export class Overview implements PeerOverview, Worker {
   isExposed(zone: string, options: Abortable): Promise<boolean> {
     return this.#deps.operations.run(options, async (signal) => {
       const { findings, self } = await this.report({ machine: undefined, zone, isOwnPart: true, signal })
+
       // If this machine does not consider itself in the zone, it has not scanned its disks, and cannot rule out a loss.
       // Findings about readers are ignored, because the asking machine knows the readers itself.
       return !self || findings.some(({ kind, severity }) => severity !== 'access' && kind !== 'soleReader')
@@ -104,33 +107,24 @@ export class Overview implements PeerOverview, Worker {
 
   activity: PeerOverview['activity'] = ({ most = 100, verbose = false, ...options } = {}) =>
     this.#deps.operations.stream(options, (signal) =>
-      failingAtEnd(options, (onGap) => this.#happened({ most, isVerbose: verbose, onGap, signal })),
+      failingAtEnd(options, (onGap) => this.#happenings({ most, isVerbose: verbose, onGap, signal })),
     )
 
   search: PeerOverview['search'] = (words, { most = 200, ...options } = {}) =>
-    this.#deps.operations.stream(options, (signal) =>
-      first(
-        most,
-        failingAtEnd(options, (onGap) => this.#matches(finder(words), { onGap, signal })),
-      ),
-    )
-
-  space: PeerOverview['space'] = (options = {}) => {
-    const log = this.#space
-    const sample = () => this.#sample()
-    const { config } = this.#deps
-    return this.#deps.operations.stream(options, async function* () {
-      const now = await sample()
-      const quotaBytes = Math.max(0, config().capacity - now.usedBytes)
-      yield* log.samples.map(shownSample)
-      yield { ...shownSample(now), available: Math.min(quotaBytes, now.freeBytes) }
+    this.#deps.operations.stream(options, (signal) => {
+      const matches = failingAtEnd(options, (onGap) => this.#matches(finder(words), { onGap, signal }))
+      return first(most, matches)
     })
-  }
+
+  space: PeerOverview['space'] = (options = {}) => this.#deps.operations.stream(options, () => this.#spaceHistory())
 
   settings: PeerOverview['settings'] = (options = {}) => {
     const { home, store, config, fromEnvironment, operations } = this.#deps
+
     return operations.stream(options, async function* () {
-      yield* describeSettings(config(), withDiskDefaults(await readSettings(home), store.disks), fromEnvironment)
+      const inForce = config()
+      const stored = withDiskDefaults(await readSettings(home), store.disks)
+      yield* describeSettings(inForce, stored, fromEnvironment)
     })
   }
 
@@ -146,8 +140,10 @@ export class Overview implements PeerOverview, Worker {
   async step(): Promise<StepResult> {
     const members = this.#deps.online()?.components.members
     if (members?.standing === 'member') await this.#machines.observe(members.members())
+
     if (this.#space.isDue(this.#deps.clock.nowMs())) await this.#space.note(await this.#sample())
     await this.#firstRun.noteUse()
+
     return whileActive(operationTimes.overviewPollMs)
   }
 
@@ -155,10 +151,14 @@ export class Overview implements PeerOverview, Worker {
   #isInUse(): boolean {
     const { config, store, online } = this.#deps
     const { components, folders } = online() ?? {}
+
     const hasPeers = config().bootstrap.length > 0 || (components?.members.members().length ?? 0) > 1
     const hasNames = Iterator.from(components?.records.local() ?? []).some(({ key }) => key.startsWith('name/'))
-    const hasContent = store.stats().pins > 0 || Boolean(folders?.all().length) || hasNames || store.hasLostCatalog
-    return hasPeers || hasContent || (components !== undefined && components.members.standing !== 'member')
+    const hasFolders = Boolean(folders?.all().length)
+    const hasContent = store.stats().pins > 0 || hasFolders || hasNames || store.hasLostCatalog
+    const isNonMember = components !== undefined && components.members.standing !== 'member'
+
+    return hasPeers || hasContent || isNonMember
   }
 
   async #sample() {
@@ -167,7 +167,16 @@ export class Overview implements PeerOverview, Worker {
     return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.stats().bytes, freeBytes }
   }
 
-  async *#happened({
+  /** The stored samples, and then the current usage. */
+  async *#spaceHistory(): AsyncGenerator<SpaceSample> {
+    const current = await this.#sample()
+    const quotaBytes = Math.max(0, this.#deps.config().capacity - current.usedBytes)
+
+    yield* this.#space.samples.map(shownSample)
+    yield { ...shownSample(current), available: Math.min(quotaBytes, current.freeBytes) }
+  }
+
+  async *#happenings({
     most,
     isVerbose,
     onGap,
@@ -177,52 +186,76 @@ export class Overview implements PeerOverview, Worker {
     const nameOf = (peer: PeerId) => online?.machines.names.get(peer) ?? peer
     const ofCopies = (subjectOf: (id: string) => Subject): Happening[] =>
       copyHappenings(this.#deps.store.pins.log.entries(), { self: online?.components.members.self, nameOf, subjectOf })
-    if (await isStorageHome(this.#deps)) return yield* isVerbose ? ofCopies(unnamedSubject).slice(0, most) : []
+
+    if (await isStorageHome(this.#deps)) {
+      if (isVerbose) yield* ofCopies(unnamedSubject).slice(0, most)
+      return
+    }
+
     const all = this.#machines.events.map((event) => ofMachine(event, nameOf))
+
     for (const { options, state } of online?.folders?.all() ?? []) {
       const changes = await changesIn(state.nodes, state.state.top, { most: operationLimits.activityChangesRead })
       all.push(...inFolder(options.name, changes, { isAll: changes.length < operationLimits.activityChangesRead }))
     }
-    const folders = new Set(online?.folders?.all().map(({ options }) => options.name))
+
     // Skip the pins of open folders, whose changes are already listed above.
-    const isOther = ({ label }: PinInfo) => !folders.has(label ?? '')
-    const kept: Kept[] = []
+    const folderNames = new Set(online?.folders?.all().map(({ options }) => options.name))
+    const isOfFolder = ({ label }: PinInfo) => folderNames.has(label ?? '')
     const labeled: Pick<PinInfo, 'cid' | 'label'>[] = []
+
+    const added: Kept[] = []
     for await (const pin of untilGap(this.#deps.pins({ signal }), onGap)) {
-      const one = isOther(pin) && keptOf(pin)
-      if (one) kept.push(one)
+      const kept = !isOfFolder(pin) && keptOf(pin)
+      if (kept) added.push(kept)
       if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
     }
-    all.push(...pinAddedEntries(kept, nameOf))
+    all.push(...pinAddedEntries(added, nameOf))
+
     for await (const pin of untilGap(this.#deps.pins({ signal, removed: true }), onGap)) {
-      const one = isOther(pin) && pinRemovedEntry(pin)
-      if (one) all.push(one)
+      const removal = !isOfFolder(pin) && pinRemovedEntry(pin)
+      if (removal) all.push(removal)
       if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
     }
-    if (isVerbose) all.push(...ofCopies(await namedSubjects(online?.folders, labeled, { signal })))
-    yield* all.sort((a, b) => (a.at < b.at ? 1 : a.at > b.at ? -1 : 0)).slice(0, most)
+
+    if (isVerbose) {
+      const subjectOf = await namedSubjects(online?.folders, labeled, { signal })
+      all.push(...ofCopies(subjectOf))
+    }
+
+    yield* all.sort(newestFirst).slice(0, most)
   }
 
   async *#matches(matches: (text: string) => boolean, { onGap, signal }: Gathering): AsyncGenerator<Match> {
     const online = this.#deps.online()
+
     for (const { options, state, completeness } of online?.folders?.all() ?? []) {
-      const { name } = options
       const doubt = await completeness.promptDoubt(signal)
       if (doubt) onGap(doubt)
+
+      const { name } = options
       const root = state.state.top?.unixfsRoot
       const size = state.state.top?.bytes ?? null
       if (matches(name)) yield { kind: 'folder', name, ref: name, folder: name, path: '', size }
       if (root) yield* matchesInFolder(state.reader, { name, root }, matches, { signal })
     }
-    if (online?.components.members.standing === 'member')
-      for await (const { name } of untilGap(
-        online.components.names.list('', { r: 'one', partial: false, signal }),
-        onGap,
-      ))
+
+    if (online?.components.members.standing === 'member') {
+      const names = online.components.names.list('', { r: 'one', partial: false, signal })
+      for await (const { name } of untilGap(names, onGap)) {
         if (matches(name)) yield { kind: 'name', name, ref: name, size: null }
-    for await (const { cid, label, size } of untilGap(this.#deps.pins({ signal }), onGap))
+      }
+    }
+
+    for await (const { cid, label, size } of untilGap(this.#deps.pins({ signal }), onGap)) {
       if (label !== undefined && matches(label)) yield { kind: 'content', name: label, ref: cid, size }
+    }
   }
+}
+
+function newestFirst(a: Happening, b: Happening): number {
+  if (a.at === b.at) return 0
+  return a.at < b.at ? 1 : -1
 }
 
 interface Gathering {
@@ -247,8 +280,11 @@ function shownSample({ atMs, usedBytes, freeBytes }: Sample): SpaceSample {
 
 async function* first<T>(most: number, all: AsyncIterable<T>): AsyncGenerator<T> {
   let count = 0
-  for await (const one of all) {
-    yield one
-    if (++count >= most) return
+
+  for await (const item of all) {
+    yield item
+
+    count++
+    if (count >= most) return
   }
 }

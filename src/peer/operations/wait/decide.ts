@@ -18,20 +18,25 @@ export interface Decision {
 export function decide(reasons: readonly WaitReason[], before: FirstSeen, nowMs: number): Decision {
   const firstSeen = new Map<string, number>()
   let isWorking = false
+
   for (const reason of reasons) {
     // Leave out the error message. Its counters and remaining times change, which would be mistaken for progress.
     const key = JSON.stringify({ ...reason, why: undefined })
     const sinceMs = before.get(key) ?? nowMs
     firstSeen.set(key, sinceMs)
-    isWorking ||= nowMs - sinceMs < patienceOf(reason)
+
+    if (nowMs - sinceMs < patienceOf(reason)) isWorking = true
   }
-  return { outcome: reasons.length === 0 ? 'done' : isWorking ? 'working' : 'blocked', firstSeen }
+
+  if (reasons.length === 0) return { outcome: 'done', firstSeen }
+  return { outcome: isWorking ? 'working' : 'blocked', firstSeen }
 }
 
 function patienceOf({ kind, copies, pin }: WaitReason): number {
   // Be more patient with a folder that has no copies: until a new change is grouped, it reports the obstacle of the
   // previous change, although it may still get its first copies.
-  return copies === 0 && pin === undefined ? Math.max(patienceMs[kind], waitLimits.firstCopyMs) : patienceMs[kind]
+  const awaitsFirstCopy = copies === 0 && pin === undefined
+  return awaitsFirstCopy ? Math.max(patienceMs[kind], waitLimits.firstCopyMs) : patienceMs[kind]
 }
 
 /** The reasons to wait for a folder's copies. `hasHolder` is true if some member can hold a complete copy. */
@@ -40,11 +45,19 @@ export function replicationReasons(
   { hasHolder }: { hasHolder: boolean },
 ): WaitReason[] {
   if (state === 'safe') return []
-  if (state === 'unavailable')
-    return [{ kind: 'lost', files: lost?.files, paths: lost?.paths.slice(0, waitLimits.pathsNamed), peers: lost?.away }]
   if (state === 'copying') return [{ kind: 'copying', copies, wanted }]
-  if (state === 'waiting' && cause === 'members' && (copies > 0 || !hasHolder)) return []
-  return [{ kind: state === 'unknown' ? 'untracked' : obstacleOf(cause), copies, wanted, why }]
+
+  if (state === 'unavailable') {
+    const paths = lost?.paths.slice(0, waitLimits.pathsNamed)
+    return [{ kind: 'lost', files: lost?.files, paths, peers: lost?.away }]
+  }
+
+  // Waiting would not help: further copies need more members.
+  const lacksMembers = state === 'waiting' && cause === 'members'
+  if (lacksMembers && (copies > 0 || !hasHolder)) return []
+
+  const kind = state === 'unknown' ? 'untracked' : obstacleOf(cause)
+  return [{ kind, copies, wanted, why }]
 }
 
 export function pinReasons(info: PinInfo): WaitReason[] {
@@ -52,12 +65,18 @@ export function pinReasons(info: PinInfo): WaitReason[] {
   if (state === 'incomplete') return [{ kind: 'lost', pin }]
   // A null size marks a local pin, of which the cluster has no record yet.
   if (size === null) return [{ kind: 'untracked', pin, why }]
-  if (state === 'held' || (state === 'waiting' && cause === 'members' && held + open > 0)) return []
+  if (state === 'held') return []
+
+  const lacksMembers = state === 'waiting' && cause === 'members'
+  if (lacksMembers && held + open > 0) return []
+
   // If the pin reports an obstacle, count it as copying only while a member is fetching it. A member that was merely
   // asked for a copy may never start, for example if it is cut off from the majority.
   const isUnhindered = state === 'copying' && (why === undefined || cause === 'members')
   const isCopying = isUnhindered || places.some((place) => place.state === 'fetching' || isUndecided(place))
-  return [{ kind: isCopying ? 'copying' : obstacleOf(cause), pin, copies: held, wanted, why }]
+  const kind = isCopying ? 'copying' : obstacleOf(cause)
+
+  return [{ kind, pin, copies: held, wanted, why }]
 }
 
 /**
@@ -65,24 +84,26 @@ export function pinReasons(info: PinInfo): WaitReason[] {
  * proven copies the content has as many copies as are wanted and possible. False if none is offline.
  */
 export function sufficeWithSleepers(membership: Membership, copiesWithAway: number, wanted: number): boolean {
-  const givers = membership.view().members.filter(({ capacity }) => capacity > 0)
-  const away = givers.filter(({ peer }) => membership.member(peer)?.liveness === 'dead')
-  return (
-    away.length > 0 && away.every(({ sleeps }) => sleeps) && hasPossibleCopies(copiesWithAway, wanted, givers.length)
-  )
+  const holders = membership.view().members.filter(({ capacity }) => capacity > 0)
+  const away = holders.filter(({ peer }) => membership.member(peer)?.liveness === 'dead')
+  const areOnlySleepersAway = away.length > 0 && away.every(({ sleeps }) => sleeps)
+
+  return areOnlySleepersAway && hasPossibleCopies(copiesWithAway, wanted, holders.length)
 }
 
 export function obstacleOf(cause: Replication['cause']): WaitReason['kind'] {
   return cause === undefined || cause === 'members' ? 'untracked' : cause
 }
 
+const kindByErrorCode: Record<string, WaitReason['kind']> = {
+  DISK_FULL: 'full',
+  STORE_FULL: 'full',
+  PINS_UNREACHED: 'away',
+  QUORUM_UNAVAILABLE: 'away',
+  FOLDER_PAUSED: 'arriving',
+}
+
 export function failureOf(error: unknown): WaitReason {
-  const kinds: Record<string, WaitReason['kind']> = {
-    DISK_FULL: 'full',
-    STORE_FULL: 'full',
-    PINS_UNREACHED: 'away',
-    QUORUM_UNAVAILABLE: 'away',
-    FOLDER_PAUSED: 'arriving',
-  }
-  return { kind: kinds[codeOf(error) ?? ''] ?? 'failed', why: sentenceOf(error) }
+  const kind = kindByErrorCode[codeOf(error) ?? ''] ?? 'failed'
+  return { kind, why: sentenceOf(error) }
 }

@@ -2,6 +2,7 @@
 // prove its copies and publish it. Merging and scanning are repeated only until they succeed, so later edits do not
 // restart them. The other steps are polled until they are done.
 
+import type { Replication } from '../../../api/pins.ts'
 import type { SettledFolder, WaitReason } from '../../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -43,32 +44,38 @@ export class FolderWork {
     const { name, isPaused, isView } = folder.options
     if (folder.access === 'none') return waitReasonsOf([{ cause: 'revoked', folder: name }])
     if (isPaused) return [{ kind: 'paused' }]
-    this.#isMerged &&= !this.#isReadElsewhere
+
+    // Merge.
+    if (this.#isMerged && this.#isScannedElsewhere) this.#isMerged = false
     const merging = this.#isMerged ? [] : await this.#merge(signal, onStep)
     if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
     if (!isView && !folder.arrival.isComplete) return merging.length > 0 ? merging : [{ kind: 'arriving' }]
+
+    // Scan.
     const scanning = this.#isScanned ? [] : await this.#scan(signal, onStep)
     if (!isView && this.#isScanned) await folder.kept.watch.check(signal, { isComplete: true })
+
+    // The remaining steps must all see this state.
     const { root } = folder.state
     const { top } = folder.state.state
+
+    // Write.
     const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status(), name)
     if (onDisk[0]?.kind === 'scanning') return [...merging, ...onDisk]
     if (onDisk[0]?.kind === 'writing') return [...merging, ...(await this.#whileWriting(onDisk[0], signal))]
+
+    // Prove the copies, and publish.
     const replication = await folder.replication.status({ signal })
-    const copying = replicationReasons(replication, { hasHolder: this.#hasHolder }).filter(
-      ({ kind }) =>
-        kind !== 'away' || !sufficeWithSleepers(this.#membership, replication.copiesWithAway, replication.wanted),
-    )
-    const reasons = [...merging, ...onDisk, ...copying]
+    const reasons = [...merging, ...onDisk, ...this.#copyReasons(replication)]
     if (!isView) await folder.publishNow(signal)
     if (reasons.length > 0) return reasons
-    // Check again if the state has changed meanwhile, since the disk and the copies must be checked for the same state.
-    // Also check again while another machine is on its first scan.
-    if (folder.state.root !== root || this.#isReadElsewhere) return [{ kind: 'merging' }]
-    const path = folder.options.path ?? null
+
+    // Check again if the state has changed meanwhile, or while another machine is on its first scan.
+    if (folder.state.root !== root || this.#isScannedElsewhere) return [{ kind: 'merging' }]
+
     this.settled = {
       name,
-      path,
+      path: folder.options.path ?? null,
       cid: top?.unixfsRoot.toString() ?? null,
       files: top?.files ?? 0,
       copies: replication.copies,
@@ -76,16 +83,28 @@ export class FolderWork {
     return []
   }
 
+  #copyReasons(replication: Replication): WaitReason[] {
+    const { copiesWithAway, wanted } = replication
+    const reasons = replicationReasons(replication, { hasHolder: this.#hasHolder })
+
+    return reasons.filter(
+      ({ kind }) => kind !== 'away' || !sufficeWithSleepers(this.#membership, copiesWithAway, wanted),
+    )
+  }
+
   async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
     await this.folder.lag.end(signal)
-    const { unreached, unmerged, scanning: heard } = await this.folder.mergeHeads(signal)
-    const scanning = heard.length > 0 ? heard : await this.folder.awaitedAuthors(signal)
+
+    const { unreached, unmerged, scanning: knownScanning } = await this.folder.mergeHeads(signal)
+    const scanning = knownScanning.length > 0 ? knownScanning : await this.folder.awaitedAuthors(signal)
     await this.folder.kept.snapshots.refresh({ signal })
+
     this.#isMerged = unreached.length + unmerged.length + scanning.length === 0
     // Scan again after a merge: changed ignore rules may no longer exclude some local files.
     if (this.#isMerged) this.#isScanned = false
+
     if (unreached.length > 0) return [{ kind: 'unreached', peers: unreached }]
     if (unmerged.length > 0) return [{ kind: 'unmerged', peers: unmerged }]
     return scanning.length > 0 ? [{ kind: 'scanning', peers: scanning }] : []
@@ -94,10 +113,12 @@ export class FolderWork {
   async #scan(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     const { disk } = this.folder
     onStep({ kind: 'scanning' })
+
     const { unscanned } = await commitPending(this.#deps, { folders: [this.folder], mounts: 'none', signal })
     const [failed] = unscanned
     if (failed && codeOf(failed.error) !== 'FOLDER_PAUSED') throw failed.error
     if (failed) return [{ kind: 'directory', why: sentenceOf(failed.error) }]
+
     this.#isScanned = !disk.status().pending
     return this.#isScanned ? [] : [{ kind: 'changing' }]
   }
@@ -111,6 +132,7 @@ export class FolderWork {
     const hasAdvanced = files !== this.#filesToWrite
     this.#filesToWrite = files
     if (hasAdvanced || files === 0) return [writing]
+
     const replication = await this.folder.replication.status({ signal })
     const isHopeless = replication.state === 'unavailable' && files <= (replication.lost?.files ?? 0)
     return isHopeless ? replicationReasons(replication, { hasHolder: true }) : [writing]
@@ -120,7 +142,7 @@ export class FolderWork {
    * Whether another live machine is still on its first scan of the folder. It may publish its first head after we have
    * merged, so the merge has to be repeated.
    */
-  get #isReadElsewhere(): boolean {
+  get #isScannedElsewhere(): boolean {
     return this.folder.others.some(
       ({ peer, isScanning }) => isScanning && this.#membership.member(peer)?.liveness === 'alive',
     )
@@ -131,20 +153,30 @@ export class FolderWork {
     const { others, state, self } = this.folder
     const machines = [...others, { peer: self, keeps: state.roots.keeps }]
     const keepsOf = new Map(machines.map(({ peer, keeps }) => [peer, keeps]))
+
     return this.#membership.view().members.some(({ peer, capacity }) => capacity > 0 && keepsOf.get(peer) !== 'files')
   }
 }
 
 /** The reasons to wait for a directory: the scan or write in progress, or else its findings. */
 export function diskReasons(disk: DiskStatus, folder: string): WaitReason[] {
-  const { missing, deselecting } = disk
-  const { files, bytes, cause, why } = missing
   const reasons = waitReasonsOf(diskFindings(folder, disk))
+  const { files, bytes, cause, why } = disk.missing
+
   if (disk.state === 'paused' || disk.failure !== undefined) return reasons.slice(0, 1)
   if (disk.state === 'scanning') return [{ kind: 'scanning' }]
   if (disk.isWriting && disk.writeError !== undefined) return [failureOf(disk.writeError)]
   if (disk.isWriting) return [{ kind: 'writing', files, bytes }]
-  if (cause) reasons.splice(disk.held ? 1 : 0, 0, { kind: cause === 'full' ? 'full' : 'unwritten', files, bytes, why })
+
+  if (cause) {
+    const kind = cause === 'full' ? 'full' : 'unwritten'
+    // Changes that are held for a decision stay the first reason.
+    const position = disk.held ? 1 : 0
+    reasons.splice(position, 0, { kind, files, bytes, why })
+  }
+
+  const { deselecting } = disk
   if (deselecting) reasons.push({ kind: 'deselecting', files: deselecting.files, bytes: deselecting.bytes })
+
   return reasons
 }

@@ -25,23 +25,30 @@ export class PinWork {
   async check(signal: AbortSignal): Promise<WaitReason[]> {
     if (this.#unfinished) await this.#checkSome(this.#unfinished, signal)
     else this.#unfinished = await this.#list(signal)
+
     return [...this.#unfinished.values()].flat()
   }
 
   #reasonsOf(info: PinInfo): WaitReason[] {
     const membership = this.#pinning.components!.members
-    const kept = (info.tolerates?.withAway.machines ?? -1) + 1
-    return pinReasons(info).filter(({ kind }) => kind !== 'away' || !sufficeWithSleepers(membership, kept, info.copies))
+    // Content that survives the loss of n machines has n + 1 copies.
+    const copiesWithAway = (info.tolerates?.withAway.machines ?? -1) + 1
+
+    return pinReasons(info).filter(
+      ({ kind }) => kind !== 'away' || !sufficeWithSleepers(membership, copiesWithAway, info.copies),
+    )
   }
 
   async #list(signal: AbortSignal): Promise<Map<string, WaitReason[]>> {
     const unfinished = new Map<string, WaitReason[]>()
     this.count = 0
+
     for await (const info of listPins(this.#pinning, { signal })) {
       this.count++
       const reasons = this.#reasonsOf(info)
       if (reasons.length > 0) unfinished.set(info.cid, reasons)
     }
+
     return unfinished
   }
 
@@ -50,14 +57,22 @@ export class PinWork {
     const checkOne = async ([text, before]: [string, WaitReason[]]): Promise<void> => {
       const cid = CID.parse(text)
       const info = await this.#pins.status(cid, { signal })
-      const reasons = info ? this.#reasonsOf(info) : (await this.#pins.isRemoved(cid, { signal })) ? [] : before
+
+      let reasons = before
+      if (info) reasons = this.#reasonsOf(info)
+      else if (await this.#pins.isRemoved(cid, { signal })) reasons = []
+
+      // Deleting it first moves an unfinished pin to the end.
       unfinished.delete(text)
       if (reasons.length > 0) unfinished.set(text, reasons)
     }
-    for (let size = Number.POSITIVE_INFINITY; unfinished.size < size; ) {
-      size = unfinished.size
-      await Promise.all(unfinished.entries().take(waitLimits.pinsAtOnce).toArray().map(checkOne))
-    }
+
+    let sizeBefore: number
+    do {
+      sizeBefore = unfinished.size
+      const batch = unfinished.entries().take(waitLimits.pinsAtOnce).toArray()
+      await Promise.all(batch.map(checkOne))
+    } while (unfinished.size < sizeBefore)
   }
 }
 
@@ -70,18 +85,23 @@ export async function holdingReasons(
   { except, membership, copies }: { except: readonly string[]; membership: Membership; copies: number },
   signal: AbortSignal,
 ): Promise<WaitReason[]> {
-  const { reasons, isCopying, doubt, unreached } = await pins.shortage({ except, signal })
+  const shortage = await pins.shortage({ except, signal })
+  const { isCopying, doubt, unreached } = shortage
   const { reservedBytes } = pins.summary()
   const locks = new Set(pins.pool.doubtedLocks().values())
-  const blocked = reasons.filter(
-    ({ cause, copies: kept = 0 }) =>
-      cause !== 'members' && (cause !== 'away' || !sufficeWithSleepers(membership, kept, copies)),
-  )
-  return [
-    ...(reservedBytes > 0 ? [{ kind: 'holding' as const, bytes: reservedBytes }] : []),
-    ...(isCopying || locks.has('checking') ? [{ kind: 'copying' as const }] : []),
-    ...waitReasonsOf(locks.has('incomplete') ? [{ cause: 'lock' }] : []),
-    ...waitReasonsOf(doubt ? [{ cause: 'doubt', doubt, unreached }] : []),
-    ...blocked.map(({ cause, why }) => ({ kind: obstacleOf(cause), why })),
-  ]
+  const reasons: WaitReason[] = []
+
+  if (reservedBytes > 0) reasons.push({ kind: 'holding', bytes: reservedBytes })
+  if (isCopying || locks.has('checking')) reasons.push({ kind: 'copying' })
+  if (locks.has('incomplete')) reasons.push(...waitReasonsOf([{ cause: 'lock' }]))
+  if (doubt) reasons.push(...waitReasonsOf([{ cause: 'doubt', doubt, unreached }]))
+
+  for (const { cause, copies: kept = 0, why } of shortage.reasons) {
+    if (cause === 'members') continue
+    if (cause === 'away' && sufficeWithSleepers(membership, kept, copies)) continue
+
+    reasons.push({ kind: obstacleOf(cause), why })
+  }
+
+  return reasons
 }

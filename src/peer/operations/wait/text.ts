@@ -14,8 +14,10 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   joining: () => 'this machine has not reached a member of its cluster yet',
   asking: () => 'asking the other members',
   unreached: (reason) => `no answer from ${peersOf(reason)}`,
-  voting: (reason) =>
-    `the change of the presence setting is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
+  voting(reason) {
+    const needed = reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''
+    return `the change of the presence setting is not in effect yet${needed}`
+  },
   excluded: () => 'this machine is cut off from its cluster',
   failed: () => 'an error occurred',
   paused: (reason) => `it is paused; '${commands.folderResume(nameOf(reason))}' continues it`,
@@ -46,14 +48,24 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   room: (reason) => `${copiesOf(reason)}, because machines are full`,
   failing: (reason) => `${copiesOf(reason)}, because replication fails`,
   untracked: () => 'the number of its copies is not known',
-  lost: (reason) =>
-    `${reason.files ? filesOf(reason) : 'some blocks'} cannot be read from any online machine` +
-    (reason.peers?.length ? `, but may be on ${peersOf(reason)}` : ''),
+  lost(reason) {
+    const what = reason.files ? filesOf(reason) : 'some blocks'
+    const hope = reason.peers?.length ? `, but may be on ${peersOf(reason)}` : ''
+    return `${what} cannot be read from any online machine${hope}`
+  },
 }
 
 export function reasonText(reason: WaitReason): string {
-  const { kind, folder, pin, paths = [], why } = reason
-  const subject = folder !== undefined ? `folder ${folder}: ` : pin !== undefined ? `pin ${pin}: ` : ''
-  const named = paths.length > 0 ? `: ${paths.map((path) => JSON.stringify(path)).join(', ')}` : ''
-  return `${subject}${sentences[kind](reason)}${named}${why === undefined ? '' : ` (${why})`}`
+  const { kind, paths = [], why } = reason
+  const quoted = paths.map((path) => JSON.stringify(path))
+  const examples = quoted.length > 0 ? `: ${quoted.join(', ')}` : ''
+  const explanation = why === undefined ? '' : ` (${why})`
+
+  return `${subjectOf(reason)}${sentences[kind](reason)}${examples}${explanation}`
+}
+
+function subjectOf({ folder, pin }: WaitReason): string {
+  if (folder !== undefined) return `folder ${folder}: `
+  if (pin !== undefined) return `pin ${pin}: `
+  return ''
 }

@@ -46,18 +46,21 @@ export interface WaitDeps extends Pick<ActivityDeps, 'activities'> {
 }
 
 type Check = (onStep: (reason: WaitReason) => void) => Promise<WaitReason[]>
+type Subject = Pick<WaitReason, 'folder'>
 
 /** The method throws UNSETTLED, FOLDER_UNKNOWN, NO_MEMBER and NO_PEER. */
 export function peerWait(deps: WaitDeps): Peer['wait'] {
   return (options = {}) =>
     deps.operations.run(options, async (signal) => {
       const settled = await waitForWork(deps, { ...options, signal })
+
       // Content can be unsafe even when all possible work is done, e.g. without a second machine or an off-site copy.
       // Add those findings, but do not fail if they cannot be read.
       const all = await deps.findings({ signal }).catch(() => [])
-      const concerns = ({ folder }: FindingInfo): boolean =>
+      const isRelevant = ({ folder }: FindingInfo): boolean =>
         options.folder === undefined || folder === undefined || settled.folders.some(({ name }) => name === folder)
-      const findings = all.filter((one) => one.level === 'unsafe' && concerns(one))
+      const findings = all.filter((finding) => finding.level === 'unsafe' && isRelevant(finding))
+
       return findings.length > 0 ? { ...settled, findings } : settled
     })
 }
@@ -65,26 +68,39 @@ export function peerWait(deps: WaitDeps): Peer['wait'] {
 async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
   if (timeoutMs !== undefined) requireCount('timeoutMs', timeoutMs)
   if (folder !== undefined && typeof folder !== 'string') throw new NodeError('REQUEST_INVALID', 'folder must be text')
+
   const { components } = deps.needOnline()
   // A hub, or a peer of an open network, has no folders and no copies.
   if (components.members.standing === 'none' && folder === undefined) return { folders: [], pins: 0 }
   requireMember(components)
+
   // Wake the idle membership and store workers. Leave the directory workers idle, since `wait` does its own scans.
-  for (const part of [deps.activities?.members, deps.activities?.store]) part?.note()
+  deps.activities?.members.note()
+  deps.activities?.store.note()
+
+  const { signal = new AbortController().signal } = options
   let waiting: WaitRun | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
     waiting = new WaitRun(deps, signal, options.onProgress)
     return waiting.run(folder)
   }
-  const { signal = new AbortController().signal } = options
+
   try {
-    return await (timeoutMs === undefined ? run(signal) : withDeadline(deps.clock, timeoutMs, 'waiting', run, options))
+    if (timeoutMs === undefined) return await run(signal)
+    return await withDeadline(deps.clock, timeoutMs, 'waiting', run, options)
   } catch (error) {
-    // Report a timeout as UNSETTLED, whether it comes from `timeoutMs` or from the caller's `AbortSignal.timeout`.
-    if (signal.aborted ? signal.reason?.name !== 'TimeoutError' : codeOf(error) !== 'TIMED_OUT') throw error
+    if (!isTimeout(error, signal)) throw error
+
     const limit = timeoutMs === undefined || signal.aborted ? 'in time' : `after ${formatTime(timeoutMs)}`
     throw unsettled(`not done ${limit}`, waiting?.reasons ?? [])
   }
+}
+
+/** A timeout comes either from the caller's `AbortSignal.timeout` or from `timeoutMs`. */
+function isTimeout(error: unknown, callerSignal: AbortSignal): boolean {
+  if (callerSignal.aborted) return callerSignal.reason?.name === 'TimeoutError'
+
+  return codeOf(error) === 'TIMED_OUT'
 }
 
 class WaitRun {
@@ -109,25 +125,32 @@ class WaitRun {
 
   async run(name: string | undefined): Promise<Settled> {
     const sinceMs = this.#deps.clock.monotonicMs()
-    await this.#follow(() => this.#memberReasons(sinceMs))
-    await this.#follow(() => this.#votingReasons())
-    const settled = name === undefined ? await this.#everything() : { folders: await this.#named(name), pins: 0 }
+    await this.#poll(() => this.#memberReasons(sinceMs))
+    await this.#poll(() => this.#votingReasons())
+
+    const settled =
+      name === undefined ? await this.#awaitEverything() : { folders: await this.#awaitNamed(name), pins: 0 }
     if (this.#reasons.size > 0) throw unsettled('cannot finish', this.reasons)
+
     return settled
   }
 
   async #memberReasons(sinceMs: number): Promise<WaitReason[]> {
     const { components, host } = this.#online
     const { members } = components
-    const peers = await catchUp(this.#online, this.#deps.clock, this.#signal)
+    const unreached = await catchUp(this.#online, this.#deps.clock, this.#signal)
+
     const trouble = missingAdmission(components) ?? members.trouble
     if (trouble) return waitReasonsOf([{ cause: 'excluded', trouble }])
-    if (peers.length > 0) return [{ kind: 'unreached', peers }]
+    if (unreached.length > 0) return [{ kind: 'unreached', peers: unreached }]
     if (components.records.formation.isWaiting) return [{ kind: 'joining' }]
-    if (this.#deps.config().bootstrap.length === 0 || members.claims().length > 1) return []
+
+    const mayBeJoining = this.#deps.config().bootstrap.length > 0 && members.claims().length <= 1
+    if (!mayBeJoining) return []
+
     // A `bootstrap` setting does not prove that other members exist: a cluster's first machine may list only a hub.
-    const isAlone =
-      host.network.connected().length > 0 && this.#deps.clock.monotonicMs() - sinceMs >= waitLimits.aloneMs
+    const isConnected = host.network.connected().length > 0
+    const isAlone = isConnected && this.#deps.clock.monotonicMs() - sinceMs >= waitLimits.aloneMs
     return isAlone ? [] : [{ kind: 'joining' }]
   }
 
@@ -136,44 +159,53 @@ class WaitRun {
     return peers ? [{ kind: 'voting', peers }] : []
   }
 
-  async #everything(): Promise<Settled> {
+  async #awaitEverything(): Promise<Settled> {
     const { components, folders } = this.#online
     const isStorage = components.ledger.roleOf(components.members.self) === 'storage'
+
     await folders?.private.current()
-    await this.#mounts()
-    await this.#unopened()
-    // Skip a folder that this machine has lost access to, unless it has a directory here that could hold changes.
-    const isLost = ({ access, isKnown }: OpenFolder): boolean => access === 'none' || isKnown === false
-    const open = (folders?.all() ?? []).filter((one) => one.options.path !== undefined || !isLost(one))
+    await this.#flushMounts()
+    await this.#awaitUnopened()
+
+    const open = (folders?.all() ?? []).filter(needsWaiting)
     const pins = new PinWork(this.#deps.pinning(), components.pins)
-    const [settled] = await Promise.all([
-      Promise.all(open.map((one) => this.#folder(one))),
-      isStorage || this.#follow(() => pins.check(this.#signal)),
-    ])
+    const foldersDone = Promise.all(open.map((folder) => this.#awaitFolder(folder)))
+    const pinsDone = isStorage ? undefined : this.#poll(() => pins.check(this.#signal))
+    const [settled] = await Promise.all([foldersDone, pinsDone])
+
     // Run `holdingReasons` only if nothing else is blocked, because it would repeat the reasons of the pins.
     if (this.#reasons.size === 0) {
       const except = open.flatMap(({ ids }) => ids)
-      const vault = components.ledger.isEmpty ? [] : [(await components.openVault()).pins]
-      const all = isStorage ? vault : [components.pins, ...vault]
+      const pools = isStorage ? [] : [components.pins]
+      if (!components.ledger.isEmpty) pools.push((await components.openVault()).pins)
+
       const cluster = { except, membership: components.members, copies: this.#deps.pinning().copies }
-      await Promise.all(all.map((one) => this.#follow(() => holdingReasons(one, cluster, this.#signal))))
+      await Promise.all(pools.map((pool) => this.#poll(() => holdingReasons(pool, cluster, this.#signal))))
     }
+
     return { folders: settled.flat(), pins: pins.count }
   }
 
-  async #named(typed: string): Promise<SettledFolder[]> {
+  async #awaitNamed(typed: string): Promise<SettledFolder[]> {
     refuseOnStorage(this.#online)
     const folders = this.#deps.needFolders()
     const name = typedFolderName(typed, this.#deps.needFolders)
-    if (!(await this.#unopened(name))) return []
+
+    const isOpened = await this.#awaitUnopened(name)
+    if (!isOpened) return []
+
     const open = folders.get(name)
-    if (open) await this.#mounts(open)
-    if (open) return await this.#folder(open)
+    if (open) {
+      await this.#flushMounts(open)
+      return await this.#awaitFolder(open)
+    }
+
     if (isAbsolute(typed)) throw new FoldersError('FOLDER_UNKNOWN', `'${typed}' is not the directory of an open folder`)
+
     try {
       await folders.requireNotClosed(name, { signal: this.#signal })
       using view = await folders.read(name, this.#signal, { isKnown: async () => true })
-      return await this.#folder(view.folder)
+      return await this.#awaitFolder(view.folder)
     } catch (error) {
       // If there are reasons to wait, report them instead: a member that did not answer may know the folder.
       if (this.#reasons.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
@@ -182,20 +214,22 @@ class WaitRun {
   }
 
   /** Waits for the folders that could not be opened so far, or for the one named. False if any is still not open. */
-  async #unopened(only?: string): Promise<boolean> {
-    const reasons = (): WaitReason[] =>
-      waitReasonsOf(unopenedFindings(this.#online.folders?.unopened() ?? [])).filter(
-        ({ folder }) => folder === (only?.normalize('NFC') ?? folder),
-      )
-    if (reasons().length > 0) await this.#follow(async () => reasons())
+  async #awaitUnopened(only?: string): Promise<boolean> {
+    const reasons = (): WaitReason[] => {
+      const all = waitReasonsOf(unopenedFindings(this.#online.folders?.unopened() ?? []))
+      return only === undefined ? all : all.filter(({ folder }) => folder === only.normalize('NFC'))
+    }
+
+    if (reasons().length > 0) await this.#poll(async () => reasons())
     return reasons().length === 0
   }
 
-  async #mounts(folder?: OpenFolder): Promise<void> {
-    const mounts = this.#deps.mounts()
-    if (mounts.all(folder).length === 0) return
-    await this.#follow(async (onStep) => {
+  async #flushMounts(folder?: OpenFolder): Promise<void> {
+    if (this.#deps.mounts().all(folder).length === 0) return
+
+    await this.#poll(async (onStep) => {
       onStep({ kind: 'scanning' })
+
       // Flush only the mounts. Directories are scanned later, once other machines' ignore rules have been merged.
       const { findings } = await commitPending(this.#deps, {
         folders: [],
@@ -207,63 +241,90 @@ class WaitRun {
   }
 
   /** Returns nothing for a folder that is blocked, or has been closed meanwhile. */
-  async #folder(first: OpenFolder): Promise<SettledFolder[]> {
+  async #awaitFolder(initial: OpenFolder): Promise<SettledFolder[]> {
     const folders = this.#deps.needFolders()
-    const { name, id, isView } = first.options
+    const { name, id, isView } = initial.options
     const { conversions } = folders
     let work: FolderWork | undefined
-    await this.#follow(
-      async (onStep) => {
-        // Look the folder up each time, because a change of its options or of this machine's access reopens it.
-        await folders.private.current()
-        const unmoved = isView ? undefined : await conversions.move(id, this.#signal)
-        if (unmoved) return [{ kind: unmoved.waitingFor === 'access' ? 'arriving' : 'merging' }]
-        const current = conversions.successorOf(id) ?? id
-        const folder = isView ? first : folders.all().find(({ options }) => options.id === current)
-        if (!folder) return []
-        const { membership } = this.#online.components.circles[folder.isPrivate ? 'vault' : 'readable']
-        if (work?.folder !== folder) work = new FolderWork(this.#deps, folder, folders, membership)
-        return await work.check(this.#signal, onStep)
-      },
-      { folder: name },
-    )
-    if (work?.settled) await abortable(conversions.finish(id, this.#signal), this.#signal)
-    return work?.settled ? [work.settled] : []
+
+    const check: Check = async (onStep) => {
+      await folders.private.current()
+
+      const unmoved = isView ? undefined : await conversions.move(id, this.#signal)
+      if (unmoved) return [{ kind: unmoved.waitingFor === 'access' ? 'arriving' : 'merging' }]
+
+      // Look the folder up each time, because a change of its options or of this machine's access reopens it.
+      const currentId = conversions.successorOf(id) ?? id
+      const folder = isView ? initial : folders.all().find(({ options }) => options.id === currentId)
+      if (!folder) return []
+
+      if (work?.folder !== folder) {
+        const { vault, readable } = this.#online.components.circles
+        const { membership } = folder.isPrivate ? vault : readable
+        work = new FolderWork(this.#deps, folder, folders, membership)
+      }
+      return await work.check(this.#signal, onStep)
+    }
+
+    await this.#poll(check, { folder: name })
+    if (!work?.settled) return []
+
+    await abortable(conversions.finish(id, this.#signal), this.#signal)
+    return [work.settled]
   }
 
   /** Repeats a check until it is done or blocked. `subject` is added to its reasons. */
-  async #follow(check: Check, subject: Pick<WaitReason, 'folder'> = {}): Promise<void> {
+  async #poll(check: Check, subject: Subject = {}): Promise<void> {
     const { clock } = this.#deps
-    const show = (reasons: WaitReason[]): void => {
-      this.#reasons.set(
-        check,
-        reasons.slice(0, waitLimits.reasonsMax).map((reason) => ({ ...reason, ...subject })),
-      )
-      if (this.#signal.aborted) return
-      this.#onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: reasonText(this.reasons[0]!) })
-    }
     let firstSeen: FirstSeen = new Map()
+
     for (let round = 1; ; round++) {
       // Show steps only in the first round. After that, the obstacle from the last round is more informative.
-      const onStep = (reason: WaitReason): void => void (round === 1 && show([reason]))
+      const onStep = (reason: WaitReason): void => {
+        if (round === 1) this.#show(check, [reason], subject)
+      }
       const reasons = await abortable(check(onStep), this.#signal).catch((error: unknown) => {
         this.#signal.throwIfAborted()
         return [failureOf(error)]
       })
+
       if (this.#deps.needOnline() !== this.#online)
         throw new NodeError('STOPPING', 'this peer has joined or left a cluster meanwhile', { retryable: true })
+
       const decision = decide(reasons, firstSeen, clock.monotonicMs())
-      if (decision.outcome === 'done') return void this.#reasons.delete(check)
-      show(reasons)
+      if (decision.outcome === 'done') {
+        this.#reasons.delete(check)
+        return
+      }
+
+      this.#show(check, reasons, subject)
       if (decision.outcome === 'blocked') return
+
       firstSeen = decision.firstSeen
       await sleep(clock, backOffMs(round, waitLimits.poll), this.#signal)
     }
   }
+
+  /** Stores the latest reasons of a check, and reports the first reason of all as progress. */
+  #show(check: Check, reasons: readonly WaitReason[], subject: Subject): void {
+    const shown = reasons.slice(0, waitLimits.reasonsMax).map((reason) => ({ ...reason, ...subject }))
+    this.#reasons.set(check, shown)
+
+    if (this.#signal.aborted) return
+    this.#onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: reasonText(this.reasons[0]!) })
+  }
+}
+
+/** A folder that this machine has lost access to is skipped, unless it has a directory here that could hold changes. */
+function needsWaiting({ options, access, isKnown }: OpenFolder): boolean {
+  const isLost = access === 'none' || isKnown === false
+  return options.path !== undefined || !isLost
 }
 
 function unsettled(headline: string, all: readonly WaitReason[]): UnsettledError {
   const reasons = all.slice(0, waitLimits.reasonsMax)
   const lines = reasons.map(reasonText)
-  return new UnsettledError(`${headline}:${lines.length > 1 ? '\n  ' : ' '}${lines.join('\n  ')}`, reasons)
+  const separator = lines.length > 1 ? '\n  ' : ' '
+
+  return new UnsettledError(`${headline}:${separator}${lines.join(separator)}`, reasons)
 }
