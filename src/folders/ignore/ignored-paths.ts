@@ -20,15 +20,19 @@ import { readSyncthingRules, syncthingRulesName } from './syncthing.ts'
 export async function ignoredPaths(folders: Table, top: string): Promise<Ignores> {
   const all: Ignores[] = []
 
-  for (const table of [folders, ...privateTables(folders)])
-    for (const { id, path } of openRows(table))
-      if (path !== undefined && (isWithin(top, path) || isWithin(path, top))) all.push(await ignoredIn(table, id, path))
+  for (const table of [folders, ...privateTables(folders)]) {
+    for (const { id, path } of openRows(table)) {
+      const overlaps = path !== undefined && (isWithin(top, path) || isWithin(path, top))
+      if (overlaps) all.push(await ignoredIn(table, id, path))
+    }
+  }
 
   return (path, isFolder) => all.some((ignores) => ignores(path, isFolder))
 }
 
 async function ignoredIn(table: Table, id: string, root: string): Promise<Ignores> {
-  const saved = ignoring(Buffer.from(table.get(ignoreRecordKey(id, 'last-rules')) ?? []).toString())
+  const lastRules = table.get(ignoreRecordKey(id, 'last-rules')) ?? []
+  const saved = ignoring(Buffer.from(lastRules).toString())
   const moved = new MovedPaths(table.get(ignoreRecordKey(id, 'moved-ignores')), async () => {})
   const present = await rulesOnDisk(root).catch((error: unknown) => Promise.reject(unreadableRules(root, error)))
   const prefix = join(root, sep)

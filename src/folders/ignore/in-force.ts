@@ -21,18 +21,22 @@ export interface RuleFileVersions {
 export function rulesInForce({ path, local, shared, synced }: RuleFileVersions): string[] {
   const isChangedElsewhere = !synced?.equals(shared?.cid)
   const isChangedHere = !local || !synced?.equals(Block.of(codecs.raw, local).cid)
+
   const rules: string[] = []
   try {
     if (local) rules.push(parseRules(local))
   } catch (error) {
     if (isChangedHere || !isChangedElsewhere) throw unreadableRules(path, error)
   }
+
   if (!shared) return rules
+
   try {
     if (shared.content instanceof Error) throw shared.content
     rules.push(parseRules(shared.content))
   } catch (error) {
     if (isChangedHere && !isChangedElsewhere) return rules
+
     const why = `the rules in '${shared.name}' from ${shared.machine} cannot be read: ${sentenceOf(error)}`
     throw new FoldersError('FOLDER_PAUSED', `${why} (${syncAdvice.whereToFixRules})`)
   }
@@ -42,6 +46,7 @@ export function rulesInForce({ path, local, shared, synced }: RuleFileVersions):
 /** True if the local version only lacks some of the shared version's rules. Takes the result of `rulesInForce`. */
 export function onlyDeletesRules([local, shared]: readonly string[]): boolean {
   if (local === undefined || shared === undefined || local === shared) return false
+
   const kept = new Set(local.split('\n'))
   // Deleting a negation ignores more, as a new rule does.
   const remaining = shared.split('\n').filter((rule) => kept.has(rule) || rule.startsWith('!'))

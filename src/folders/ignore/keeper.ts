@@ -112,15 +112,16 @@ export class IgnoreKeeper {
     if (this.#rules === undefined) return false
 
     const found: MovedPath[] = []
-    for (const update of this.#updates)
-      for (const entry of entries)
+    for (const update of this.#updates) {
+      for (const entry of entries) {
         for (const doubt of await this.#doubtsOf(entry, update, tree)) {
           const hasMoved = await tree.isShared(posix.dirname(doubt.origin))
           if (!hasMoved) found.push(doubt)
         }
+      }
+    }
 
-    const prefixes = Array.from(this.#records.unsearched, (directory) => directory && `${directory}/`)
-    const inside = entries.filter(({ path }) => prefixes.some((prefix) => path.startsWith(prefix)))
+    const inside = entries.filter(({ path }) => this.#isUnsearched(path))
     if (inside.length > 0) {
       const anyUpdate = new MovedRules(undefined, this.#rules)
       for (const entry of inside) found.push(...(await this.#doubtsOf(entry, anyUpdate, tree)))
@@ -138,6 +139,10 @@ export class IgnoreKeeper {
     this.#isSaved = true
   }
 
+  #isUnsearched(path: string): boolean {
+    return this.#records.unsearched.values().some((directory) => directory === '' || path.startsWith(`${directory}/`))
+  }
+
   /** Without checksums, a lost list of moved paths looks like one that was never needed. */
   async #suspectLoss(rules: string, tree: LocalTree): Promise<void> {
     if (this.#records.state !== 'unchecked' || this.#records.get('moved-ignores')) return
@@ -149,6 +154,7 @@ export class IgnoreKeeper {
     this.#records.unsearched = this.#records.unsearched.union(suspects)
   }
 
+  /** The entries that keep an unshared path ignored, for each path at which `update` would match it after a move. */
   async #doubtsOf(
     { path, isFolder }: LocalEntry,
     update: MovedRules,
@@ -156,7 +162,10 @@ export class IgnoreKeeper {
   ): Promise<MovedPath[]> {
     const doubts = update.targetsOf(path, isFolder).flatMap((origin) => this.moved.after(origin, path, isFolder) ?? [])
 
-    return doubts.length === 0 || (await tree.isShared(path)) ? [] : doubts
+    if (doubts.length === 0) return []
+
+    const isShared = await tree.isShared(path)
+    return isShared ? [] : doubts
   }
 
   #saveMoved(bytes: Uint8Array): Promise<void> {

@@ -18,6 +18,7 @@ export type Ignores = (path: string, isFolder: boolean) => boolean
 /** True for paths that are excluded regardless of the ignore rules. */
 export function isNeverShared(path: string): boolean {
   if (isGitTransient(path) || deletedButOpen.test(path) || ofThisMachine.test(path)) return true
+
   // Exclude the names of potluck's temporary files. An uploaded file with such a name would be cleaned up as a
   // leftover, and then be reported as deleted.
   return path.includes('.potluck-') && path.split('/').some((name) => isTemporary(name) || isGuestState(name))
@@ -34,6 +35,11 @@ export function ignoring(text: string): Ignores {
   const [own, syncthing] = text.split('\0')
   const matches = own ? matcherOf(own.split('\n\n')) : undefined
   const matchesSyncthing = syncthing ? syncthingMatcher(JSON.parse(syncthing)) : undefined
-  return (path, isFolder) =>
-    isNeverShared(path) || Boolean(matchesSyncthing?.(path, isFolder) || matches?.(isFolder ? `${path}/` : path))
+
+  return (path, isFolder) => {
+    if (isNeverShared(path) || matchesSyncthing?.(path, isFolder)) return true
+
+    const withSlash = isFolder ? `${path}/` : path
+    return matches?.(withSlash) ?? false
+  }
 }

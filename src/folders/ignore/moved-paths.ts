@@ -49,8 +49,10 @@ export class MovedPaths {
   /** True for a listed path and for anything below one. */
   has(path: string): boolean {
     if (this.#byPath.size === 0) return false
-    for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1))
+
+    for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (this.#byPath.has(path.slice(0, end))) return true
+    }
     return false
   }
 
@@ -61,7 +63,11 @@ export class MovedPaths {
   async setRules(rules: string): Promise<void> {
     this.#ignores = ignoring(rules)
     this.#negates = negating(rules)
-    this.mayApply = /\/./.test(rules) || rules.includes('\0')
+
+    const namesDirectory = /\/./.test(rules)
+    const hasSyncthingRules = rules.includes('\0')
+    this.mayApply = namesDirectory || hasSyncthingRules
+
     await this.update([], ({ path, isFolder }) => this.#ignores(path, isFolder) || this.#originOf(path) !== undefined)
   }
 
@@ -72,12 +78,13 @@ export class MovedPaths {
   }
 
   /** Adds paths, drops those that fail `stays`, and saves the list. False if nothing was added or dropped. */
-  update(added: readonly MovedPath[], stays: (one: MovedPath) => boolean = () => true): Promise<boolean> {
+  update(added: readonly MovedPath[], stays: (entry: MovedPath) => boolean = () => true): Promise<boolean> {
     return this.#turns.run(async () => {
       const { all } = this
       const kept = all.filter(stays)
       if (added.length === 0 && kept.length === all.length) return false
-      const next = [...new Map([...kept, ...added].map((one) => [`${one.path}\0${one.origin}`, one])).values()]
+
+      const next = withoutDuplicates([...kept, ...added])
       await this.#save(movedPaths.encode(next))
       this.#byPath = byPath(next)
       return true
@@ -85,27 +92,35 @@ export class MovedPaths {
   }
 
   includes({ path, origin }: MovedPath): boolean {
-    return this.#byPath.get(path)?.some((one) => one.origin === origin) === true
+    return this.#byPath.get(path)?.some((entry) => entry.origin === origin) === true
   }
 
   /** The origin that keeps a path ignored; undefined if there is none, or if a rule matches the path itself. */
   #originOf(path: string): string | undefined {
-    return this.#byPath.get(path)?.find((one) => this.#isNeeded(one))?.origin
+    return this.#byPath.get(path)?.find((entry) => this.#isNeeded(entry))?.origin
   }
 
   #isNeeded({ path, origin, isFolder }: MovedPath): boolean {
-    if (!this.#ignores(origin, isFolder) || this.#ignores(path, isFolder) || isNeverShared(origin)) return false
-    return !this.#negates(path, isFolder) || this.#negates(origin, isFolder)
+    const hasEscapedRule = this.#ignores(origin, isFolder) && !this.#ignores(path, isFolder)
+    if (!hasEscapedRule || isNeverShared(origin)) return false
+
+    const isReleased = this.#negates(path, isFolder) && !this.#negates(origin, isFolder)
+    return !isReleased
   }
 }
 
 const byPath = (all: readonly MovedPath[]): Map<string, MovedPath[]> => Map.groupBy(all, ({ path }) => path)
 
+function withoutDuplicates(all: readonly MovedPath[]): MovedPath[] {
+  const byKey = new Map(all.map((entry) => [`${entry.path}\0${entry.origin}`, entry]))
+  return [...byKey.values()]
+}
+
 /** Matches what the `!` patterns of potluck's own ignore files name, except `!*`, which is meant for system files. */
 function negating(rules: string): Ignores {
   const lines = rules.split('\0')[0]!.split('\n')
-  const matches = matcherOf([
-    lines.flatMap((line) => (line.startsWith('!') && line !== '!*' ? line.slice(1) : [])).join('\n'),
-  ])
+  const negations = lines.filter((line) => line.startsWith('!') && line !== '!*')
+  const matches = matcherOf([negations.map((line) => line.slice(1)).join('\n')])
+
   return (path, isFolder) => matches(isFolder ? `${path}/` : path)
 }

@@ -42,7 +42,8 @@ export class MovedRules {
   #addReplacement(matchesRemoved: Ignores, added: ReadonlySet<string>): void {
     if (added.size === 0) return
 
-    const directories = [...new Set([...added].flatMap(directoriesOf))].filter((path) => !this.#ignores(path, true))
+    const named = new Set([...added].flatMap(directoriesOf))
+    const directories = [...named].filter((path) => !this.#ignores(path, true))
     this.#replacements.push({ matchesRemoved, matchesAdded: matcherOfRules(added), directories })
   }
 
@@ -57,9 +58,10 @@ export class MovedRules {
 
   /** New origins for the paths that are `listed` already. */
   originsFor(listed: readonly MovedPath[]): MovedPath[] {
-    return listed.flatMap((one) =>
-      this.targetsOf(one.origin, one.isFolder).flatMap((origin) => (origin === one.path ? [] : { ...one, origin })),
-    )
+    return listed.flatMap((entry) => {
+      const origins = this.targetsOf(entry.origin, entry.isFolder).filter((origin) => origin !== entry.path)
+      return origins.map((origin) => ({ ...entry, origin }))
+    })
   }
 
   /** True if the new rules ignore a whole directory. */
@@ -69,8 +71,11 @@ export class MovedRules {
 
   /** For a path that has lost its rule, the paths at which an added rule would match it after a directory move. */
   targetsOf(path: string, isFolder: boolean): string[] {
-    if (!this.#ignored(path, isFolder) || this.#ignores(path, isFolder)) return []
+    const hasLostRule = this.#ignored(path, isFolder) && !this.#ignores(path, isFolder)
+    if (!hasLostRule) return []
+
     const replacements = this.#replacements.filter(({ matchesRemoved }) => matchesRemoved(path, isFolder))
+
     // Prefer the moves that keep the most of the path.
     for (const names = path.split('/'); names.length > 0; names.shift()) {
       const targets = replacements.flatMap(({ directories, matchesAdded }) =>
@@ -109,8 +114,16 @@ function matcherOfRules(rules: ReadonlySet<string>): Ignores {
 /** A matching path for each directory level of a rule. `*` and `?` match themselves, and a set its first character. */
 function directoriesOf(rule: string): string[] {
   const syncthing = syncthingRuleIn(rule)
-  const path = syncthing
-    ? exampleOf(syncthing)
-    : rule.replace(/^\/?(\*\*\/)*|\/\s*$/g, '').replace(/\\(.)|\[(.)[^\]]*\]/g, '$1$2')
-  return Array.from(path.matchAll(/(?<=.)\//g), ({ index }) => path.slice(0, index))
+  const path = syncthing ? exampleOf(syncthing) : exampleOfOwn(rule)
+
+  const innerSlashes = path.matchAll(/(?<=.)\//g)
+  return Array.from(innerSlashes, ({ index }) => path.slice(0, index))
+}
+
+/** A path that a rule of potluck's own syntax matches. */
+function exampleOfOwn(rule: string): string {
+  const anchors = /^\/?(\*\*\/)*|\/\s*$/g
+  const escapesAndSets = /\\(.)|\[(.)[^\]]*\]/g
+
+  return rule.replace(anchors, '').replace(escapesAndSets, '$1$2')
 }

@@ -10,42 +10,74 @@ export const ruleFileNames: readonly string[] = ['.potluckignore', '.potluckigno
 /** The file's patterns, one per line, in NFC. Throws a SyntaxError that says what to correct. */
 export function parseRules(bytes: Uint8Array): string {
   const lines = decodeLines(bytes)
+
   const patterns = lines.flatMap((line, index) => {
     // Rejoin the usual pattern for macOS icon files. The carriage return in its brackets has split it into two lines.
-    if (line.text.endsWith('Icon[') && lines[index + 1]?.text === ']') return [`${line.text.slice(0, -1)}[\r]`]
-    if (/^\s*(#|$)/.test(line.text)) return []
+    const isIconPattern = line.text.endsWith('Icon[') && lines[index + 1]?.text === ']'
+    if (isIconPattern) return [`${line.text.slice(0, -1)}[\r]`]
+
+    const isBlankOrComment = /^\s*(#|$)/.test(line.text)
+    if (isBlankOrComment) return []
+
     const fault = faultOf(line.text)
     if (fault) throw new SyntaxError(`line ${index + 1} ${fault}`)
     return readingsOf(line)
   })
+
   return patterns.filter(Boolean).join('\n').normalize('NFC')
 }
 
 function faultOf(line: string): string | undefined {
   if (line.includes('\ufffd')) return 'contains a character that was lost in a conversion; type it again'
-  if (/^!?([a-z]:[\\/]|~\/|\.\.[\\/])/i.test(line))
-    return 'is a path outside the folder; make it relative to the folder'
+
+  const startsOutside = /^!?([a-z]:[\\/]|~\/|\.\.[\\/])/i.test(line)
+  if (startsOutside) return 'is a path outside the folder; make it relative to the folder'
+
   const unescaped = line.replace(/\s#.*/, '').replace(/\\./g, '\0')
   if (/\[[^\]]*$/.test(unescaped)) return "has a '[' without a ']'; write '\\[' for the character itself"
-  for (const [set] of unescaped.matchAll(/\[[^\]]*\]/g))
-    for (const [range, from, to] of set.slice(1, -1).matchAll(/(\w)-(\w)/g))
+
+  for (const [set] of unescaped.matchAll(/\[[^\]]*\]/g)) {
+    for (const [range, from, to] of set.slice(1, -1).matchAll(/(\w)-(\w)/g)) {
       if (from! > to!) return `has the reversed range '${range}'; write '\\[' for a literal bracket`
+    }
+  }
   return undefined
 }
 
 /** The pattern as git reads it, and what else its author may have meant. Negations are never widened. */
 function readingsOf({ text, isGuessed }: TextLine): string[] {
   if (text.trimStart().startsWith('!')) return [text]
-  const meant = text
-    .replace(/(?<!\\)\s#.*/, '')
-    .replace(/^\s+|(?<![\\\s])\s+$/g, '')
-    .replace(/^(["'])([^!].*)\1$/, '$2')
-    .replace(/\\(?=[\p{L}\d]|$)|(?<=.)\\(?=[.*])/gu, '/')
-    .replace(/^\.\//, '/')
+
+  const meant = withoutMistakes(text)
   // The code page is unknown, so an accented letter may stand for any other.
   const widened = isGuessed && !meant.includes('[') ? meant.replace(/\P{ASCII}/gu, '[\u00a1-\ud7ff]') : meant
-  const [, start, choices, end] = /^([^{]*)\{([^{}!,]*,[^{}!]*)\}(.*)$/.exec(widened) ?? []
-  return [...new Set([text, widened, ...(choices?.split(',').map((choice) => start + choice + end) ?? [])])]
+
+  return [...new Set([text, widened, ...braceExpansionsOf(widened)])]
+}
+
+/** Corrects what a shell or another program would accept, but git takes literally. */
+function withoutMistakes(pattern: string): string {
+  const trailingComment = /(?<!\\)\s#.*/
+  const outerSpaces = /^\s+|(?<![\\\s])\s+$/g
+  const quoted = /^(["'])([^!].*)\1$/
+  const windowsSeparator = /\\(?=[\p{L}\d]|$)|(?<=.)\\(?=[.*])/gu
+  const leadingDot = /^\.\//
+
+  return pattern
+    .replace(trailingComment, '')
+    .replace(outerSpaces, '')
+    .replace(quoted, '$2')
+    .replace(windowsSeparator, '/')
+    .replace(leadingDot, '/')
+}
+
+/** One pattern for each choice of the first `{a,b}`; none if there is no such list. */
+function braceExpansionsOf(pattern: string): string[] {
+  const match = /^([^{]*)\{([^{}!,]*,[^{}!]*)\}(.*)$/.exec(pattern)
+  if (!match) return []
+
+  const [, start, choices, end] = match
+  return choices!.split(',').map((choice) => start + choice + end)
 }
 
 /** The `ignore` package caches every path that it tests, so its matchers are recreated after this many paths. */
@@ -56,8 +88,11 @@ export function matcherOf(files: readonly string[]): (path: string) => boolean {
   const create = () => files.map((rules) => ignore({ ignoreCase: false, allowRelativePaths: true }).add(rules))
   let matchers = create()
   let asked = 0
+
   return (path) => {
-    if (++asked % pathsCached === 0) matchers = create()
+    asked++
+    if (asked % pathsCached === 0) matchers = create()
+
     return matchers.some((matcher) => matcher.ignores(path.normalize('NFC')))
   }
 }

@@ -15,23 +15,27 @@ export interface ChangeOptions extends Abortable {
 
 /** True for a path at or below an ignore file or a conflict copy of one, in any case of letters. */
 export function isRulesPath([first = '']: readonly string[]): boolean {
-  for (let name: string | undefined = foldedName(first); name !== undefined; name = originalOf(name))
+  for (let name: string | undefined = foldedName(first); name !== undefined; name = originalOf(name)) {
     if (ruleFileNames.includes(name)) return true
+  }
   return false
 }
 
 /** Throws RULES_PROTECTED. */
 export function requireOutsideRules([first = '']: readonly string[]): void {
-  if (isRulesPath([first]))
-    throw new FoldersError(
-      'RULES_PROTECTED',
-      `a device or access key cannot change '${first}': it decides which files on the folder's machines are shared`,
-    )
+  if (!isRulesPath([first])) return
+
+  throw new FoldersError(
+    'RULES_PROTECTED',
+    `a device or access key cannot change '${first}': it decides which files on the folder's machines are shared`,
+  )
 }
 
 /** Throws RULES_PROTECTED. */
 export function requirePermitted(puts: readonly { names: readonly string[] }[], options: ChangeOptions): void {
-  if (options.protectsRules) for (const { names } of puts) requireOutsideRules(names)
+  if (!options.protectsRules) return
+
+  for (const { names } of puts) requireOutsideRules(names)
 }
 
 /** Throws RULES_PROTECTED if the ignore files of two top directories differ. */
@@ -40,6 +44,7 @@ export async function requireSameRules(
   before: Directory | undefined,
   after: Directory | undefined,
 ): Promise<void> {
-  for await (const differences of nodes.differences(before?.names, after?.names))
+  for await (const differences of nodes.differences(before?.names, after?.names)) {
     for (const [name] of differences) requireOutsideRules([name])
+  }
 }

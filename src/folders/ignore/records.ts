@@ -49,10 +49,13 @@ export class IgnoreRecords {
     const saved = storage.read('ignore-check')
     const [found] = saved ? decoded(checks, saved) : []
 
-    if (!saved) this.state = storage.marker?.isSet ? 'damaged' : 'unchecked'
-    else this.state = found && found.sums === sumsOf(this.#contents, found) ? 'intact' : 'damaged'
+    const isIntact = found !== undefined && found.sums === sumsOf(this.#contents, found)
+    const isNew = !saved && !storage.marker?.isSet
+    if (isIntact) this.state = 'intact'
+    else if (isNew) this.state = 'unchecked'
+    else this.state = 'damaged'
 
-    const trusted = this.state === 'intact' ? found : undefined
+    const trusted = isIntact ? found : undefined
     this.unsearched = new Set(trusted?.unsearched)
     this.edits = trusted?.edits ?? []
   }

@@ -31,17 +31,21 @@ export async function readSyncthingRules(
   const files = new Set<string>()
   const rules = syncthingFiles.map((line) => ruleOf(line, { foldsCase, escape: '\\' }))
   let bytesLeft: number = limits.folderRulesBytesMax
+
   const include = async (file: string): Promise<void> => {
     if (files.has(file)) return
-    if (files.add(file).size > includedFilesMax)
-      throw new SyntaxError(`more than ${includedFilesMax} files are included`)
+    files.add(file)
+    if (files.size > includedFilesMax) throw new SyntaxError(`more than ${includedFilesMax} files are included`)
+
     const bytes = await read(file)
     bytesLeft -= bytes.byteLength
     if (bytesLeft < 0) throw new SyntaxError('the included files are too large')
+
     const syntax = { foldsCase, escape: system === 'win32' ? '|' : '\\' }
     for (const [index, { text, isGuessed }] of decodeLines(bytes).entries()) {
       const line = text.trim().normalize('NFC')
       const [, directive, value = ''] = /^#(include(?=\s|$)|escape\s*=)\s*(.*)/.exec(line) ?? []
+
       try {
         if (directive === 'include') await include(posix.join(posix.dirname(file), value.replaceAll('\\', '/')))
         else if (directive) syntax.escape = value
@@ -52,7 +56,9 @@ export async function readSyncthingRules(
     }
   }
   await include(syncthingRulesName)
-  return [...Array.from(files, (file) => ({ source: `^${RegExp.escape(file)}$`, foldsCase: true })), ...rules]
+
+  const ofRuleFiles = Array.from(files, (file) => ({ source: `^${RegExp.escape(file)}$`, foldsCase: true }))
+  return [...ofRuleFiles, ...rules]
 }
 
 interface Syntax {
@@ -69,50 +75,76 @@ function ruleOf(line: string, syntax: Syntax): SyncthingRule {
   const glob = syntax.escape === '\\' ? written : written.replaceAll('\\', '/')
   if (glob === '') throw new SyntaxError('the pattern is missing')
   if (glob.includes('\ufffd')) throw new SyntaxError('a character was lost in a conversion; type it again')
+
   const isAnchored = glob.startsWith('/')
   const isNegated = prefixes.includes('!')
-  const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), {
-    ...syntax,
-    isGuessed: syntax.isGuessed === true && !isNegated,
-  })
-  const source = `${isAnchored ? '^' : '(^|/)'}${body}${glob.endsWith('/') ? '' : '(/|$)'}`
+  const isGuessed = syntax.isGuessed === true && !isNegated
+
+  const start = isAnchored ? '^' : '(^|/)'
+  const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), { ...syntax, isGuessed })
+  const end = glob.endsWith('/') ? '' : '(/|$)'
+  const source = start + body + end
   try {
     RegExp(source, 'su')
   } catch {
     throw new SyntaxError("the pattern has an unclosed '{' or a reversed range")
   }
-  const start = isAnchored ? /^[^*?[{\\|]*/.exec(glob.slice(1))![0] : ''
-  return { source, foldsCase: syntax.foldsCase || prefixes.includes('(?i)'), keepsBelow: isNegated ? start : undefined }
+
+  const literalStart = isAnchored ? /^[^*?[{\\|]*/.exec(glob.slice(1))![0] : ''
+  const foldsCase = syntax.foldsCase || prefixes.includes('(?i)')
+  return { source, foldsCase, keepsBelow: isNegated ? literalStart : undefined }
 }
 
+/** Translates a glob into a regular expression. */
 function sourceOf(glob: string, { escape: escaping, isGuessed }: Syntax): string {
+  // A token is an escaped character, `/**/`, a run of stars, a set, or any other character.
   const tokens = new RegExp(`${RegExp.escape(escaping || '\\')}(.)|/\\*\\*/|\\*+|\\[(!?)([^\\]]+)\\]|.`, 'gsu')
-  let depth = 0
+  let openBraces = 0
+
   return glob.replace(tokens, (token, escaped?: string, negation?: string, set?: string) => {
     if (escaped) return RegExp.escape(escaped)
-    if (set) return `[${negation ? '^/' : ''}${set.replace(/[^-]/gu, (one) => RegExp.escape(one))}]`
-    if (token === '/**/') return '/(.*/)?'
-    if (token.startsWith('*')) return token === '*' ? '[^/]*' : '.*'
-    if (token === '?' || (isGuessed && /\P{ASCII}/u.test(token))) return '[^/]'
+    if (set) return sourceOfSet(set, { isNegated: Boolean(negation) })
     if (token === '[') throw new SyntaxError("the pattern has a '[' without a ']'")
-    if (token === '{') depth++
-    else if (depth === 0 || (token !== ',' && token !== '}')) return RegExp.escape(token)
-    if (token === '}') depth--
-    return token === '{' ? '(?:' : token === ',' ? '|' : ')'
+
+    if (token === '/**/') return '/(.*/)?'
+    if (token === '*') return '[^/]*'
+    if (token.startsWith('*')) return '.*'
+    if (token === '?' || (isGuessed && /\P{ASCII}/u.test(token))) return '[^/]'
+
+    if (token === '{') {
+      openBraces++
+      return '(?:'
+    }
+    if (token === '}' && openBraces > 0) {
+      openBraces--
+      return ')'
+    }
+    if (token === ',' && openBraces > 0) return '|'
+
+    return RegExp.escape(token)
   })
+}
+
+function sourceOfSet(set: string, { isNegated }: { isNegated: boolean }): string {
+  const members = set.replace(/[^-]/gu, (character) => RegExp.escape(character))
+  return isNegated ? `[^/${members}]` : `[${members}]`
 }
 
 /** Builds a test for ignored paths. A directory is not ignored if an earlier `!` pattern may match something in it. */
 export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string, isFolder: boolean) => boolean {
   const compiled = rules.map((rule) => ({ ...rule, pattern: new RegExp(rule.source, rule.foldsCase ? 'isu' : 'su') }))
+
   return (given, isFolder) => {
     const path = given.normalize('NFC')
+
     for (const { pattern, keepsBelow } of compiled) {
       if (pattern.test(path)) return keepsBelow === undefined
       if (!isFolder || keepsBelow === undefined) continue
+
       const directory = `${path}/`.toLowerCase()
       const start = keepsBelow.toLowerCase()
-      if (directory.startsWith(start) || start.startsWith(directory)) return false
+      const mayKeepSomething = directory.startsWith(start) || start.startsWith(directory)
+      if (mayKeepSomething) return false
     }
     return false
   }
@@ -124,11 +156,15 @@ export function exampleOf({ source }: SyncthingRule): string {
 
   // Decode the escapes last, so that no literal character is taken for syntax.
   const encoded = body.replace(/\\([^\w])/g, (_, character: string) => `\\x${character.charCodeAt(0).toString(16)}`)
+
+  const wildcard = /\.\*|\[\^[^\]]*\]\*?/g
+  const set = /\[(\\x..|.)[^\]]*\]/gu
+  const alternatives = /\(\?:([^|)]*)[^)]*\)/g
   const chosen = encoded
     .replaceAll('/(.*/)?', '/')
-    .replace(/\.\*|\[\^[^\]]*\]\*?/g, '~')
-    .replace(/\[(\\x..|.)[^\]]*\]/gu, '$1')
-    .replace(/\(\?:([^|)]*)[^)]*\)/g, '$1')
+    .replace(wildcard, '~')
+    .replace(set, '$1')
+    .replace(alternatives, '$1')
 
   return chosen.replace(/\\(x..|u....)/g, (_, code: string) => String.fromCharCode(Number.parseInt(code.slice(1), 16)))
 }

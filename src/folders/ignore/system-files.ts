@@ -9,19 +9,37 @@ const viewFiles = ['.DS_Store', 'Thumbs.db', 'ehthumbs.db', 'desktop.ini']
 /** These match a name at any depth, ignoring case. A final slash means a directory; the others match only files. */
 const patterns = [
   ...viewFiles,
-  ...['._*', '~$*.doc*', '~$*.xls*', '~$*.ppt*', '.~lock.*#'],
-  ...['$RECYCLE.BIN/', 'System Volume Information/', '@eaDir/'],
-  ...['.Trashes/', '.Spotlight-V100/', '.fseventsd/', '.TemporaryItems/', '.DocumentRevisions-V100/'],
+  // macOS attribute files, and the lock files of office programs.
+  '._*',
+  '~$*.doc*',
+  '~$*.xls*',
+  '~$*.ppt*',
+  '.~lock.*#',
+  // Windows and Synology.
+  '$RECYCLE.BIN/',
+  'System Volume Information/',
+  '@eaDir/',
+  // The top of a macOS volume.
+  '.Trashes/',
+  '.Spotlight-V100/',
+  '.fseventsd/',
+  '.TemporaryItems/',
+  '.DocumentRevisions-V100/',
 ]
 
-const sourceOf = (pattern: string): string =>
-  pattern.split('*').map(RegExp.escape).join('[^/]*') + (pattern.endsWith('/') ? '' : '$')
+function sourceOf(pattern: string): string {
+  const source = pattern.split('*').map(RegExp.escape).join('[^/]*')
+  return pattern.endsWith('/') ? source : `${source}$`
+}
+
 const systemName = new RegExp(`(?<=^|/)(?:${patterns.map(sourceOf).join('|')})`, 'gi')
 
 /** The rule that overrides all patterns. */
 export const allSystemFiles = '!*'
 
-export const isViewFile = (name: string): boolean => viewFiles.some((one) => one.toLowerCase() === name.toLowerCase())
+export function isViewFile(name: string): boolean {
+  return viewFiles.some((viewFile) => viewFile.toLowerCase() === name.toLowerCase())
+}
 
 /**
  * The size of a `._NAME` file, in which macOS stores the extended attributes of `NAME` on disks that lack them. A
@@ -29,9 +47,11 @@ export const isViewFile = (name: string): boolean => viewFiles.some((one) => one
  */
 export const attributeFileBytes = 4_096
 
+const appleDoubleMagic = [0x00, 0x05, 0x16, 0x07]
+
 /** True for an AppleDouble (`._NAME`) file of exactly `attributeFileBytes`. */
 export const isAttributeFile = (bytes: Uint8Array): boolean =>
-  bytes.byteLength === attributeFileBytes && [0x00, 0x05, 0x16, 0x07].every((byte, at) => bytes[at] === byte)
+  bytes.byteLength === attributeFileBytes && appleDoubleMagic.every((byte, at) => bytes[at] === byte)
 
 export class SystemFiles {
   /** The patterns that are not overridden everywhere. */
@@ -48,10 +68,13 @@ export class SystemFiles {
   has(path: string, isFolder: boolean): boolean {
     const full = isFolder ? `${path}/` : path
     if (full.search(systemName) < 0) return false
-    return full.matchAll(systemName).some((match) => !this.#isOverridden(full.slice(0, match.index) + match[0]))
+
+    const systemPaths = full.matchAll(systemName).map((match) => full.slice(0, match.index) + match[0])
+    return systemPaths.some((systemPath) => !this.#isOverridden(systemPath))
   }
 
   #isOverridden(path: string): boolean {
-    return ignore({ allowRelativePaths: true }).add(this.#overrides).test(path.normalize('NFC')).unignored
+    const overrides = ignore({ allowRelativePaths: true }).add(this.#overrides)
+    return overrides.test(path.normalize('NFC')).unignored
   }
 }

@@ -23,21 +23,27 @@ async function followRename(
   from: string,
   to: string,
 ): Promise<void> {
-  const kept = new LinkTable(links)
-  for (const link of kept.all()) {
+  const table = new LinkTable(links)
+  for (const link of table.all()) {
     const ref = normalizeRef(link.ref).normalize('NFC')
-    if (!link.follows || !`${ref}/`.startsWith(`${from}/`)) continue
+    const isInFolder = `${ref}/`.startsWith(`${from}/`)
+    if (!link.follows || !isInFolder) continue
 
     const { source } = link
     if (source && (source.name !== from || !source.folderIds)) continue
 
-    await kept.put({ ...link, ref: to + ref.slice(from.length), source: source && { ...source, name: to } })
+    await table.put({ ...link, ref: to + ref.slice(from.length), source: source && { ...source, name: to } })
   }
+
   for await (const page of pagesBelow(records, keyPrefix, {})) {
     for (const { key, siblings, context } of requireConclusive(page).entries) {
       const [only, second] = siblings
-      const [stored] = only?.value && only.author === self && !second ? decoded(storedKeys, only.value) : []
+      const isOwn = only?.author === self && !second
+      if (!isOwn || !only.value) continue
+
+      const [stored] = decoded(storedKeys, only.value)
       if (!stored?.folders?.includes(from)) continue
+
       const folders = stored.folders.map((folder) => (folder === from ? to : folder))
       await records.put(key, storedKeys.encode({ ...stored, folders }), { context })
     }
