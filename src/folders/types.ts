@@ -118,6 +118,8 @@ export interface FolderState {
   admitPaths?(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>>
   /** The present paths of these directories, which may have been moved. Those that the folder does not have are left out. */
   locateDirectories?(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
+  /** The present paths of those directories that were moved, given their last tags at their old paths. */
+  locateDeparted?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
   /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
   locateReplaced?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
   /** The old and present path of every directory that has been moved away from one of these paths. */

@@ -7,7 +7,6 @@ import { Turns } from '../../base/turns.ts'
 import type { Table } from '../../core/ports.ts'
 import type { DiskOptions, FolderState } from '../types.ts'
 import { AsidePlaces } from './apply/aside-places.ts'
-import { Leftovers } from './apply/leftovers.ts'
 import { ReadOnlyDirectories } from './apply/read-only.ts'
 import { Inspector } from './fs/inspector.ts'
 import { Root } from './fs/root.ts'
@@ -18,11 +17,14 @@ import { HeldFiles } from './holds/held-files.ts'
 import { LocalChanges } from './holds/local-changes.ts'
 import { RollbackDetector } from './holds/rollback.ts'
 import type { FileIndex } from './index/file-index.ts'
+import { Destinations } from './moves/remote/destinations.ts'
+import { DiskFollowers } from './moves/remote/followers.ts'
+import { Leftovers } from './moves/remote/leftovers.ts'
+import { SelectionMoves } from './moves/selection-moves.ts'
 import { Reports } from './reports.ts'
 import { Deletions } from './scan/deletions.ts'
 import { Exclusions } from './scan/exclusions.ts'
 import { Stubs } from './scan/stubs.ts'
-import { SelectionMoves } from './selection/moves.ts'
 import { Databases } from './sqlite/databases.ts'
 import { type DiskStore, Storage } from './storage.ts'
 import { Spellings } from './unicode/spellings.ts'
@@ -70,6 +72,8 @@ export interface DiskParts extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared
   localChanges: LocalChanges
   selectionMoves: SelectionMoves
   deletions: Deletions
+  destinations: Destinations
+  followers: DiskFollowers
   leftovers: Leftovers
   stubs: Stubs
 }
@@ -106,12 +110,17 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
   const inspector = new Inspector(parts)
   const deletions = new Deletions({ ...parts, inspector })
   const selectionMoves = new SelectionMoves({ ...parts, inspector }, options.keeper)
+  const { files, home, state, turns, exclusions } = parts
+  const destinations = new Destinations({ index, spellings, state })
+  const followers = new DiskFollowers({ files, index, root, home, inspector, exclusions })
   return {
     ...parts,
     shared,
     inspector,
     selectionMoves,
-    leftovers: new Leftovers({ ...parts, inspector }),
+    destinations,
+    followers,
+    leftovers: new Leftovers({ files, index, root, inspector, exclusions, destinations, followers, state, turns }),
     deletions,
     stubs: new Stubs(parts),
     rollbackDetector: new RollbackDetector(parts),

@@ -1,12 +1,16 @@
-// Finds the current paths of renamed directories, so that files that exist on only one machine can move with them.
+// Finds the present paths of moved directories, so that files that exist on only one machine can move with them. A
+// directory has departed if its old path is vacant, and was replaced if another directory has taken that path.
+import type { TaggedPath } from '../types.ts'
+import { keyOfDot } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { departureOf, destinationsOf } from './renames.ts'
-import type { Directory, Row } from './types.ts'
+import { type Departure, departureOf, destinationsOf, isDiscarded, lastOf } from './renames.ts'
+import { parseTag } from './tags.ts'
+import type { Directory, Entry, Row } from './types.ts'
 
 /**
  * The present paths of directories, after their own renames and those of their ancestors. A directory that no longer
- * exists is left out, unless it or an ancestor was moved.
+ * exists is left out, unless it or an ancestor was moved. Of several that have left one path, it follows the last.
  */
 export async function locateDirectories(
   nodes: Nodes,
@@ -14,20 +18,56 @@ export async function locateDirectories(
   paths: readonly string[],
 ): Promise<Map<string, string>> {
   const rows = await rowsAt(nodes, top, withAncestors(paths))
-  const departures = [...rows].flatMap(([path, row]) => {
-    const last = isDirectory(row) ? undefined : row.past.find(({ item }) => item.type === 'folder')
+
+  const departures: Departure[] = []
+  for (const [path, row] of rows) {
+    if (isDirectory(row)) continue
+
+    const last = row.past.find(isFolderEntry)
     const departure = last && departureOf(row, last)
-    return departure ? [{ path, ...departure }] : []
-  })
-  const moves = new Map<string, string>()
-  for (const [{ path }, to] of await destinationsOf(nodes, top, departures))
-    if (to.found.item.type === 'folder') moves.set(path, to.path)
-  return new Map(
-    paths.flatMap((path) => {
-      const now = isDirectory(rows.get(path)) ? path : movedPath(path, (above) => moves.get(above))
-      return now === undefined ? [] : [[path, now]]
-    }),
-  )
+    if (departure) departures.push({ path, ...departure })
+  }
+  const moves = await directoryDestinations(nodes, top, departures)
+
+  const places = new Map<string, string>()
+  for (const path of paths) {
+    const place = isDirectory(rows.get(path)) ? path : movedPath(path, (above) => moves.get(above))
+    if (place !== undefined) places.set(path, place)
+  }
+  return places
+}
+
+/** The present paths of departed directories, by their old ones. The tag tells apart several that have left one path. */
+export async function locateDeparted(
+  nodes: Nodes,
+  top: Directory | undefined,
+  directories: readonly TaggedPath[],
+): Promise<Map<string, string>> {
+  const rows = await rowsAt(nodes, top, new Set(directories.map(({ path }) => path)))
+
+  const departures: Departure[] = []
+  for (const { path, tag } of directories) {
+    const row = rows.get(path)
+    if (!row) continue
+
+    const version = row.past.find(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
+    const departure = version && departureOf(row, lastOf(row, version))
+    if (departure) departures.push({ path, ...departure })
+  }
+
+  return await directoryDestinations(nodes, top, departures)
+}
+
+/** The present paths of those `directories` that have been moved and replaced, by their old ones. */
+export async function locateReplaced(
+  nodes: Nodes,
+  top: Directory | undefined,
+  directories: readonly TaggedPath[],
+): Promise<Map<string, string>> {
+  const departures = await departuresOfReplaced(nodes, top, directories)
+  const targets = await targetsOfReplaced(nodes, top, departures)
+
+  return new Map(Array.from(targets, ([{ path }, to]) => [path, to]))
 }
 
 /** The old and present path of every directory that has been moved away from one of `paths`, as far as the history goes. */
@@ -36,13 +76,72 @@ export async function traceDirectories(
   top: Directory | undefined,
   paths: readonly string[],
 ): Promise<{ from: string; to: string }[]> {
-  const departures = [...(await rowsAt(nodes, top, new Set(paths)))].flatMap(([path, row]) =>
-    row.past.flatMap((version) => {
-      const departure = version.item.type === 'folder' && departureOf(row, version)
-      return departure ? [{ path, ...departure }] : []
-    }),
-  )
-  return Array.from(await destinationsOf(nodes, top, departures), ([from, to]) => ({ from: from.path, to: to.path }))
+  const departures: Departure[] = []
+  for (const [path, row] of await rowsAt(nodes, top, new Set(paths))) {
+    for (const version of row.past.filter(isFolderEntry)) {
+      const departure = departureOf(row, version)
+      if (departure) departures.push({ path, ...departure })
+    }
+  }
+
+  const destinations = await destinationsOf(nodes, top, departures)
+  return Array.from(destinations, ([from, to]) => ({ from: from.path, to: to.path }))
+}
+
+/** The present paths of the departures that have ended as directories, by their old paths. */
+export async function directoryDestinations(
+  nodes: Nodes,
+  top: Directory | undefined,
+  departures: readonly Departure[],
+): Promise<Map<string, string>> {
+  const moves = new Map<string, string>()
+
+  for (const [from, to] of await destinationsOf(nodes, top, departures)) {
+    if (isFolderEntry(to.found)) moves.set(from.path, to.path)
+  }
+  return moves
+}
+
+/** The write that moved or deleted the directory with these dots, if another directory has its path now. */
+export function departureOfReplaced(
+  path: string,
+  row: Row | undefined,
+  dots: ReadonlySet<string>,
+): Departure | undefined {
+  const isMeant = (entry: Entry): boolean => isFolderEntry(entry) && dots.has(keyOfDot(entry.dot))
+  if (!row?.live.some(isFolderEntry) || row.live.some(isMeant)) return undefined
+
+  const version = row.past.find(isMeant)
+  const departure = version && departureOf(row, lastOf(row, version))
+  return departure && { path, ...departure }
+}
+
+export async function departuresOfReplaced(
+  nodes: Nodes,
+  top: Directory | undefined,
+  directories: readonly TaggedPath[],
+): Promise<Departure[]> {
+  const rows = await rowsAt(nodes, top, new Set(directories.map(({ path }) => path)))
+
+  return directories.flatMap(({ path, tag }) => departureOfReplaced(path, rows.get(path), parseTag(tag).dots) ?? [])
+}
+
+/**
+ * The new paths of replaced directories. A directory that was moved to the trash or to a backup name is left out, since
+ * additions then belong in its replacement.
+ */
+export async function targetsOfReplaced<T extends Departure>(
+  nodes: Nodes,
+  top: Directory | undefined,
+  departures: readonly T[],
+): Promise<Map<T, string>> {
+  const targets = new Map<T, string>()
+
+  for (const [from, to] of await destinationsOf(nodes, top, departures)) {
+    const hasMoved = isFolderEntry(to.found) && to.path !== from.path
+    if (hasMoved && !isDiscarded(from.path, to.path)) targets.set(from, to.path)
+  }
+  return targets
 }
 
 /** The path after the move of itself or its nearest moved ancestor; undefined if there is none. Pure. */
@@ -56,12 +155,22 @@ export function movedPath(path: string, targetOf: (path: string) => string | und
 
 export function withAncestors(paths: Iterable<string>): Set<string> {
   const all = new Set<string>()
-  for (const path of paths)
-    for (let end = path.length; end > 0 && !all.has(path.slice(0, end)); end = path.lastIndexOf('/', end - 1))
-      all.add(path.slice(0, end))
+
+  for (const path of paths) {
+    for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
+      const ancestor = path.slice(0, end)
+      if (all.has(ancestor)) break
+      all.add(ancestor)
+    }
+  }
   return all
 }
 
+function isFolderEntry({ item }: Entry): boolean {
+  return item.type === 'folder'
+}
+
+/** True if a row has a directory, or contents that imply one. */
 function isDirectory(row: Row | undefined): boolean {
-  return row !== undefined && (Boolean(row.below?.items) || row.live.some(({ item }) => item.type === 'folder'))
+  return row !== undefined && (Boolean(row.below?.items) || row.live.some(isFolderEntry))
 }

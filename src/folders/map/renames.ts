@@ -60,8 +60,10 @@ export const isToBackup = (from: string, to: string): boolean => asBackup.test(`
 
 /** True for a move into the trash, to a backup name, or into a directory with a backup name. */
 export function isDiscarded(from: string, to: string): boolean {
-  const kept = new Set(from.split('/'))
-  return isIntoTrash(from, to) || to.split('/').some((name) => !kept.has(name) && isToBackup('', name))
+  if (isIntoTrash(from, to)) return true
+
+  const oldNames = new Set(from.split('/'))
+  return to.split('/').some((name) => !oldNames.has(name) && isToBackup('', name))
 }
 
 /** Links the versions that have ended at the old paths to their new entries. */
@@ -69,48 +71,93 @@ export async function linkRenames(
   deps: UpdateDeps,
   top: Directory | undefined,
   renames: readonly Rename[],
-  { nowMs, earlier, next, isOwn }: Linking,
+  linking: Linking,
 ): Promise<{ top: Directory | undefined; stranded: Stranded[] }> {
-  const stranded: Stranded[] = []
-  const link = (path: string, row: Row, { from, entry: { dot, item } }: Rename): Row => {
+  // A conflict copy is stored in the row of its original, which its tag names.
+  const rowPathOf = ({ from }: Rename): string => from.path.replace(/[^/]*$/, () => parseTag(from.tag).row)
+  const byPath = Map.groupBy(renames, rowPathOf)
+
+  const linker = new RenameLinker(linking)
+  const linkAll = (path: string, row: Row): Row => {
+    let linked = row
+    for (const rename of byPath.get(path)!) linked = linker.link(path, linked, rename)
+    return linked
+  }
+
+  return { top: await changeRows(deps, top, byPath.keys(), linkAll), stranded: linker.stranded }
+}
+
+/** Links the renames of one change, and collects the writes of other machines that they leave behind. */
+class RenameLinker {
+  readonly stranded: Stranded[] = []
+  readonly #linking: Linking
+
+  constructor(linking: Linking) {
+    this.#linking = linking
+  }
+
+  /** Returns the row of a rename's old path, with its ended versions pointing to the new entry. */
+  link(path: string, row: Row, { from, entry }: Rename): Row {
     const { dots } = parseTag(from.tag)
     const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
-    const isEnded = (one: Entry): boolean => versions.some((version) => isSameDot(version.dot, one.dot))
-    const isFolder = item.type === 'folder'
-    const isOfChange = ({ writer, count }: Dot): boolean => writer === dot.writer && count > earlier
-    const isReplacement = (one: Entry): boolean =>
-      one.item.type === 'folder' && isOfChange(one.dot) && versions.length > 0
-    if (isFolder && !row.live.every(isReplacement)) return row
-    if (isFolder && row.live.length === 0 && isShown(row))
-      stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
-    if (isFolder && versions.length === 0) {
-      // The directory had no entry of its own, so make a version to carry the link. Date its start 2 ms back, since a
-      // shorter version would be taken as the sign of a wrong clock.
-      const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
-      return endEntries(addEntry(row, own), (one) => one === own, dot, nowMs)
+
+    if (entry.item.type === 'folder') {
+      const isReplacement = ({ dot, item }: Entry): boolean =>
+        item.type === 'folder' && this.#isOfChange(dot, entry) && versions.length > 0
+      if (!row.live.every(isReplacement)) return row
+
+      const hasContentsLeft = row.live.length === 0 && isShown(row)
+      if (hasContentsLeft) this.stranded.push({ path, by: entry.dot, atMs: this.#linking.nowMs, base: undefined })
+      if (versions.length === 0) return this.#linkImplied(row, entry)
     }
+
+    return this.#linkVersions(path, row, versions, entry)
+  }
+
+  /** Links a directory that had no entry of its own, by making a version to carry the link. */
+  #linkImplied(row: Row, { dot, item }: Entry): Row {
+    const { next, nowMs } = this.#linking
+
+    // Date its start 2 ms back, since a shorter version would be taken as the sign of a wrong clock.
+    const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
+    return endEntries(addEntry(row, own), (entry) => entry === own, dot, nowMs)
+  }
+
+  #linkVersions(path: string, row: Row, versions: readonly Version[], renamed: Entry): Row {
+    const { nowMs, isOwn } = this.#linking
     const [first] = versions
     if (!first?.by) return row
-    const isNew = isOfChange(first.by)
-    if (!isNew && successorOf(row, first)) {
-      const isOthers = row.live.length > 0 && row.live.every((one) => !isOwn(one.dot) && !isOfChange(one.dot))
-      if (isOthers && !isFolder)
-        stranded.push({ path, by: dot, atMs: nowMs, base: first, entries: row.live, backup: departureOf(row, first) })
+
+    const hasJustEnded = this.#isOfChange(first.by, renamed)
+    if (!hasJustEnded && successorOf(row, first)) {
+      const isOfOthers = ({ dot }: Entry): boolean => !isOwn(dot) && !this.#isOfChange(dot, renamed)
+      const isEditedElsewhere = row.live.length > 0 && row.live.every(isOfOthers)
+      if (isEditedElsewhere && renamed.item.type !== 'folder') {
+        const backup = departureOf(row, first)
+        this.stranded.push({ path, by: renamed.dot, atMs: nowMs, base: first, entries: row.live, backup })
+      }
       return row
     }
+
     // Other machines may already have recorded this version as deleted. A join keeps the later of two end times, so
     // date the rename after that deletion.
-    const untilMs = isNew ? nowMs : Math.max(nowMs, first.untilMs + 1)
-    const revived = { ...row, live: [...row.live, ...versions], past: row.past.filter((one) => !isEnded(one)) }
-    return endEntries(revived, isEnded, dot, untilMs)
+    const untilMs = hasJustEnded ? nowMs : Math.max(nowMs, first.untilMs + 1)
+
+    const isRenamed = ({ dot }: Entry): boolean => versions.some((version) => isSameDot(version.dot, dot))
+    const otherVersions = row.past.filter((version) => !isRenamed(version))
+    const revived = { ...row, live: [...row.live, ...versions], past: otherVersions }
+    return endEntries(revived, isRenamed, renamed.dot, untilMs)
   }
-  const byPath = Map.groupBy(renames, ({ from }) => from.path.replace(/[^/]*$/, () => parseTag(from.tag).row))
-  const linkAll = (path: string, row: Row): Row => byPath.get(path)!.reduce((now, one) => link(path, now, one), row)
-  return { top: await changeRows(deps, top, byPath.keys(), linkAll), stranded }
+
+  /** True if a write belongs to the present change, which has also written the entry `renamed`. */
+  #isOfChange({ writer, count }: Dot, renamed: Entry): boolean {
+    return writer === renamed.dot.writer && count > this.#linking.earlier
+  }
 }
 
 function entryOf({ live, past }: Row, dot: Dot): Entry | Version | undefined {
-  return live.find((one) => isSameDot(one.dot, dot)) ?? past.find((one) => isSameDot(one.dot, dot))
+  const hasDot = (entry: Entry): boolean => isSameDot(entry.dot, dot)
+  return live.find(hasDot) ?? past.find(hasDot)
 }
 
 /**
@@ -118,14 +165,17 @@ function entryOf({ live, past }: Row, dot: Dot): Entry | Version | undefined {
  */
 export function successorOf(row: Row, { dot: own, by, untilMs }: Version): Entry | undefined {
   if (!by) return undefined
-  const isAtOnce = ({ dot, atMs }: Entry): boolean =>
-    atMs === untilMs && dot.writer === by.writer && !(dot.writer === own.writer && dot.count <= own.count)
+
+  const isEarlier = (dot: Dot): boolean => dot.writer === own.writer && dot.count <= own.count
+  const isAtOnce = ({ dot, atMs }: Entry): boolean => atMs === untilMs && dot.writer === by.writer && !isEarlier(dot)
+
   return entryOf(row, by) ?? row.live.find(isAtOnce) ?? row.past.find(isAtOnce)
 }
 
 /** Follows the edits of an entry within its row, to one that is live, deleted or renamed. */
 export function lastOf(row: Row, entry: Entry | Version): Entry | Version {
   let last = entry
+
   // Bounded, because a row from another machine may contain a cycle.
   for (let left = row.past.length; left > 0 && 'by' in last && last.by; left--) {
     const next = entryOf(row, last.by)
@@ -137,7 +187,10 @@ export function lastOf(row: Row, entry: Entry | Version): Entry | Version {
 
 /** The write that took a version out of its row: a deletion or a rename. */
 export function departureOf(row: Row, entry: Entry | Version): Pick<Stranded, 'by' | 'atMs'> | undefined {
-  return 'by' in entry && entry.by && !entryOf(row, entry.by) ? { by: entry.by, atMs: entry.untilMs } : undefined
+  if (!('by' in entry) || !entry.by) return undefined
+
+  const wasEdited = entryOf(row, entry.by) !== undefined
+  return wasEdited ? undefined : { by: entry.by, atMs: entry.untilMs }
 }
 
 /** The versions that some entries of one path were renamed from, by the keys of those entries' dots. */
@@ -151,10 +204,17 @@ export async function originsOf(
   const isWanted = ({ oldestMs, latestMs }: Summary): boolean =>
     oldestMs !== undefined &&
     pending.values().some((atMs) => latestMs >= atMs && oldestMs <= atMs + mapLimits.renameSkewMs)
+
   const origins = new Map<string, Located<Version>>()
   for await (const [other, row] of searchRows(nodes, top, isWanted, path)) {
-    for (const found of other === path ? [] : row.past)
-      if (found.by && pending.delete(keyOfDot(found.by))) origins.set(keyOfDot(found.by), { path: other, row, found })
+    const versions = other === path ? [] : row.past
+    for (const found of versions) {
+      const key = found.by && keyOfDot(found.by)
+      if (key === undefined || !pending.has(key)) continue
+
+      pending.delete(key)
+      origins.set(key, { path: other, row, found })
+    }
     if (pending.size === 0) break
   }
   return origins
@@ -172,17 +232,21 @@ export async function destinationsOf<T extends Departure>(
   departures: readonly T[],
 ): Promise<Map<T, Located<Entry>>> {
   const destinations = new Map<T, Located<Entry>>()
+
+  // Each hop follows every departure through one more rename.
   let steps = departures.map((first) => ({ first, path: first.path, by: first.by, atMs: first.atMs }))
   for (let hop = 0; steps.length > 0 && hop < mapLimits.renamesFollowedMax; hop++) {
     const pending = Map.groupBy(steps, ({ by }) => keyOfDot(by))
     const sinceMs = steps.reduce((least, { atMs }) => Math.min(least, atMs), Number.POSITIVE_INFINITY)
     const isWanted = ({ latestMs }: Summary): boolean => latestMs >= sinceMs - mapLimits.renameSkewMs
     const search = searchRows(nodes, top, isWanted, steps[0]!.path)
+
     steps = []
     for await (const [path, row] of search) {
       for (const entry of [...row.live, ...row.past]) {
         for (const { first } of pending.get(keyOfDot(entry.dot)) ?? []) {
           if (hop === 0 && isConflictCopyOf(first.path, path, entry)) continue
+
           const found = lastOf(row, entry)
           const further = departureOf(row, found)
           if (further) steps.push({ first, path, ...further })

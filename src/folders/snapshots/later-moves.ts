@@ -2,11 +2,11 @@
 // change, as by ransomware, are undone with it.
 import { posix } from 'node:path'
 import { isSameContent } from '../map/entries.ts'
-import { movedPath, withAncestors } from '../map/moved-directories.ts'
+import { directoryDestinations, movedPath, withAncestors } from '../map/moved-directories.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { rowsAt, rowsWithin } from '../map/paths.ts'
-import { departureOf, destinationsOf, lastOf } from '../map/renames.ts'
-import type { Directory, Row, Version } from '../map/types.ts'
+import { type Departure, departureOf, destinationsOf, type Located, lastOf } from '../map/renames.ts'
+import type { Directory, Entry, Row, Version } from '../map/types.ts'
 import { belongsTo, type Extent, type MassSnapshot } from './extent.ts'
 
 /** A file of the snapshot that is no longer current at its path. */
@@ -16,6 +16,12 @@ export interface EndedFile {
   version: Version
 }
 
+interface DepartedFile extends Departure {
+  version: Version
+}
+
+const keepsName = (from: string, to: string): boolean => posix.basename(from) === posix.basename(to)
+
 /** Maps old paths to present ones, for the `ended` files and for everything in the moved directories above them. */
 export async function laterMoves(
   { nodes, top }: { nodes: Nodes; top: Directory | undefined },
@@ -23,48 +29,71 @@ export async function laterMoves(
   extent: Extent,
   ended: readonly EndedFile[],
 ): Promise<Map<string, string>> {
-  const departures = ended.flatMap(({ path, row, version }) => {
+  const departures: DepartedFile[] = []
+  for (const { path, row, version } of ended) {
     const departure = departureOf(row, lastOf(row, version))
-    return departure ? [{ path, version, ...departure }] : []
-  })
-  const files = [...(await destinationsOf(nodes, top, departures))]
-  const keepsName = (from: string, to: string): boolean => posix.basename(from) === posix.basename(to)
-  const onlyMoved = new Set(
-    files
-      .filter(([{ version, by }]) => version.by === by)
-      .filter(([{ path, version }, to]) => keepsName(path, to.path) || isSameContent(version.item, to.found.item))
-      .map(([{ version }]) => version),
-  )
-  const damagedMs = ended
-    .filter(({ version }) => belongsTo(extent, version) && !onlyMoved.has(version))
-    .reduce((latest, { version }) => Math.max(latest, version.untilMs), snapshot.atMs)
-  const moves = new Map<string, string>()
+    if (departure) departures.push({ path, version, ...departure })
+  }
+  const destinations = await destinationsOf(nodes, top, departures)
+
+  const undamaged = onlyMoved(destinations)
+  let damagedMs = snapshot.atMs
+  for (const { version } of ended) {
+    if (belongsTo(extent, version) && !undamaged.has(version)) damagedMs = Math.max(damagedMs, version.untilMs)
+  }
+
   // A move counts as later work only if it came after the last damage. If it also changed the file's name, it must have
   // come more than `pauseMs` later: ransomware may give the files their new extension only after it has encrypted them
   // all.
-  for (const [{ path, atMs }, to] of files)
-    if (atMs > damagedMs + (keepsName(path, to.path) ? 0 : extent.pauseMs)) moves.set(path, to.path)
-  const directories = await directoryMoves({ nodes, top }, ended, damagedMs)
-  for (const from of directories.keys()) {
-    if (movedPath(posix.dirname(from), (above) => directories.get(above)) !== undefined) continue
-    for (const [end, { past }] of await rowsWithin(nodes, top, from))
-      if (!moves.has(from + end) && past.some(({ untilMs }) => untilMs >= snapshot.atMs))
-        moves.set(from + end, movedPath(from + end, (above) => directories.get(above))!)
+  const moves = new Map<string, string>()
+  for (const [{ path, atMs }, to] of destinations) {
+    const pauseMs = keepsName(path, to.path) ? 0 : extent.pauseMs
+    if (atMs > damagedMs + pauseMs) moves.set(path, to.path)
   }
+
+  const directories = await directoryMoves({ nodes, top }, ended, damagedMs)
+  const withDirectory = (path: string): string | undefined => movedPath(path, (above) => directories.get(above))
+  for (const directory of directories.keys()) {
+    const isInMovedDirectory = withDirectory(posix.dirname(directory)) !== undefined
+    if (isInMovedDirectory) continue
+
+    for (const [end, { past }] of await rowsWithin(nodes, top, directory)) {
+      const path = directory + end
+      const hasEndedSince = past.some(({ untilMs }) => untilMs >= snapshot.atMs)
+      if (hasEndedSince && !moves.has(path)) moves.set(path, withDirectory(path)!)
+    }
+  }
+
   return new Map(moves.entries().filter(([from, to]) => from !== to))
 }
 
+/** The versions that were ended by a move which kept their name or their content. */
+function onlyMoved(destinations: ReadonlyMap<DepartedFile, Located<Entry>>): Set<Version> {
+  const versions = new Set<Version>()
+
+  for (const [{ path, version, by }, to] of destinations) {
+    const wasEditedFirst = version.by !== by
+    if (wasEditedFirst) continue
+
+    if (keepsName(path, to.path) || isSameContent(version.item, to.found.item)) versions.add(version)
+  }
+  return versions
+}
+
+/** The present paths of the directories above the `ended` files that were moved after `sinceMs`. */
 async function directoryMoves(
   { nodes, top }: { nodes: Nodes; top: Directory | undefined },
   ended: readonly EndedFile[],
   sinceMs: number,
 ): Promise<Map<string, string>> {
   const rows = await rowsAt(nodes, top, withAncestors(ended.map(({ path }) => posix.dirname(path))))
-  const departures = [...rows].flatMap(([path, row]) => {
+
+  const departures: Departure[] = []
+  for (const [path, row] of rows) {
     const first = row.past.findLast(({ item, untilMs }) => item.type === 'folder' && untilMs > sinceMs)
     const departure = first && departureOf(row, lastOf(row, first))
-    return departure ? [{ path, ...departure }] : []
-  })
-  const found = [...(await destinationsOf(nodes, top, departures))]
-  return new Map(found.filter(([, to]) => to.found.item.type === 'folder').map(([{ path }, to]) => [path, to.path]))
+    if (departure) departures.push({ path, ...departure })
+  }
+
+  return await directoryDestinations(nodes, top, departures)
 }

@@ -24,15 +24,22 @@ const nothingSaved = JSON.stringify({ tags: [], targets: [] })
 
 type Pairs = [string, string][]
 
-const isPath = (value: unknown): boolean => typeof value === 'string' && !/(^|\/)\.{0,2}(\/|$)|\0/.test(value)
-const isPairs = (value: unknown, isValid: (one: unknown) => boolean): value is Pairs =>
-  Array.isArray(value) && value.every((pair) => Array.isArray(pair) && pair.length === 2 && pair.every(isValid))
+const isText = (value: unknown): boolean => typeof value === 'string'
+
+/** Matches a path with a zero byte, or with a name that is empty, `.` or `..`. */
+const unsafePath = /(^|\/)\.{0,2}(\/|$)|\0/
+const isPath = (value: unknown): boolean => typeof value === 'string' && !unsafePath.test(value)
+
+function isPairs(value: unknown, isValid: (half: unknown) => boolean): value is Pairs {
+  const isPair = (pair: unknown): boolean => Array.isArray(pair) && pair.length === 2 && pair.every(isValid)
+  return Array.isArray(value) && value.every(isPair)
+}
 
 /** A damaged file counts as empty. Files that had yet to move then stay where they are, and remain ignored. */
 function parseSaved(text: string): { tags: Pairs; targets: Pairs } {
   try {
     const { tags, targets } = JSON.parse(text)
-    if (isPairs(tags, (one) => typeof one === 'string') && isPairs(targets, isPath)) return { tags, targets }
+    if (isPairs(tags, isText) && isPairs(targets, isPath)) return { tags, targets }
   } catch {
     // Not a JSON object.
   }
@@ -52,6 +59,7 @@ export class DueMoves {
     this.#deps = deps
     this.#file = join(directory, 'local-moves')
     this.#saved = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : nothingSaved
+
     const { tags, targets } = parseSaved(this.#saved)
     this.#tags = new Map(tags)
     this.targets = new Map(targets)
@@ -60,31 +68,48 @@ export class DueMoves {
   /** True if a directory has changed, or has gained its first or lost its last local file, since `update`. */
   async isOutdated(): Promise<boolean> {
     const directories = this.#directories()
+
     for (const path of directories) {
       const entry = await this.#deps.entries.lookup(path)
-      if (this.#tags.get(path) !== (entry?.type === 'folder' ? entry.tag : '')) return true
+      const tag = entry?.type === 'folder' ? entry.tag : ''
+      if (this.#tags.get(path) !== tag) return true
     }
+
     return directories.length !== this.#tags.size
   }
 
   /** Adds the moves since the last call to `targets`. Durable after `save`. */
   async update(): Promise<void> {
-    const { peer, local, rules } = this.#deps
     if (!(await this.isOutdated())) return
-    const found = await peer.locate(this.#directories().map((path) => ({ path, tag: this.#tags.get(path) })))
+
+    const known = this.#directories().map((path) => ({ path, tag: this.#tags.get(path) }))
+    const found = await this.#deps.peer.locate(known)
     const moves = new Map(found.moves)
-    for (const [path, target] of this.targets)
-      this.targets.set(path, childOf(moves.get(parentOf(target)) ?? parentOf(target), nameOf(target)))
-    for (const [directory, to] of moves)
-      for (const name of local.namesIn(directory)) {
-        const path = childOf(directory, name)
-        const target = childOf(to, name)
-        const isFolder = local.entryAt(path)?.type === 'folder'
-        const isIgnored = rules.ignores(path, isFolder) || rules.matches(target, isFolder)
-        if (isIgnored && withAncestors([path]).isDisjointFrom(this.targets)) this.targets.set(path, target)
-      }
+
+    // The directory that a waiting entry is to follow may have moved again.
+    for (const [path, target] of this.targets) {
+      const directory = moves.get(parentOf(target)) ?? parentOf(target)
+      this.targets.set(path, childOf(directory, nameOf(target)))
+    }
+    for (const [from, to] of moves) this.#addFollowers(from, to)
     for (const [path, target] of this.targets) if (path === target) this.targets.delete(path)
+
     this.#tags = new Map(found.tags)
+  }
+
+  /** Adds the entries of a moved directory that are ignored at their old or new paths, unless they are due already. */
+  #addFollowers(from: string, to: string): void {
+    const { local, rules } = this.#deps
+
+    for (const name of local.namesIn(from)) {
+      const path = childOf(from, name)
+      const target = childOf(to, name)
+      const isFolder = local.entryAt(path)?.type === 'folder'
+
+      const isIgnored = rules.ignores(path, isFolder) || rules.matches(target, isFolder)
+      const isDue = !withAncestors([path]).isDisjointFrom(this.targets)
+      if (isIgnored && !isDue) this.targets.set(path, target)
+    }
   }
 
   /** Forgets the directories at these paths, and the moves out of them. True if there were any. Durable after `save`. */
@@ -92,18 +117,22 @@ export class DueMoves {
     const known = new Set(paths).intersection(this.#tags)
     for (const path of known) this.#tags.delete(path)
     for (const path of this.targets.keys()) if (known.has(parentOf(path))) this.targets.delete(path)
+
     return known.size > 0
   }
 
   async save(): Promise<void> {
     // Missing directories are left out, so that each start searches for them once more.
-    const text = JSON.stringify({ tags: [...this.#tags].filter(([, tag]) => tag), targets: [...this.targets] })
+    const tags = [...this.#tags].filter(([, tag]) => tag)
+    const text = JSON.stringify({ tags, targets: [...this.targets] })
     if (text === this.#saved) return
+
     try {
       await replaceFile(this.#file, text)
       this.#saved = text
     } catch (error) {
       if (codeOf(error) !== 'ENOSPC' || this.targets.size > 0) throw error
+
       // Deletions must work on a full disk. Unlike outdated tags, missing ones cannot cause a wrong move.
       await rm(this.#file, { force: true })
       this.#saved = nothingSaved
@@ -113,9 +142,13 @@ export class DueMoves {
   /** The unignored directories of local files, and the directories of `targets`. Parents come first. */
   #directories(): string[] {
     const { local, rules } = this.#deps
-    const all = ['']
-    for (const directory of all)
-      for (const path of local.directoriesIn(directory)) if (!rules.ignores(path, true)) all.push(path)
-    return [...withAncestors([...all, ...this.targets.values().map(parentOf)])].sort()
+
+    const unignored = ['']
+    for (const directory of unignored) {
+      for (const path of local.directoriesIn(directory)) if (!rules.ignores(path, true)) unignored.push(path)
+    }
+
+    const ofTargets = this.targets.values().map(parentOf)
+    return [...withAncestors([...unignored, ...ofTargets])].sort()
   }
 }

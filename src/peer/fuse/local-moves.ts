@@ -1,10 +1,17 @@
-// When another machine moves a directory, this moves the mount's ignored files in it too. A file waits while it is in
-// use or no rule would exclude it at its new path, and stays for good if that path is taken. Each step is a rename to a
-// free path, so after a crash a move is done exactly if its source is gone.
+// Carries out the plan of folders/moves/plan.ts in a mount: when another machine moves a directory, this moves the
+// mount's ignored files in it too. A file whose new path is taken stays for good, and any other waits until it can move.
+// Each step is a rename to a free path, so after a crash a move is done exactly if its source is gone.
 import type { Clock } from '../../base/clock.ts'
-import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { withAncestors } from '../../folders/map/moved-directories.ts'
+import {
+  type Follower,
+  type FollowerMove,
+  journalsBeside,
+  type MoveOrder,
+  orderMoves,
+  planMoves,
+} from '../../folders/moves/plan.ts'
 import type { BatchEntry } from './batch.ts'
 import type { DueMoves } from './due-moves.ts'
 import type { MountJournal } from './journal.ts'
@@ -40,21 +47,29 @@ export class LocalMoves {
   /** Finishes the moves that a crash has interrupted. Call it before programs can use the mount. */
   async resume(): Promise<void> {
     const { due, rules } = this.#deps
-    if (due.targets.size > 0 && (await rules.read()) === undefined) await this.follow()
+    if (due.targets.size === 0) return
+
+    const whyUnreadable = await rules.read()
+    if (whyUnreadable === undefined) await this.follow()
   }
 
   /** Moves the ignored files of moved directories. Call it between commits, after `Rules.read`. */
   async follow(): Promise<void> {
     const { due, journal, overlay, rules } = this.#deps
+
     await due.update()
     await this.#saveProgress()
     await rules.keepLeftBehind(due.targets)
-    if (this.#movable().size > 0) {
+
+    if (targetsOf(this.#plan()).size > 0) {
       // After a crash, an obsolete journal record would overwrite the file that has moved to its path.
       await journal.compact()
-      const movable = this.#movable()
-      await overlay.whileMoving(new Set(movable.values()), () => this.#carryOut(movable))
+
+      // Plan again, since a program may have opened a file meanwhile.
+      const plan = this.#plan()
+      await overlay.whileMoving(targetsOf(plan), () => this.#carryOut(plan))
     }
+
     await due.save()
   }
 
@@ -64,88 +79,114 @@ export class LocalMoves {
    */
   async noteBatch(batch: readonly BatchEntry[]): Promise<void> {
     const { due, journal } = this.#deps
-    const isKnown = due.forget(batch.flatMap(({ path, origin }) => (origin?.path === path ? [] : path)))
+    const changed = batch.filter(({ path, origin }) => origin?.path !== path)
+    const isKnown = due.forget(changed.map(({ path }) => path))
+
     // A swap overwrites local files whose bytes then exist only in staged files.
     if (isKnown && batch.some(({ local }) => local)) await journal.sync()
     await due.save()
   }
 
   /** Returns the moves that can be made now, and gives up those whose targets are taken. */
-  #movable(): Map<string, string> {
-    const { due, local, rules } = this.#deps
-    this.#dropBlocked(due.targets)
-    const allowed = [...due.targets].filter(([path, to]) => rules.matches(to, local.entryAt(path)?.type === 'folder'))
-    const movable = new Map(allowed.filter((paths) => !paths.some((path) => this.#isBusy(path))))
-    this.isWaiting = movable.size < allowed.length
-    this.#dropBlocked(movable)
-    return movable
+  #plan(): MoveOrder {
+    const { due } = this.#deps
+    const plan = planMoves(Array.from(due.targets, ([path, target]) => this.#observe({ path, target })))
+
+    for (const [path, obstacle] of plan.staying) if (obstacle === 'taken') due.targets.delete(path)
+    this.isWaiting = plan.staying.values().some((obstacle) => obstacle === 'in use')
+
+    return plan
   }
 
-  /** Drops the move of a journal whose database stays, and any whose target stays taken or is in a moving directory. */
-  #dropBlocked(moves: Map<string, string>): void {
-    const { due, local } = this.#deps
-    const wasDue = new Set(due.targets.keys())
-    const isBlocked = (path: string, target: string): boolean => {
-      const database = databaseOf(path) ?? ''
-      if (wasDue.has(database) && !moves.has(database)) return true
-      if (local.entryAt(target) && !moves.has(target)) return true
-      return !withAncestors([parentOf(target)]).isDisjointFrom(wasDue)
-    }
-    for (let size = -1; size !== moves.size; ) {
-      size = moves.size
-      for (const [path, target] of moves) if (isBlocked(path, target)) moves.delete(path)
+  #observe({ path, target }: FollowerMove): Follower {
+    const { local, overlay, rules } = this.#deps
+    const type = local.entryAt(path)?.type
+    const journals = journalsBeside({ path, target })
+
+    return {
+      path,
+      target,
+      isFile: type === 'file',
+      isTargetIgnored: rules.matches(target, type === 'folder'),
+      isTargetOccupied: local.entryAt(target) !== undefined,
+      isImmovable: false,
+      isInUse: this.#isBusy(path) || this.#isBusy(target) || journals.some((journal) => overlay.isInUse(journal)),
+      hasJournal: journals.some((journal) => local.entryAt(journal)),
     }
   }
 
-  /** Works in rounds, because a path may be filled only once its own move is no longer on record. */
-  async #carryOut(moves: Map<string, string>): Promise<void> {
+  async #carryOut({ rounds, cycles }: MoveOrder): Promise<void> {
+    await this.#moveInRounds(rounds)
+    if (cycles.length === 0) return
+
+    const chains = await this.#breakCycles(cycles)
+    await this.#saveProgress()
+    await this.#moveInRounds(orderMoves(chains).rounds)
+  }
+
+  /** Saves after each round, because a path may be filled only once its own move is no longer on record. */
+  async #moveInRounds(rounds: MoveOrder['rounds']): Promise<void> {
     const { due, local } = this.#deps
-    while (moves.size > 0) {
-      const free = [...moves].filter(([, target]) => !moves.has(target))
-      if (free.length === 0) await this.#breakCycles(moves)
-      for (const [path, target] of free) {
-        if (!local.move(path, target)) due.targets.delete(path)
-        moves.delete(path)
+
+    for (const round of rounds) {
+      for (const { path, target } of round) {
+        const isMoved = local.move(path, target)
+        if (!isMoved) due.targets.delete(path)
       }
       await this.#saveProgress()
     }
   }
 
-  /** Renames one entry of each cycle to a conflict copy of its target, which the target's rule excludes too. */
-  async #breakCycles(moves: Map<string, string>): Promise<void> {
+  /**
+   * Renames the first entry of each cycle to a conflict copy of its target, which the target's rule excludes too.
+   * Returns the moves that remain.
+   */
+  async #breakCycles(cycles: MoveOrder['cycles']): Promise<FollowerMove[]> {
     const { clock, due, local, rules } = this.#deps
-    const unseen = new Map(moves)
-    const asides = new Map<string, string>()
-    for (const [path, target] of unseen) {
-      for (let at = path; unseen.has(at); at = moves.get(at)!) unseen.delete(at)
-      moves.delete(path)
-      const aside = childOf(parentOf(target), conflictName(nameOf(target), 'a move', clock.nowMs()))
-      if (local.entryAt(aside) || !rules.matches(aside, local.entryAt(path)?.type === 'folder')) continue
-      asides.set(path, aside)
-      due.targets.set(aside, target)
+
+    const asides = new Map<FollowerMove, string>()
+    for (const cycle of cycles) {
+      const first = cycle[0]!
+      const aside = childOf(parentOf(first.target), conflictName(nameOf(first.target), 'a move', clock.nowMs()))
+      const isFolder = local.entryAt(first.path)?.type === 'folder'
+      if (local.entryAt(aside) || !rules.matches(aside, isFolder)) continue
+
+      asides.set(first, aside)
+      due.targets.set(aside, first.target)
     }
     await due.save()
-    for (const [path, aside] of asides) if (local.move(path, aside)) moves.set(aside, due.targets.get(aside)!)
+
+    const remaining = cycles.flatMap((cycle) => cycle.slice(1))
+    for (const [{ path, target }, aside] of asides) {
+      const isMoved = local.move(path, aside)
+      if (isMoved) remaining.push({ path: aside, target })
+    }
+    return remaining
   }
 
   /** Durably drops the moves whose sources are gone. */
   async #saveProgress(): Promise<void> {
     const { due, local, overlay, rules } = this.#deps
     const gone = [...due.targets.keys()].filter((path) => !local.entryAt(path))
+
     await local.sync()
     await rules.releaseVacated(new Set(gone.filter((path) => !overlay.isInUse(path))))
+
     for (const path of gone) due.targets.delete(path)
     await due.save()
   }
 
+  /** True if a path is in use, or if a directory above it has a change that is not committed yet. */
   #isBusy(path: string): boolean {
     const { overlay } = this.#deps
-    const isChanged = (above: string): boolean => overlay.changed.has(overlay.placeAt(above)!)
-    return (
-      [path, databaseOf(path) ?? path].some((one) => overlay.isInUse(one)) ||
-      withAncestors([parentOf(path)])
-        .values()
-        .some(isChanged)
-    )
+    if (overlay.isInUse(path)) return true
+
+    const ancestors = withAncestors([parentOf(path)])
+    return ancestors.values().some((ancestor) => overlay.changed.has(overlay.placeAt(ancestor)!))
   }
+}
+
+function targetsOf({ rounds, cycles }: MoveOrder): Set<string> {
+  const moves = [...rounds, ...cycles].flat()
+  return new Set(moves.map(({ target }) => target))
 }

@@ -1,7 +1,7 @@
 // Versions, concurrent edits and selections follow renames.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isSameObject } from '../../../src/folders/disk/scan/renames.ts'
+import { isSameObject } from '../../../src/folders/disk/moves/local/renames.ts'
 import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
 import { pair } from './pair.ts'
 

@@ -148,3 +148,20 @@ test('files follow a replaced directory that is larger than a batch', async (t) 
   await sync()
   assert.deepEqual([anna.tree['old/new'], anna.tree['a/fresh'], anna.tree], ['ben', 'anna', ben.tree])
 })
+
+for (const isOpen of [false, true])
+  test(`an unscanned file that only its new path ignores is not shared (open: ${isOpen})`, async (t) => {
+    const { anna, ben, files, clock, sync } = await start(t, { quirks: { reportsLostEvents: false } })
+    files.losesEvent = () => true
+    ben.save('b/key', 'secret')
+    files.losesEvent = () => false
+    if (isOpen) files.openFiles.add('/ben/b/key')
+
+    rename(anna, swap)
+    await sync()
+    await clock.until(ben.disk.scan())
+    await sync()
+
+    assert.deepEqual(anna.tree, { ...rules, ...filesAt({ a: 'b', b: 'a' }, shared) })
+    assert.deepEqual(ben.tree, { ...anna.tree, [isOpen ? 'b/key' : 'a/key']: 'secret' })
+  })

@@ -15,7 +15,7 @@ import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, type IndexChange, nameOf, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { isUnversioned, type Leftovers } from './leftovers.ts'
+import { isUnversioned, type Leftovers } from '../moves/remote/leftovers.ts'
 import { nameTaken } from './placer.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 

@@ -20,14 +20,14 @@ import type { FileStat } from '../fs/user-files.ts'
 import { PathSet } from '../holds/path-set.ts'
 import { type IndexChange, parentOf, versionOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
+import { DepartedParents, type DepartedParentsDeps } from '../moves/remote/departed-parents.ts'
+import { DirectoryMoves, type DirectoryMovesDeps } from '../moves/remote/directory-moves.ts'
+import { ReusedPaths } from '../moves/remote/reused-paths.ts'
 import type { Asides } from './asides.ts'
-import { DepartedParents, type DepartedParentsDeps } from './departed-parents.ts'
-import { DirectoryMoves, type DirectoryMovesDeps } from './directory-moves.ts'
 import { Downloader, type DownloaderDeps } from './downloader.ts'
 import { Parents } from './parents.ts'
 import { nameTaken } from './placer.ts'
 import { Postponed } from './postponed.ts'
-import { ReplacedDirectories } from './replaced-directories.ts'
 import { isSmall, pullSmallFiles, type SmallWanted } from './small-files.ts'
 
 export interface PullerDeps extends DownloaderDeps, DirectoryMovesDeps, DepartedParentsDeps {
@@ -55,7 +55,7 @@ export class Puller implements AsyncDisposable {
   readonly #parents: Parents
   readonly #departed: DepartedParents
   readonly #downloader: Downloader
-  readonly #replacedDirectories: ReplacedDirectories
+  readonly #reusedPaths: ReusedPaths
   readonly directoryMoves: DirectoryMoves
   /** A write has found the disk full since space was last made. */
   #needsSpace = false
@@ -66,7 +66,7 @@ export class Puller implements AsyncDisposable {
     this.#parents = new Parents(deps)
     this.#departed = new DepartedParents(deps)
     this.#downloader = new Downloader(deps)
-    this.#replacedDirectories = new ReplacedDirectories({ ...deps, parents: this.#parents })
+    this.#reusedPaths = new ReusedPaths({ ...deps, parents: this.#parents })
     this.directoryMoves = new DirectoryMoves(deps)
     deps.index.onWrite((change) => {
       if ('done' in change) this.#postponed.delete(change.done)
@@ -178,7 +178,7 @@ export class Puller implements AsyncDisposable {
     await this.#checkInUse()
     await this.#deps.stubs.follow()
     await this.directoryMoves.follow(this.#parents, isBusy)
-    await this.#replacedDirectories.follow({ signal })
+    await this.#reusedPaths.follow({ signal })
     // Removals come first, because they free space and names.
     let hasRemoved = false
     for (const removals of chunksOf(index.queuedRemovals().filter(isDue), folderLimits.smallEditsAtOnce)) {

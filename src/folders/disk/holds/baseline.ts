@@ -14,7 +14,6 @@ import { conflictName } from '../../map/conflict-names.ts'
 import { machineOf } from '../../map/entries.ts'
 import { parseTag } from '../../map/tags.ts'
 import type { Comparison, DiskOptions, HoldReason, PathVersion, SharedLookup } from '../../types.ts'
-import { isUnversioned } from '../apply/leftovers.ts'
 import { isUntouched } from '../decide.ts'
 import { type Inspected, isInaccessible, pathIn, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
@@ -28,6 +27,7 @@ import {
   parentOf,
 } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
+import { isUnversioned } from '../moves/remote/leftovers.ts'
 import type { DiskParts } from '../parts.ts'
 import { toBeRead } from './bit-rot.ts'
 import { type Existing, fateOf, needsHash } from './existing-files.ts'
@@ -146,7 +146,7 @@ export class Baseline {
     const closed = last?.tag !== undefined && last.stat.kind === now.kind && walk.shared.hasSeen(last.tag) && last
     const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
     if (hold) return [{ hold }, ...(closed ? [{ entry: closed }] : [])]
-    // A leftover (apply/leftovers.ts) remains one. Moving the folder may have changed its fingerprint.
+    // A leftover (moves/remote/leftovers.ts) remains one. Moving the folder may have changed its fingerprint.
     const wasLeftover = now.kind === 'folder' && (walk.relocation ? isUnversioned(last) : isUnversioned(last, now))
     if (wasLeftover && !retained.some(({ isCurrent }) => isCurrent))
       return [{ entry: { ...last!, stat: now, isMount } }]

@@ -9,8 +9,8 @@ import type { Inspected, Inspector } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import type { IndexChange, IndexEntry } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
+import { isSameObject, type Origin } from '../moves/local/renames.ts'
 import type { Read } from '../scan/read-items.ts'
-import { isSameObject, type Origin } from '../scan/renames.ts'
 
 /** A stat that makes the next scan read the file, although there is no sign of a write. */
 export function unverified(stat: FileStat): FileStat {

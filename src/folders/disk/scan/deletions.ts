@@ -8,9 +8,9 @@ import { type Inspector, isInaccessible, statsAtOnce } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileIndex, IndexEntry } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
+import type { Origin } from '../moves/local/renames.ts'
 import { DeletionPace, settleLimits } from './deletion-pace.ts'
 import type { Read } from './read-items.ts'
-import type { Origin } from './renames.ts'
 import { replacedBy, wasJustPacked } from './replacements.ts'
 
 interface DeletionsDeps {

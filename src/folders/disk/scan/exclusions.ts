@@ -27,11 +27,11 @@ import type { Root } from '../fs/root.ts'
 import type { UserFiles } from '../fs/user-files.ts'
 import type { FileIndex } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
+import { hashOfRules, keepIgnored, localTree, openKeeper, type Renamed } from '../moves/moved-ignores.ts'
+import { MovedOrigins } from '../moves/moved-origins.ts'
 import { Selection } from '../selection/selection.ts'
 import type { Spellings } from '../unicode/spellings.ts'
 import { KnownSystemFiles } from './known-system-files.ts'
-import { hashOfRules, keepIgnored, localTree, openKeeper, type Renamed } from './moved-ignores.ts'
-import { MovedOrigins } from './moved-origins.ts'
 
 export interface ExclusionsDeps {
   files: UserFiles
@@ -136,11 +136,20 @@ export class Exclusions {
     return matches && !this.sharedSystemFiles.has(path)
   }
 
+  /** Like `ignores`, but false for a path that is ignored only because it was held back for a move. */
+  ignoresWithoutMoves(path: string, isFolder: boolean): boolean {
+    return this.#matchesRuleItself(path, isFolder) || this.isSystemFile(path, isFolder)
+  }
+
   /** True if a path is ignored regardless of whether the shared state has it. */
   matchesRule(path: string, isFolder: boolean): boolean {
+    return this.#matchesRuleItself(path, isFolder) || this.#moved.has(path)
+  }
+
+  #matchesRuleItself(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     if (isAsidePath(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
-    return secondHome.test(path) || this.#ignores(path, isFolder) || this.#moved.has(path)
+    return secondHome.test(path) || this.#ignores(path, isFolder)
   }
 
   /** Keeps the ignored files of renamed directories ignored; true if the exclusions changed. Needs the `turns` lock. */
@@ -164,8 +173,10 @@ export class Exclusions {
    */
   async keepLeftBehind(all: readonly MovedPath[]): Promise<void> {
     if (!this.#moved.mayApply) return
-    const dependsOnRules = ({ path, isFolder }: MovedPath): boolean =>
-      !isNeverShared(path) && (this.#ignores(path, isFolder) || this.#moved.has(path))
+
+    const dependsOnRules = ({ path, origin, isFolder }: MovedPath): boolean =>
+      !isNeverShared(path) &&
+      (this.#ignores(path, isFolder) || this.#moved.has(path) || this.#ignores(origin, isFolder))
     const added = all.filter((one) => dependsOnRules(one) && !this.#moved.includes(one))
     if (await this.#moved.update(added)) this.#origins.isDue = true
   }

@@ -10,7 +10,7 @@ import type { Inspected, Inspector } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { type FileIndex, type IndexEntry, nameOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { Renames } from './renames.ts'
+import { Renames } from '../moves/local/renames.ts'
 
 interface OriginsDeps {
   index: FileIndex

@@ -3,8 +3,8 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../../../base/random.ts'
+import { withRoundedId } from '../../../folders/disk/moves/local/renames.ts'
 import { Origins } from '../../../folders/disk/scan/origins.ts'
-import { withRoundedId } from '../../../folders/disk/scan/renames.ts'
 import { contentsSince } from '../../../folders/map/contents.ts'
 import { Judged } from '../judged.ts'
 import { PeerHistory } from '../peer/users.ts'

@@ -4,14 +4,15 @@ import * as syncAdvice from '../../../advice/sync.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
+import { withAncestors } from '../../map/moved-directories.ts'
 import type { FolderMode, SelectionKeeper } from '../../types.ts'
 import { type Inspected, type Inspector, pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import type { Exclusions } from '../scan/exclusions.ts'
-import { inodeKey, isSameObject, withRoundedId } from '../scan/renames.ts'
-import { Selection } from './selection.ts'
+import { Selection } from '../selection/selection.ts'
+import { inodeKey, isSameObject, withRoundedId } from './local/renames.ts'
 
 interface SelectionMovesDeps {
   files: UserFiles
@@ -21,6 +22,9 @@ interface SelectionMovesDeps {
   exclusions: Exclusions
   mode: FolderMode
 }
+
+/** The old path of the missing entry that a stat describes, if there is one. */
+type OriginOf = (stat: FileStat) => string | undefined
 
 /** Both methods must be called under the lock of the scanner and the puller. */
 export class SelectionMoves {
@@ -35,7 +39,9 @@ export class SelectionMoves {
   /** Selects the new paths of remote renames; true if there were any. Call it before remote changes are written. */
   async followFolder(): Promise<boolean> {
     const { selected } = this.#deps.exclusions
-    const renamed = (selected.subpaths && (await this.#keeper?.renamed(selected.subpaths))) ?? []
+    if (!selected.subpaths) return false
+
+    const renamed = (await this.#keeper?.renamed(selected.subpaths)) ?? []
     const added = renamed.filter((path) => selected.relation(path) !== 'selected')
     return added.length > 0 && (await this.#select(added))
   }
@@ -45,63 +51,78 @@ export class SelectionMoves {
    * deleted. Throws FOLDER_PAUSED if the selection would be too long.
    */
   async followDisk(changed: readonly Inspected[]): Promise<string[]> {
-    const { exclusions, index, mode } = this.#deps
+    const { exclusions, mode } = this.#deps
     const { subpaths } = exclusions.selected
     if (!subpaths || !this.#keeper || mode === 'receive') return []
-    const missing = new Map<string, IndexEntry>()
-    const hasInodes = changed.every(({ volume }) => volume.stableInodes)
-    const keyOf = (stat: FileStat): string => (hasInodes ? inodeKey(stat) : `${stat.sizeBytes} ${stat.fingerprint}`)
-    // Include the parents of changed paths, since a directory is reported after its contents, perhaps in a later batch.
-    for (const path of withParents(
-      changed.filter(({ entry, now }) => entry && !mayBeSameId(now?.inode, entry.stat.inode)),
-    )) {
-      const entry = index.get(path)
-      if (entry?.tag !== undefined) missing.set(keyOf(entry.stat), entry)
-    }
-    if (missing.size === 0) return []
+
+    const originOf = this.#originsAmong(changed)
+    if (!originOf) return []
+
     const added = new Set<string>()
-    const originOf = (now: FileStat): string | undefined => {
-      const entry = missing.get(keyOf(now)) ?? missing.get(keyOf(withRoundedId(now)))
-      if (!entry || now.unsent?.includes('hard links')) return undefined
-      return (!hasInodes && now.kind !== 'folder') || isSameObject(entry.stat, now) ? entry.path : undefined
+    for await (const { from, to } of this.#movedOut('', originOf)) {
+      for (const path of selectedAfter(subpaths, from, to)) added.add(path)
     }
-    for await (const [from, to] of this.#movedOut('', originOf)) {
-      const below = subpaths
-        .filter((path) => path.normalize().startsWith(`${from.normalize()}/`))
-        .map((path) => [to, ...path.split('/').slice(from.split('/').length)].join('/'))
-      for (const path of below.length > 0 ? below : [to]) added.add(path)
-    }
+
     const roots = new Set(added.values().map((path) => exclusions.tracked.unselectedRoot(path) ?? path))
     if (added.size === 0 || (await this.#select([...added]))) return [...roots]
+
     const why = `too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...roots][0]!)}`
     throw new FoldersError('FOLDER_PAUSED', why)
+  }
+
+  /** Recognizes the shared entries that have left the changed paths. Undefined if there are none. */
+  #originsAmong(changed: readonly Inspected[]): OriginOf | undefined {
+    const hasInodes = changed.every(({ volume }) => volume.stableInodes)
+    const keyOf = (stat: FileStat): string => (hasInodes ? inodeKey(stat) : `${stat.sizeBytes} ${stat.fingerprint}`)
+    const departed = changed.filter(({ entry, now }) => entry && !mayBeSameId(now?.inode, entry.stat.inode))
+
+    // Include the parents of changed paths, since a directory is reported after its contents, perhaps in a later batch.
+    const missing = new Map<string, IndexEntry>()
+    for (const path of withAncestors(departed.map(({ path }) => path))) {
+      const entry = this.#deps.index.get(path)
+      if (entry?.tag !== undefined) missing.set(keyOf(entry.stat), entry)
+    }
+    if (missing.size === 0) return undefined
+
+    return (stat) => {
+      const entry = missing.get(keyOf(stat)) ?? missing.get(keyOf(withRoundedId(stat)))
+      if (!entry || stat.unsent?.includes('hard links')) return undefined
+
+      const isKeyEnough = !hasInodes && stat.kind !== 'folder'
+      return isKeyEnough || isSameObject(entry.stat, stat) ? entry.path : undefined
+    }
   }
 
   /**
    * Yields the old and new paths of entries moved out of the selection. Usually only the selection's parents are read.
    */
-  async *#movedOut(
-    directory: string,
-    originOf: (now: FileStat) => string | undefined,
-  ): AsyncGenerator<[from: string, to: string]> {
+  async *#movedOut(directory: string, originOf: OriginOf): AsyncGenerator<{ from: string; to: string }> {
     const { files, root, inspector, exclusions } = this.#deps
     const { names } = await inspector.list(directory).catch(() => ({ names: [] }))
     const paths = names
       .map((name) => pathIn(directory, name))
-      .filter((one) => exclusions.tracked.relation(one) !== 'selected')
+      .filter((path) => exclusions.tracked.relation(path) !== 'selected')
     const stats = await files.statAll(paths.map((path) => root.at(path)))
+
     for (const [at, path] of paths.entries()) {
-      const now = stats[at]
-      if (!now || now instanceof Error || exclusions.ignores(path, now.kind === 'folder')) continue
-      const from = originOf(now)
-      if (from !== undefined && from !== path) yield [from, path]
-      else if (now.kind === 'folder')
-        for await (const [inner, to] of this.#movedOut(path, originOf)) {
-          // A directory with a weak fingerprint can be recognized only by its contents.
-          const isParent = now.isFingerprintWeak && to === pathIn(path, nameOf(inner)) && !exclusions.tracked.has(path)
-          const hasMoved = isParent && !(await files.stat(root.at(parentOf(inner))))
-          yield hasMoved ? [parentOf(inner), path] : [inner, to]
-        }
+      const stat = stats[at]
+      if (!stat || stat instanceof Error || exclusions.ignores(path, stat.kind === 'folder')) continue
+
+      const from = originOf(stat)
+      if (from !== undefined && from !== path) {
+        yield { from, to: path }
+        continue
+      }
+      if (stat.kind !== 'folder') continue
+
+      for await (const inner of this.#movedOut(path, originOf)) {
+        // A directory with a weak fingerprint can be recognized only by its contents.
+        const isChild = inner.to === pathIn(path, nameOf(inner.from))
+        const mayBeParent = stat.isFingerprintWeak && isChild && !exclusions.tracked.has(path)
+        const hasMoved = mayBeParent && !(await files.stat(root.at(parentOf(inner.from))))
+
+        yield hasMoved ? { from: parentOf(inner.from), to: path } : inner
+      }
     }
   }
 
@@ -111,17 +132,23 @@ export class SelectionMoves {
     const { selected, tracked } = exclusions
     const only = selected.with(added)
     if (only.length > folderLimits.subpathsMax) return false
+
     await this.#keeper!.keep(only)
     const selection = { ...index.selection, only, tracked: tracked.union(new Selection(only)).subpaths }
     await index.write([{ selection }, { rules: 'new selection' }])
-    for (const each of [selected, tracked]) each.add(added)
+
+    selected.add(added)
+    tracked.add(added)
     exclusions.needsScan = true
     return true
   }
 }
 
-function withParents(inspected: readonly Inspected[]): Set<string> {
-  const paths = new Set<string>()
-  for (let { path } of inspected) for (; path !== '' && !paths.has(path); path = parentOf(path)) paths.add(path)
-  return paths
+/** The paths to select after a move: the new paths of the selected ones below `from`, or else all of `to`. */
+function selectedAfter(subpaths: readonly string[], from: string, to: string): string[] {
+  const below = subpaths.filter((path) => path.normalize().startsWith(`${from.normalize()}/`))
+  if (below.length === 0) return [to]
+
+  const depth = from.split('/').length
+  return below.map((path) => [to, ...path.split('/').slice(depth)].join('/'))
 }

@@ -1,9 +1,9 @@
 // Divides a rename that is too large for one change into parts. Each part has both the old and the new paths of its
 // files, so that the files never appear deleted in between. Of the remaining parts, only the paths are kept in memory.
 // Pure.
-import { pathIn } from '../fs/inspector.ts'
-import type { FileStat } from '../fs/user-files.ts'
-import { nameOf, parentOf } from '../index/file-index.ts'
+import { pathIn } from '../../fs/inspector.ts'
+import type { FileStat } from '../../fs/user-files.ts'
+import { nameOf, parentOf } from '../../index/file-index.ts'
 import { inodeKey } from './renames.ts'
 
 /**
@@ -15,6 +15,12 @@ function keysOf(path: string, stat: FileStat): string[] {
   return [`${inodeKey(stat)} ${stat.mtimeMs}`, `${stat.sizeBytes} ${stat.mtimeMs} ${nameOf(path)}`]
 }
 
+/** A vanished path, with its last indexed stat. */
+export interface GonePath {
+  path: string
+  stat: FileStat | undefined
+}
+
 export class RenameParts {
   /** The new paths that are in no part yet. */
   readonly unmatched = new Set<string>()
@@ -24,7 +30,9 @@ export class RenameParts {
 
   addNew(path: string, stat: FileStat | undefined): void {
     this.unmatched.add(path)
-    for (const key of stat ? keysOf(path, stat) : []) {
+    if (!stat) return
+
+    for (const key of keysOf(path, stat)) {
       const paths = this.#byKey.get(key)
       if (paths) paths.push(path)
       else this.#byKey.set(key, [path])
@@ -35,29 +43,46 @@ export class RenameParts {
    * Returns the new paths of vanished ones, and removes them from `unmatched`. In `gone`, a directory must come after
    * its contents.
    */
-  take(gone: readonly (readonly [path: string, stat: FileStat | undefined])[]): string[] {
-    const [taken, rest]: [string[], string[]] = [[], []]
-    for (const [path, stat] of gone) {
+  take(gone: readonly GonePath[]): string[] {
+    const taken: string[] = []
+    const rest: string[] = []
+
+    for (const { path, stat } of gone) {
       const target = this.#directories.get(path) ?? (stat && this.#match(path, stat))
       if (target !== undefined) this.#directories.set(parentOf(path), parentOf(target))
-      if (target !== undefined && this.unmatched.delete(target)) taken.push(target)
-      else rest.push(path)
+
+      if (target !== undefined && this.unmatched.has(target)) {
+        this.unmatched.delete(target)
+        taken.push(target)
+      } else {
+        rest.push(path)
+      }
     }
+
     // Edited files and empty directories match no key, so look for their names in their parent's new directory.
     for (const path of rest.reverse()) {
       const parent = this.#directories.get(parentOf(path))
-      const target = pathIn(parent ?? '', nameOf(path))
-      if (parent === undefined || !this.unmatched.delete(target)) continue
+      if (parent === undefined) continue
+
+      const target = pathIn(parent, nameOf(path))
+      if (!this.unmatched.has(target)) continue
+
+      this.unmatched.delete(target)
       this.#directories.set(path, target)
       taken.push(target)
     }
+
     return taken
   }
 
   #match(path: string, stat: FileStat): string | undefined {
     for (const key of keysOf(path, stat)) {
-      const paths = this.#byKey.get(key) ?? []
-      for (let one = paths.pop(); one !== undefined; one = paths.pop()) if (this.unmatched.has(one)) return one
+      const candidates = this.#byKey.get(key) ?? []
+
+      while (candidates.length > 0) {
+        const candidate = candidates.pop()!
+        if (this.unmatched.has(candidate)) return candidate
+      }
     }
     return undefined
   }

@@ -21,9 +21,10 @@ export class MovedOrigins {
   constructor(deps: Deps, moved: MovedPaths) {
     this.#deps = deps
     this.#moved = moved
+
     deps.index.onWrite((change) => {
-      if (this.#directories.size > 0 && ('entry' in change || 'forget' in change))
-        this.isDue ||= this.#directories.has(('entry' in change ? change.entry.path : change.forget).normalize())
+      if ('entry' in change) this.#noteChanged(change.entry.path)
+      else if ('forget' in change) this.#noteChanged(change.forget)
     })
   }
 
@@ -32,19 +33,28 @@ export class MovedOrigins {
     const { all } = this.#moved
     const spellings = all.flatMap(({ origin }) => [origin, origin.normalize(), origin.normalize('NFD')])
     const directories = [...withAncestors(spellings.map(parentOf))]
-    const moves = (directories.length > 0 && (await this.#deps.state.traceDirectories?.(directories))) || []
-    const bySource = Map.groupBy(moves, ({ from }) => from.normalize())
+
+    const moves = directories.length > 0 ? await this.#deps.state.traceDirectories?.(directories) : undefined
+    const bySource = Map.groupBy(moves ?? [], ({ from }) => from.normalize())
+
     const found: MovedPath[] = []
-    for (const one of all)
-      for (const directory of withAncestors([parentOf(one.origin)])) {
-        const end = one.origin.slice(directory.length)
+    for (const held of all) {
+      for (const directory of withAncestors([parentOf(held.origin)])) {
+        const end = held.origin.slice(directory.length)
         // Skip directories above the one that was first moved, which records its own moves. Directories that were moved
         // into each other would otherwise yield longer origins on every call.
-        if (!one.path.endsWith(end)) continue
-        for (const { to } of bySource.get(directory.normalize()) ?? []) found.push({ ...one, origin: to + end })
+        if (!held.path.endsWith(end)) continue
+
+        for (const { to } of bySource.get(directory.normalize()) ?? []) found.push({ ...held, origin: to + end })
       }
-    await this.#moved.update(found.filter((one) => one.origin !== one.path && !this.#moved.includes(one)))
+    }
+    await this.#moved.update(found.filter((held) => held.origin !== held.path && !this.#moved.includes(held)))
+
     this.#directories = withAncestors(this.#moved.all.map(({ origin }) => parentOf(origin).normalize()))
     this.isDue = false
+  }
+
+  #noteChanged(path: string): void {
+    if (this.#directories.size > 0 && this.#directories.has(path.normalize())) this.isDue = true
   }
 }

@@ -1,14 +1,14 @@
 // Holds back remote changes below an indexed directory that has left its path, until the scanner has found out where it
 // went. Written earlier, they would recreate the directory or land in its replacement, and could not follow the move.
-import type { Abortable } from '../../../base/abort.ts'
-import { Breaks } from '../../../base/breaks.ts'
-import { chunksOf } from '../../../base/parallel.ts'
-import { withAncestors } from '../../map/moved-directories.ts'
-import type { Wanted } from '../../types.ts'
-import { statsAtOnce } from '../fs/inspector.ts'
-import { parentOf } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
-import type { DiskParts } from '../parts.ts'
+import type { Abortable } from '../../../../base/abort.ts'
+import { Breaks } from '../../../../base/breaks.ts'
+import { chunksOf } from '../../../../base/parallel.ts'
+import { withAncestors } from '../../../map/moved-directories.ts'
+import type { Wanted } from '../../../types.ts'
+import { statsAtOnce } from '../../fs/inspector.ts'
+import { parentOf } from '../../index/file-index.ts'
+import { diskLimits } from '../../limits.ts'
+import type { DiskParts } from '../../parts.ts'
 
 export interface DepartedParentsDeps extends DiskParts {
   /** False until the first scan after a start or a pause has ended. */
@@ -28,10 +28,11 @@ export class DepartedParents {
 
   constructor(deps: DepartedParentsDeps) {
     this.#deps = deps
+
     deps.index.onWrite((change) => {
       if ('wanted' in change) this.#note(change.wanted)
-      const path = 'entry' in change ? change.entry.path : 'forget' in change ? change.forget : undefined
-      if (path !== undefined && this.#missedAtMs.delete(path)) deps.onFree()
+      else if ('entry' in change) this.#noteScanned(change.entry.path)
+      else if ('forget' in change) this.#noteScanned(change.forget)
     })
   }
 
@@ -46,37 +47,55 @@ export class DepartedParents {
   /** Finds the directories to wait for. Call it in the turn of the `turns` lock that has updated the queue. */
   async check(options: Abortable): Promise<void> {
     const { index, clock, deletions, isScanned } = this.#deps
+
     const breaks = new Breaks(clock)
-    for (const wanted of isScanned() ? [] : index.allWanted()) {
+    // Before the first scan, the queue may have changes from before the start.
+    const earlier = isScanned() ? [] : index.allWanted()
+    for (const wanted of earlier) {
       this.#note(wanted)
       await breaks.due(options)
     }
+
     const departed = await this.#departedAmong(withAncestors([...this.#unchecked, ...this.#missedAtMs.keys()]))
     const nowMs = clock.monotonicMs()
     this.#missedAtMs = new Map(departed.map((path) => [path, this.#missedAtMs.get(path) ?? nowMs]))
     this.#unchecked.clear()
+
     this.#awaited.clear()
-    for (const [path, atMs] of this.#missedAtMs)
-      if (!deletions.delayed.has(path) && (!isScanned() || nowMs - atMs < diskLimits.departedMs))
-        this.#awaited.add(path)
+    for (const [path, atMs] of this.#missedAtMs) {
+      const isOverdue = isScanned() && nowMs - atMs >= diskLimits.departedMs
+      if (!deletions.delayed.has(path) && !isOverdue) this.#awaited.add(path)
+    }
   }
 
   #note({ path, item }: Wanted): void {
     // A receive-only machine shares no moves.
-    if (this.#deps.mode === 'both') this.#unchecked.add(item?.type === 'folder' ? path : parentOf(path))
+    if (this.#deps.mode !== 'both') return
+
+    const directory = item?.type === 'folder' ? path : parentOf(path)
+    this.#unchecked.add(directory)
+  }
+
+  #noteScanned(path: string): void {
+    const wasMissed = this.#missedAtMs.delete(path)
+    if (wasMissed) this.#deps.onFree()
   }
 
   async #departedAmong(paths: Iterable<string>): Promise<string[]> {
     const { index, files, root } = this.#deps
     const departed: string[] = []
-    for (const some of chunksOf(paths, statsAtOnce)) {
-      const entries = some
+
+    for (const chunk of chunksOf(paths, statsAtOnce)) {
+      const entries = chunk
         .flatMap((path) => index.get(path) ?? [])
         .filter(({ stat, tag, isMount }) => stat.kind === 'folder' && tag !== undefined && !isMount)
-      const stats = entries.length > 0 ? await files.statAll(entries.map(({ path }) => root.at(path))) : []
-      for (const [at, now] of stats.entries()) {
-        if (now instanceof Error || now?.isFingerprintWeak) continue
-        if (now?.fingerprint !== entries[at]!.stat.fingerprint) departed.push(entries[at]!.path)
+      if (entries.length === 0) continue
+
+      const stats = await files.statAll(entries.map(({ path }) => root.at(path)))
+      for (const [at, entry] of entries.entries()) {
+        const stat = stats[at]
+        if (stat instanceof Error || stat?.isFingerprintWeak) continue
+        if (stat?.fingerprint !== entry.stat.fingerprint) departed.push(entry.path)
       }
     }
     return departed

@@ -8,9 +8,9 @@ import { traceDirectories } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { type Departure, departureOf, destinationsOf, isDiscarded, lastOf } from './renames.ts'
-import { type Move, movesOfAdded } from './replaced-directories.ts'
+import { type Move, movesOfAdded, type Replaced, type Transition } from './stranded-additions.ts'
 import { parseTag } from './tags.ts'
-import type { Directory, Entry, Row, State, Version } from './types.ts'
+import type { Directory, Entry, Row, Version } from './types.ts'
 
 /** An edit of a file that has left its path. */
 export interface StrandedEdit extends Departure {
@@ -21,53 +21,87 @@ export interface StrandedEdit extends Departure {
   parent?: Departure | undefined
 }
 
+/** A file of the editor that the renamer has taken out of its row by a write of its own. */
+interface Fork extends Departure {
+  base: Entry | undefined
+  /** The editor's latest entry or version of the file. */
+  last: Entry | Version
+}
+
 /**
  * Finds the edits in the state `editor` of files that have left `path` in the state `renamer`. `parent` is the move of
  * their directory, if the editor has not seen it.
  */
 export function editedIn(path: string, renamer: Side, editor: Side, parent: Departure | undefined): StrandedEdit[] {
-  if (renamer.row.past.length === 0 || (renamer.row.live.length === 0 && !parent)) return []
+  const hasLeft = renamer.row.past.length > 0
+  const isReplaced = renamer.row.live.length > 0 || parent !== undefined
+  if (!hasLeft || !isReplaced) return []
+
   const isNew = ({ dot }: Entry): boolean => !hasSeen(renamer.vector, dot)
   // The renamer has the edit too if a machine that does not follow renames has merged the two.
   const entries = editor.row.live.filter(
-    (one) => one.item.type !== 'folder' && (isNew(one) || isAmong(renamer.row.live, one)),
+    (entry) => entry.item.type !== 'folder' && (isNew(entry) || isAmong(renamer.row.live, entry)),
   )
   if (entries.length === 0) return []
-  const ended = new Map(renamer.row.past.map((version) => [keyOfDot(version.dot), version]))
-  // The editor's entries and versions that the renamer has taken out of the row by writes of its own.
-  const forks = [...editor.row.live, ...editor.row.past].flatMap((one: Entry & Partial<Version>) => {
-    const version = ended.get(keyOfDot(one.dot))
-    if (!version?.by || version.item.type === 'folder' || (one.by && isSameDot(one.by, version.by))) return []
-    const departure = departureOf(renamer.row, lastOf(renamer.row, version))
-    return departure ? [{ path, ...departure, base: one.by && version, last: lastOf(editor.row, one) }] : []
-  })
+
+  const forks = forksIn(path, renamer.row, editor.row)
   // No version leads to an entry that was saved by a rename, or to the second of two conflicting edits.
   const carried = parent && forks.find(({ by, atMs }) => atMs >= parent.atMs && !hasSeen(editor.vector, by))
-  return entries.flatMap((entry) => {
-    const fork = forks.find(({ last }) => last === entry) ?? (isNew(entry) ? carried : undefined)
-    return fork ? [{ ...fork, entry, parent }] : []
-  })
+
+  const edits: StrandedEdit[] = []
+  for (const entry of entries) {
+    let fork = forks.find(({ last }) => last === entry)
+    if (isNew(entry)) fork ??= carried
+    if (fork) edits.push({ ...fork, entry, parent })
+  }
+  return edits
+}
+
+function forksIn(path: string, ofRenamer: Row, ofEditor: Row): Fork[] {
+  const ended = new Map(ofRenamer.past.map((version) => [keyOfDot(version.dot), version]))
+  const entries: (Entry & Partial<Version>)[] = [...ofEditor.live, ...ofEditor.past]
+
+  const forks: Fork[] = []
+  for (const entry of entries) {
+    const version = ended.get(keyOfDot(entry.dot))
+    if (!version?.by || version.item.type === 'folder') continue
+
+    const hasEndedAlike = entry.by !== undefined && isSameDot(entry.by, version.by)
+    if (hasEndedAlike) continue
+
+    const departure = departureOf(ofRenamer, lastOf(ofRenamer, version))
+    if (departure) forks.push({ path, ...departure, base: entry.by && version, last: lastOf(ofEditor, entry) })
+  }
+  return forks
 }
 
 /** Finds the edits of files that had left their paths in the state `before`, but not yet on the editing disk. */
 export async function editedBefore(
   nodes: Nodes,
-  { before, after }: { before: State; after: State },
+  { before, after }: Transition,
   edits: readonly Edit[],
 ): Promise<StrandedEdit[]> {
   const saves = edits.filter(({ before: tag, now, isDistinct }) => tag && now && now.type !== 'folder' && !isDistinct)
   const rows = await rowsAt(nodes, before.top, new Set(saves.map(({ path }) => path)))
-  const departed = saves.flatMap(({ path, before: tag }) => {
+
+  const departed: Omit<StrandedEdit, 'entry'>[] = []
+  for (const { path, before: tag } of saves) {
     const row = rows.get(path)
-    const base = row && endedFile(row, parseTag(tag!).dots)
-    const departure = base && departureOf(row!, lastOf(row!, base))
-    return departure ? [{ path, ...departure, base }] : []
-  })
+    if (!row) continue
+
+    const base = endedFile(row, parseTag(tag!).dots)
+    const departure = base && departureOf(row, lastOf(row, base))
+    if (departure) departed.push({ path, ...departure, base })
+  }
+
   const written = await rowsAt(nodes, after.top, new Set(departed.map(({ path }) => path)))
-  return departed.flatMap((one) => {
-    const entry = written.get(one.path)?.live.find(({ dot }) => !hasSeen(before.vector, dot))
-    return entry ? [{ ...one, entry }] : []
-  })
+
+  const stranded: StrandedEdit[] = []
+  for (const file of departed) {
+    const entry = written.get(file.path)?.live.find(({ dot }) => !hasSeen(before.vector, dot))
+    if (entry) stranded.push({ ...file, entry })
+  }
+  return stranded
 }
 
 function endedFile({ live, past }: Row, dots: ReadonlySet<string>): Version | undefined {
@@ -86,33 +120,46 @@ export async function movesOfEdits(
   const leftWithParent = (edit: Departure): boolean =>
     parentOf(edit).past.some(({ untilMs, by }) => untilMs === edit.atMs && by?.writer === edit.by.writer)
   const candidates = edits.filter((edit) => parentOf(edit).live.length > 0 && parentOf(edit).past.length > 0)
+
   // An earlier edit may have followed the directory in a change of its own, so compare where the two have gone.
   const uncertain = candidates.filter((edit) => !leftWithParent(edit)).map(({ path }) => posix.dirname(path))
   const traces = Map.groupBy(await traceDirectories(nodes, top, uncertain), ({ from }) => from)
+  const isCarried = (edit: Departure, to: string): boolean =>
+    leftWithParent(edit) || traces.get(posix.dirname(edit.path))?.some((move) => move.to === posix.dirname(to)) === true
+
   const destinations = await destinationsOf(nodes, top, candidates)
   const byDot = new Map(candidates.map((edit) => [keyOfDot(edit.entry.dot), edit]))
-  const moves = [...destinations].flatMap(([edit, { path: to, row, found }]) => {
+
+  const moves: Move[] = []
+  for (const [edit, { path: to, row, found }] of destinations) {
     const { path, base, entry } = edit
-    const isCarried =
-      leftWithParent(edit) || traces.get(posix.dirname(path))?.some((one) => one.to === posix.dirname(to))
-    if (!isCarried || found.item.type === 'folder' || isDiscarded(path, to)) return []
+    if (!isCarried(edit, to) || found.item.type === 'folder' || isDiscarded(path, to)) continue
+
     // Two edits that follow each other would only trade places. Move one only if it alone has missed a move.
     const other = byDot.get(keyOfDot(found.dot))
-    if (other && (other.parent || !edit.parent)) return []
+    if (other && (other.parent || !edit.parent)) continue
+
     const outdated = row.live.filter(({ item }) => base && isSameContent(item, base.item))
-    return [{ path, to, entries: [entry], outdated }]
-  })
+    moves.push({ path, to, entries: [entry], outdated })
+  }
+
   // An edit wins over the deletion of its file, and then follows the directory as a new file does.
-  const revived = candidates.flatMap((edit) => {
-    const parent = destinations.has(edit) ? undefined : (edit.parent ?? moveOfParent(edit, parentOf(edit)))
-    return parent ? [{ ...parent, added: new Map([[edit.path, [edit.entry]]]) }] : []
-  })
+  const revived: Replaced[] = []
+  for (const edit of candidates) {
+    if (destinations.has(edit)) continue
+
+    const parent = edit.parent ?? moveOfParent(edit, parentOf(edit))
+    if (parent) revived.push({ ...parent, added: new Map([[edit.path, [edit.entry]]]) })
+  }
+
   return [...moves, ...(await movesOfAdded(nodes, top, revived))]
 }
 
 /** The move of the directory that contained a file until the file's departure. */
 function moveOfParent({ path, atMs }: Departure, parent: Row): Departure | undefined {
-  const version = parent.past.find((one) => one.item.type === 'folder' && one.atMs < atMs && atMs <= one.untilMs)
+  const wasCurrent = (version: Version): boolean => version.atMs < atMs && atMs <= version.untilMs
+  const version = parent.past.find((version) => version.item.type === 'folder' && wasCurrent(version))
+
   const departure = version && departureOf(parent, lastOf(parent, version))
   return departure && { path: posix.dirname(path), ...departure }
 }

@@ -89,7 +89,7 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
       const [now] = await files.statAll([root.at(path)])
       if (!now || now instanceof Error || !hasIdentity(now)) return false
 
-      identities ??= new Set(index.all().flatMap(({ tag, stat }) => (tag === undefined ? [] : [identityOf(stat)])))
+      identities ??= identitiesOfShared(index)
       return identities.has(identityOf(now))
     },
     async suspects({ directories }) {
@@ -97,8 +97,15 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
 
       return moves.map(({ to }) => to).filter((path) => index.get(path))
     },
-    confirm: async () => void (await root.require()),
+    async confirm() {
+      await root.require()
+    },
   }
+}
+
+function identitiesOfShared(index: FileIndex): Set<string> {
+  const shared = index.all().filter(({ tag }) => tag !== undefined)
+  return new Set(shared.map(({ stat }) => identityOf(stat)))
 }
 
 function hasIdentity({ fingerprint, isFingerprintWeak }: FileStat): boolean {
@@ -118,9 +125,11 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
   const { files, root, index, keeper, ignores } = deps
   const { moved } = keeper
   if (!moved.mayApply || renamed.size === 0) return false
+
   const directories = await directoriesOf(deps, renamed)
-  const found = [] as MovedPath[]
+  const found: MovedPath[] = []
   const vacated = new Set<string>()
+
   for (const [to, from] of directories) {
     const names = await namesIn(deps, to)
     if (!names) {
@@ -129,22 +138,29 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
     }
 
     // Stop ignoring a path if the move has put a shared entry there in place of the ignored one.
-    for (const name of names)
-      if (moved.has(pathIn(to, name)) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(pathIn(to, name))
+    for (const name of names) {
+      const path = pathIn(to, name)
+      if (moved.has(path) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(path)
+    }
+
     const others = names.filter(
       (name) => !renamed.has(pathIn(to, name)) && index.get(pathIn(from, name))?.item.type !== 'file',
     )
-    for (const [at, now] of (await files.statAll(others.map((name) => root.at(pathIn(to, name))))).entries()) {
-      const old = pathIn(from, others[at]!)
-      const path = pathIn(to, others[at]!)
-      const isFolder = mayBeDirectory(now)
-      if (moved.has(old) && !(await root.has(old))) vacated.add(old)
-      const kept = moved.after(old, path, isFolder)
+    const stats = await files.statAll(others.map((name) => root.at(pathIn(to, name))))
+
+    for (const [at, name] of others.entries()) {
+      const oldPath = pathIn(from, name)
+      const path = pathIn(to, name)
+      const isFolder = mayBeDirectory(stats[at])
+      if (moved.has(oldPath) && !(await root.has(oldPath))) vacated.add(oldPath)
+
+      const kept = moved.after(oldPath, path, isFolder)
       if (kept) found.push(kept)
       // Search this subdirectory too. If it has only ignored files, the scan has left it out of `renamed`.
-      else if (isFolder && !ignores(path, true)) directories.set(path, old)
+      else if (isFolder && !ignores(path, true)) directories.set(path, oldPath)
     }
   }
+
   return await moved.update(found, ({ path }) => !vacated.has(path))
 }
 
@@ -166,12 +182,16 @@ async function directoriesOf({ files, index, root }: Deps, renamed: Renamed): Pr
     if (entry.item.type === 'folder') directories.set(path, entry.path)
     if (nameOf(path) === nameOf(entry.path)) parents.set(parentOf(path), parentOf(entry.path))
   }
+
   for (const [to, from] of parents) {
     if (to === '' || from === '' || directories.has(to) || index.get(to)) continue
-    const [now] = await files.statAll([root.at(from)])
+
     // A directory whose old path still exists has not moved. A weak fingerprint is the exception, since the directory
     // there may then be a new one.
-    if (now && !(now instanceof Error) && !now.isFingerprintWeak) continue
+    const [stat] = await files.statAll([root.at(from)])
+    const hasStayed = stat && !(stat instanceof Error) && !stat.isFingerprintWeak
+    if (hasStayed) continue
+
     directories.set(to, from)
     if (nameOf(to) === nameOf(from)) parents.set(parentOf(to), parentOf(from))
   }

@@ -1,15 +1,15 @@
 // Recognizes moves that `Renames` cannot: those whose new path was shared before the old one vanished, as when files are copied or
 // linked and then deleted, and those of directories that were made again at the new path.
-import type { Clock } from '../../../base/clock.ts'
-import { Lru } from '../../../base/lru.ts'
-import { keyOfBlock } from '../../../core/block.ts'
-import type { Edit, Item } from '../../types.ts'
-import { isSameContent } from '../decide.ts'
-import type { Inspected } from '../fs/inspector.ts'
-import type { FileStat } from '../fs/user-files.ts'
-import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
-import type { Read } from './read-items.ts'
+import type { Clock } from '../../../../base/clock.ts'
+import { Lru } from '../../../../base/lru.ts'
+import { keyOfBlock } from '../../../../core/block.ts'
+import type { Edit, Item } from '../../../types.ts'
+import { isSameContent } from '../../decide.ts'
+import type { Inspected } from '../../fs/inspector.ts'
+import type { FileStat } from '../../fs/user-files.ts'
+import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../../index/file-index.ts'
+import { diskLimits } from '../../limits.ts'
+import type { Read } from '../../scan/read-items.ts'
 
 export interface LateMove {
   /** The entry at the new path. */
@@ -22,6 +22,11 @@ interface Addition {
   /** The monotonic time of the addition; negative infinity once it has been matched with a deletion. */
   atMs: number
   mtimeMs: number
+}
+
+interface Search {
+  /** Accept a copy whose modification time is later than the original's. */
+  mayBeNewer: boolean
 }
 
 export class LateMoves {
@@ -39,6 +44,7 @@ export class LateMoves {
   /** Forgets all additions and votes after `originsMs` without a change. Call it between passes. */
   expire(): void {
     if (this.#deps.clock.monotonicMs() - this.#changedMs <= diskLimits.originsMs) return
+
     this.#added = new Lru(diskLimits.originsKept)
     this.#votes = new Lru(diskLimits.originsKept)
   }
@@ -49,38 +55,57 @@ export class LateMoves {
    */
   link(edited: readonly Read[], edits: readonly Edit[]): LateMove[] {
     const atMs = this.#deps.clock.monotonicMs()
-    const linked = new Map(edits.flatMap(({ path, from }) => (from ? [[from.path, path]] : [])))
+    // The new paths of the renames that are known already, by their old ones.
+    const linked = new Map<string, string>()
+    for (const { path, from } of edits) if (from) linked.set(from.path, path)
+
     const fresh = new Map<string, Edit>()
-    const gone = [] as Inspected[]
+    const gone: Inspected[] = []
     for (const [at, { inspected, item }] of edited.entries()) {
       const { path, entry, now } = inspected
       if (!item && entry?.tag !== undefined) gone.push(inspected)
       if (!item || entry || edits[at]!.from) continue
+
       fresh.set(path, edits[at]!)
-      const addition = { path, atMs, mtimeMs: now!.mtimeMs }
-      for (const key of keysOf(path, item, now!)) {
-        const others = this.#added.get(key)?.filter((one) => one.path !== path) ?? []
-        this.#added.set(key, others.slice(1 - namesakesMax).concat(addition))
-      }
+      this.#remember({ path, atMs, mtimeMs: now!.mtimeMs }, keysOf(path, item, now!))
     }
     if (fresh.size + gone.length > 0) this.#changedMs = atMs
     if (this.#added.size === 0 || gone.length === 0) return []
-    const moves = [] as LateMove[]
+
+    const moves: LateMove[] = []
     const taken = new Set(edits.map(({ path }) => path))
     const copied = this.#inCopiedDirectories(gone, linked)
+
+    // Contents come first, since they vote on where their directory has gone.
     for (const inspected of gone.sort((a, b) => b.path.length - a.path.length)) {
       const old = inspected.entry!
       const to = linked.has(old.path) ? undefined : this.#claim(old, { mayBeNewer: copied.has(inspected) })
+      if (to === undefined) {
+        this.#vote(old.path, linked.get(old.path))
+        continue
+      }
+
       const from = { path: old.path, tag: old.tag! }
-      const entry = to === undefined || taken.has(to) ? undefined : this.#entryLike(old, to)
-      if (entry)
+      const entry = taken.has(to) ? undefined : this.#entryLike(old, to)
+      if (entry) {
         moves.push({ entry, edit: { path: entry.path, before: entry.tag, now: entry.item, from, isLate: true } })
-      if (entry) taken.add(entry.path)
-      const edit = to === undefined ? undefined : fresh.get(to)
+        taken.add(entry.path)
+      }
+
+      const edit = fresh.get(to)
       if (edit) edit.from ??= from
-      this.#vote(old.path, (entry ?? edit)?.path ?? linked.get(old.path))
+
+      this.#vote(old.path, entry?.path ?? edit?.path)
     }
     return moves
+  }
+
+  #remember(addition: Addition, keys: readonly string[]): void {
+    for (const key of keys) {
+      const others = this.#added.get(key)?.filter(({ path }) => path !== addition.path) ?? []
+      const latest = others.slice(1 - namesakesMax)
+      this.#added.set(key, latest.concat(addition))
+    }
   }
 
   /**
@@ -89,63 +114,82 @@ export class LateMoves {
    * refs are skipped, since a branch often equals its remote branch.
    */
   #inCopiedDirectories(gone: readonly Inspected[], linked: ReadonlyMap<string, string>): Set<Inspected> {
-    const tops = new Set(gone.flatMap(({ path, parent }) => (parent ? path : [])))
+    // The top of a deleted tree is the path whose parent still exists.
+    const tops = new Set(gone.filter(({ parent }) => parent).map(({ path }) => path))
     const topOf = (path: string): string => (path === '' || tops.has(path) ? path : topOf(parentOf(path)))
-    const files = gone.filter(
-      ({ path, parent, entry }) =>
-        !parent && entry!.item.type !== 'folder' && entry!.item.sizeBytes > 0 && !`/${path}`.includes('/refs/'),
-    )
+
+    const hasContent = ({ item }: IndexEntry): boolean => item.type !== 'folder' && item.sizeBytes > 0
+    const files = gone.filter(({ path, parent, entry }) => !parent && hasContent(entry!) && !isGitRef(path))
     const hasCopy = ({ path, entry }: Inspected): boolean =>
       linked.has(path) || this.#candidates(entry!, path, { mayBeNewer: true }).length > 0
-    const trees = Map.groupBy(files, ({ path }) => topOf(path)).values()
-    return new Set(trees.flatMap((tree) => (2 * tree.filter(hasCopy).length > tree.length ? tree : [])))
+
+    const copied = new Set<Inspected>()
+    for (const tree of Map.groupBy(files, ({ path }) => topOf(path)).values()) {
+      const isMostlyCopied = 2 * tree.filter(hasCopy).length > tree.length
+      if (isMostlyCopied) for (const file of tree) copied.add(file)
+    }
+    return copied
   }
 
   /** The added path to which a deleted entry was moved. Each added path is returned only once. */
-  #claim(old: IndexEntry, options: { mayBeNewer: boolean }): string | undefined {
+  #claim(old: IndexEntry, search: Search): string | undefined {
     const { path, item, stat } = old
-    const { to, lead = 0 } = this.#votes.get(path) ?? {}
+    const vote = this.#votes.get(path)
     this.#votes.delete(path)
-    if (item.type === 'folder' && (to === undefined || lead === 0)) return undefined
-    const [found] = this.#candidates(old, item.type === 'folder' ? to! : path, options).sort(
-      (a, b) =>
-        Number(b.mtimeMs === stat.mtimeMs) - Number(a.mtimeMs === stat.mtimeMs) ||
-        commonEnd(path, b.path) - commonEnd(path, a.path),
-    )
-    if (found) found.atMs = Number.NEGATIVE_INFINITY
-    return found?.path
+
+    const votedTarget = vote?.lead ? vote.to : undefined
+    const sought = item.type === 'folder' ? votedTarget : path
+    if (sought === undefined) return undefined
+
+    const hasSameTime = ({ mtimeMs }: Addition): number => Number(mtimeMs === stat.mtimeMs)
+    const bestFirst = (a: Addition, b: Addition): number =>
+      hasSameTime(b) - hasSameTime(a) || commonEnd(path, b.path) - commonEnd(path, a.path)
+    const [best] = this.#candidates(old, sought, search).sort(bestFirst)
+
+    if (best) best.atMs = Number.NEGATIVE_INFINITY
+    return best?.path
   }
 
   /**
    * The unclaimed additions that may be copies of a deleted entry. `sought` is the path that is passed to `keysOf`: a
    * file's old path, or a directory's presumed new path.
    */
-  #candidates({ path, item, stat }: IndexEntry, sought: string, { mayBeNewer }: { mayBeNewer: boolean }): Addition[] {
+  #candidates({ path, item, stat }: IndexEntry, sought: string, { mayBeNewer }: Search): Addition[] {
     const candidates = keysOf(sought, item, stat).flatMap((key) => {
-      const all = this.#added.get(key) ?? []
-      const fits = ({ mtimeMs }: Addition): boolean =>
-        mtimeMs === stat.mtimeMs || (mayBeNewer && mtimeMs > stat.mtimeMs && all.length < namesakesMax)
+      const additions = this.#added.get(key) ?? []
       // A file that was added before the deleted one is not its copy.
-      const later = all.slice(all.findIndex((one) => one.path === path) + 1)
-      return item.type === 'folder' ? later : later.filter(fits).reverse()
+      const later = additions.slice(additions.findIndex((addition) => addition.path === path) + 1)
+      if (item.type === 'folder') return later
+
+      const acceptsNewer = mayBeNewer && additions.length < namesakesMax
+      const fits = ({ mtimeMs }: Addition): boolean =>
+        mtimeMs === stat.mtimeMs || (acceptsNewer && mtimeMs > stat.mtimeMs)
+      return later.filter(fits).reverse()
     })
+
     return candidates.filter(({ atMs }) => this.#deps.clock.monotonicMs() - atMs <= copyMostMs)
   }
 
+  /** The shared entry at `path`, if it has no pending change and is still a copy of the deleted entry. */
   #entryLike({ item }: IndexEntry, path: string): IndexEntry | undefined {
     const { index } = this.#deps
     const entry = index.get(path)
     if (entry?.tag === undefined || index.wanted(path) || index.hold(path)) return undefined
-    return (item.type === 'folder' ? entry.item.type === 'folder' : isSameContent(entry.item, item)) ? entry : undefined
+
+    const isAlike = item.type === 'folder' ? entry.item.type === 'folder' : isSameContent(entry.item, item)
+    return isAlike ? entry : undefined
   }
 
+  /** Counts where an entry has gone towards the vote of its directory, by the Boyer-Moore algorithm. */
   #vote(from: string, target: string | undefined): void {
-    const to = target !== undefined && nameOf(target) === nameOf(from) ? parentOf(target) : undefined
-    const last = this.#votes.get(parentOf(from))
-    this.#votes.set(
-      parentOf(from),
-      last?.lead ? { ...last, lead: last.lead + (last.to === to ? 1 : -1) } : { to, lead: 1 },
-    )
+    const keepsName = target !== undefined && nameOf(target) === nameOf(from)
+    const to = keepsName ? parentOf(target) : undefined
+
+    const directory = parentOf(from)
+    const last = this.#votes.get(directory)
+    if (!last?.lead) this.#votes.set(directory, { to, lead: 1 })
+    else if (last.to === to) this.#votes.set(directory, { to, lead: last.lead + 1 })
+    else this.#votes.set(directory, { to: last.to, lead: last.lead - 1 })
   }
 }
 
@@ -157,11 +201,16 @@ const namesakesMax = 32
 
 /** The number of names that two paths have in common at their ends. */
 function commonEnd(a: string, b: string): number {
-  const left = a.split('/')
-  const right = b.split('/')
+  const left = a.split('/').reverse()
+  const right = b.split('/').reverse()
+
   let count = 0
-  while (left.length > 0 && left.pop() === right.pop()) count++
+  while (count < left.length && left[count] === right[count]) count++
   return count
+}
+
+function isGitRef(path: string): boolean {
+  return `/${path}`.includes('/refs/')
 }
 
 /**
@@ -170,9 +219,10 @@ function commonEnd(a: string, b: string): number {
  */
 function keysOf(path: string, item: Item, { mtimeMs, inode }: FileStat): string[] {
   if (item.type === 'folder') return [`directory ${path}`]
+
   const content = keyOfBlock(item.cid)
-  return [
-    ...(inode === undefined ? [] : [`${content} ${mtimeMs} ${inode}`]),
-    ...(item.sizeBytes > 0 ? [`${content}/${nameOf(path)}`] : []),
-  ]
+  const keys: string[] = []
+  if (inode !== undefined) keys.push(`${content} ${mtimeMs} ${inode}`)
+  if (item.sizeBytes > 0) keys.push(`${content}/${nameOf(path)}`)
+  return keys
 }

@@ -1,15 +1,15 @@
 // Decides which path a file or directory was renamed from, so that its versions follow it. An inode number alone proves
 // nothing: file systems give a deleted file's number to the next new file.
 
-import { Lru } from '../../../base/lru.ts'
-import { isRounded, mayBeSameId } from '../../../content/files/system/file-id.ts'
-import { keyOfBlock, sha256Text } from '../../../core/block.ts'
-import type { Item } from '../../types.ts'
-import { hasSameBytes } from '../decide.ts'
-import { type Inspected, type Inspector, pathIn } from '../fs/inspector.ts'
-import type { FileStat } from '../fs/user-files.ts'
-import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
+import { Lru } from '../../../../base/lru.ts'
+import { isRounded, mayBeSameId } from '../../../../content/files/system/file-id.ts'
+import { keyOfBlock, sha256Text } from '../../../../core/block.ts'
+import type { Item } from '../../../types.ts'
+import { hasSameBytes } from '../../decide.ts'
+import { type Inspected, type Inspector, pathIn } from '../../fs/inspector.ts'
+import type { FileStat } from '../../fs/user-files.ts'
+import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../../index/file-index.ts'
+import { diskLimits } from '../../limits.ts'
 
 export interface Origin {
   entry: IndexEntry
@@ -34,10 +34,17 @@ export class Renames {
 
   /** Records a changed path as the possible source of a rename. */
   note({ path, entry, now, volume }: Inspected): void {
-    if (entry?.tag === undefined || (now && volume.stableInodes && isSameObject(entry.stat, now))) return
+    if (entry?.tag === undefined) return
+
+    const hasStayed = now !== undefined && volume.stableInodes && isSameObject(entry.stat, now)
+    if (hasStayed) return
+
     const keys = now ? [inodeKey(entry.stat)] : vanishedKeys(entry)
-    if (!now && entry.item.type === 'folder' && !volume.birthTimes)
-      keys.push(namesKey(Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))))
+    if (!now && entry.item.type === 'folder' && !volume.birthTimes) {
+      const names = Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))
+      keys.push(namesKey(names))
+    }
+
     for (const key of keys) this.#departed.set(key, entry)
   }
 
@@ -45,40 +52,70 @@ export class Renames {
   async claim(read: readonly { inspected: Inspected; item: Item | undefined }[]): Promise<Map<string, Origin>> {
     const origins = new Map<string, Origin>()
     if (this.#departed.size === 0) return origins
+
+    // Parents come first, since their renames help to match their contents.
     const present = read.filter(({ item }) => item).sort((a, b) => a.inspected.path.length - b.inspected.path.length)
-    const take = ({ path }: Inspected, candidates: (IndexEntry | undefined)[]): void => {
-      const entry = candidates.find((one) => one && one.path !== path && !this.#claimed.has(one))
-      if (!entry) return
-      this.#claimed.add(entry)
-      const isVacated = this.#departed.get(`path ${entry.path}`) === entry
-      origins.set(path, { entry, isCarried: entry.path === this.#formerPath(path), isVacated })
-      if (entry.item.type === 'folder') this.#directories.set(path, entry.path)
-      // Free the keys now: editing the map, which comes next, is when a large rename needs the most memory.
-      for (const key of vanishedKeys(entry)) if (this.#departed.peek(key) === entry) this.#departed.delete(key)
-    }
+
     // A match by inode takes precedence over a match by similarity.
-    for (const { inspected } of present) take(inspected, [this.#byInode(inspected)])
-    for (const { inspected, item } of present)
-      if (!origins.has(inspected.path)) take(inspected, await this.#byLikeness(inspected, item!))
+    for (const { inspected } of present) {
+      const origin = this.#take(inspected.path, [this.#byInode(inspected)])
+      if (origin) origins.set(inspected.path, origin)
+    }
+    for (const { inspected, item } of present) {
+      if (origins.has(inspected.path)) continue
+
+      const origin = this.#take(inspected.path, await this.#byLikeness(inspected, item!))
+      if (origin) origins.set(inspected.path, origin)
+    }
+
     return origins
+  }
+
+  /** Claims the first unclaimed candidate as the origin of `path`. */
+  #take(path: string, candidates: (IndexEntry | undefined)[]): Origin | undefined {
+    const entry = candidates.find((candidate) => candidate && candidate.path !== path && !this.#claimed.has(candidate))
+    if (!entry) return undefined
+    this.#claimed.add(entry)
+
+    const isVacated = this.#departed.get(`path ${entry.path}`) === entry
+    const isCarried = entry.path === this.#formerPath(path)
+    if (entry.item.type === 'folder') this.#directories.set(path, entry.path)
+
+    // Free the keys now: editing the map, which comes next, is when a large rename needs the most memory.
+    for (const key of vanishedKeys(entry)) if (this.#departed.peek(key) === entry) this.#departed.delete(key)
+
+    return { entry, isCarried, isVacated }
   }
 
   #byInode({ now, volume }: Inspected): IndexEntry | undefined {
     const entry = this.#departed.get(inodeKey(now!)) ?? this.#departed.get(inodeKey(withRoundedId(now!)))
+    if (!entry || !volume.stableInodes) return undefined
+
     // Rounded inode numbers collide. Birth times still tell directories apart; a file is matched by content instead.
-    if (isRounded(entry?.stat.inode) && now!.kind !== 'folder') return undefined
-    return entry && volume.stableInodes && isSameObject(entry.stat, now!) ? entry : undefined
+    if (isRounded(entry.stat.inode) && now!.kind !== 'folder') return undefined
+
+    return isSameObject(entry.stat, now!) ? entry : undefined
   }
 
-  async #byLikeness({ path, entry, now, volume }: Inspected, item: Item): Promise<(IndexEntry | undefined)[]> {
-    if (entry?.item.type === item.type && (item.type === 'folder' || hasSameBytes(entry.stat, now!))) return []
-    const [byName, byContent] = contentKeys(path, item, now!)
-    const keys = [byName, !entry && `path ${this.#formerPath(path)}`, byContent]
+  /** The departed entries that resemble a path, the most likely one first. */
+  async #byLikeness({ path, entry, now, volume }: Inspected, item: Item): Promise<IndexEntry[]> {
+    const isUnchanged = entry?.item.type === item.type && (item.type === 'folder' || hasSameBytes(entry.stat, now!))
+    if (isUnchanged) return []
+
+    const [byNameAndContent, byContent] = contentKeys(path, item, now!)
+    const byFormerPath = entry ? undefined : `path ${this.#formerPath(path)}`
+    const keys = [byNameAndContent, byFormerPath, byContent]
     if (item.type === 'folder' && !volume.birthTimes) {
       const { names } = await this.#deps.inspector.list(path).catch(() => ({ names: [] }))
       if (names.length > 0) keys.push(namesKey(names))
     }
-    return keys.map((key) => (key ? this.#departed.get(key) : undefined)).filter((one) => one?.item.type === item.type)
+
+    const candidates: IndexEntry[] = []
+    for (const key of keys) {
+      const candidate = key === undefined ? undefined : this.#departed.get(key)
+      if (candidate?.item.type === item.type) candidates.push(candidate)
+    }
+    return candidates
   }
 
   /** The path before its parent directory was renamed; empty if the parent was not. */
@@ -91,6 +128,7 @@ export class Renames {
 /** True if both stats describe the same file or directory, which may have been edited. For files it needs stable inodes. Pure. */
 export function isSameObject(before: FileStat, now: FileStat): boolean {
   if (now.kind === 'folder') return !now.isFingerprintWeak && hasSameBytes(before, now)
+
   // Compare birth times if they are known. Files from an archive may have the same size and modification time, and one
   // may reuse the inode of another that was deleted.
   const existedMs = before.bornMs || before.changedMs
@@ -119,6 +157,7 @@ function vanishedKeys({ path, item, stat }: IndexEntry): string[] {
 /** Keys by content and time; none for empty files, which are all alike. Times are rounded, as a FAT remount does. */
 function contentKeys(path: string, item: Item, { mtimeMs }: FileStat): string[] {
   if (item.type === 'folder' || item.sizeBytes === 0) return []
+
   const key = `content ${keyOfBlock(item.cid)} ${Math.floor(mtimeMs / 2_000)}`
   return [`${key} ${nameOf(path)}`, key]
 }

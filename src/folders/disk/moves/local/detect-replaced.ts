@@ -1,0 +1,62 @@
+// Detects in a scan that one directory has replaced another, and finds the directory to which a new path was added. The
+// map needs both to move additions with their directory (map/stranded-additions.ts).
+import { isDiscarded } from '../../../map/renames.ts'
+import type { TaggedPath } from '../../../types.ts'
+import { type FileIndex, parentOf } from '../../index/file-index.ts'
+import type { Read } from '../../scan/read-items.ts'
+import { isSameObject, type Origin } from './renames.ts'
+
+/**
+ * The paths that had a directory and have another one now, because one of the two was moved, and the old paths of the
+ * files that have left with such a directory.
+ */
+export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
+  const changed = new Set<string>()
+  for (const { inspected } of read) {
+    const { path, entry, now } = inspected
+    const staysDirectory = entry?.item.type === 'folder' && now?.kind === 'folder'
+    if (staysDirectory && entry.stat.fingerprint !== now.fingerprint) changed.add(path)
+  }
+  if (changed.size === 0) return changed
+
+  const renamedPaths = new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path]))
+  const replaced = changed.intersection(renamedPaths)
+  const targets = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
+
+  for (const { inspected } of read) {
+    const { path, entry, now } = inspected
+    const directory = parentOf(path)
+    if (!entry || !replaced.has(directory)) continue
+
+    const { kind } = now ?? entry.stat
+    const to = targets.get(directory)
+    if (kind === 'folder' || to === undefined || isDiscarded(directory, to)) continue
+
+    const hasStayed = now !== undefined && isSameObject(entry.stat, now)
+    if (!hasStayed) replaced.add(path)
+  }
+  return replaced
+}
+
+/**
+ * Returns a lookup of a new path's `Edit.within`. That is its nearest ancestor with a version tag, or undefined if the
+ * search first meets an indexed directory that is among the changed paths in `read`.
+ */
+export function enclosingDirectories(
+  index: FileIndex,
+  read: readonly Read[],
+): (path: string) => TaggedPath | undefined {
+  const found = new Map<string, TaggedPath | undefined>([['', undefined]])
+  for (const { inspected } of read) if (inspected.entry?.item.type === 'folder') found.set(inspected.path, undefined)
+
+  const enclosing = (inner: string): TaggedPath | undefined => {
+    const path = parentOf(inner)
+    if (found.has(path)) return found.get(path)
+
+    const tag = index.get(path)?.tag
+    const directory = tag === undefined ? enclosing(path) : { path, tag }
+    found.set(path, directory)
+    return directory
+  }
+  return enclosing
+}

@@ -1,0 +1,55 @@
+// Detects a directory that took another's path after a batch was listed, as in `rm -r b; mv a b`. The batch then has
+// only the new paths of the move. Reporting them would share the move as edits, followed by an unrelated deletion.
+import { withAncestors } from '../../../map/moved-directories.ts'
+import { type Inspected, isInaccessible } from '../../fs/inspector.ts'
+import type { FileStat } from '../../fs/user-files.ts'
+import { type FileIndex, type IndexEntry, parentOf } from '../../index/file-index.ts'
+import type { DiskParts } from '../../parts.ts'
+import { hasOtherInode } from '../../scan/walk.ts'
+
+function isOtherDirectory(entry: IndexEntry | undefined, now: FileStat | undefined): boolean {
+  if (entry?.stat.kind !== 'folder' || now?.kind !== 'folder') return false
+  return !now.isFingerprintWeak && entry.stat.fingerprint !== now.fingerprint
+}
+
+/**
+ * True if one of the paths, or its parent, is a different object than the indexed one. Files count too, since the move
+ * may have come between the stat of the parent and that of the file.
+ */
+export function hasReplacement(index: FileIndex, changed: readonly Inspected[]): boolean {
+  const isOtherFile = ({ entry, now }: Inspected): boolean => Boolean(entry && now && hasOtherInode(entry.stat, now))
+  if (changed.some((inspected) => isOtherDirectory(inspected.entry, inspected.now) || isOtherFile(inspected)))
+    return true
+
+  const parents = new Map(changed.map(({ path, parent }) => [parentOf(path), parent]))
+  return parents.entries().some(([path, stat]) => path !== '' && isOtherDirectory(index.get(path), stat))
+}
+
+/** The changed paths that must wait for the next pass, because their directory's old path is in the watcher's queue. */
+export async function movedMidScan(
+  { index, inspector }: Pick<DiskParts, 'index' | 'inspector'>,
+  changed: readonly Inspected[],
+  queued: ReadonlySet<string>,
+): Promise<Set<string>> {
+  if (queued.size === 0 || !hasReplacement(index, changed)) return new Set()
+
+  const paths = new Set(changed.map(({ path }) => path))
+  const sourceFingerprints = new Set<string>()
+  for (const path of queued.difference(paths)) {
+    const stat = index.get(path)?.stat
+    if (stat?.kind === 'folder') sourceFingerprints.add(stat.fingerprint)
+  }
+  if (sourceFingerprints.size === 0) return new Set()
+
+  const directoryOf = ({ path, now }: Inspected): string => (now?.kind === 'folder' ? path : parentOf(path))
+  const directories = withAncestors(changed.map(directoryOf))
+
+  const targets = new Set<string>()
+  for (const directory of await inspector.at([...directories])) {
+    if (isInaccessible(directory) || !isOtherDirectory(directory.entry, directory.now)) continue
+    if (sourceFingerprints.has(directory.now!.fingerprint)) targets.add(directory.path)
+  }
+
+  const isInTarget = (path: string): boolean => !withAncestors([path]).isDisjointFrom(targets)
+  return new Set(paths.values().filter(isInTarget))
+}

@@ -1,0 +1,222 @@
+// Orders the changed paths of a scan so that renames are recognized, and keeps a rename's old and new paths in one
+// batch. If they were in separate batches, other machines would first see a deletion.
+
+import { chunksOf } from '../../../../base/parallel.ts'
+import { folderLimits } from '../../../limits.ts'
+import { statsAtOnce } from '../../fs/inspector.ts'
+import type { Root } from '../../fs/root.ts'
+import type { FileStat, UserFiles } from '../../fs/user-files.ts'
+import type { FileIndex } from '../../index/file-index.ts'
+import { diskLimits } from '../../limits.ts'
+import { RenameParts } from './rename-parts.ts'
+import { inodeKey } from './renames.ts'
+
+interface Deps {
+  files: UserFiles
+  index: FileIndex
+  root: Root
+}
+
+/**
+ * The keys that match a renamed file. A rename keeps the size and time of a file on every disk, and its inode on most.
+ */
+const keysOf = (stat: FileStat): string[] => [inodeKey(stat), `${stat.sizeBytes} ${stat.mtimeMs}`]
+
+/** A single path, a list of paths that belong in one batch, or the batches (`parts`) of one large rename. */
+type Ordered = string | string[] | { parts: Iterable<string[]> }
+
+/**
+ * Yields the paths so that the old path of a rename does not come after its new path, up to `renamedPathsMax` paths.
+ */
+export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | string[]): AsyncGenerator<Ordered> {
+  const pending = new PendingPaths(deps)
+
+  for await (const path of paths) {
+    pending.add(path)
+    if (pending.shouldSift) yield* pending.sift()
+    if (pending.isFull) yield* pending.flush()
+  }
+  yield* pending.flush()
+}
+
+/** The changed paths that wait until it is known whether they belong to a rename. */
+class PendingPaths {
+  readonly #deps: Deps
+  /** Indexed paths that have not been examined yet, with their indexed stats. */
+  readonly #indexed = new Map<string, FileStat>()
+  readonly #gone: string[] = []
+  readonly #added: string[] = []
+  /** The keys (`keysOf`) of the files that may have left their paths. */
+  readonly #departed = new Set<string>()
+  readonly #replacements = new Replacements()
+
+  constructor(deps: Deps) {
+    this.#deps = deps
+  }
+
+  get shouldSift(): boolean {
+    return this.#indexed.size >= folderLimits.editsAtOnce
+  }
+
+  get isFull(): boolean {
+    return Math.max(this.#gone.length, this.#added.length) >= diskLimits.renamedPathsMax
+  }
+
+  add(path: string): void {
+    const before = this.#deps.index.get(path)?.stat
+    if (before) this.#indexed.set(path, before)
+    else this.#added.push(path)
+  }
+
+  /** Examines the indexed paths. Keeps those that may belong to a rename, and yields the others. */
+  async *sift(): AsyncGenerator<string> {
+    for await (const [path, stat] of statsOf(this.#deps, [...this.#indexed.keys()])) {
+      const before = this.#indexed.get(path)!
+      this.#replacements.note(before, stat)
+
+      // A file may have left with its directory although its path still exists.
+      const mayHaveLeft = this.#replacements.isHolding && stat !== undefined
+      if (mayHaveLeft && this.#departed.size < 2 * diskLimits.originsKept) this.#noteDeparted(before)
+
+      if (stat?.kind === before.kind) {
+        yield* this.#replacements.pass(path)
+      } else {
+        this.#gone.push(path)
+        if (this.#gone.length <= diskLimits.originsKept) this.#noteDeparted(before)
+      }
+    }
+    this.#indexed.clear()
+  }
+
+  /** Yields all waiting paths, with those of renames in one batch or in parts. */
+  async *flush(): AsyncGenerator<Ordered> {
+    const gone = this.#gone
+    const added = this.#added
+    const replacements = this.#replacements
+
+    const fitsOneBatch = this.#indexed.size + added.length <= folderLimits.editsAtOnce
+    if (gone.length > 0 || replacements.isHolding || !fitsOneBatch) yield* this.sift()
+    yield* this.#indexed.keys()
+    this.#indexed.clear()
+
+    const isLargeRename = gone.length > diskLimits.originsKept && added.length > 0
+    if (isLargeRename) {
+      this.#departed.clear()
+      yield* replacements.release()
+      yield* inParts(this.#deps, gone.splice(0), added.splice(0))
+      return
+    }
+
+    const moved = await arrivalsAmong(this.#deps, added, this.#departed, replacements)
+    this.#departed.clear()
+
+    const { hasMove } = replacements
+    if (!hasMove) yield* replacements.release()
+    if (hasMove || moved.size > 0) yield [...replacements.release(), ...gone.splice(0), ...moved]
+
+    yield* gone.splice(0)
+    yield* added.splice(0).filter((path) => !moved.has(path))
+  }
+
+  #noteDeparted(stat: FileStat): void {
+    for (const key of keysOf(stat)) this.#departed.add(key)
+  }
+}
+
+/**
+ * Holds back the paths at which one directory has replaced another, since they may be part of a rename. The changed
+ * paths after them are held back too: one of them may now have an ignored file of the moved directory, and that file
+ * must not be read before the move is known.
+ */
+class Replacements {
+  readonly #held: string[] = []
+  /** The fingerprints of the directories that have left a path. */
+  readonly #left = new Set<string>()
+  /** The fingerprints of the directories that have arrived at a path. */
+  readonly #arrived = new Set<string>()
+  /** Both fingerprints of each replacement. */
+  readonly #involved = new Set<string>()
+
+  get isHolding(): boolean {
+    return this.#involved.size > 0
+  }
+
+  /**
+   * True if a replaced or replacing directory was moved. False if the directories were only made again, as by restoring
+   * a backup.
+   */
+  get hasMove(): boolean {
+    return this.#involved.values().some((fingerprint) => this.#left.has(fingerprint) && this.#arrived.has(fingerprint))
+  }
+
+  note(before: FileStat | undefined, now: FileStat | undefined): void {
+    if (now?.isFingerprintWeak || before?.fingerprint === now?.fingerprint) return
+
+    if (before?.kind === 'folder') this.#left.add(before.fingerprint)
+    if (now?.kind === 'folder') this.#arrived.add(now.fingerprint)
+    if (before?.kind === 'folder' && now?.kind === 'folder') this.#involved.add(before.fingerprint).add(now.fingerprint)
+  }
+
+  /** Takes a changed path, and returns the paths to process now. */
+  pass(path: string): string[] {
+    if (!this.isHolding) return [path]
+
+    this.#held.push(path)
+    return this.#held.length < diskLimits.originsKept ? [] : this.release()
+  }
+
+  release(): string[] {
+    this.#left.clear()
+    this.#arrived.clear()
+    this.#involved.clear()
+
+    return this.#held.splice(0)
+  }
+}
+
+async function* inParts(deps: Deps, gone: string[], added: string[]): AsyncGenerator<Ordered> {
+  const parts = new RenameParts()
+  for await (const [path, stat] of statsOf(deps, added)) parts.addNew(path, stat)
+
+  const withNewPaths = (oldPaths: string[]): string[] => {
+    const withStats = oldPaths.map((path) => ({ path, stat: deps.index.get(path)?.stat }))
+    return oldPaths.concat(parts.take(withStats))
+  }
+
+  yield { parts: chunksOf(gone, diskLimits.renamePartPaths).map(withNewPaths) }
+  yield* parts.unmatched
+}
+
+/** The added files that match a vanished file, plus all new directories. Empty if nothing was moved. */
+async function arrivalsAmong(
+  deps: Deps,
+  added: readonly string[],
+  departed: ReadonlySet<string>,
+  replacements: Replacements,
+): Promise<Set<string>> {
+  const mayHaveMove = departed.size > 0 || replacements.isHolding
+  const candidates = mayHaveMove ? added : []
+
+  const found = new Set<string>()
+  let hasMovedFile = false
+  for await (const [path, stat] of statsOf(deps, candidates)) {
+    replacements.note(undefined, stat)
+    if (!stat) continue
+
+    const isMovedFile = stat.kind !== 'folder' && keysOf(stat).some((key) => departed.has(key))
+    if (isMovedFile || stat.kind === 'folder') found.add(path)
+    hasMovedFile ||= isMovedFile
+  }
+
+  return hasMovedFile || replacements.hasMove ? found : new Set()
+}
+
+async function* statsOf(
+  { files, root }: Deps,
+  paths: readonly string[],
+): AsyncGenerator<[string, FileStat | undefined]> {
+  for (const chunk of chunksOf(paths, statsAtOnce)) {
+    const stats = await files.statAll(chunk.map((path) => root.at(path)))
+    for (const [at, stat] of stats.entries()) yield [chunk[at]!, stat instanceof Error ? undefined : stat]
+  }
+}

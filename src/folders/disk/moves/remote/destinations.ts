@@ -1,0 +1,82 @@
+// Finds where another machine has moved the directories of this disk. Several directories may have left one path, so
+// each is identified by the version tag that it had here (map/moved-directories.ts).
+import type { FolderState, TaggedPath, Wanted } from '../../../types.ts'
+import type { FileIndex } from '../../index/file-index.ts'
+import type { Spellings } from '../../unicode/spellings.ts'
+import { splitTag } from '../../unicode/twin-tags.ts'
+
+interface DestinationsDeps {
+  index: FileIndex
+  spellings: Spellings
+  state: Pick<FolderState, 'locateDirectories' | 'locateDeparted' | 'locateReplaced'>
+}
+
+type LocateByTag = (directories: readonly TaggedPath[]) => Promise<ReadonlyMap<string, string>> | undefined
+
+export class Destinations {
+  readonly #deps: DestinationsDeps
+  /**
+   * The last version tags of directories whose removal was queued. One with ignored files stays as a leftover, without
+   * a tag, and its path may be used again before those files have followed the move.
+   */
+  readonly #lastTags = new Map<string, string>()
+
+  constructor(deps: DestinationsDeps) {
+    this.#deps = deps
+
+    deps.index.onWrite((change) => {
+      if ('wanted' in change) this.#noteQueued(change.wanted)
+      else if ('forget' in change) this.#lastTags.delete(change.forget)
+      else if ('entry' in change && change.entry.tag !== undefined) this.#lastTags.delete(change.entry.path)
+    })
+  }
+
+  /**
+   * The present path of each directory: its own path if the folder has a directory there, and otherwise the one to
+   * which it has moved. A deleted directory is left out.
+   */
+  async locate(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    const { state } = this.#deps
+    if (paths.length === 0) return new Map()
+
+    // Without a tag, as after a restart, the directory that left a path last is the best guess.
+    const guesses = new Map(await state.locateDirectories?.(paths))
+    const departed = paths.filter((path) => guesses.get(path) !== path)
+    if (departed.length === 0) return guesses
+
+    const known = await this.#byTag(departed, (directories) => state.locateDeparted?.(directories))
+    return new Map([...guesses, ...known])
+  }
+
+  /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
+  locateReplaced(paths: readonly string[]): Promise<Map<string, string>> {
+    return this.#byTag(paths, (directories) => this.#deps.state.locateReplaced?.(directories))
+  }
+
+  #noteQueued({ path, item }: Wanted): void {
+    if (item) return
+
+    const entry = this.#deps.index.get(path)
+    if (entry?.item.type === 'folder' && entry.tag !== undefined) this.#lastTags.set(path, entry.tag)
+  }
+
+  /** Calls `locate` with the spellings of the state, and returns its result in those of this disk. */
+  async #byTag(paths: readonly string[], locate: LocateByTag): Promise<Map<string, string>> {
+    const { index, spellings } = this.#deps
+
+    const stored = new Map<string, TaggedPath>()
+    for (const path of paths) {
+      const tag = index.get(path)?.tag ?? this.#lastTags.get(path)
+      if (tag !== undefined) stored.set(path, splitTag(path, tag)[0]!)
+    }
+
+    const located = await locate([...stored.values()])
+
+    const targets = new Map<string, string>()
+    for (const [local, { path }] of stored) {
+      const target = located?.get(path)
+      if (target !== undefined) targets.set(local, spellings.local(target))
+    }
+    return targets
+  }
+}

@@ -1,0 +1,392 @@
+// Applies a remote rename of a directory with one `rename` call, so that its files never leave the folder and programs keep their
+// working directories. An inexact match is harmless: the puller afterwards corrects whatever differs.
+
+import { Breaks } from '../../../../base/breaks.ts'
+import { logged } from '../../../../base/failures.ts'
+import { platform } from '../../../../base/platform.ts'
+import { requirePath } from '../../../../content/files/write/names.ts'
+import { keyOfBlock } from '../../../../core/block.ts'
+import type { Wanted } from '../../../types.ts'
+import type { Parents } from '../../apply/parents.ts'
+import { isSameItem } from '../../decide.ts'
+import { isInaccessible } from '../../fs/inspector.ts'
+import { type FileIndex, type IndexChange, type IndexEntry, nameOf, parentOf } from '../../index/file-index.ts'
+import type { DirectoryMove } from '../../index/rows.ts'
+import { diskLimits } from '../../limits.ts'
+import type { DiskParts } from '../../parts.ts'
+import { storedNothing } from '../../storage.ts'
+
+export interface DirectoryMovesDeps extends DiskParts {
+  /**
+   * Called when a directory may have been moved without an update of the index. Nothing may be scanned before `finish`
+   * succeeds.
+   */
+  onUnrecorded: () => void
+  /** Called for a locally changed path, which must be scanned before it can be written. */
+  onChanged: (path: string) => void
+}
+
+/** An index entry in a moved directory, with the queued changes for its old and new paths. */
+interface MovedEntry {
+  entry: IndexEntry
+  newPath: string
+  atSource: Wanted | undefined
+  atTarget: Wanted | undefined
+}
+
+/** A file in a directory that is queued for removal. `end` is the rest of its path, with the leading slash. */
+interface Sample {
+  from: string
+  end: string
+}
+
+/** Samples, by the key of their content. */
+type Samples = Map<string, Sample[]>
+
+type IsBusy = (path: string) => boolean
+
+const isWithin = (path: string, directory: string): boolean => `${path}/`.startsWith(`${directory}/`)
+
+export class DirectoryMoves {
+  readonly #deps: DirectoryMovesDeps
+  #hasNewRemovals = true
+
+  constructor(deps: DirectoryMovesDeps) {
+    this.#deps = deps
+
+    deps.index.onWrite((change) => {
+      if ('wanted' in change) this.#hasNewRemovals ||= !change.wanted.item
+    })
+  }
+
+  /**
+   * Finds renamed directories among the queued changes, and renames them on disk where that is safe. Does nothing
+   * unless removals were queued since the last call. Throws if a directory was moved but the index was not updated.
+   */
+  async follow(parents: Pick<Parents, 'need'>, isBusy: IsBusy): Promise<void> {
+    if (!this.#hasNewRemovals) return
+    this.#hasNewRemovals = false
+
+    const moves = await this.#corrected(await this.#find())
+    for (const move of moves) {
+      if (await this.#mustDivide(move)) {
+        for (const inner of this.#subdirectories(move)) moves.push(inner)
+        continue
+      }
+      if (isBusy(move.to)) continue
+
+      // Without the parent the move fails, and the files are written one by one instead.
+      await parents.need(parentOf(move.to)).catch(() => {})
+
+      const isMoved = await this.#carryOut(move, isBusy).catch((error: unknown) => {
+        this.#deps.onUnrecorded()
+        throw error
+      })
+      if (isMoved) await this.#deps.exclusions.releaseBelow(move.from)
+    }
+  }
+
+  /** Finds directories queued for removal whose files are queued at the same relative paths below another directory. */
+  async #find(): Promise<DirectoryMove[]> {
+    const { index, mode, clock } = this.#deps
+    if (mode !== 'both') return []
+
+    const breaks = new Breaks(clock)
+    const samples: Samples = new Map()
+    let parent = { path: '', isRemoved: false }
+    for (const { path } of index.queuedRemovals()) {
+      await breaks.due()
+      const parentPath = parentOf(path)
+      if (parent.path !== parentPath) parent = { path: parentPath, isRemoved: isQueuedForRemoval(index, parentPath) }
+
+      if (!parent.isRemoved && index.get(path)?.item.type === 'folder') this.#addSamples(path, samples)
+    }
+    if (samples.size === 0) return []
+
+    const sources = new Set(samples.values().flatMap((alike) => alike.map(({ from }) => from)))
+    const toNew = new Map<string, string>()
+    const toIndexed = new Map<string, string>()
+    const newTargets = new Set<string>()
+    for (const wanted of index.queuedWrites()) {
+      if (toNew.size === sources.size) break
+      await breaks.due()
+
+      const fitting = movesTo(wanted, samples).filter(({ from, to }) => !toNew.has(from) && !newTargets.has(to))
+      // Of several directories with the same files, prefer the one that keeps its name.
+      const move = fitting.find(keepsName) ?? fitting[0]
+      if (!move) continue
+
+      if (index.get(move.to)) {
+        toIndexed.set(move.from, move.to)
+      } else {
+        toNew.set(move.from, move.to)
+        newTargets.add(move.to)
+      }
+    }
+
+    const targets = new Map([...toIndexed, ...toNew])
+    return Array.from(targets, ([from, to]) => ({ from, to }))
+  }
+
+  #addSamples(from: string, samples: Samples): void {
+    let count = 0
+
+    for (const { path, item } of this.#below(from)) {
+      if (item.type === 'folder') continue
+
+      const key = keyOfBlock(item.cid)
+      const alike = samples.get(key) ?? []
+      alike.push({ from, end: path.slice(from.length) })
+      samples.set(key, alike)
+
+      count++
+      if (count >= diskLimits.moveSamples) return
+    }
+  }
+
+  /**
+   * For a move that changes the directory's name, prefers the target that the map has recorded. `#find` guesses from
+   * one equal file, which may be in an unrelated directory.
+   */
+  async #corrected(moves: DirectoryMove[]): Promise<DirectoryMove[]> {
+    const doubtful = moves.filter((move) => !keepsName(move)).map(({ from }) => from)
+    const places = doubtful.length > 0 ? await this.#deps.destinations.locate(doubtful) : undefined
+
+    const corrected = moves.map(({ from, to }) => ({ from, to: places?.get(from) ?? to }))
+    return corrected.filter(({ from, to }) => from !== to)
+  }
+
+  /**
+   * True if the subdirectories must be moved separately: the target is indexed, as after the first part of a large
+   * rename, or there are too many entries for one index write.
+   */
+  async #mustDivide({ from, to }: DirectoryMove): Promise<boolean> {
+    const { index, clock } = this.#deps
+    if (index.get(to)) return true
+    if (index.missing.others <= diskLimits.originsKept) return false
+
+    const breaks = new Breaks(clock)
+    let count = 0
+    for (const _ of this.#below(from)) {
+      count++
+      if (count >= diskLimits.originsKept) return true
+      await breaks.due()
+    }
+    return false
+  }
+
+  /** The moves of those subdirectories that the target has or will get. */
+  *#subdirectories({ from, to }: DirectoryMove): Generator<DirectoryMove> {
+    const { index } = this.#deps
+
+    for (const { path } of index.in(from).filter(({ item }) => item.type === 'folder')) {
+      const target = to + path.slice(from.length)
+      const latest = index.wanted(target) ?? index.get(target)
+      if (latest?.item?.type === 'folder') yield { from: path, to: target }
+    }
+  }
+
+  /** True if the directory was renamed. */
+  #carryOut(move: DirectoryMove, isBusy: IsBusy): Promise<boolean> {
+    const { files, index, root, turns } = this.#deps
+
+    return turns.run(async () => {
+      const breaks = new Breaks(this.#deps.clock)
+      const entries: MovedEntry[] = []
+      for (const entry of this.#entriesOf(move).take(diskLimits.originsKept + 1)) {
+        entries.push(entry)
+        await breaks.due()
+      }
+
+      // An error counts as unsafe, and the files are then moved one by one.
+      const isSafe = await this.#isSafe(move, entries, isBusy).catch(() => false)
+      if (!isSafe) return false
+
+      // Record the intent first, or a crash would make the move look like the user's own.
+      await index.write([{ moving: move }])
+      await files.rename(root.at(move.from), root.at(move.to)).catch(logged(this.#deps.log, 'move a directory'))
+
+      const deleted = entries.filter(({ entry }) => this.#deps.deletions.delayed.has(entry.path))
+      await this.finish(entries)
+      // Have locally deleted files scanned at their new paths. They are missing there, but no watcher event says so.
+      for (const { newPath } of deleted) this.#deps.onChanged(newPath)
+
+      return !index.get(move.from)
+    })
+  }
+
+  /**
+   * Updates the index for the move recorded in `index.moving` if it happened on disk, and clears that record in either
+   * case. Call it under the `turns` lock: after each move, and at startup before any scan.
+   */
+  async finish(read?: readonly MovedEntry[]): Promise<void> {
+    const { files, index, root, storage, damage } = this.#deps
+    const { from, to } = index.moving ?? {}
+    if (from === undefined || to === undefined) return
+
+    const top = index.get(from)
+    // If the target cannot be examined, a later scan finds the move as it would find the user's own.
+    const stat = await files.stat(root.at(to)).catch(() => undefined)
+    const hasMoved = top !== undefined && stat?.kind === 'folder' && stat.fingerprint === top.stat.fingerprint
+    if (!hasMoved) return await index.write([{ moving: undefined }])
+
+    for (const parent of new Set([from, to].map(parentOf))) await files.sync(root.at(parent))
+
+    const entries = read ?? [...this.#entriesOf({ from, to })]
+    await storage.record([
+      ...entries.map(({ entry }) => storedNothing(root.at(entry.path))),
+      ...entries.map(({ newPath, entry }) => storage.at(newPath, entry.item, entry.stat)),
+    ])
+
+    const changedDirectories = new Set(entries.map(({ newPath }) => parentOf(newPath)))
+    await index.write([
+      ...entries.flatMap(departed),
+      ...entries.flatMap(arrived),
+      damage.written(changedDirectories),
+      { moving: undefined },
+    ])
+  }
+
+  /** The moved directory's entry and all entries below it. They are valid only while the `turns` lock is held. */
+  *#entriesOf({ from, to }: DirectoryMove): Generator<MovedEntry> {
+    const { index } = this.#deps
+
+    const entryOf = (entry: IndexEntry): MovedEntry => {
+      const newPath = to + entry.path.slice(from.length)
+      const atSource = index.wanted(entry.path)
+      const atTarget = index.wanted(newPath)
+
+      // Equal items share one object, since their CIDs take most of the memory of a large move.
+      const item = atTarget?.item && isSameItem(entry.item, atTarget.item) ? atTarget.item : entry.item
+      return { entry: { ...entry, item }, newPath, atSource, atTarget }
+    }
+
+    const top = index.get(from)
+    if (top) yield entryOf(top)
+    yield* this.#below(from).map(entryOf)
+  }
+
+  async #isSafe(move: DirectoryMove, entries: readonly MovedEntry[], isBusy: IsBusy): Promise<boolean> {
+    const { files, root, inspector } = this.#deps
+    requirePath(move.to, platform.name)
+    if (!this.#areOrdinaryPaths(move)) return false
+
+    const [source, target] = await inspector.at([move.from, move.to])
+    if (isInaccessible(source!) || isInaccessible(target!)) return false
+
+    const isTargetFree = !target!.now && !target!.entry && !target!.isTaken
+    if (!isTargetFree || !target!.parent) return false
+
+    // Require a reliable fingerprint, because `finish` uses it to determine whether the move happened.
+    const { entry, now, volume, isMount } = source!
+    const isRecognizable = entry !== undefined && now?.fingerprint === entry.stat.fingerprint && !now.isFingerprintWeak
+    if (!isRecognizable || isMount || volume.remote) return false
+
+    if (!entries.every((moved) => mayLeave(moved, isBusy))) return false
+
+    const isMostlyUnchanged = 2 * entries.filter(isUnchanged).length >= entries.length
+    if (entries.length > diskLimits.originsKept || !isMostlyUnchanged) return false
+
+    // Do not move a directory whose files are in use: SQLite would keep creating its journals at the old path.
+    const indexed = entries.map(({ entry }) => entry)
+    const filePaths = indexed.filter(({ item }) => item.type === 'file').map(({ path }) => root.at(path))
+    const used = await files.inUse(filePaths)
+
+    return used.size === 0 && (await this.#keepsRules(indexed, move))
+  }
+
+  /** True if both directories are wholly selected and have nothing held or unlocked, and the target is outside the source. */
+  #areOrdinaryPaths({ from, to }: DirectoryMove): boolean {
+    const { held, readOnly, exclusions } = this.#deps
+    const isWhole = (path: string): boolean => exclusions.selected.relation(path) === 'selected'
+    const hasSpecialPath = [...held.paths, ...readOnly.paths].some((path) => isWithin(path, from) || isWithin(path, to))
+
+    return !hasSpecialPath && isWhole(from) && isWhole(to) && !isWithin(to, from)
+  }
+
+  /** False if an ignore rule applies under only one of the two names, so that the move would share or hide a file. */
+  async #keepsRules(indexed: readonly IndexEntry[], { from, to }: DirectoryMove): Promise<boolean> {
+    const { files, root, exclusions } = this.#deps
+    const byPath = new Map(indexed.map((entry) => [entry.path, entry]))
+    const directories = indexed.filter(({ item }) => item.type === 'folder').map(({ path }) => path)
+    const mounts = await files.mountPoints()
+
+    for (const directory of directories) {
+      const { names, misnamed } = await files.list(root.at(directory))
+      if (misnamed.length > 0) return false
+
+      for (const name of names) {
+        const path = `${directory}/${name}`
+        const entry = byPath.get(path)
+        const stat = entry?.stat ?? (await files.stat(root.at(path)))
+        const isFolder = stat?.kind === 'folder'
+
+        const isExcluded = exclusions.has(path, isFolder)
+        const isTargetExcluded = exclusions.has(to + path.slice(from.length), isFolder)
+        if (isExcluded !== isTargetExcluded || mounts.has(root.at(path))) return false
+
+        if (isFolder && !entry && !isExcluded) directories.push(path)
+      }
+    }
+    return true
+  }
+
+  *#below(directory: string): Generator<IndexEntry> {
+    const waiting = [directory]
+
+    for (const path of waiting) {
+      for (const entry of this.#deps.index.in(path)) {
+        yield entry
+        if (entry.item.type === 'folder') waiting.push(entry.path)
+      }
+    }
+  }
+}
+
+function isQueuedForRemoval(index: FileIndex, path: string): boolean {
+  const wanted = path === '' ? undefined : index.wanted(path)
+  return wanted !== undefined && !wanted.item
+}
+
+function keepsName({ from, to }: DirectoryMove): boolean {
+  return nameOf(from) === nameOf(to)
+}
+
+/** The moves that would explain a queued file, by a sample with its content and the end of its path. */
+function movesTo({ path, item }: Wanted, samples: Samples): DirectoryMove[] {
+  if (!item || item.type === 'folder') return []
+
+  const alike = samples.get(keyOfBlock(item.cid)) ?? []
+  return alike
+    .filter(({ end }) => path.endsWith(end))
+    .map(({ from, end }) => ({ from, to: path.slice(0, -end.length) }))
+}
+
+/** True if the folder no longer has an entry at its old path, and nothing ties the entry to that path. */
+function mayLeave({ entry, newPath, atSource }: MovedEntry, isBusy: IsBusy): boolean {
+  const isRemoved = atSource ? !atSource.item : entry.tag === undefined
+  const isTied = entry.isMount || entry.losses?.includes('journal')
+
+  return isRemoved && !isTied && !isBusy(entry.path) && !isBusy(newPath)
+}
+
+function isUnchanged({ entry, atTarget }: MovedEntry): boolean {
+  return atTarget?.item !== undefined && isSameItem(entry.item, atTarget.item)
+}
+
+/** Removes an entry's old path from the index and from the queue. */
+function departed({ entry: { path }, atSource }: MovedEntry): IndexChange[] {
+  return [{ forget: path }, atSource ? { done: path, was: atSource } : { done: path }]
+}
+
+/**
+ * Indexes an entry at its new path. If it differs from the item queued there, it keeps its old version tag. It is then
+ * replaced or removed later, and a local edit becomes a conflict.
+ */
+function arrived({ entry: before, newPath: path, atTarget }: MovedEntry): IndexChange[] {
+  const entry = { ...before, path }
+
+  if (!atTarget?.item) return [{ entry }, { wanted: { path, item: undefined, tag: undefined } }]
+  if (!isSameItem(entry.item, atTarget.item)) return [{ entry }]
+  return [{ entry: { ...entry, tag: atTarget.tag, item: atTarget.item } }, { done: path, was: atTarget }]
+}

@@ -1,0 +1,230 @@
+// Carries out the plan of folders/moves/plan.ts in a synchronized directory: finds the ignored entries of a directory
+// that another machine has moved, and renames those that may follow it. No rename replaces an entry.
+import { sep } from 'node:path'
+import { useFallback } from '../../../../base/failures.ts'
+import { isTemporary } from '../../../../content/files/write/temporary.ts'
+import { type Follower, type FollowerMove, journalsBeside, obstacleOf, planMoves } from '../../../moves/plan.ts'
+import { isAsidePath } from '../../apply/aside-places.ts'
+import { type Inspector, isInaccessible, pathIn } from '../../fs/inspector.ts'
+import type { Root } from '../../fs/root.ts'
+import type { FileStat, UserFiles } from '../../fs/user-files.ts'
+import { type FileIndex, parentOf } from '../../index/file-index.ts'
+import type { Exclusions } from '../../scan/exclusions.ts'
+
+interface FollowersDeps {
+  files: UserFiles
+  index: FileIndex
+  root: Root
+  home: string
+  inspector: Inspector
+  exclusions: Exclusions
+}
+
+interface FoundEntry extends FollowerMove {
+  kind: FileStat['kind']
+  isMount: boolean
+}
+
+export interface FoundFollowers {
+  entries: FoundEntry[]
+  /** The unshared directories that contain the entries, deepest first. */
+  directories: string[]
+  /** The indexed paths that the search has passed over. */
+  indexed: string[]
+}
+
+export type MakeDirectory = (path: string) => Promise<void>
+
+export class DiskFollowers {
+  readonly #deps: FollowersDeps
+
+  constructor(deps: FollowersDeps) {
+    this.#deps = deps
+  }
+
+  /** Finds the followers of moved directories, given their new paths by their old ones. */
+  async find(moved: ReadonlyMap<string, string>): Promise<FoundFollowers> {
+    const found: FoundFollowers = { entries: [], directories: [], indexed: [] }
+    for (const [from, to] of moved) await this.#search(from, to, found)
+
+    return found
+  }
+
+  /** Keeps the entries ignored at their old paths, even after a crash. Call it before `move`. */
+  hold({ entries }: FoundFollowers): Promise<void> {
+    const held = entries.map(({ path, target, kind }) => ({ path, origin: target, isFolder: kind === 'folder' }))
+    return this.#deps.exclusions.keepLeftBehind(held)
+  }
+
+  /** Moves the entries that may follow, and removes the directories that this empties. Returns the paths that stay. */
+  async move({ entries, directories }: FoundFollowers, makeDirectory: MakeDirectory): Promise<string[]> {
+    const { files, index, root, exclusions } = this.#deps
+    if (entries.length === 0) return []
+
+    const { rounds, cycles } = planMoves(await this.#observe(entries))
+    const staying = new Map(entries.map((entry) => [entry.path, entry]))
+    const vacated = new Set<string>()
+
+    for (const { path, target } of rounds.flat()) {
+      const isMoved = await this.#rename(staying.get(path)!, makeDirectory).catch(() => false)
+      if (!isMoved) continue
+
+      staying.delete(path)
+      vacated.add(path)
+      vacated.delete(target)
+    }
+
+    // A disk can exchange two entries in one step. A longer cycle stays, since a crash could interrupt it.
+    for (const pair of cycles.filter((cycle) => cycle.length === 2)) {
+      const [first, second] = pair.map(({ path }) => staying.get(path)!)
+      const isSwapped = await this.#exchange(first!, second!).catch(() => false)
+      if (isSwapped) for (const { path } of pair) staying.delete(path)
+    }
+
+    for (const path of directories) if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)
+    await exclusions.releaseVacated([...vacated])
+
+    return [...staying.keys()]
+  }
+
+  async #search(from: string, to: string, found: FoundFollowers): Promise<void> {
+    const { index, inspector, exclusions } = this.#deps
+    const { names } = await inspector.list(from).catch(() => ({ names: [] }))
+
+    const unshared: string[] = []
+    for (const name of names) {
+      const path = pathIn(from, name)
+      if (index.get(path)) found.indexed.push(path)
+      else if (!isTemporary(path) && !isAsidePath(path)) unshared.push(path)
+    }
+
+    for (const inspected of await inspector.at(unshared)) {
+      if (isInaccessible(inspected) || !inspected.now) continue
+
+      const { path, isMount } = inspected
+      const { kind } = inspected.now
+      const target = to + path.slice(from.length)
+      const isFolder = kind === 'folder'
+      // A queued path may be a shared file that has just been written, and is not indexed yet.
+      const isIgnoredAtTarget = !index.wanted(path) && exclusions.ignores(target, isFolder)
+
+      if (isIgnoredAtTarget || exclusions.ignores(path, isFolder)) {
+        found.entries.push({ path, target, kind, isMount })
+      } else if (isFolder && !isMount) {
+        // This directory may contain only ignored files, and so was never shared.
+        const countBefore = found.entries.length
+        await this.#search(path, target, found)
+        if (found.entries.length > countBefore) found.directories.push(path)
+      }
+    }
+  }
+
+  /** False if the entry has stayed. */
+  async #rename(entry: FoundEntry, makeDirectory: MakeDirectory): Promise<boolean> {
+    const { files, root } = this.#deps
+    if (!(await this.#areStillMovable([entry]))) return false
+
+    await makeDirectory(parentOf(entry.target))
+
+    const from = root.at(entry.path)
+    const to = root.at(entry.target)
+    if (entry.kind !== 'folder') return await files.move(from, to)
+    return !(await files.stat(to)) && (await files.rename(from, to))
+  }
+
+  /** False if both entries have stayed. */
+  async #exchange(first: FoundEntry, second: FoundEntry): Promise<boolean> {
+    const { files, root } = this.#deps
+    if (!(await this.#areStillMovable([first, second]))) return false
+
+    return await files.exchange(root.at(first.path), root.at(second.path))
+  }
+
+  /** Programs keep running while the plan is carried out, so each move is checked again just before it is made. */
+  async #areStillMovable(entries: readonly FoundEntry[]): Promise<boolean> {
+    const followers = await this.#observe(entries)
+    return followers.every((follower) => obstacleOf(follower) === undefined)
+  }
+
+  async #observe(entries: readonly FoundEntry[]): Promise<Follower[]> {
+    const { files, root, exclusions } = this.#deps
+    const isTargetIgnored = ({ target, kind }: FoundEntry): boolean =>
+      exclusions.ignoresWithoutMoves(target, kind === 'folder')
+
+    // Reading a whole directory is costly, so skip those that stay anyway.
+    const used = await this.#inUseAmong(entries.filter((entry) => isTargetIgnored(entry) && !this.#isImmovable(entry)))
+
+    const followers: Follower[] = []
+    for (const entry of entries) {
+      const { path, target, kind } = entry
+      const places = [target, ...journalsBeside(entry)].map((place) => root.at(place))
+      const [occupant, ...journals] = await files.statAll(places)
+
+      followers.push({
+        path,
+        target,
+        isFile: kind === 'file',
+        isTargetIgnored: isTargetIgnored(entry),
+        isTargetOccupied: occupant !== undefined,
+        isImmovable: this.#isImmovable(entry),
+        isInUse: used.has(path),
+        hasJournal: journals.some(Boolean),
+      })
+    }
+    return followers
+  }
+
+  #isImmovable({ path, target, isMount }: FoundEntry): boolean {
+    const { index, root, home, exclusions } = this.#deps
+    const containsHome = `${home}${sep}`.startsWith(`${root.at(path)}${sep}`)
+    // Moving an entry that was shared since the search would delete it on the other machines.
+    const isShared = index.get(path) !== undefined
+
+    return isMount || containsHome || isShared || !exclusions.selected.has(parentOf(target))
+  }
+
+  /** The paths of the entries that may be in use. The system does not report every use, so a doubt counts as one. */
+  async #inUseAmong(entries: readonly FoundEntry[]): Promise<Set<string>> {
+    const { files, root } = this.#deps
+    const used = new Set<string>()
+    const owners = new Map<string, string>()
+
+    for (const { path, kind } of entries) {
+      if (kind === 'file') owners.set(root.at(path), path)
+      if (kind !== 'folder') continue
+
+      const inside = await this.#filesBelow(path).catch(useFallback)
+      if (!inside || hasDatabaseWithJournal(inside)) used.add(path)
+      else for (const file of inside) owners.set(file, path)
+    }
+    if (owners.size === 0) return used
+
+    const all = [...owners.keys()]
+    for (const file of await files.inUse(all).catch(() => all)) used.add(owners.get(file)!)
+    return used
+  }
+
+  /** Returns absolute paths. Throws if a part of the directory cannot be read. */
+  async #filesBelow(top: string): Promise<Set<string>> {
+    const { files, root } = this.#deps
+    const directories = [top]
+    const found = new Set<string>()
+
+    for (const directory of directories) {
+      const { names } = await files.list(root.at(directory))
+      const paths = names.map((name) => pathIn(directory, name))
+      const stats = await files.statAll(paths.map((path) => root.at(path)))
+
+      for (const [at, stat] of stats.entries()) {
+        if (stat instanceof Error) throw stat
+        if (stat?.kind === 'folder') directories.push(paths[at]!)
+        else if (stat?.kind === 'file') found.add(root.at(paths[at]!))
+      }
+    }
+    return found
+  }
+}
+
+function hasDatabaseWithJournal(files: ReadonlySet<string>): boolean {
+  return files.values().some((path) => files.has(`${path}-wal`) || files.has(`${path}-journal`))
+}

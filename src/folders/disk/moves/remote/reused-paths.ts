@@ -1,0 +1,92 @@
+// Has ignored files follow a directory that another machine has moved, when another directory has taken its path. The
+// local directory stays at its path and then stands for the replacement. Each move is therefore tried only once: files
+// found there later may belong to the replacement.
+import type { Abortable } from '../../../../base/abort.ts'
+import { evictedBy } from '../../../../content/files/system/placeholders.ts'
+import type { Wanted } from '../../../types.ts'
+import type { Parents } from '../../apply/parents.ts'
+import type { Placer } from '../../apply/placer.ts'
+import { isInaccessible } from '../../fs/inspector.ts'
+import type { DiskParts } from '../../parts.ts'
+import type { FoundFollowers } from './followers.ts'
+
+interface ReusedPathsDeps extends DiskParts {
+  placer: Pick<Placer, 'place'>
+  parents: Pick<Parents, 'need'>
+}
+
+export class ReusedPaths {
+  readonly #deps: ReusedPathsDeps
+  /** Indexed directories for which another version has been queued. */
+  readonly #due = new Set<string>()
+  #hasReadQueue: boolean
+
+  constructor(deps: ReusedPathsDeps) {
+    this.#deps = deps
+    this.#hasReadQueue = deps.index.missing.others === 0
+
+    deps.index.onWrite((change) => {
+      if ('wanted' in change) this.#note(change.wanted)
+    })
+  }
+
+  /**
+   * Moves the ignored files. Call it before queued directories are applied: that overwrites their old version tags, by
+   * which their moves are found.
+   */
+  async follow(options: Abortable): Promise<void> {
+    const { index, destinations, exclusions, followers, inspector, leftovers, parents, placer, turns } = this.#deps
+
+    if (!this.#hasReadQueue) for (const wanted of index.queuedWrites()) this.#note(wanted)
+    this.#hasReadQueue = true
+    if (this.#due.size === 0) return
+
+    const targets = await destinations.locateReplaced([...this.#due])
+    // Reload the ignore rules, since one that names a directory may have been updated along with its move.
+    if (targets.size > 0) await exclusions.read(options)
+    const directories = await inspector.at([...targets.keys()])
+    this.#due.clear()
+
+    const moved = new Map<string, string>()
+    const replacements: Wanted[] = []
+    for (const directory of directories) {
+      const wanted = index.wanted(directory.path)
+      if (isInaccessible(directory) || wanted?.item?.type !== 'folder') continue
+
+      const { path, entry, now } = directory
+      const isAsIndexed = now !== undefined && now.fingerprint === entry?.stat.fingerprint
+      if (!isAsIndexed) continue
+
+      moved.set(path, targets.get(path)!)
+      replacements.push(wanted)
+    }
+    if (moved.size === 0) return
+
+    // The lock keeps a scan from sharing an entry before it is held.
+    const found = await turns.run(() => this.#findAndHold(moved))
+    if (found.entries.length === 0) return
+
+    // Record the directories' new versions before moving, so that the moves are never tried twice, even after a crash.
+    // If two directories were swapped, a second attempt would move their files back.
+    const results = await Promise.allSettled(replacements.map((wanted) => placer.place(wanted)))
+    const areRecorded = results.every(({ status }) => status === 'fulfilled')
+
+    if (areRecorded) leftovers.noteLeftBehind(await followers.move(found, (path) => parents.need(path)))
+    else leftovers.noteLeftBehind(found.entries.map(({ path }) => path))
+  }
+
+  #note({ path, item }: Wanted): void {
+    if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#due.add(path)
+  }
+
+  async #findAndHold(moved: ReadonlyMap<string, string>): Promise<FoundFollowers> {
+    const { followers } = this.#deps
+
+    const found = await followers.find(moved)
+    // An iCloud stub stands for an indexed file, which stays at its path until the queue is applied.
+    found.entries = found.entries.filter(({ path }) => !evictedBy(path))
+
+    await followers.hold(found)
+    return found
+  }
+}

@@ -1,0 +1,137 @@
+// Decides how the ignored files of this machine follow a directory that another machine has moved. Synchronized
+// directories (disk/moves/remote/followers.ts) and mounts (peer/fuse/local-moves.ts) both carry out this plan. Pure.
+//
+// A follower is an unshared entry that is ignored at its old path or at its new one. It may be the only copy, and it may
+// be a secret. So it moves only if a rule ignores the new path, that path is or becomes free, and no program can miss
+// it. Otherwise it stays, and the caller keeps it ignored (ignore/moved-paths.ts).
+import { posix } from 'node:path'
+import { databaseOf } from '../disk/sqlite/journals.ts'
+import { withAncestors } from '../map/moved-directories.ts'
+
+export interface FollowerMove {
+  path: string
+  target: string
+}
+
+/** What the caller has observed about a follower. No two followers have the same path, and none contains another. */
+export interface Follower extends FollowerMove {
+  isFile: boolean
+  /** A rule ignores the target. It is not enough that the target is held back for an earlier move, which may end. */
+  isTargetIgnored: boolean
+  /** There is a local entry at the target, which may be another follower. */
+  isTargetOccupied: boolean
+  /** This machine cannot make the move, as for a mount point or an unselected target. */
+  isImmovable: boolean
+  /** A program may be using the entry, or something inside it. */
+  isInUse: boolean
+  /** One of `journalsBeside` exists. */
+  hasJournal: boolean
+}
+
+/**
+ * Why a follower stays.
+ * - `taken`: an entry that is not going to leave has the target, or the target is inside a follower.
+ * - `behind`: the target belongs to a follower that cannot leave yet, or that moves there first.
+ * - `database`: it is a SQLite journal, or a database that the move would part from its journal or give another one.
+ */
+export type Obstacle = 'taken' | 'behind' | 'unignored' | 'immovable' | 'in use' | 'database'
+
+export interface MoveOrder {
+  /** Each move has a free target once the earlier rounds are done. */
+  rounds: FollowerMove[][]
+  /** Followers that take each other's paths. Each move's target is the next move's path. */
+  cycles: FollowerMove[][]
+}
+
+export interface MovePlan extends MoveOrder {
+  /** By path, the followers that are in no round and no cycle. */
+  staying: Map<string, Obstacle>
+}
+
+export function planMoves(followers: readonly Follower[]): MovePlan {
+  const staying = new Map<string, Obstacle>()
+  for (const path of takenAmong(followers)) staying.set(path, 'taken')
+
+  const claimed = new Set<string>()
+  for (const follower of followers) {
+    if (staying.has(follower.path)) continue
+
+    const obstacle = obstacleOf(follower)
+    if (obstacle) staying.set(follower.path, obstacle)
+    else if (claimed.has(follower.target)) staying.set(follower.path, 'behind')
+    else claimed.add(follower.target)
+  }
+
+  for (const path of queuedBehind(staying.keys(), followers)) if (!staying.has(path)) staying.set(path, 'behind')
+
+  const moving = followers.filter(({ path }) => !staying.has(path))
+  return { ...orderMoves(moving), staying }
+}
+
+/** What stops a follower even if its target is free. */
+export function obstacleOf(follower: Follower): Obstacle | undefined {
+  if (!follower.isTargetIgnored) return 'unignored'
+  if (follower.isImmovable) return 'immovable'
+  if (follower.isInUse) return 'in use'
+
+  // Two files cannot be renamed in one step, and SQLite applies any journal that it finds beside a database.
+  const isJournal = databaseOf(follower.path) !== undefined
+  if (follower.isFile && (isJournal || follower.hasJournal)) return 'database'
+
+  return undefined
+}
+
+/** The paths at which a journal may hold transactions of a database, before or after its move. */
+export function journalsBeside({ path, target }: FollowerMove): string[] {
+  return [`${path}-wal`, `${path}-journal`, `${target}-wal`, `${target}-journal`]
+}
+
+/** Orders moves so that none overwrites an entry that has yet to leave. No two may have the same target. */
+export function orderMoves(moves: readonly FollowerMove[]): MoveOrder {
+  const remaining = new Map(moves.map(({ path, target }) => [path, { path, target }]))
+
+  const rounds: FollowerMove[][] = []
+  while (true) {
+    const free = [...remaining.values()].filter(({ target }) => !remaining.has(target))
+    if (free.length === 0) break
+
+    rounds.push(free)
+    for (const { path } of free) remaining.delete(path)
+  }
+
+  const cycles: FollowerMove[][] = []
+  for (const first of remaining.values()) {
+    const cycle: FollowerMove[] = []
+    for (let move: FollowerMove | undefined = first; move; move = remaining.get(move.target)) {
+      cycle.push(move)
+      remaining.delete(move.path)
+    }
+    cycles.push(cycle)
+  }
+
+  return { rounds, cycles }
+}
+
+/** The paths of the followers whose targets will not become free, however long they wait. */
+function takenAmong(followers: readonly Follower[]): Set<string> {
+  const paths = new Set(followers.map(({ path }) => path))
+
+  const taken: string[] = []
+  for (const { path, target, isTargetOccupied } of followers) {
+    const hasResident = isTargetOccupied && !paths.has(target)
+    const isInsideFollower = !withAncestors([posix.dirname(target)]).isDisjointFrom(paths)
+    if (hasResident || isInsideFollower) taken.push(path)
+  }
+
+  return queuedBehind(taken, followers)
+}
+
+/** The `stuck` paths, and those of the followers that need one of them to leave, directly or through others. */
+function queuedBehind(stuck: Iterable<string>, followers: readonly Follower[]): Set<string> {
+  const byTarget = Map.groupBy(followers, ({ target }) => target)
+
+  const paths = new Set(stuck)
+  for (const path of paths) for (const follower of byTarget.get(path) ?? []) paths.add(follower.path)
+
+  return paths
+}
