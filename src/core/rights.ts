@@ -89,6 +89,7 @@ export function may(rights: Pick<Rights, 'roleOf'>, peer: PeerId, action: Action
 /** Throws ROLE_REFUSED. */
 export function requireRight(rights: Pick<Rights, 'roleOf'>, peer: PeerId, action: Action): void {
   if (may(rights, peer, action)) return
+
   const role = rights.roleOf(peer)
   const { least, text } = permissions[action]
   const who = least === 'admin' ? 'an admin' : 'an admin or a member'

@@ -19,7 +19,8 @@ export function getsKeys(state: State, { isRevoked, sponsors }: Kit, folder: str
 
 /** The IDs of the kits that get a folder's keys. */
 export function kitsOpening(state: State, folder: string): string[] {
-  return [...state.kits].flatMap(([statement, kit]) => (getsKeys(state, kit, folder) ? [kitIdOf(statement)] : []))
+  const opening = [...state.kits].filter(([, kit]) => getsKeys(state, kit, folder))
+  return opening.map(([statementId]) => kitIdOf(statementId))
 }
 
 /**
@@ -27,17 +28,19 @@ export function kitsOpening(state: State, folder: string): string[] {
  * have left a cluster without roles, which the ledger does not record.
  */
 export function isOrphaned(state: State, kit: Kit, isGone: (peer: PeerId) => boolean = () => false): boolean {
+  const isNoMember = (peer: PeerId): boolean => (roleIn(state, peer) ?? 'storage') === 'storage'
   const isLost = (peer: PeerId): boolean => state.folders.values().some(({ readers }) => readers.get(peer)?.isLost)
-  return kit.sponsors.every((peer) => (roleIn(state, peer) ?? 'storage') === 'storage' || isGone(peer) || isLost(peer))
+  return kit.sponsors.every((peer) => isNoMember(peer) || isGone(peer) || isLost(peer))
 }
 
 /** The folders for which a kit has been sent a key. */
 export function foldersOpenedBy(statements: readonly Statement[], key: PeerId): Set<string> {
-  return new Set(
-    statements.flatMap(({ content }) =>
-      content.kind === 'keys' && content.envelopes.some(({ to }) => to === key) ? [content.folder] : [],
-    ),
-  )
+  const folders = new Set<string>()
+  for (const { content } of statements) {
+    if (content.kind !== 'keys') continue
+    if (content.envelopes.some(({ to }) => to === key)) folders.add(content.folder)
+  }
+  return folders
 }
 
 /**
@@ -50,6 +53,7 @@ export function foldersAwaiting(
   isGone?: (peer: PeerId) => boolean,
 ): string[] {
   if (kit.isRevoked) return []
+
   const ids = isOrphaned(state, kit, isGone) ? state.folders.keys() : foldersOpenedBy(statements, kit.key)
   return [...ids].filter((folder) => !getsKeys(state, kit, folder) && readersIn(state, folder).length > 0)
 }
@@ -64,13 +68,25 @@ export function kitsAdmitted(
   earlier: ReadonlySet<string>,
   readers: Record<'ever' | 'since', ReadonlySet<PeerId>>,
 ): Set<PeerId> {
-  const keys = new Map<string, PeerId>()
+  const keysByKit = new Map<string, PeerId>()
   const admitted = new Set<PeerId>()
-  for (const { id, author, content } of statements) {
-    if (content.kind === 'kit') keys.set(id, content.key)
-    const kit = content.kind === 'kit' ? id : content.kind === 'confirm' ? content.kit : undefined
-    const key = kit && keys.get(kit)
-    if (key && readers.ever.has(author) && (!earlier.has(id) || readers.since.has(author))) admitted.add(key)
+
+  for (const statement of statements) {
+    const { id, author, content } = statement
+    if (content.kind === 'kit') keysByKit.set(id, content.key)
+
+    const kit = kitSponsoredBy(statement)
+    const key = kit && keysByKit.get(kit)
+    if (!key || !readers.ever.has(author)) continue
+
+    const wasUnknown = !earlier.has(id) || readers.since.has(author)
+    if (wasUnknown) admitted.add(key)
   }
   return admitted
+}
+
+/** The kit that a statement makes or confirms, as the ID of the statement that made it. */
+function kitSponsoredBy({ id, content }: Statement): string | undefined {
+  if (content.kind === 'kit') return id
+  return content.kind === 'confirm' ? content.kit : undefined
 }

@@ -20,24 +20,29 @@ interface Roles {
 /** Matches the record keys that contain a PeerId and that only this peer may write. Captures the PeerId. */
 const ownKeys = /^(?:folder-head\/[^/]+|machine|level)\/([^/]+)(?:\/full)?$/
 
-function mayThen(roles: Roles, { author, atMs }: Write, action: Action): boolean {
-  return permissions[action].least === 'admin' ? roles.wasAdmin(author, atMs) : !roles.wasStorage(author, atMs)
+/** Whether the author had the right to the action when it signed the write. */
+function wasPermitted(roles: Roles, { author, atMs }: Write, action: Action): boolean {
+  if (permissions[action].least === 'admin') return roles.wasAdmin(author, atMs)
+  return !roles.wasStorage(author, atMs)
 }
 
 /** The rules for a key that apply both to unencrypted records and to the vault. */
 function permitsKey(roles: Roles, write: Write): boolean {
   const owner = ownKeys.exec(write.key)?.[1]
   if (owner !== undefined) return owner === write.author
+
+  const isRemoval = !write.value
   return actions.every((action) => {
     const { writes, removes } = permissions[action]
-    const applies = writes?.test(write.key) || (!write.value && removes?.test(write.key))
-    return !applies || mayThen(roles, write, action)
+    const applies = writes?.test(write.key) || (isRemoval && removes?.test(write.key))
+    return !applies || wasPermitted(roles, write, action)
   })
 }
 
 /** Whether a write to the unencrypted records (names, pins and plain folders) is allowed. */
 export function permitsReadable(roles: Roles, write: Write): boolean {
-  return !roles.hasRoles || (mayThen(roles, write, 'writeRecords') && permitsKey(roles, write))
+  if (!roles.hasRoles) return true
+  return wasPermitted(roles, write, 'writeRecords') && permitsKey(roles, write)
 }
 
 /** Whether a write to the vault is allowed. Readers also check that a folder's records come from its writers. */
@@ -45,7 +50,9 @@ export function permitsSealed(roles: Roles, write: Write): boolean {
   const { key } = write
   if (/^(name|pin)\//.test(key)) return false
   if (!roles.hasRoles) return true
+
   // A storage machine coordinates groups, but may write none of a folder's other records.
-  if (!mayThen(roles, write, 'writeRecords') && !/^(group|machine|level)\//.test(key)) return false
+  const isOpenToStorage = /^(group|machine|level)\//.test(key)
+  if (!wasPermitted(roles, write, 'writeRecords') && !isOpenToStorage) return false
   return permitsKey(roles, write)
 }

@@ -4,14 +4,15 @@
 // A statement that takes a right away applies before concurrent statements, except for higher-ranking restrictions and
 // their ancestors, so a demoted machine gains nothing by backdating. Of two admins who demote each other, the
 // longer-standing one stays.
-import { apply, emptyState, priorityOf, type Refusal, roleIn, type State } from './state.ts'
+import { apply, emptyState, type Priority, priorityOf, type Refusal, roleIn, type State } from './state.ts'
 import type { Statement } from './statement.ts'
 
 interface Node {
   statement: Statement
   parents: Node[]
   depth: number
-  priority: number[] | undefined
+  /** Set for a restriction: a statement that takes a right away. */
+  priority: Priority | undefined
   /** The state that results from this statement and its ancestors. */
   after: State
 }
@@ -61,14 +62,17 @@ export class Graph {
   add(statement: Statement): Refusal | 'unknown parent' | undefined {
     if (this.#nodes.has(statement.id)) return undefined
     if (!statement.parents.every((id) => this.#nodes.has(id))) return 'unknown parent'
+
     const parents = Array.from(new Set(statement.parents), (id) => this.#nodes.get(id)!)
     const before = stateAfter(parents)
     const depth = parents.reduce((most, parent) => Math.max(most, parent.depth + 1), 0)
     const after = apply(before, statement, depth)
     if (typeof after === 'string') return after
+
     // Accept a further `found` statement only from a founder or a current admin. Before `found` introduces roles,
     // everybody is an admin, so a restricted member could otherwise sign one that omits the first from its ancestors.
     if (statement.content.kind === 'found' && !this.#isFounder(statement.author)) return 'no admin'
+
     const node = { statement, parents, depth, priority: priorityOf(before, statement), after }
     this.#nodes.set(statement.id, node)
     for (const parent of parents) this.#heads.delete(parent)
@@ -78,13 +82,19 @@ export class Graph {
   }
 
   #isFounder(peer: Statement['author']): boolean {
-    const lists = this.statements().flatMap(({ content }) => (content.kind === 'found' ? [content.admins] : []))
-    return lists.length === 0 || lists.some((admins) => admins.includes(peer)) || roleIn(this.state, peer) === 'admin'
+    const foundings = this.statements()
+      .map(({ content }) => content)
+      .filter((content) => content.kind === 'found')
+    if (foundings.length === 0) return true
+
+    const isListed = foundings.some(({ admins }) => admins.includes(peer))
+    return isListed || roleIn(this.state, peer) === 'admin'
   }
 }
 
 function stateAfter(heads: readonly Node[]): State {
   if (heads.length <= 1) return heads[0]?.after ?? emptyState
+
   let state = emptyState
   for (const { statement, depth } of inOrder(heads)) {
     const next = apply(state, statement, depth)
@@ -93,39 +103,58 @@ function stateAfter(heads: readonly Node[]): State {
   return state
 }
 
+/** Statements that have yet to be ordered: a restriction and its ancestors, or the whole graph. */
+interface Frame {
+  ancestors: Node[]
+  /** The restrictions among `ancestors`, with the highest priority last. */
+  restrictions: Node[]
+  /** The restriction that follows `ancestors`. Undefined for the whole graph. */
+  last: Node | undefined
+}
+
 /** The order of applying statements: parents first, and those that take a right away as early as `priority` allows. */
 function inOrder(heads: readonly Node[]): Set<Node> {
   const order = new Set<Node>()
-  const frameOf = (below: readonly Node[]): { all: Node[]; restrictions: Node[] } => {
-    const all = ancestry(below, order)
-    return { all, restrictions: all.filter(({ priority }) => priority).sort((a, b) => byPriority(b, a)) }
+  const frameOf = (parents: readonly Node[], last?: Node): Frame => {
+    const ancestors = ancestry(parents, order)
+    const restrictions = ancestors.filter(({ priority }) => priority).sort((a, b) => byPriority(b, a))
+    return { ancestors, restrictions, last }
   }
+
   // An explicit stack instead of recursion, since the authors of statements control the depth.
-  const stack: { all: Node[]; restrictions: Node[]; last?: Node }[] = [frameOf(heads)]
-  for (let frame = stack.at(-1); frame; frame = stack.at(-1)) {
-    const next = frame.restrictions.pop()
-    if (next) {
-      if (!order.has(next)) stack.push({ ...frameOf(next.parents), last: next })
+  const stack = [frameOf(heads)]
+  while (stack.length > 0) {
+    const frame = stack.at(-1)!
+    const restriction = frame.restrictions.pop()
+    if (restriction) {
+      if (!order.has(restriction)) stack.push(frameOf(restriction.parents, restriction))
       continue
     }
-    for (const node of frame.all.sort(byDepth)) order.add(node)
+
+    for (const node of frame.ancestors.sort(byDepth)) order.add(node)
     if (frame.last) order.add(frame.last)
     stack.pop()
   }
   return order
 }
 
+/** The nodes and all their ancestors, without those in `except`. */
 function ancestry(nodes: readonly Node[], except: ReadonlySet<Node>): Node[] {
   const found = new Set(nodes.filter((node) => !except.has(node)))
-  for (const node of found) for (const parent of node.parents) if (!except.has(parent)) found.add(parent)
+  // The loop also visits the nodes that it adds.
+  for (const node of found) {
+    for (const parent of node.parents) if (!except.has(parent)) found.add(parent)
+  }
   return [...found]
 }
 
 function byDepth(a: Node, b: Node): number {
-  return a.depth - b.depth || (a.statement.id < b.statement.id ? -1 : 1)
+  if (a.depth !== b.depth) return a.depth - b.depth
+  return a.statement.id < b.statement.id ? -1 : 1
 }
 
 function byPriority(a: Node, b: Node): number {
-  const [[kind = 0, seniority = 0], [otherKind = 0, otherSeniority = 0]] = [a.priority!, b.priority!]
-  return kind - otherKind || seniority - otherSeniority || byDepth(a, b)
+  const first = a.priority!
+  const second = b.priority!
+  return first.rank - second.rank || first.seniority - second.seniority || byDepth(a, b)
 }

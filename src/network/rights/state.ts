@@ -64,7 +64,14 @@ export function roleIn({ machines }: State, peer: PeerId): Role | undefined {
   return standing === 'left' || standing === 'forgotten' ? undefined : standing
 }
 
-const isMember = (state: State, peer: PeerId): boolean => ['admin', 'member'].includes(roleIn(state, peer) ?? '')
+function isAdmin(state: State, peer: PeerId): boolean {
+  return roleIn(state, peer) === 'admin'
+}
+
+function isMember(state: State, peer: PeerId): boolean {
+  const role = roleIn(state, peer)
+  return role === 'admin' || role === 'member'
+}
 
 /** True for a present or former storage machine that has never had another role. */
 export function wasOnlyStorage(state: State, peer: PeerId): boolean {
@@ -82,7 +89,8 @@ export function leftAsAdmin(state: State, peer: PeerId): boolean {
 /** What a machine may do with a private folder now. */
 export function levelIn(state: State, folder: string, peer: PeerId): Access['level'] {
   const access = state.folders.get(folder)?.readers.get(peer)
-  return access && !access.isLost && isMember(state, peer) ? access.level : 'none'
+  if (!access || access.isLost || !isMember(state, peer)) return 'none'
+  return access.level
 }
 
 /**
@@ -90,60 +98,88 @@ export function levelIn(state: State, folder: string, peer: PeerId): Access['lev
  * since no other machine may have published its last changes.
  */
 export function isAuthorIn(state: State, folder: string, peer: PeerId): boolean {
-  return state.folders.get(folder)?.readers.get(peer)?.level === 'write' && roleIn(state, peer) !== 'storage'
+  const access = state.folders.get(folder)?.readers.get(peer)
+  return access?.level === 'write' && roleIn(state, peer) !== 'storage'
 }
 
 export function readersIn(state: State, folder: string): PeerId[] {
-  return [...(state.folders.get(folder)?.readers.keys() ?? [])].filter(
-    (peer) => levelIn(state, folder, peer) !== 'none',
-  )
+  const listed = state.folders.get(folder)?.readers.keys() ?? []
+  return [...listed].filter((peer) => levelIn(state, folder, peer) !== 'none')
 }
 
+/** The sort key of a statement that takes a right away. Lower values apply first. */
+export interface Priority {
+  rank: number
+  /** That of the author. It decides between statements of the same rank. */
+  seniority: number
+}
+
+const priorityRanks = { founding: 0, demotion: 1, accessReducedByAdmin: 2, accessReducedByOther: 3 }
+
 /**
- * Returns a sort key if the statement takes a right away, and otherwise undefined. Such a statement is applied before
- * concurrent ones that take nothing away. The order is: `found`, demotions, access reduced by an admin, and access
- * reduced by anyone else. Within each class, the author with the longest standing comes first.
+ * Returns a priority if the statement takes a right away, and otherwise undefined. Such a statement is applied before
+ * concurrent ones that take nothing away.
  */
-export function priorityOf(state: State, { author, content }: Statement): number[] | undefined {
-  const admin = roleIn(state, author) === 'admin' ? (state.machines?.get(author)?.seniority ?? 0) : undefined
-  if (content.kind === 'found') return [0]
-  if (content.kind === 'role') {
-    const before = state.machines?.get(content.peer)?.standing
-    const isLower = before !== undefined && standingRanks[content.standing] < standingRanks[before]
-    return isLower ? [1, admin ?? Number.MAX_SAFE_INTEGER] : undefined
+export function priorityOf(state: State, { author, content }: Statement): Priority | undefined {
+  if (content.kind === 'found') return { rank: priorityRanks.founding, seniority: 0 }
+
+  if (content.kind === 'role' && lowersStanding(state, content)) {
+    const adminSeniority = state.machines?.get(author)?.seniority ?? 0
+    const seniority = isAdmin(state, author) ? adminSeniority : Number.MAX_SAFE_INTEGER
+    return { rank: priorityRanks.demotion, seniority }
   }
-  if (
-    content.kind !== 'access' ||
-    levelRanks[content.level] >= levelRanks[levelIn(state, content.folder, content.peer)]
-  )
-    return undefined
-  return [admin === undefined ? 3 : 2, state.folders.get(content.folder)?.readers.get(author)?.seniority ?? 0]
+
+  if (content.kind === 'access' && lowersAccess(state, content)) {
+    const rank = isAdmin(state, author) ? priorityRanks.accessReducedByAdmin : priorityRanks.accessReducedByOther
+    const seniority = state.folders.get(content.folder)?.readers.get(author)?.seniority ?? 0
+    return { rank, seniority }
+  }
+
+  return undefined
+}
+
+interface RoleChange {
+  peer: PeerId
+  standing: Standing
+}
+
+interface AccessChange {
+  folder: string
+  peer: PeerId
+  level: Level
+}
+
+function lowersStanding(state: State, { peer, standing }: RoleChange): boolean {
+  const before = state.machines?.get(peer)?.standing
+  return before !== undefined && standingRanks[standing] < standingRanks[before]
+}
+
+function lowersAccess(state: State, { folder, peer, level }: AccessChange): boolean {
+  return levelRanks[level] < levelRanks[levelIn(state, folder, peer)]
 }
 
 /** The state after a statement, or why it is refused. `depth` is the length of its longest chain of ancestors. */
 export function apply(state: State, statement: Statement, depth: number): State | Refusal {
-  const { author, content } = statement
+  const { id, author, atMs, content } = statement
   if (content.kind === 'found') return found(state, statement, content, depth)
   if (content.kind === 'role') return assign(state, statement, content, depth)
   if (!isMember(state, author)) return 'no member'
-  if (content.kind === 'kit')
-    return withKit(state, statement.id, {
-      key: content.key,
-      sponsors: [author],
-      isRevoked: false,
-      atMs: statement.atMs,
-    })
-  if (content.kind === 'confirm' || content.kind === 'revoke') return changeKit(state, author, content)
-  if (content.kind === 'share') {
-    const readers = new Map([[author, { level: 'write', isLost: false, seniority: depth } as const]])
-    return withFolder(state, folderIdOf(statement), { readers, recovery: new Map() })
+
+  switch (content.kind) {
+    case 'kit':
+      return withKit(state, id, { key: content.key, sponsors: [author], isRevoked: false, atMs })
+    case 'confirm':
+    case 'revoke':
+      return changeKit(state, author, content)
+    case 'share':
+      return share(state, statement, depth)
+    case 'access':
+      return grant(state, author, content, depth)
+    case 'keys':
+      return levelIn(state, content.folder, author) === 'none' ? 'no writer' : state
+    case 'recovery':
+      return addRecoveryKey(state, author, content)
   }
-  const folder = state.folders.get(content.folder)
-  const own = levelIn(state, content.folder, author)
-  if (!folder || own === 'none' || (content.kind === 'access' && own !== 'write')) return 'no writer'
-  if (content.kind === 'access') return grant(state, author, content, depth)
-  if (content.kind === 'keys' || folder.recovery.has(content.key)) return state
-  return withFolder(state, content.folder, { ...folder, recovery: new Map(folder.recovery).set(content.key, author) })
 }
 
 /** Seniority is the statement's depth times this, which leaves room to rank the founders within one statement. */
@@ -155,26 +191,33 @@ function found(
   { admins, former }: { admins: readonly PeerId[]; former: readonly PeerId[] },
   depth: number,
 ): State | Refusal {
-  if (roleIn(state, author) !== 'admin' || admins[0] !== author) return 'no admin'
+  if (!isAdmin(state, author) || admins[0] !== author) return 'no admin'
+
   const machines = new Map(state.machines)
-  const add = (peer: PeerId, standing: Standing, seniority: number, untilMs: number): void => {
-    if (!machines.has(peer)) machines.set(peer, { standing, seniority, adminUntilMs: untilMs, memberUntilMs: untilMs })
+  for (const [place, peer] of admins.entries()) {
+    if (machines.has(peer)) continue
+    machines.set(peer, { standing: 'admin', seniority: depth * places + place, adminUntilMs: 0, memberUntilMs: 0 })
   }
-  for (const [at, peer] of admins.entries()) add(peer, 'admin', depth * places + at, 0)
-  for (const peer of former) add(peer, 'left', 0, atMs)
+  for (const peer of former) {
+    if (machines.has(peer)) continue
+    machines.set(peer, { standing: 'left', seniority: 0, adminUntilMs: atMs, memberUntilMs: atMs })
+  }
   return { ...state, machines }
 }
 
 function assign(
   state: State,
   { author, atMs }: Statement,
-  { peer, standing }: { peer: PeerId; standing: Standing },
+  { peer, standing }: RoleChange,
   depth: number,
 ): State | Refusal {
   const isLeaving = peer === author && standing === 'left' && roleIn(state, peer) !== undefined
-  if (!state.machines || (roleIn(state, author) !== 'admin' && !isLeaving)) return 'no admin'
+  const isPermitted = isAdmin(state, author) || isLeaving
+  if (!state.machines || !isPermitted) return 'no admin'
+
   const before = state.machines.get(peer)
   if (before?.standing === 'forgotten') return 'forgotten'
+
   const wasAdmin = before?.standing === 'admin'
   const machines = new Map(state.machines).set(peer, {
     standing,
@@ -182,27 +225,50 @@ function assign(
     adminUntilMs: wasAdmin ? atMs : (before?.adminUntilMs ?? 0),
     memberUntilMs: isMember(state, peer) ? atMs : (before?.memberUntilMs ?? 0),
   })
-  return machines.values().some((one) => one.standing === 'admin') ? { ...state, machines } : 'last admin'
+
+  const hasAdmin = machines.values().some((machine) => machine.standing === 'admin')
+  return hasAdmin ? { ...state, machines } : 'last admin'
 }
 
-function grant(
-  state: State,
-  author: PeerId,
-  { folder: id, peer, level }: { folder: string; peer: PeerId; level: Level },
-  depth: number,
-): State | Refusal {
+function share(state: State, statement: Statement, depth: number): State {
+  const access: Access = { level: 'write', isLost: false, seniority: depth }
+  const readers = new Map([[statement.author, access]])
+  return withFolder(state, folderIdOf(statement), { readers, recovery: new Map() })
+}
+
+function grant(state: State, author: PeerId, change: AccessChange, depth: number): State | Refusal {
+  const { folder: id, peer, level } = change
+  if (levelIn(state, id, author) !== 'write') return 'no writer'
+
+  const givesAccess = levelRanks[level] > 0
+  if (givesAccess && !isMember(state, peer)) return 'no member'
+
+  const isOutranked = isAdmin(state, peer) && !isAdmin(state, author)
+  if (isOutranked && lowersAccess(state, change)) return 'outranked'
+
   const folder = state.folders.get(id)!
   const before = folder.readers.get(peer)
-  if (levelRanks[level] > 0 && !isMember(state, peer)) return 'no member'
-  const isLower = levelRanks[level] < levelRanks[levelIn(state, id, peer)]
-  if (isLower && roleIn(state, peer) === 'admin' && roleIn(state, author) !== 'admin') return 'outranked'
   const readers = new Map(folder.readers).set(peer, {
     level: level === 'lost' ? (before?.level ?? 'none') : level,
     isLost: level === 'lost',
     seniority: before?.level === 'write' ? before.seniority : depth,
   })
   const next = withFolder(state, id, { ...folder, readers })
-  return readers.keys().some((reader) => levelIn(next, id, reader) === 'write') ? next : 'last writer'
+
+  const hasWriter = readers.keys().some((reader) => levelIn(next, id, reader) === 'write')
+  return hasWriter ? next : 'last writer'
+}
+
+function addRecoveryKey(
+  state: State,
+  author: PeerId,
+  { folder: id, key }: { folder: string; key: PeerId },
+): State | Refusal {
+  if (levelIn(state, id, author) === 'none') return 'no writer'
+
+  const folder = state.folders.get(id)!
+  if (folder.recovery.has(key)) return state
+  return withFolder(state, id, { ...folder, recovery: new Map(folder.recovery).set(key, author) })
 }
 
 function withFolder(state: State, id: string, folder: FolderAccess): State {
@@ -213,8 +279,14 @@ function withFolder(state: State, id: string, folder: FolderAccess): State {
 function changeKit(state: State, author: PeerId, { kind, kit: id }: { kind: string; kit: string }): State | Refusal {
   const kit = state.kits.get(id)
   if (!kit) return 'no kit'
-  if (kind === 'confirm') return withKit(state, id, { ...kit, sponsors: [...new Set([...kit.sponsors, author])] })
-  if (author !== kit.sponsors[0] && roleIn(state, author) !== 'admin') return 'no maker'
+
+  if (kind === 'confirm') {
+    const sponsors = new Set([...kit.sponsors, author])
+    return withKit(state, id, { ...kit, sponsors: [...sponsors] })
+  }
+
+  const isMaker = author === kit.sponsors[0]
+  if (!isMaker && !isAdmin(state, author)) return 'no maker'
   return withKit(state, id, { ...kit, isRevoked: true })
 }
 

@@ -67,8 +67,11 @@ test('receivers accept a record only from the roles that may write it', () => {
   }
 })
 
-test('a cluster without roles restricts nobody, and accepts folder records in the vault from everybody', () => {
+test('a cluster without roles restricts nobody, and accepts folder records from everybody', () => {
   assert.deepEqual([equalRights.hasRoles, equalRights.isRestricted], [false, false])
   assert.ok(equalRights.wasAdmin(self, 0))
-  assert.ok(permitsSealed(equalRights, { key: 'folder-ended/diary', value: undefined, author: self, atMs: 0 }))
+
+  const write = { key: 'folder-ended/diary', value: undefined, author: self, atMs: 0 }
+  assert.ok(permitsReadable(equalRights, write))
+  assert.ok(permitsSealed(equalRights, write))
 })

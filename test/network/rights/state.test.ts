@@ -148,7 +148,7 @@ test('restrictions are ordered by their kind, and then by the standing of their 
   ]
 
   const priorities = strongestFirst.map((change) => priorityOf(state, change))
-  const sorted = priorities.toReversed().sort((a, b) => a[0] - b[0] || a[1] - b[1])
+  const sorted = priorities.toReversed().sort((a, b) => a.rank - b.rank || a.seniority - b.seniority)
   assert.deepEqual(sorted, priorities)
-  assert.equal(new Set(priorities.map(String)).size, priorities.length)
+  assert.equal(new Set(priorities.map((priority) => JSON.stringify(priority))).size, priorities.length)
 })

@@ -10,16 +10,21 @@ type Roles = Pick<Rights, 'hasRoles' | 'roleOf'>
 /** The form of a rotation that a peer may receive: with the secret, with only the network key (`storage`), or none. */
 export function formFor(roles: Roles, rotation: Rotation, peer: PeerId): 'secret' | 'storage' | undefined {
   if (!roles.hasRoles) return rotation.members.includes(peer) ? 'secret' : undefined
-  const role = rotation.excluded.includes(peer) ? undefined : roles.roleOf(peer)
-  if (role === 'storage') return rotation.roles && 'storage'
+  if (rotation.excluded.includes(peer)) return undefined
+
+  const role = roles.roleOf(peer)
+  if (role === undefined) return undefined
+  if (role === 'storage') return rotation.roles ? 'storage' : undefined
+
   // If the rotation lists the peer as storage and our ledger does not, either our ledger or the author's is out of
   // date. Withhold the secret: if the peer was promoted, that causes another rotation anyway.
-  return role === undefined || rotation.roles?.storage.includes(peer) ? undefined : 'secret'
+  return rotation.roles?.storage.includes(peer) ? undefined : 'secret'
 }
 
 /** Why `self` must not adopt a rotation; undefined if it may. */
 export function refusalOf(roles: Roles, rotation: Rotation, self: PeerId): string | undefined {
   if (!may(roles, rotation.by, 'replaceSecret')) return `${rotation.by}, who made this secret, is not an admin`
+
   const form = rotation.secretHash ? 'storage' : 'secret'
   return formFor(roles, rotation, self) === form ? undefined : 'this secret is not meant for this peer'
 }
@@ -30,9 +35,12 @@ export function refusalOf(roles: Roles, rotation: Rotation, self: PeerId): strin
  */
 export function needsReplacing(roles: Roles, rotation: Rotation | undefined, isAwaited: boolean): boolean {
   if (!roles.hasRoles) return false
-  if (!rotation?.roles || (isAwaited && !may(roles, rotation.by, 'replaceSecret'))) return true
+  if (!rotation?.roles) return true
+  if (isAwaited && !may(roles, rotation.by, 'replaceSecret')) return true
+
+  const isDemoted = (peer: PeerId): boolean => roles.roleOf(peer) === 'storage'
   const isPromoted = (peer: PeerId): boolean => (roles.roleOf(peer) ?? 'storage') !== 'storage'
-  return rotation.members.some((peer) => roles.roleOf(peer) === 'storage') || rotation.roles.storage.some(isPromoted)
+  return rotation.members.some(isDemoted) || rotation.roles.storage.some(isPromoted)
 }
 
 export interface RotateRequest {
@@ -46,8 +54,11 @@ export interface RotateRequest {
  * invalidation of tickets that `winner` lacks. Undefined if there is nothing to repeat.
  */
 export function leftUndone(lost: Rotation, winner: Rotation): RotateRequest | undefined {
-  const named = [...winner.members, ...(winner.roles?.storage ?? [])]
-  const exclude = lost.generation === winner.generation ? lost.excluded.filter((peer) => named.includes(peer)) : []
+  const recipients = [...winner.members, ...(winner.roles?.storage ?? [])]
+  const wereConcurrent = lost.generation === winner.generation
+  const exclude = wereConcurrent ? lost.excluded.filter((peer) => recipients.includes(peer)) : []
   const keepsTickets = (lost.roles?.ticketsSince ?? 0) <= (winner.roles?.ticketsSince ?? 0)
-  return exclude.length > 0 || !keepsTickets ? { exclude, keepsTickets } : undefined
+
+  if (exclude.length === 0 && keepsTickets) return undefined
+  return { exclude, keepsTickets }
 }
