@@ -44,8 +44,14 @@ export interface Decision {
 /** The number of answers that a level requires; undefined if there are too few owners. */
 export function needOf(level: Level, owners: number): number | undefined {
   if (level === 'quorum') return majorityOf(owners)
-  const need = level === 'one' ? 1 : level === 'all' ? owners : level
-  return need <= owners && need > 0 ? need : undefined
+
+  const need = answersAskedFor(level, owners)
+  return need > 0 && need <= owners ? need : undefined
+}
+
+function answersAskedFor(level: Exclude<Level, 'quorum'>, owners: number): number {
+  if (level === 'one') return 1
+  return level === 'all' ? owners : level
 }
 
 export function majorityOf(owners: number): number {
@@ -54,8 +60,9 @@ export function majorityOf(owners: number): number {
 
 /** Counts the answers for a group. A stand-in's answer counts only in place of an owner that has not answered. */
 export function countOf(group: Group, plan: Plan, answered: Peers): number {
-  const owners = countIn(group.owners, answered)
-  return owners + Math.min(countIn(plan.standIns, answered), group.owners.length - owners)
+  const byOwners = countIn(group.owners, answered)
+  const byStandIns = countIn(plan.standIns, answered)
+  return byOwners + Math.min(byStandIns, group.owners.length - byOwners)
 }
 
 // A plain loop for speed: this runs for every answer of every call.
@@ -71,11 +78,17 @@ export function isEnough(plan: Plan, answered: Peers): boolean {
 }
 
 export function decide(plan: Plan, tally: Tally): Decision {
-  const short = plan.groups.filter((group) => countOf(group, plan, tally.answered) < group.need)
-  const wanted = plan.asksAll ? new Set(plan.groups.flatMap((group) => toWrite(group, plan, tally))) : new Set<PeerId>()
-  for (const group of short) for (const peer of toReach(group, plan, tally)) wanted.add(peer)
+  const shortGroups = plan.groups.filter((group) => countOf(group, plan, tally.answered) < group.need)
+
+  const wanted = new Set<PeerId>()
+  if (plan.asksAll) {
+    for (const group of plan.groups) for (const peer of toWrite(group, plan, tally)) wanted.add(peer)
+  }
+  for (const group of shortGroups) for (const peer of toReach(group, plan, tally)) wanted.add(peer)
   const ask = [...wanted].filter((peer) => !tally.asked.has(peer))
-  if (short.length === 0) return { state: 'done', ask }
+
+  if (shortGroups.length === 0) return { state: 'done', ask }
+
   const isWaiting = [...tally.asked].some((peer) => !tally.answered.has(peer) && !tally.failed.has(peer))
   return { state: isWaiting || ask.length > 0 ? 'waiting' : 'exhausted', ask }
 }
@@ -83,19 +96,24 @@ export function decide(plan: Plan, tally: Tally): Decision {
 /** The owners that a write goes to, and a stand-in for each of them that is known to miss it. */
 function toWrite(group: Group, plan: Plan, tally: Tally): PeerId[] {
   const owners = group.owners.filter((owner) => plan.livenessOf(owner) !== 'dead')
-  if (group !== plan.groups[0]) return owners
-  const missing = group.owners.filter((owner) => !owners.includes(owner) || tally.failed.has(owner)).length
-  return [...owners, ...plan.standIns.filter((peer) => !tally.failed.has(peer)).slice(0, missing)]
+  const isPresentRing = group === plan.groups[0]
+  if (!isPresentRing) return owners
+
+  const missing = group.owners.filter((owner) => !owners.includes(owner) || tally.failed.has(owner))
+  const standIns = plan.standIns.filter((peer) => !tally.failed.has(peer))
+  return [...owners, ...standIns.slice(0, missing.length)]
 }
 
 /** Picks candidates, best first, until the received and expected answers together meet the group's quorum. */
 function toReach(group: Group, plan: Plan, tally: Tally): PeerId[] {
   const chosen: PeerId[] = []
   let expected = countOf(group, plan, tally.answered)
+
   for (const peer of candidates(group, plan)) {
     if (expected >= group.need) break
     if (tally.answered.has(peer) || tally.failed.has(peer)) continue
     if (tally.asked.has(peer) && tally.isLate) continue
+
     chosen.push(peer)
     expected++
   }
@@ -103,8 +121,9 @@ function toReach(group: Group, plan: Plan, tally: Tally): PeerId[] {
 }
 
 function candidates(group: Group, plan: Plan): PeerId[] {
-  const known = group.owners.map(plan.livenessOf)
-  const ofLiveness = (liveness: Liveness) => group.owners.filter((_, at) => known[at] === liveness)
+  const livenesses = group.owners.map(plan.livenessOf)
+  const ofLiveness = (liveness: Liveness) => group.owners.filter((_, at) => livenesses[at] === liveness)
+
   const dead = plan.isPatient ? ofLiveness('dead') : []
   return [...ofLiveness('alive'), ...ofLiveness('suspect'), ...plan.standIns, ...dead]
 }

@@ -36,7 +36,10 @@ export const realRules: Rules = {
 
   groups(present, earlier) {
     const groups = [present]
-    for (const owners of earlier) if (!groups.some((group) => sameOwners(group, owners))) groups.push(owners)
+    for (const owners of earlier) {
+      const isListed = groups.some((group) => sameOwners(group, owners))
+      if (!isListed) groups.push(owners)
+    }
     return groups
   },
 

@@ -96,24 +96,29 @@ export function knows(set: SiblingSet, id: WriteId): boolean {
 export function merge(a: SiblingSet, b: SiblingSet): SiblingSet {
   if (a === b || isNothing(b)) return a
   if (isNothing(a)) return b
+
   // Remember the replaced writes, so that a late duplicate under another dot does not resurrect one.
   const replaced = [...replacedIn(a, b), ...replacedIn(b, a)].map((id) => ({ rank: 0, id }))
   const past = joinedPast(joinedPast(a.past, b.past), replaced)
   const gone = new Set([...past, ...replaced].map(({ id }) => id))
+
   const siblings = new Map<WriteId, Sibling>()
   for (const sibling of [...a.siblings, ...b.siblings]) {
     const { id } = sibling.write
-    const other = siblings.get(id)
-    if (!gone.has(id)) siblings.set(id, other ? { ...other, dots: joinedDots(other.dots, sibling.dots) } : sibling)
+    if (gone.has(id)) continue
+
+    const twin = siblings.get(id)
+    siblings.set(id, twin ? { ...twin, dots: joinedDots(twin.dots, sibling.dots) } : sibling)
   }
+
   return { seen: joined(a.seen, b.seen), siblings: sortedById(siblings.values()), past }
 }
 
 // The siblings of `b` that were replaced in `a`: it has seen one of their dots, but has no sibling under that dot.
 function replacedIn(a: SiblingSet, b: SiblingSet): WriteId[] {
   const isReplaced = ({ dots, write }: Sibling) => {
-    const own = a.siblings.find((sibling) => sibling.write.id === write.id)?.dots ?? []
-    return dots.some((dot) => covers(a.seen, dot) && !own.some((each) => compareDots(each, dot) === 0))
+    const dotsInA = a.siblings.find((sibling) => sibling.write.id === write.id)?.dots ?? []
+    return dots.some((dot) => covers(a.seen, dot) && !hasDot(dotsInA, dot))
   }
   return b.siblings.filter(isReplaced).map(({ write }) => write.id)
 }
@@ -121,38 +126,51 @@ function replacedIn(a: SiblingSet, b: SiblingSet): WriteId[] {
 /** Adds a write under a new dot, replacing the siblings that its author had seen. A known write changes nothing. */
 export function issue(set: SiblingSet, write: Write, dot: Dot): SiblingSet {
   if (knows(set, write.id)) return set
+
   const { seen, writes } = write.context
-  // Clamp the sum, because the author can claim arbitrary counts.
-  const rank = Math.min(
-    [...seen.values()].reduce((sum, count) => sum + count, 0),
-    Number.MAX_SAFE_INTEGER,
-  )
-  const isReplaced = ({ dots, write: { id } }: Sibling) =>
-    dots.some((each) => covers(seen, each)) || writes.includes(id)
-  const replaced = new Set([...writes, ...set.siblings.filter(isReplaced).map((sibling) => sibling.write.id)])
-  const left = set.siblings.filter((sibling) => !isReplaced(sibling))
+  const isReplaced = (sibling: Sibling): boolean =>
+    sibling.dots.some((siblingDot) => covers(seen, siblingDot)) || writes.includes(sibling.write.id)
+  const replacedHere = set.siblings.filter(isReplaced).map((sibling) => sibling.write.id)
+  const remaining = set.siblings.filter((sibling) => !isReplaced(sibling))
+
+  const rank = rankOf(seen)
+  const replaced = Array.from(new Set([...writes, ...replacedHere]), (id) => ({ rank, id }))
+
   return {
     seen: joined(joined(set.seen, seen), new Map([[dot.store, dot.count]])),
-    siblings: sortedById([...left, { dots: [dot], write }]),
-    past: joinedPast(
-      set.past,
-      [...replaced].map((id) => ({ rank, id })),
-    ),
+    siblings: sortedById([...remaining, { dots: [dot], write }]),
+    past: joinedPast(set.past, replaced),
   }
+}
+
+function rankOf(seen: Vector): number {
+  let sum = 0
+  for (const count of seen.values()) sum += count
+  // Clamp the sum, because the author can claim arbitrary counts.
+  return Math.min(sum, Number.MAX_SAFE_INTEGER)
 }
 
 /** True if merging `b` into `a` would change neither the siblings nor the version vector of `a`. */
 export function includes(a: SiblingSet, b: SiblingSet): boolean {
-  const shown = new Set(a.siblings.map(({ write }) => write.id))
   const hasSeenAll = [...b.seen].every(([store, count]) => (a.seen.get(store) ?? 0) >= count)
-  return hasSeenAll && replacedIn(b, a).length === 0 && replacedIn(a, b).every((id) => !shown.has(id))
+  if (!hasSeenAll) return false
+
+  const wouldLoseSibling = replacedIn(b, a).length > 0
+  if (wouldLoseSibling) return false
+
+  const currentIds = new Set(a.siblings.map(({ write }) => write.id))
+  return replacedIn(a, b).every((id) => !currentIds.has(id))
 }
 
 /** Siblings in display order, the same on every peer: values before tombstones, then newest by the author's clock. */
 export function shownOrder(set: SiblingSet): Sibling[] {
   return set.siblings.toSorted(({ write: a }, { write: b }) => {
-    if ((a.value === undefined) !== (b.value === undefined)) return a.value === undefined ? 1 : -1
-    return b.atMs - a.atMs || (a.id < b.id ? 1 : -1)
+    const isTombstoneA = a.value === undefined
+    const isTombstoneB = b.value === undefined
+    if (isTombstoneA !== isTombstoneB) return isTombstoneA ? 1 : -1
+
+    if (a.atMs !== b.atMs) return b.atMs - a.atMs
+    return a.id < b.id ? 1 : -1
   })
 }
 
@@ -175,8 +193,12 @@ function isNothing(set: SiblingSet): boolean {
   return set.seen.size === 0
 }
 
+function hasDot(dots: readonly Dot[], dot: Dot): boolean {
+  return dots.some((other) => compareDots(other, dot) === 0)
+}
+
 function joinedDots(a: readonly Dot[], b: readonly Dot[]): readonly Dot[] {
-  const added = b.filter((dot) => a.every((each) => compareDots(each, dot) !== 0))
+  const added = b.filter((dot) => !hasDot(a, dot))
   return added.length === 0 ? a : [...a, ...added].sort(compareDots)
 }
 
@@ -186,10 +208,14 @@ function sortedById(siblings: Iterable<Sibling>): Sibling[] {
 
 function joinedPast(a: readonly PastWriteId[], b: readonly PastWriteId[]): readonly PastWriteId[] {
   if (b.length === 0) return a
+
+  const highestFirst = b.concat(a).sort((x, y) => y.rank - x.rank || compareTexts(x.id, y.id))
   const ids = new Set<WriteId>()
   const past: PastWriteId[] = []
-  for (const one of b.concat(a).sort((x, y) => y.rank - x.rank || compareTexts(x.id, y.id))) {
-    if (ids.add(one.id).size > past.length) past.push(one)
+  for (const entry of highestFirst) {
+    if (ids.has(entry.id)) continue
+    ids.add(entry.id)
+    past.push(entry)
     if (past.length === recordLimits.pastIdsMax) break
   }
   return past
@@ -200,5 +226,6 @@ export function compareDots(a: Dot, b: Dot): number {
 }
 
 function compareTexts(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  if (a === b) return 0
+  return a < b ? -1 : 1
 }

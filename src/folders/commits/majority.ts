@@ -24,11 +24,15 @@ interface Machines {
 }
 
 export function majorityFor({ members, holders, voters, copies }: Machines): Majority {
-  const givers = members.members.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
-  const storage = holders.members.filter(
-    ({ peer, capacity, sleeps }) => capacity > 0 && !sleeps && !givers.includes(peer),
+  const membersWithSpace = members.members.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer)
+  const storageMachines = holders.members.filter(
+    ({ peer, capacity, sleeps }) => capacity > 0 && !sleeps && !membersWithSpace.includes(peer),
   )
-  const staging = (voters ?? givers).length
-  const wanted = Math.floor(Math.min(copies, staging + storage.length) / 2) + 1
-  return { wanted, staging: storage.length > 0 ? Math.min(wanted, staging) : wanted, voters: voters && new Set(voters) }
+
+  const stagingMembers = voters ?? membersWithSpace
+  const possibleCopies = Math.min(copies, stagingMembers.length + storageMachines.length)
+  const wanted = Math.floor(possibleCopies / 2) + 1
+  const staging = storageMachines.length > 0 ? Math.min(wanted, stagingMembers.length) : wanted
+
+  return { wanted, staging, voters: voters && new Set(voters) }
 }

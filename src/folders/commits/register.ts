@@ -78,35 +78,54 @@ export const settingsKey = ''
 
 /** False if a concurrent commit, which the author of `commit` had not seen, may have touched one of the same keys. */
 export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
-  const own = new Set(hashesIn(hashesOf([...commit.keys, settingsKey])))
-  const isApart = ({ writer, count, recent }: Position): boolean => {
+  const ownHashes = new Set(hashesIn(hashesOf([...commit.keys, settingsKey])))
+  const sharesKey = ({ keys }: Position['recent'][number]): boolean =>
+    hashesIn(keys).some((hash) => ownHashes.has(hash))
+
+  const isCompatible = ({ writer, count, recent }: Position): boolean => {
     const seen = commit.base.get(writer) ?? 0
     if (seen >= count) return true
+
     // An earlier attempt by this writer succeeded after all. It used the same dots, so this commit must be redone.
     if (writer === commit.writer) return false
-    const first = recent.findLastIndex(({ from }) => from <= seen)
-    return first >= 0 && recent.slice(first).every(({ keys }) => !hashesIn(keys).some((hash) => own.has(hash)))
+
+    const firstUnseen = recent.findLastIndex(({ from }) => from <= seen)
+    const areKeysKnown = firstUnseen >= 0
+    return areKeysKnown && !recent.slice(firstUnseen).some(sharesKey)
   }
-  return era === commit.era && writers.every(isApart)
+
+  return era === commit.era && writers.every(isCompatible)
 }
 
 export function withCommit(before: Register, commit: Commit): Register {
+  const previous = before.writers.find(({ writer }) => writer === commit.writer)
+  const others = before.writers.filter((position) => position !== previous)
+
+  // A writer can be dropped if the new state includes its commits.
+  const isNeeded = (position: Position): boolean => position.staged.length > 0 || !hasSeen(commit.base, position)
+  const kept = others.length < writersMax ? others : others.filter(isNeeded)
+  const era = kept.length < others.length ? before.era + 1 : before.era
+
+  const writers = withoutOldKeys([...kept, positionAfter(previous, commit)])
+  return { ...before, era, writers }
+}
+
+function positionAfter(previous: Position | undefined, commit: Commit): Position {
   const { writer, count, state, base } = commit
-  const last = before.writers.find((one) => one.writer === writer)
-  const own: Position = {
-    writer,
-    count,
-    state,
-    recent: [...(last?.recent ?? []), { from: base.get(writer) ?? 0, keys: hashesOf(commit.keys) }].slice(-recentMax),
-    staged: [...(last?.staged ?? []), ...commit.manifests.map((manifest) => ({ count, manifest }))],
-  }
-  // A writer can be dropped if the new state includes its commits. Only the latest writers keep their lists of recent
-  // keys, since the others are unlikely to be in a race.
-  const others = before.writers.filter((one) => one !== last)
-  const kept =
-    others.length < writersMax ? others : others.filter((one) => one.staged.length > 0 || !hasSeen(base, one))
-  const writers = [...kept, own].map((one, at, all) => (at < all.length - recentMax * 2 ? { ...one, recent: [] } : one))
-  return { ...before, era: before.era + Number(kept.length < others.length), writers }
+
+  const latest = { from: base.get(writer) ?? 0, keys: hashesOf(commit.keys) }
+  const recent = [...(previous?.recent ?? []), latest].slice(-recentMax)
+
+  const newlyStaged = commit.manifests.map((manifest) => ({ count, manifest }))
+  const staged = [...(previous?.staged ?? []), ...newlyStaged]
+
+  return { writer, count, state, recent, staged }
+}
+
+/** Only the latest writers keep their lists of recent keys, since the others are unlikely to be in a race. */
+function withoutOldKeys(writers: readonly Position[]): Position[] {
+  const firstWithKeys = writers.length - recentMax * 2
+  return writers.map((position, at) => (at < firstWithKeys ? { ...position, recent: [] } : position))
 }
 
 /**
@@ -114,10 +133,11 @@ export function withCommit(before: Register, commit: Commit): Register {
  * return with a concurrent value whose commits only that machine has staged.
  */
 export function joinRegisters(a: Register, b: Register): Register {
-  const isAhead = (one: Position): boolean =>
-    !a.writers.some(({ writer, count }) => writer === one.writer && count >= one.count)
+  const isAhead = (position: Position): boolean =>
+    !a.writers.some(({ writer, count }) => writer === position.writer && count >= position.count)
   const ahead = b.writers.filter(isAhead)
-  const kept = a.writers.filter(({ writer }) => !ahead.some((one) => one.writer === writer))
+  const kept = a.writers.filter(({ writer }) => !ahead.some((position) => position.writer === writer))
+
   return { ...a, era: Math.max(a.era, b.era), writers: [...ahead, ...kept], preferred: undefined }
 }
 
@@ -127,7 +147,8 @@ export function outcomeOf(
   own: Uint8Array,
   earlier: Uint8Array,
 ): 'applied' | 'dropped' | 'unknown' {
-  const isListed = (ticket: Uint8Array): boolean => preferred?.tickets.some((one) => sameBytes(one, ticket)) === true
+  const tickets = preferred?.tickets ?? []
+  const isListed = (ticket: Uint8Array): boolean => tickets.some((listed) => sameBytes(listed, ticket))
 
   if (isListed(own)) return 'applied'
   return isListed(earlier) ? 'dropped' : 'unknown'
@@ -135,15 +156,19 @@ export function outcomeOf(
 
 /** A writer's earlier commits that are still staged, oldest first. The last block of each `manifest` is that commit's state. */
 export function earlierCommits({ count, staged }: Position): Position['staged'] {
-  return staged.filter((one, at) => one.count < count && staged[at + 1]?.count !== one.count)
+  return staged.filter((entry, at) => {
+    const isLastOfCommit = staged[at + 1]?.count !== entry.count
+    return entry.count < count && isLastOfCommit
+  })
 }
 
 /** Removes the settled manifests, whose blocks the groups have. `settled` contains their `stagedId`. */
 export function withoutSettled(before: Register, settled: ReadonlySet<string>): Register {
   if (settled.size === 0) return before
-  const writers = before.writers.map((one) => ({
-    ...one,
-    staged: one.staged.filter((staged) => !settled.has(stagedId(one, staged))),
+
+  const writers = before.writers.map((position) => ({
+    ...position,
+    staged: position.staged.filter((entry) => !settled.has(stagedId(position, entry))),
   }))
   return { ...before, writers }
 }
@@ -163,5 +188,6 @@ function hashesOf(keys: readonly string[]): Uint8Array {
 
 function hashesIn(keys: Uint8Array): number[] {
   const view = Buffer.from(keys.buffer, keys.byteOffset, keys.byteLength)
-  return Array.from({ length: Math.floor(keys.byteLength / keyBytes) }, (_, at) => view.readUInt32BE(at * keyBytes))
+  const length = Math.floor(keys.byteLength / keyBytes)
+  return Array.from({ length }, (_, at) => view.readUInt32BE(at * keyBytes))
 }

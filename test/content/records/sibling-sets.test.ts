@@ -64,6 +64,7 @@ test('a set includes another only if it has seen all of its dots and replacement
   assert.ok(includes(second, first))
   assert.ok(!includes(first, second))
   assert.ok(!includes(first, merge(first, concurrent)))
+  assert.ok(!includes({ ...first, seen: second.seen }, second), 'it still shows the replaced write')
 })
 
 test('a set remembers the writes that were replaced last', () => {

@@ -58,7 +58,13 @@ export const ballot = tuple<Ballot>('ballot', count('layout'), count('ballot'), 
 export const noBallot: Ballot = [0, 0, '']
 
 export function compareBallots(a: Ballot, b: Ballot): number {
-  return a[0] - b[0] || a[1] - b[1] || (a[2] < b[2] ? -1 : a[2] > b[2] ? 1 : 0)
+  const [layoutA, roundA, proposalA] = a
+  const [layoutB, roundB, proposalB] = b
+
+  if (layoutA !== layoutB) return layoutA - layoutB
+  if (roundA !== roundB) return roundA - roundB
+  if (proposalA === proposalB) return 0
+  return proposalA < proposalB ? -1 : 1
 }
 
 /** The value accepted under the highest ballot. */
@@ -66,20 +72,30 @@ export function highest<T extends readonly [Ballot, unknown]>(accepted: readonly
   return accepted.filter((each) => each !== null).sort((a, b) => compareBallots(b[0], a[0]))[0]
 }
 
-const digits = (value: number, length: number): string => value.toString(36).padStart(length, '0')
+/** The numbers in lineages and stamps are written in base 36 with a fixed width, so that they sort as text. */
+const radix = 36
+const widths = { recoveries: 3, time: 9, layout: 6 }
+
+const digits = (value: number, width: number): string => value.toString(radix).padStart(width, '0')
 
 /**
  * Creates a lineage ID. IDs sort by the number of recoveries, so the new one is higher than `ancestor.lineage`. Of two
  * with the same number of recoveries, the one created earlier is higher.
  */
 export function newLineage(ancestor: Layout | undefined, nowMs: number, unique: string): string {
-  const recoveries = ancestor ? Number.parseInt(ancestor.lineage.slice(0, 3), 36) + 1 : 0
-  return digits(recoveries, 3) + digits(36 ** 9 - 1 - Math.max(0, Math.round(nowMs)), 9) + unique
+  const recoveries = ancestor ? recoveriesOf(ancestor) + 1 : 0
+  const latestMs = radix ** widths.time - 1
+  const invertedMs = latestMs - Math.max(0, Math.round(nowMs))
+  return digits(recoveries, widths.recoveries) + digits(invertedMs, widths.time) + unique
+}
+
+function recoveriesOf({ lineage }: Layout): number {
+  return Number.parseInt(lineage.slice(0, widths.recoveries), radix)
 }
 
 /** Text that orders layouts: members adopt the highest that they see. Empty without a layout. */
 export function stampOf(layout: Layout | null | undefined): string {
-  return layout ? layout.lineage + digits(layout.number, 6) : ''
+  return layout ? layout.lineage + digits(layout.number, widths.layout) : ''
 }
 
 const views = new WeakMap<Voters, View>()
@@ -92,7 +108,9 @@ export function viewOfVoters(voters: Voters): View {
 
 /** The number of voters per key: the highest `copies` setting among the members that store records. */
 export function copiesOf(voters: Voters): number {
-  return voters.reduce((most, { capacity, copies }) => (capacity > 0 ? Math.max(most, copies) : most), 0)
+  let most = 0
+  for (const { capacity, copies } of voters) if (capacity > 0) most = Math.max(most, copies)
+  return most
 }
 
 export function ownersOf(voters: Voters, partition: number): readonly PeerId[] {
@@ -122,12 +140,14 @@ export function deciders(voters: Voters): Group {
  * entry gives the same for the previous voters.
  */
 export function toleranceOf({ voters, previous }: Layout): { voters: readonly PeerId[]; absentMax: number }[] {
-  const of = (all: Voters, { owners, need }: Group) => ({
+  const tolerance = (all: Voters, { owners, need }: Group) => ({
     voters: deciders(all).owners,
     absentMax: owners.length - need,
   })
-  const present = of(voters, majority(ownersOf(voters, 0)))
-  return previous ? [present, of(previous, blocking(ownersOf(previous, 0)))] : [present]
+
+  const present = tolerance(voters, majority(ownersOf(voters, 0)))
+  if (!previous) return [present]
+  return [present, tolerance(previous, blocking(ownersOf(previous, 0)))]
 }
 
 export function isVoter(voters: Voters | null, peer: PeerId, id: string | undefined): boolean {
@@ -135,7 +155,8 @@ export function isVoter(voters: Voters | null, peer: PeerId, id: string | undefi
 }
 
 export function fingerprint(voters: Voters): string {
-  return `${viewOfVoters(voters).epoch} ${voters.map(({ id, copies }) => `${id}:${copies}`).join()}`
+  const settings = voters.map(({ id, copies }) => `${id}:${copies}`)
+  return `${viewOfVoters(voters).epoch} ${settings.join()}`
 }
 
 export interface Move {
@@ -150,34 +171,44 @@ export function movesOf(before: Voters, after: Voters): readonly Move[] {
   const cacheKey = `${fingerprint(before)} ${fingerprint(after)}`
   const cached = cachedMoves.get(cacheKey)
   if (cached) return cached
+
+  const moves = findMoves(before, after)
+  cachedMoves.set(cacheKey, moves)
+  return moves
+}
+
+function findMoves(before: Voters, after: Voters): Move[] {
   const unchanged = new Set(after.filter(({ peer, id }) => isVoter(before, peer, id)).map(({ peer }) => peer))
+
+  // One character for each peer keeps the keys of `distinct` short.
   const letters = new Map([...before, ...after].map(({ peer }, index) => [peer, String.fromCharCode(index + 1)]))
   const spell = (peers: readonly PeerId[]): string => peers.reduce((word, peer) => word + letters.get(peer), '')
+
   const oldRing = ringOf(viewOfVoters(before))
   const newRing = ringOf(viewOfVoters(after))
   const oldCopies = copiesOf(before)
   const newCopies = copiesOf(after)
+
   const distinct = new Map<string, Move>()
   for (let partition = 0; partition < partitionCount; partition++) {
     const from = oldRing.owners(partition, oldCopies)
     const to = newRing.owners(partition, newCopies)
-    if (from.length === to.length && from.every((peer) => unchanged.has(peer) && to.includes(peer))) continue
-    distinct.set(spell(from) + spell(to), { from, to })
+    const hasSameVoters = from.length === to.length && from.every((peer) => unchanged.has(peer) && to.includes(peer))
+    if (!hasSameVoters) distinct.set(spell(from) + spell(to), { from, to })
   }
-  const moves = [...distinct.values()]
-  cachedMoves.set(cacheKey, moves)
-  return moves
+  return [...distinct.values()]
 }
 
 /** True if the available voters suffice to move every register and to choose the layout that ends the transition. */
 export function canMove(before: Voters, after: Voters, isAvailable: (voter: Voter) => boolean): boolean {
   if (before.every(isAvailable) && after.every(isAvailable)) return true
+
   const isSource = among(before, isAvailable)
   const isTarget = among(after, isAvailable)
   if (!isMet(deciders(after), isTarget)) return false
-  return movesOf(before, after).every(
-    ({ from, to }) => isMet(blocking(from), isSource) && isMet(majority(to), isTarget),
-  )
+
+  const isPossible = ({ from, to }: Move): boolean => isMet(blocking(from), isSource) && isMet(majority(to), isTarget)
+  return movesOf(before, after).every(isPossible)
 }
 
 /** True if the available voters can finish the layout's transition, if any, and then reach `target`. */
@@ -206,7 +237,9 @@ export function strictPolicyOf(policies: readonly Policy[], key: string): Policy
 export function withPolicy({ policies, number }: Layout, prefix: string, isStrict: boolean): Policy[] {
   const others = policies.filter((policy) => policy.prefix !== prefix)
   const current = strictPolicyOf(policies, prefix)
-  if (!isStrict && current && !strictPolicyOf(others, prefix)) return others
+  const isCoveredByOthers = strictPolicyOf(others, prefix) !== undefined
+  if (!isStrict && current && !isCoveredByOthers) return others
+
   const since = isStrict ? (current?.since ?? number + 1) : 0
   return [...others, { prefix, isStrict, since }].sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
 }

@@ -35,10 +35,14 @@ export function recordOwners(view: View, partition: number, copies: number): rea
 /** Like `recordOwners`, for loops over all partitions, where looking up the rings each time would dominate the cost. */
 export function recordOwnersIn(view: View, copies: number): (partition: number) => readonly PeerId[] {
   const ring = ringOf(view)
-  const voters = hasNonVoters(view) && ringOf(electorateOf(view))
+  const voterRing = hasNonVoters(view) ? ringOf(electorateOf(view)) : undefined
+
   return (partition) => {
     const owners = ring.owners(partition, copies)
-    return voters ? owners.concat(voters.owners(partition, copies).filter((peer) => !owners.includes(peer))) : owners
+    if (!voterRing) return owners
+
+    const voters = voterRing.owners(partition, copies)
+    return owners.concat(voters.filter((peer) => !owners.includes(peer)))
   }
 }
 
@@ -49,23 +53,17 @@ export class MachineLabels {
   /** The machine's name, or its peer ID if the name is unknown or ambiguous. */
   of(peer: PeerId): string {
     const name = this.names.get(peer)
-    return name === undefined ||
-      this.names
-        .values()
-        .filter((other) => other === name)
-        .toArray().length > 1
-      ? peer
-      : name
+    if (name === undefined) return peer
+
+    const namesakes = [...this.names.values()].filter((other) => other === name)
+    return namesakes.length > 1 ? peer : name
   }
 
   list(peers: readonly PeerId[]): string {
+    const labels = peers.slice(0, namedMax).map((peer) => this.of(peer))
+    const listed = labels.join(', ')
     const rest = peers.length - namedMax
-    return (
-      peers
-        .slice(0, namedMax)
-        .map((peer) => this.of(peer))
-        .join(', ') + (rest > 0 ? ` and ${rest} more` : '')
-    )
+    return rest > 0 ? `${listed} and ${rest} more` : listed
   }
 }
 
@@ -88,10 +86,12 @@ function doAllSleep(members: View['members']): boolean {
 /** The advice for an operation that was refused because `peers` did not answer. */
 export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonly PeerId[]): string {
   const absent = peers.flatMap((peer) => membership.member(peer) ?? []).filter(({ state }) => state !== 'left')
+  const online = absent.filter(({ liveness }) => liveness === 'alive')
+
   return quorumAdvice.startAbsent({
     count: absent.length,
     names: labels.list(absent.map(({ peer }) => peer)),
-    online: labels.list(absent.flatMap(({ peer, liveness }) => (liveness === 'alive' ? peer : []))),
+    online: labels.list(online.map(({ peer }) => peer)),
     presence: presenceCause(membership.view(), absent),
   })
 }
@@ -99,6 +99,7 @@ export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonl
 function presenceCause(view: View, absent: readonly Member[]): quorumAdvice.PresenceCause | undefined {
   if (absent.some(({ presence }) => presence === undefined)) return 'unset'
   if (doAllSleep(view.members)) return 'allSleep'
-  const rest = view.members.filter(({ peer }) => !absent.some((one) => one.peer === peer))
+
+  const rest = view.members.filter(({ peer }) => !absent.some((member) => member.peer === peer))
   return doAllSleep(rest) ? 'restSleep' : undefined
 }
