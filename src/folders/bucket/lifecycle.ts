@@ -38,34 +38,38 @@ function earliest(
 ): Expiry | undefined {
   let first: Expiry | undefined
   for (const rule of rules) {
-    const span = rule.isEnabled ? spanFor(rule) : undefined
-    if (span && (!first || span.untilMs < first.untilMs)) first = { ...span, ruleId: rule.id }
+    if (!rule.isEnabled) continue
+    const span = spanFor(rule)
+    if (!span) continue
+
+    if (!first || span.untilMs < first.untilMs) first = { ...span, ruleId: rule.id }
   }
   return first
 }
 
-function applies(
-  { prefix = '', tags, sizeAbove = -1, sizeBelow = Number.POSITIVE_INFINITY }: LifecycleRule,
-  candidate: Candidate,
-): boolean {
-  const has = ({ name, value }: Tags[number]): boolean =>
+function applies(rule: LifecycleRule, candidate: Candidate): boolean {
+  const { prefix = '', tags, sizeAbove = -1, sizeBelow = Number.POSITIVE_INFINITY } = rule
+  const hasSize = candidate.sizeBytes > sizeAbove && candidate.sizeBytes < sizeBelow
+  const hasTag = ({ name, value }: Tags[number]): boolean =>
     candidate.tags.some((tag) => tag.name === name && tag.value === value)
-  return (
-    candidate.key.startsWith(prefix) &&
-    candidate.sizeBytes > sizeAbove &&
-    candidate.sizeBytes < sizeBelow &&
-    tags.every(has)
-  )
+
+  return candidate.key.startsWith(prefix) && hasSize && tags.every(hasTag)
 }
 
 function spanOf(
   rule: LifecycleRule,
   { rank, isMarker, isOnlyVersion, writtenMs, noncurrentMs }: Candidate,
 ): Span | undefined {
-  if (rank > 0) return rank > (rule.noncurrentKept ?? 0) ? daysAfter(noncurrentMs, rule.noncurrentDays) : undefined
+  const isNoncurrent = rank > 0
+  if (isNoncurrent) {
+    const isKept = rank <= (rule.noncurrentKept ?? 0)
+    return isKept ? undefined : daysAfter(noncurrentMs, rule.noncurrentDays)
+  }
+
   // Deleting a current delete marker that has older versions could bring an object back.
   if (isMarker && !isOnlyVersion) return undefined
   if (isMarker && rule.expiresLoneMarkers) return { sinceMs: writtenMs, untilMs: writtenMs }
+
   if (rule.expireAtMs === undefined) return daysAfter(writtenMs, rule.expireDays)
   return { sinceMs: Math.min(writtenMs, rule.expireAtMs), untilMs: rule.expireAtMs }
 }

@@ -33,8 +33,10 @@ export const unannotated: Annotated = { tags: [], retention: undefined, hold: un
 export function protectionOf({ retention, hold }: Annotated, context: LockContext): string | undefined {
   if (hold === 'ON') return "the version is under a legal hold, which only an admin's key can lift"
   if (!retention || context.hasPassed(retention)) return undefined
+
   const isGovernance = retention.mode === 'GOVERNANCE'
   if (isGovernance && context.isAdmin && context.bypasses) return undefined
+
   const doubt = retention.untilMs <= context.nowMs ? ', and this machine has not seen that much time pass yet' : ''
   const who = isGovernance ? "only an admin's key can bypass governance mode" : 'nobody can bypass compliance mode'
   return `the version is locked until ${new Date(retention.untilMs).toJSON()}${doubt}; ${who}`
@@ -46,30 +48,39 @@ export function annotated<T extends Annotated>(
   { tags = before.tags, hold = before.hold, retention }: Annotations,
   context: LockContext,
 ): T {
-  if (before.hold === 'ON' && hold !== 'ON' && !context.isAdmin)
-    throw new FoldersError('LOCKED', protectionOf(before, context)!)
-  const old = before.retention
-  const addedMs = retention && retention.mode === old?.mode ? retention.untilMs - old.untilMs : -1
+  const liftsHold = before.hold === 'ON' && hold !== 'ON'
+  if (liftsHold && !context.isAdmin) throw new FoldersError('LOCKED', protectionOf(before, context)!)
+
+  if (retention === undefined) return { ...before, tags, hold }
   if (retention) requirePeriod(retention.untilMs - context.nowMs, context)
-  if (retention === undefined || addedMs === 0) return { ...before, tags, hold }
-  const why = addedMs < 0 && protectionOf({ ...before, hold: undefined }, context)
-  if (why) throw new FoldersError('LOCKED', why)
+
+  const old = before.retention
+  const hasSameMode = retention && old && retention.mode === old.mode
+  if (hasSameMode && retention.untilMs === old.untilMs) return { ...before, tags, hold }
+
+  const isExtension = hasSameMode && retention.untilMs > old.untilMs
+  if (!isExtension) {
+    const why = protectionOf({ ...before, hold: undefined }, context)
+    if (why) throw new FoldersError('LOCKED', why)
+  }
+  if (!retention) return { ...before, tags, hold, retention: undefined }
+
   // If the old lock may only seem over because the clock has jumped ahead, keep its start time. Otherwise a short
   // extension would end a lock that has most of its period left.
-  const isDoubtful = old && addedMs > 0 && old.untilMs <= context.nowMs && !context.hasPassed(old)
-  const sinceMs = isDoubtful ? old.sinceMs : context.nowMs
-  return {
-    ...before,
-    tags,
-    hold,
-    retention: retention ? { mode: retention.mode, sinceMs, untilMs: retention.untilMs } : undefined,
-  }
+  const keepsStart = isExtension && onlySeemsOver(old, context)
+  const sinceMs = keepsStart ? old.sinceMs : context.nowMs
+  return { ...before, tags, hold, retention: { mode: retention.mode, sinceMs, untilMs: retention.untilMs } }
+}
+
+function onlySeemsOver(span: Span, context: LockContext): boolean {
+  return span.untilMs <= context.nowMs && !context.hasPassed(span)
 }
 
 /** The annotations of a new version, with the bucket's default retention unless the request gives its own. */
 export function withDefault({ defaultRetention }: BucketSettings, given: Annotations, context: LockContext): Annotated {
   const own = annotated(unannotated, given, context)
   if (own.retention || !defaultRetention) return own
+
   const untilMs = endOf(defaultRetention, context.nowMs)
   return { ...own, retention: { mode: defaultRetention.mode, sinceMs: context.nowMs, untilMs } }
 }
@@ -82,22 +93,35 @@ export function configured(
 ): BucketSettings {
   const hasLock = before.hasLock || change.hasLock === true
   const after = { ...before, ...change, versioning: change.versioning ?? before.versioning, hasLock }
-  if (hasLock ? after.versioning !== 'Enabled' : after.defaultRetention)
+
+  const isConsistent = hasLock ? after.versioning === 'Enabled' : !after.defaultRetention
+  if (!isConsistent)
     throw new FoldersError('BUCKET_STATE', 'a bucket with Object Lock must always have versioning enabled')
-  if (change.defaultRetention) requirePeriod(endOf(change.defaultRetention, context.nowMs) - context.nowMs, context)
+
+  if (change.defaultRetention) {
+    const untilMs = endOf(change.defaultRetention, context.nowMs)
+    requirePeriod(untilMs - context.nowMs, context)
+  }
   return after
 }
 
 function endOf({ unit, count }: NonNullable<BucketSettings['defaultRetention']>, nowMs: number): number {
+  if (unit === 'Days') return nowMs + count * dayMs
+
   const date = new Date(nowMs)
-  return unit === 'Days' ? nowMs + count * dayMs : date.setUTCFullYear(date.getUTCFullYear() + count)
+  return date.setUTCFullYear(date.getUTCFullYear() + count)
 }
 
 function requirePeriod(periodMs: number, { maxMs }: LockContext): void {
   if (periodMs <= 0) throw new FoldersError('LOCK_INVALID', 'a lock must end in the future')
-  if (!(periodMs <= maxMs))
-    throw new FoldersError(
-      'LOCK_INVALID',
-      `this machine accepts locks of at most ${Math.floor(maxMs / dayMs)} days; ${historyAdvice.raiseLockLimit}`,
-    )
+
+  // False for NaN, which results from a date beyond the range of `Date`.
+  const isWithinLimit = periodMs <= maxMs
+  if (isWithinLimit) return
+
+  const days = Math.floor(maxMs / dayMs)
+  throw new FoldersError(
+    'LOCK_INVALID',
+    `this machine accepts locks of at most ${days} days; ${historyAdvice.raiseLockLimit}`,
+  )
 }

@@ -8,34 +8,38 @@ import type { IndexEntry } from './index/file-index.ts'
 import { diskLimits } from './limits.ts'
 
 /** True if the stat shows no change. False does not imply that the content differs. */
-export function isUntouched(before: FileStat, now: FileStat): boolean {
-  return (
-    hasSameBytes(before, now) &&
-    before.mode === now.mode &&
-    // Ignore a placeholder's ctime, which changes when the file is evicted to the cloud. The file is read again when
-    // its content is back.
-    (before.changedMs === now.changedMs || (now.isPlaceholder === true && before.changedMs > 0)) &&
-    before.journal === now.journal
-  )
+export function isUntouched(before: FileStat, after: FileStat): boolean {
+  if (!hasSameBytes(before, after)) return false
+
+  // Ignore a placeholder's ctime, which changes when the file is evicted to the cloud. The file is read again when
+  // its content is back.
+  const isEvicted = after.isPlaceholder === true && before.changedMs > 0
+  const hasSameCtime = before.changedMs === after.changedMs || isEvicted
+  return hasSameCtime && before.mode === after.mode && before.journal === after.journal
 }
 
-export function isSameStat(before: FileStat | undefined, now: FileStat | undefined): boolean {
-  return now && before ? isUntouched(before, now) : now === before
+export function isSameStat(before: FileStat | undefined, after: FileStat | undefined): boolean {
+  if (!before || !after) return before === after
+  return isUntouched(before, after)
 }
 
 /** True if a write right after this stat could leave the same timestamp, so that the file must be read again. */
 export function isRacy({ kind, mtimeMs, journal }: FileStat, { timeStepMs }: Capabilities, statAtMs: number): boolean {
+  if (kind !== 'file') return false
+
   // With fine-grained timestamps there is no race, since the scanner waits for more than one tick before it reads a
   // file. That wait does not cover a database's write-ahead log, so such a database is still checked.
-  if (kind !== 'file' || (timeStepMs < diskLimits.quietMs && journal === undefined)) return false
+  const hasFineTimes = timeStepMs < diskLimits.quietMs
+  if (hasFineTimes && journal === undefined) return false
+
   return Math.abs(statAtMs - mtimeMs) < timeStepMs + diskLimits.quietMs
 }
 
 /** Like `isUntouched`, but allows a rename or `chmod`, which change the ctime. */
-export function hasSameBytes(before: FileStat, now: FileStat): boolean {
+export function hasSameBytes(before: FileStat, after: FileStat): boolean {
   const hasLargeId = typeof before.inode === 'bigint' && !before.fingerprint.startsWith('-')
-  if (hasLargeId && !mayBeSameId(before.inode, now.inode)) return false
-  return before.kind === now.kind && before.sizeBytes === now.sizeBytes && before.fingerprint === now.fingerprint
+  if (hasLargeId && !mayBeSameId(before.inode, after.inode)) return false
+  return before.kind === after.kind && before.sizeBytes === after.sizeBytes && before.fingerprint === after.fingerprint
 }
 
 export type Content = Pick<Extract<Item, { type: 'link' }>, 'cid' | 'sizeBytes' | 'dagBytes'>
@@ -43,23 +47,37 @@ export type Content = Pick<Extract<Item, { type: 'link' }>, 'cid' | 'sizeBytes' 
 /** Builds the item for a path. Attributes that the disk cannot store (modes on Windows, exact times on FAT) keep their indexed values. */
 export function itemOf(
   entry: IndexEntry | undefined,
-  now: FileStat,
+  stat: FileStat,
   content: Content | undefined,
   volume: Capabilities,
 ): Item {
-  const before = entry && entry.stat.kind === now.kind ? entry : undefined
-  const oldMode = before?.item.type === 'link' ? undefined : before?.item.mode
-  const isKept = oldMode !== undefined && (!volume.modes || before?.stat.mode === now.mode)
-  const mode = isKept ? oldMode : volume.modes ? now.mode : usualMode(now)
+  const before = entry?.stat.kind === stat.kind ? entry : undefined
+  const mode = modeOf(before, stat, volume)
+
   if (!content) return { type: 'folder', mode }
-  if (now.kind === 'link') return { type: 'link', ...content }
-  const old = before?.item.type === 'file' ? before.item : undefined
+  if (stat.kind === 'link') return { type: 'link', ...content }
+  return { type: 'file', ...content, mode, mtimeMs: mtimeOf(before, stat, content, volume) }
+}
+
+function modeOf(before: IndexEntry | undefined, stat: FileStat, volume: Capabilities): number {
+  if (before && before.item.type !== 'link') {
+    const isChangedHere = volume.modes && before.stat.mode !== stat.mode
+    if (!isChangedHere) return before.item.mode
+  }
+  return volume.modes ? stat.mode : usualMode(stat)
+}
+
+function mtimeOf(before: IndexEntry | undefined, stat: FileStat, content: Content, volume: Capabilities): number {
+  if (before?.item.type !== 'file') return stat.mtimeMs
+
+  const indexedMs = before.item.mtimeMs
+  if (before.stat.mtimeMs === stat.mtimeMs) return indexedMs
+  if (!before.item.cid.equals(content.cid)) return stat.mtimeMs
+
   // Keep a database's indexed time if its content is unchanged. A SQLite checkpoint changes the time, but only moves
   // data from the write-ahead log, which was already shared.
-  const isLogged = (before?.stat.journal ?? now.journal) !== undefined
-  const isRestored = old?.cid.equals(content.cid) && (isLogged || isStoredAs(old.mtimeMs, now.mtimeMs, volume))
-  const mtimeMs = old && (before?.stat.mtimeMs === now.mtimeMs || isRestored) ? old.mtimeMs : now.mtimeMs
-  return { type: 'file', ...content, mode, mtimeMs }
+  const isLogged = (before.stat.journal ?? stat.journal) !== undefined
+  return isLogged || isStoredAs(indexedMs, stat.mtimeMs, volume) ? indexedMs : stat.mtimeMs
 }
 
 /** The mode of a new entry on a disk without modes. It respects a mount that denies access to other users. */
@@ -68,34 +86,42 @@ function usualMode({ kind, mode }: FileStat): number {
   return kind === 'folder' ? 0o700 | readers | (readers >> 2) : 0o600 | readers
 }
 
-/** True if the disk may have stored `timeMs` as `nowMs`. */
-function isStoredAs(timeMs: number, nowMs: number, volume: Capabilities): boolean {
-  if (!isInRange(timeMs, volume) || isRounded(timeMs, nowMs) || Math.abs(timeMs - nowMs) < volume.timeStepMs)
-    return true
-  return volume.timeStepMs > 1 && !volume.modes && isShifted(timeMs, nowMs)
+/** True if the disk may have stored `timeMs` as `storedMs`. */
+function isStoredAs(timeMs: number, storedMs: number, volume: Capabilities): boolean {
+  if (!isInRange(timeMs, volume) || isRounded(timeMs, storedMs)) return true
+  if (Math.abs(timeMs - storedMs) < volume.timeStepMs) return true
+
+  const isLikeFat = volume.timeStepMs > 1 && !volume.modes
+  return isLikeFat && isShifted(timeMs, storedMs)
 }
 
 function isInRange(timeMs: number, { earliestMs, latestMs }: Capabilities): boolean {
   return timeMs >= earliestMs && timeMs <= latestMs
 }
 
+/** Time zones differ by whole quarters of an hour, and by at most 26 hours. */
+const zones = { stepMs: 900_000, stepsMax: 104 }
+/** The resolution of times is 10 ms on exFAT, and two seconds on FAT. */
+const fatSteps = { finestMs: 10, coarsestMs: 2_000 }
+
 /** True if two times differ by a time zone offset. FAT stores local time, so a new zone or DST shifts all its times. */
-export function isShifted(beforeMs: number, nowMs: number): boolean {
-  const quarters = Math.round((nowMs - beforeMs) / 900_000)
-  return (
-    nowMs % 10 === 0 &&
-    quarters !== 0 &&
-    Math.abs(quarters) <= 104 &&
-    Math.abs(nowMs - beforeMs - quarters * 900_000) < 2_000
-  )
+export function isShifted(beforeMs: number, afterMs: number): boolean {
+  if (afterMs % fatSteps.finestMs !== 0) return false
+
+  const shiftMs = afterMs - beforeMs
+  const steps = Math.round(shiftMs / zones.stepMs)
+  if (steps === 0 || Math.abs(steps) > zones.stepsMax) return false
+
+  return Math.abs(shiftMs - steps * zones.stepMs) < fatSteps.coarsestMs
 }
 
 /** The attributes that could not be set on a received file. A disk without modes is reported once, not with each file. */
-export function unappliedOf(item: Item, now: FileStat, volume: Capabilities): Loss[] {
+export function unappliedOf(item: Item, stat: FileStat, volume: Capabilities): Loss[] {
   if (item.type !== 'file') return []
+
   const losses: Loss[] = []
   if (!isInRange(item.mtimeMs, volume)) losses.push('date')
-  if (volume.modes && now.mode !== ownersMode(item)) losses.push('mode')
+  if (volume.modes && stat.mode !== ownersMode(item)) losses.push('mode')
   return losses
 }
 
@@ -104,22 +130,27 @@ export function unappliedOf(item: Item, now: FileStat, volume: Capabilities): Lo
  * that no other machine can create a setuid program here.
  */
 export function ownersMode(item: Exclude<Item, { type: 'link' }>): number {
-  return (item.mode & 0o777) | (item.type === 'folder' ? 0o500 : 0o400)
+  const ownerAccess = item.type === 'folder' ? 0o500 : 0o400
+  return (item.mode & 0o777) | ownerAccess
 }
 
 /**
- * True if `nowMs` may be `beforeMs` rounded to one or two seconds, as archives do. A file restored from an archive must
- * not count as edited, or it would return even if another machine has deleted it since.
+ * True if `afterMs` may be `beforeMs` rounded to one or two seconds, as archives do. A file restored from an archive
+ * must not count as edited, or it would return even if another machine has deleted it since.
  */
-function isRounded(beforeMs: number, nowMs: number): boolean {
-  return nowMs % 1_000 === 0 && Math.abs(beforeMs - nowMs) < 2_000
+function isRounded(beforeMs: number, afterMs: number): boolean {
+  return afterMs % 1_000 === 0 && Math.abs(beforeMs - afterMs) < 2_000
 }
 
 export function isSameItem(a: Item, b: Item): boolean {
-  if (a.type === 'folder' || b.type === 'folder')
-    return a.type === b.type && 'mode' in a && 'mode' in b && a.mode === b.mode
-  if (a.type !== b.type || !a.cid.equals(b.cid)) return false
-  return a.type === 'link' || b.type === 'link' || (a.mode === b.mode && a.mtimeMs === b.mtimeMs)
+  switch (a.type) {
+    case 'folder':
+      return b.type === 'folder' && a.mode === b.mode
+    case 'link':
+      return b.type === 'link' && a.cid.equals(b.cid)
+    case 'file':
+      return b.type === 'file' && a.cid.equals(b.cid) && a.mode === b.mode && a.mtimeMs === b.mtimeMs
+  }
 }
 
 /** The action that brings a path to its wanted state. */
@@ -136,20 +167,27 @@ export type Step =
   /** The path has a local change, which must be scanned first. */
   | 'scan'
 
-export function stepTo({ item, tag }: Wanted, entry: IndexEntry | undefined, now: FileStat | undefined): Step {
-  // Ignore the mode of a directory without a version tag. Scans do not index it, so 'scan' would repeat forever.
-  const isAsIndexed = entry?.item.type === 'folder' && entry.tag === undefined ? hasSameBytes : isUntouched
+export function stepTo({ item, tag }: Wanted, entry: IndexEntry | undefined, stat: FileStat | undefined): Step {
   if (!item) {
-    if (!now || !entry) return 'none'
-    return isAsIndexed(entry.stat, now) ? 'remove' : 'scan'
+    if (!stat || !entry) return 'none'
+    return isAsIndexed(entry, stat) ? 'remove' : 'scan'
   }
+
   if (entry && entry.tag === tag) return 'none'
-  if (!now) return entry ? 'scan' : 'put'
-  if (now.kind === 'folder' && item.type === 'folder') return 'adjust'
-  if (!entry || !isAsIndexed(entry.stat, now)) return 'scan'
+  if (!stat) return entry ? 'scan' : 'put'
+  if (stat.kind === 'folder' && item.type === 'folder') return 'adjust'
+
+  if (!entry || !isAsIndexed(entry, stat)) return 'scan'
   return isSameContent(entry.item, item) ? 'adjust' : 'replace'
 }
 
+function isAsIndexed(entry: IndexEntry, stat: FileStat): boolean {
+  // Ignore the mode of a directory without a version tag. Scans do not index it, so 'scan' would repeat forever.
+  const isUntaggedDirectory = entry.item.type === 'folder' && entry.tag === undefined
+  return isUntaggedDirectory ? hasSameBytes(entry.stat, stat) : isUntouched(entry.stat, stat)
+}
+
 export function isSameContent(a: Item, b: Item): boolean {
-  return a.type !== 'folder' && b.type !== 'folder' && a.type === b.type && a.cid.equals(b.cid)
+  if (a.type === 'folder' || b.type === 'folder') return false
+  return a.type === b.type && a.cid.equals(b.cid)
 }

@@ -16,43 +16,90 @@ const points = [
 export function thinned(newestFirst: readonly Version[], live: readonly Entry[] = []): Version[] {
   const kept = new Set(newestFirst.slice(0, mapLimits.versionsLast))
   if (kept.size === newestFirst.length) return [...kept]
+
   for (const version of lastWritten(newestFirst, live)) kept.add(version)
+
+  const keptMax = mapLimits.versionsLast + mapLimits.versionsMax
   for (const { everyMs, most } of points) {
-    const marking = newestFirst.filter(({ atMs, untilMs }) => Math.ceil(atMs / everyMs) * everyMs < untilMs)
-    for (const version of marking.slice(0, most))
-      if (kept.size < mapLimits.versionsLast + mapLimits.versionsMax) kept.add(version)
+    const atBoundaries = newestFirst.filter((version) => spansBoundary(version, everyMs))
+    for (const version of atBoundaries.slice(0, most)) if (kept.size < keptMax) kept.add(version)
   }
+
   return newestFirst.filter((version) => kept.has(version))
+}
+
+function spansBoundary({ atMs, untilMs }: Version, everyMs: number): boolean {
+  const firstBoundaryMs = Math.ceil(atMs / everyMs) * everyMs
+  return firstBoundaryMs < untilMs
 }
 
 /** The last versions by the order of the writes, which a clock that was set back does not change. */
 function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[] {
-  const keyOf = ({ writer, count }: Dot): string => `${writer}.${count}`
-  const endedBy = Map.groupBy(past, ({ by }) => (by ? keyOf(by) : ''))
-  const writes = new Set([...live, ...past].map(({ dot }) => keyOf(dot)))
-  const deletions = past.flatMap(({ by }) => (by && !writes.has(keyOf(by)) ? [by] : []))
-  // If a write replaced nothing, treat its writer's last deletion before it as its predecessor.
-  const deletionBefore = ({ writer, count }: Dot): Dot | undefined =>
-    deletions.reduce<Dot | undefined>(
-      (last, one) => (one.writer === writer && one.count < count && one.count > (last?.count ?? 0) ? one : last),
-      undefined,
-    )
-  const before = (dot: Dot): Version[] => {
-    const write = endedBy.has(keyOf(dot)) ? dot : deletionBefore(dot)
-    return write ? endedBy.get(keyOf(write))! : []
-  }
-  const chainTo = (last: readonly Dot[]): Version[] => {
-    const chain = new Set(last.flatMap(before))
-    for (const { dot } of chain)
-      if (chain.size < mapLimits.versionsLast) for (const earlier of before(dot)) chain.add(earlier)
-    return [...chain].slice(0, mapLimits.versionsLast)
-  }
+  const order = new WriteOrder(past, live)
+  const beforeLive = order.chainTo(live.map(({ dot }) => dot))
+
   // Deletions by different writers are unordered. Thinning has shortened older chains, so assume the longest is the
   // latest.
-  const deleted = [...new Set(deletions.map(({ writer }) => writer))]
-    .map((writer) => chainTo([deletionBefore({ writer, count: Number.POSITIVE_INFINITY })!]))
-    .reduce((a, b) => (b.length > a.length ? b : a), [])
-  return [...new Set([...chainTo(live.map(({ dot }) => dot)), ...deleted])].slice(0, mapLimits.versionsLast)
+  let beforeDeletion: Version[] = []
+  for (const deletion of order.lastDeletions()) {
+    const chain = order.chainTo([deletion])
+    if (chain.length > beforeDeletion.length) beforeDeletion = chain
+  }
+
+  const versions = new Set([...beforeLive, ...beforeDeletion])
+  return [...versions].slice(0, mapLimits.versionsLast)
+}
+
+const keyOf = ({ writer, count }: Dot): string => `${writer}.${count}`
+
+/** Which change of a file followed which of its versions. A change is a write or a deletion. */
+class WriteOrder {
+  /** The versions that each change ended, by the key of its dot. */
+  readonly #endedBy: Map<string, Version[]>
+  /** The changes that ended a version without writing one. */
+  readonly #deletions: Dot[] = []
+
+  constructor(past: readonly Version[], live: readonly Entry[]) {
+    this.#endedBy = Map.groupBy(past, ({ by }) => (by ? keyOf(by) : ''))
+
+    const writes = new Set([...live, ...past].map(({ dot }) => keyOf(dot)))
+    for (const { by } of past) if (by && !writes.has(keyOf(by))) this.#deletions.push(by)
+  }
+
+  /** The last deletion of each writer that has made one. */
+  lastDeletions(): Dot[] {
+    const writers = new Set(this.#deletions.map(({ writer }) => writer))
+    return Array.from(writers, (writer) => this.#deletionBefore({ writer, count: Number.POSITIVE_INFINITY })!)
+  }
+
+  /** The last versions that led to these changes, the latest first. */
+  chainTo(changes: readonly Dot[]): Version[] {
+    const chain = new Set(changes.flatMap((change) => this.#versionsBefore(change)))
+    // The loop also visits the versions that it adds.
+    for (const { dot } of chain) {
+      if (chain.size >= mapLimits.versionsLast) break
+      for (const earlier of this.#versionsBefore(dot)) chain.add(earlier)
+    }
+    return [...chain].slice(0, mapLimits.versionsLast)
+  }
+
+  #versionsBefore(change: Dot): Version[] {
+    const ended = this.#endedBy.get(keyOf(change))
+    if (ended) return ended
+
+    // If a write replaced nothing, treat its writer's last deletion before it as its predecessor.
+    const deletion = this.#deletionBefore(change)
+    return deletion ? this.#endedBy.get(keyOf(deletion))! : []
+  }
+
+  #deletionBefore({ writer, count }: Dot): Dot | undefined {
+    let last: Dot | undefined
+    for (const deletion of this.#deletions) {
+      const isEarlier = deletion.writer === writer && deletion.count < count
+      if (isEarlier && deletion.count > (last?.count ?? 0)) last = deletion
+    }
+    return last
+  }
 }
 
 /** True if thinning may have dropped a version that was current at this time. */

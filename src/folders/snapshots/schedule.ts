@@ -19,35 +19,41 @@ export function schedulesOf({ snapshots = [] }: Pick<State, 'snapshots'>): Sched
  * removing an entry lowers them. Undefined if the state has no schedule.
  */
 export function scheduleOf(state: Pick<State, 'snapshots'>): Counts | undefined {
-  const all = schedulesOf(state)
-  if (all.length === 0) return undefined
-  const highest = (period: Period): number => Math.max(...all.map((one) => one[period]))
+  const schedules = schedulesOf(state)
+  if (schedules.length === 0) return undefined
+
+  const highest = (period: Period): number => Math.max(...schedules.map((schedule) => schedule[period]))
   return { monthly: highest('monthly'), yearly: highest('yearly') }
 }
 
 export function duePeriods(all: readonly Listed[], schedule: Counts | undefined, nowMs: number): Period[] {
   const scheduled = all.map(({ snapshot }) => snapshot).filter(({ kind }) => kind === 'monthly' || kind === 'yearly')
   if (!schedule || scheduled.length >= snapshotLimits.scheduledMax) return []
-  const has = (period: Period): boolean =>
-    scheduled.some(
-      ({ label, atMs }) => label === automaticLabel(period, nowMs) && atMs <= nowMs + snapshotLimits.futureMs,
-    )
-  return periods.filter((period) => schedule[period] > 0 && !has(period))
+
+  const latestMs = nowMs + snapshotLimits.futureMs
+  const isTaken = (period: Period): boolean =>
+    scheduled.some(({ label, atMs }) => label === automaticLabel(period, nowMs) && atMs <= latestMs)
+  return periods.filter((period) => schedule[period] > 0 && !isTaken(period))
 }
 
 /** With a count of N, a snapshot expires once it is N periods old and N newer ones exist. */
 export function expired(
   all: readonly Listed[],
   schedule: Counts | undefined,
-  ageMs: (one: Listed) => number,
+  ageMs: (listed: Listed) => number,
 ): Listed[] {
   const ofKind = (kind: string): Listed[] => all.filter(({ snapshot }) => snapshot.kind === kind)
-  const gone = ofKind('massChange').filter((one) => ageMs(one) >= massLimits.keptMs)
-  for (const period of schedule ? periods : []) {
-    const count = schedule![period]
-    const leastMs = count * (period === 'monthly' ? snapshotLimits.monthMs : snapshotLimits.yearMs)
+
+  const gone = ofKind('massChange').filter((listed) => ageMs(listed) >= massLimits.keptMs)
+  if (!schedule) return gone
+
+  for (const period of periods) {
+    const count = schedule[period]
+    const periodMs = period === 'monthly' ? snapshotLimits.monthMs : snapshotLimits.yearMs
+
     const newestFirst = ofKind(period).sort((a, b) => ageMs(a) - ageMs(b) || b.snapshot.atMs - a.snapshot.atMs)
-    gone.push(...newestFirst.slice(count).filter((one) => ageMs(one) >= leastMs))
+    const surplus = newestFirst.slice(count)
+    gone.push(...surplus.filter((listed) => ageMs(listed) >= count * periodMs))
   }
   return gone
 }

@@ -12,12 +12,19 @@ interface Keyed {
 
 const subjectOf = ({ key, pin }: Keyed): string => pinnedCidOf(pin) ?? setOfKey(key)
 
+/** The standings that explain a removal. The first that applies is reported. */
+const removalStandings = ['left', 'gone', 'full', 'unfit'] as const
+
 export function holderChanges(
   before: Keyed,
   { holders }: Pin,
   { plan, standing }: { plan: Plan; standing: (peer: PeerId) => Standing },
 ): CopyEvent[] {
   const { pin } = before
+  const added = holders.filter((peer) => !pin.holders.includes(peer))
+  const removed = pin.holders.filter((peer) => !holders.includes(peer))
+  if (added.length + removed.length === 0) return []
+
   const whyAdded = (peer: PeerId): AdditionReason => {
     if (!pin.proven?.length) return 'new'
     if (pin.group?.placement.preferred.includes(peer)) return 'open'
@@ -25,11 +32,9 @@ export function holderChanges(
   }
   const whyRemoved = (peer: PeerId): RemovalReason => {
     if (offloadersOf(pin).has(peer)) return 'excluded'
-    return (['left', 'gone', 'full', 'unfit'] as const).find((reason) => standing(peer)[reason]) ?? 'displaced'
+    return removalStandings.find((reason) => standing(peer)[reason]) ?? 'displaced'
   }
-  const added = holders.filter((peer) => !pin.holders.includes(peer))
-  const removed = pin.holders.filter((peer) => !holders.includes(peer))
-  if (added.length + removed.length === 0) return []
+
   const common = { subject: subjectOf(before), provers: holders.filter((peer) => standing(peer).holds) }
   return [
     ...added.map((holder): CopyEvent => ({ ...common, event: 'added', holder, reason: whyAdded(holder) })),

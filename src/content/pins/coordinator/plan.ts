@@ -61,41 +61,64 @@ export function planPin(situation: Situation): Plan {
   const { target, server } = targetOf(situation)
   const isHeld = target.length > 0 && target.every((peer) => standing(peer).holds)
   const unnamed = target.filter((peer) => !named.includes(peer))
-  const chosen = { target, isHeld, ...(server && { server }) }
-  const needsNoMajority = (peer: PeerId): boolean => mayAdd || preferred.includes(peer) || peer === server
-  if (!sees) return { ...chosen, toAdd: unnamed.filter(needsNoMajority), toRemove: [] }
-  const extra = named.filter((peer) => !target.includes(peer))
-  return {
-    ...chosen,
-    toAdd: unnamed,
-    // A surplus holder, even an offline one, may have the last copy, so it stays until all targets have theirs. A full
-    // holder is removed at once, and so is one that has left, provided that there is a target.
-    toRemove: extra.filter((peer) => standing(peer).full || (target.length > 0 && (isHeld || standing(peer).left))),
+  const chosen: Pick<Plan, 'target' | 'isHeld' | 'server'> = { target, isHeld }
+  if (server) chosen.server = server
+
+  if (!sees) {
+    const needsNoMajority = (peer: PeerId): boolean => mayAdd || preferred.includes(peer) || peer === server
+    return { ...chosen, toAdd: unnamed.filter(needsNoMajority), toRemove: [] }
   }
+
+  // A surplus holder, even an offline one, may have the last copy, so it stays until all targets have theirs. A full
+  // holder is removed at once, and so is one that has left, provided that there is a target.
+  const isRemovable = (peer: PeerId): boolean => {
+    if (standing(peer).full || isHeld) return true
+    return target.length > 0 && standing(peer).left
+  }
+  const surplus = named.filter((peer) => !target.includes(peer))
+  return { ...chosen, toAdd: unnamed, toRemove: surplus.filter(isRemovable) }
 }
 
 function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | undefined } {
   const { named, copies, walk, preferred = [], standing } = situation
   const able = walk.filter(({ peer }) => canHold(standing(peer)))
-  // If the pin has enough holders, do not move a copy to a sleeper whose zone already has a holder of the same kind
-  // (storage machine or not), unless it is preferred. Copies made while it was off then stay where they are.
   const holding = able.filter(({ peer }) => named.includes(peer))
-  const isPassedOver = ({ peer, zone, sleeps, isStorage }: Candidate): boolean =>
-    sleeps === true &&
-    !named.includes(peer) &&
-    !preferred.includes(peer) &&
-    holding.some((one) => one.zone === zone && one.isStorage === isStorage)
-  const chosen = chooseHolders(holding.length < copies ? able : able.filter((one) => !isPassedOver(one)), copies)
-  const target = [...chosen, ...preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))]
+
+  const hasEnoughHolders = holding.length >= copies
+  const eligible = hasEnoughHolders ? able.filter((member) => !isPassedOver(situation, holding, member)) : able
+  const chosen = chooseHolders(eligible, copies)
+  const alsoPreferred = preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))
+
+  const target = [...chosen, ...alsoPreferred]
   target.push(...keptElsewhere(situation, holding, target))
+
   const server = homeServerOf(situation, able, target)
   if (server && !target.includes(server)) target.push(server)
-  // If sleeping targets lag, add members that are awake, so that new content is not left on a single machine.
-  const missing = Math.min(2, copies) - target.filter((peer) => !standing(peer).lags).length
-  if (missing <= 0) return { target, server }
-  const spare = able.filter(({ peer }) => !target.includes(peer) && !standing(peer).lags)
-  const namedFirst = spare.toSorted((a, b) => Number(named.includes(b.peer)) - Number(named.includes(a.peer)))
-  return { target: [...target, ...namedFirst.slice(0, missing).map(({ peer }) => peer)], server }
+
+  target.push(...standInsForLagging(situation, able, target))
+  return { target, server }
+}
+
+/**
+ * True for a sleeper to which no copy is moved, because its zone already has a holder of the same kind (storage machine
+ * or not) and it is not preferred. Copies made while it was off then stay where they are.
+ */
+function isPassedOver({ named, preferred = [] }: Situation, holding: readonly Candidate[], member: Candidate): boolean {
+  const { peer, zone, sleeps, isStorage } = member
+  if (!sleeps || named.includes(peer) || preferred.includes(peer)) return false
+  return holding.some((holder) => holder.zone === zone && holder.isStorage === isStorage)
+}
+
+/** Members to add while sleeping targets lag, so that new content is not left on a single machine. */
+function standInsForLagging(situation: Situation, able: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
+  const { named, copies, standing } = situation
+  const upToDate = target.filter((peer) => !standing(peer).lags)
+  const missing = Math.min(2, copies) - upToDate.length
+  if (missing <= 0) return []
+
+  const spare = able.map(({ peer }) => peer).filter((peer) => !target.includes(peer) && !standing(peer).lags)
+  const namedFirst = spare.toSorted((a, b) => Number(named.includes(b)) - Number(named.includes(a)))
+  return namedFirst.slice(0, missing)
 }
 
 /**
@@ -106,12 +129,16 @@ function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | un
 function homeServerOf(situation: Situation, able: readonly Candidate[], target: readonly PeerId[]): PeerId | undefined {
   const { named, copies, walk, preferred = [], staysOn } = situation
   if (!staysOn || copies < 2) return undefined
+
   const isElsewhere = elsewhereIn(situation)
-  const awake = able.flatMap((one) => (one.sleeps || isElsewhere(one) ? [] : one.peer))
+  const awake = able.filter((member) => !member.sleeps && !isElsewhere(member)).map(({ peer }) => peer)
   const isOnlyOnSleepers = preferred.length > 0 && walk.every(({ peer, sleeps }) => sleeps || !preferred.includes(peer))
   const servers = awake.filter((peer) => !preferred.includes(peer) && (isOnlyOnSleepers || staysOn(peer)))
+
   const chosen = servers.filter((peer) => target.includes(peer))
-  const isDisplaced = chosen.length === 0 && (preferred.length > 1 || !awake.some((peer) => target.includes(peer)))
+  const hasAwakeTarget = awake.some((peer) => target.includes(peer))
+  const isDisplaced = chosen.length === 0 && (preferred.length > 1 || !hasAwakeTarget)
+
   const candidates = isDisplaced ? servers : chosen
   return candidates.find((peer) => named.includes(peer)) ?? candidates[0]
 }
@@ -121,7 +148,7 @@ function homeServerOf(situation: Situation, able: readonly Candidate[], target: 
  * their zones.
  */
 function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) => boolean {
-  const homes = new Set(walk.flatMap(({ peer, zone }) => (preferred.includes(peer) ? [zone] : [])))
+  const homes = new Set(walk.filter(({ peer }) => preferred.includes(peer)).map(({ zone }) => zone))
   return ({ zone, isStorage }) => isStorage || (homes.size > 0 && !homes.has(zone))
 }
 
@@ -133,10 +160,12 @@ function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) =
 function keptElsewhere(situation: Situation, holding: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
   const { walk, copies } = situation
   const isElsewhere = elsewhereIn(situation)
-  const elsewhere = holding.filter(isElsewhere)
-  const staying = walk.filter((one) => isElsewhere(one) && target.includes(one.peer))
-  const missing = Math.min(elsewhere.length, Math.max(1, copies - 1)) - staying.length
-  return elsewhere.flatMap(({ peer }) => (target.includes(peer) ? [] : [peer])).slice(0, Math.max(0, missing))
+  const holders = holding.filter(isElsewhere).map(({ peer }) => peer)
+  const chosen = walk.filter((member) => isElsewhere(member) && target.includes(member.peer))
+
+  const wanted = Math.min(holders.length, Math.max(1, copies - 1))
+  const missing = Math.max(0, wanted - chosen.length)
+  return holders.filter((peer) => !target.includes(peer)).slice(0, missing)
 }
 
 export interface OnRing extends Omit<Situation, 'walk'> {
@@ -150,20 +179,30 @@ export interface OnRing extends Omit<Situation, 'walk'> {
 export function planOnRing({ candidates, offloaders, ...situation }: OnRing): Plan {
   const { copies, named, standing } = situation
   const mayHold = ({ peer }: Candidate) => !offloaders.has(peer)
+  const planWith = (walk: readonly Candidate[]): Plan => planPin({ ...situation, walk: walk.filter(mayHold) })
+
   // The first candidates cover all zones, and are nearly always enough.
   const first = candidates(pinLimits.candidatesFirst)
-  const plan = planPin({ ...situation, walk: first.filter(mayHold) })
-  const zonesOf = (some: readonly Candidate[]) => some.map(({ zone }) => zone)
-  const chosen = first.filter(({ peer }) => plan.target.includes(peer))
-  const isEnough =
-    first.length < pinLimits.candidatesFirst || (chosen.length >= copies && isEven(zonesOf(chosen), zonesOf(first)))
-  const whole = isEnough ? plan : planPin({ ...situation, walk: candidates(Number.POSITIVE_INFINITY).filter(mayHold) })
+  let plan = planWith(first)
+  const isWholeRing = first.length < pinLimits.candidatesFirst
+  if (!isWholeRing && !isWellPlaced(plan, first, copies)) plan = planWith(candidates(Number.POSITIVE_INFINITY))
+  if (plan.target.length > 0) return plan
+
   // A plan without targets is acceptable while no holder has a copy: the machine that pinned the content still has it.
-  if (whole.target.length > 0 || !named.some((peer) => standing(peer).holds)) return whole
+  if (!named.some((peer) => standing(peer).holds)) return plan
+
   // Fall back on a member that offloaded the pin, preferably one with a copy, or the last holder could never leave.
-  const able = candidates(Number.POSITIVE_INFINITY).filter((one) => !mayHold(one) && canHold(standing(one.peer)))
+  const offloading = candidates(Number.POSITIVE_INFINITY).filter((member) => !mayHold(member))
+  const able = offloading.filter(({ peer }) => canHold(standing(peer)))
   const taker = able.find(({ peer }) => standing(peer).holds) ?? able[0]
-  return taker ? planPin({ ...situation, copies: 1, walk: [taker] }) : whole
+  return taker ? planPin({ ...situation, copies: 1, walk: [taker] }) : plan
+}
+
+/** True if enough of the candidates are targets, and they are spread evenly over the candidates' zones. */
+function isWellPlaced({ target }: Plan, candidates: readonly Candidate[], copies: number): boolean {
+  const zonesOf = (members: readonly Candidate[]) => members.map(({ zone }) => zone)
+  const chosen = candidates.filter(({ peer }) => target.includes(peer))
+  return chosen.length >= copies && isEven(zonesOf(chosen), zonesOf(candidates))
 }
 
 function canHold({ holds, gone, unfit }: Standing): boolean {

@@ -27,11 +27,10 @@ export function compareRanks(a: Rank, b: Rank): number {
 export function observe(before: Observed | undefined, key: string, pin: Pin, nowMs: number): Observed {
   let pinRequests = before?.pinRequests ?? []
   for (const { id } of pin.pinRequests) {
-    if (isRemoved({ id }) || id.startsWith(stagedRequestId) || pinRequests.some((seen) => seen.id === id)) continue
-    const others = pinRequests.filter((seen) => seen.id !== overflowId)
-    const isListed = others.length < custodyLimits.requestsMax && id !== overflowId
-    pinRequests = isListed ? [...pinRequests, { id, seenMs: nowMs }] : [...others, { id: overflowId, seenMs: nowMs }]
+    const isIgnored = isRemoved({ id }) || id.startsWith(stagedRequestId)
+    if (!isIgnored) pinRequests = withRequest(pinRequests, id, nowMs)
   }
+
   return {
     copies: Math.max(before?.copies ?? 0, copiesOf(pin)),
     pinRequests,
@@ -42,16 +41,29 @@ export function observe(before: Observed | undefined, key: string, pin: Pin, now
   }
 }
 
+function withRequest(known: Observed['pinRequests'], id: string, nowMs: number): Observed['pinRequests'] {
+  if (known.some((request) => request.id === id)) return known
+
+  const listed = known.filter((request) => request.id !== overflowId)
+  const hasOwnEntry = listed.length < custodyLimits.requestsMax && id !== overflowId
+  if (hasOwnEntry) return [...known, { id, seenMs: nowMs }]
+  return [...listed, { id: overflowId, seenMs: nowMs }]
+}
+
+/** The key of the pin that a record belongs to. Undefined for the groups of a folder or of an unfinished add. */
 function parentKey(key: string, { group }: Pin): string | undefined {
   if (!group) return key
-  const subject = isOfPin(key) && group.set ? parseCid(group.subject) : undefined
+  if (!isOfPin(key) || !group.set) return undefined
+
+  const subject = parseCid(group.subject)
   return subject && pinKey(subject)
 }
 
 /** True if a copy may be freed without custody, because enough other machines (`provers`) have proven theirs. */
 export function isSafeMove(rights: Pick<Rights, 'roleOf'>, copies: number, provers: readonly PeerId[]): boolean {
   const areAdmins = provers.every((peer) => rights.roleOf(peer) === 'admin')
-  return new Set(provers).size >= Math.max(copies, areAdmins ? 1 : custodyLimits.provenCopiesMin)
+  const proofsMin = areAdmins ? 1 : custodyLimits.provenCopiesMin
+  return new Set(provers).size >= Math.max(copies, proofsMin)
 }
 
 /**
@@ -66,13 +78,21 @@ export function isReleased(
   nowMs: number,
 ): boolean {
   if (nowMs < release.notBeforeMs || release.pin !== observed.pin) return false
+
   const earliestMs = release.atMs - custodyTimes.skewMs
   const latestMs = release.atMs + custodyTimes.skewMs
-  const { pinRequests } = release
-  // A request that was replaced is no longer in the record, so a release also covers unlisted requests that predate it.
-  if (pinRequests)
-    return observed.pinRequests.every(({ id, seenMs }) => seenMs < (pinRequests.includes(id) ? latestMs : earliestMs))
-  return compareRanks(kept.rank, release.rank) < 0 && kept.root !== release.root && observed.sinceMs < latestMs
+
+  const listed = release.pinRequests
+  if (listed) {
+    // A request that was replaced is no longer in the record, so a release also covers unlisted requests that predate it.
+    return observed.pinRequests.every(({ id, seenMs }) => {
+      const cutoffMs = listed.includes(id) ? latestMs : earliestMs
+      return seenMs < cutoffMs
+    })
+  }
+
+  const isSuperseded = compareRanks(kept.rank, release.rank) < 0 && kept.root !== release.root
+  return isSuperseded && observed.sinceMs < latestMs
 }
 
 export function folderPeriodMs({ statedMs, longestMs }: Period): number {
@@ -85,13 +105,20 @@ export function folderPeriodMs({ statedMs, longestMs }: Period): number {
  */
 export function spansBoundary(sinceMs: number, untilMs: number, nowMs: number): boolean {
   const { stepMs } = custodyTimes.resolutions.find(({ ageMs }) => nowMs - untilMs < ageMs)!
-  return Math.ceil(sinceMs / stepMs) * stepMs < untilMs
+  const firstBoundaryMs = Math.ceil(sinceMs / stepMs) * stepMs
+  return firstBoundaryMs < untilMs
 }
 
 /** The values of a record that can be decoded. With `rights`, only those whose author is currently an admin. */
 export function valuesOf<T>({ siblings }: PinRecord, format: Message<T>, rights?: Pick<Rights, 'roleOf'>): T[] {
+  const isPermitted = (author: PeerId | undefined): boolean => {
+    if (!rights) return true
+    if (!author) return false
+    return may(rights, author, 'releaseCustody')
+  }
+
   return siblings.flatMap(({ value, author }) => {
-    if (!value || (rights && (!author || !may(rights, author, 'releaseCustody')))) return []
+    if (!value || !isPermitted(author)) return []
     try {
       return [format.decode(value)]
     } catch {

@@ -47,12 +47,24 @@ export const noObstacle = { isFull: false, isUndecided: false, why: undefined }
 /** The state for the replica's current revision, given the last one. */
 export function currentState({ cid, sizeBytes }: Replica, last: FetchState | undefined): FetchState {
   if (last?.cid === cid) return last
+
   if (last) {
     const why = last.isFull ? last.why : undefined
     return { ...last, ...retryNow, cid, why, doneBytes: Math.min(last.doneBytes, sizeBytes) }
   }
-  const unasked = { others: 0, from: [], askedAtMs: undefined, auditor: undefined }
-  return { cid, ...unasked, ...retryNow, ...noObstacle, doneBytes: 0, waits: 0, readAtMs: Number.NEGATIVE_INFINITY }
+
+  return {
+    cid,
+    others: 0,
+    from: [],
+    askedAtMs: undefined,
+    auditor: undefined,
+    ...retryNow,
+    ...noObstacle,
+    doneBytes: 0,
+    waits: 0,
+    readAtMs: Number.NEGATIVE_INFINITY,
+  }
 }
 
 export type Space = Pick<HolderSpace, 'capacity' | 'usedBytes' | 'comingBytes'>
@@ -73,19 +85,24 @@ export function admit(
   { self, space, refusal }: { self: PeerId; space: Space; refusal: string | undefined },
 ): Admission {
   if (!replica && isTrash(pin)) return { action: 'refuse', why: 'the content has been removed' }
+
   // An excluded member refuses, unless there is a confirmed copy to take over (as when the last holder leaves), or it
   // has held the group before.
-  if (others === 0 && pin.group?.placement.excluded.includes(self) && !replica?.wasHeld)
-    return {
-      action: 'refuse',
-      why: 'the machine keeps only part of the folder, or keeps it only as ordinary files (lean)',
-      releases: true,
-    }
-  const isPreferred = pin.group?.placement.preferred.includes(self) === true
+  const placement = pin.group?.placement
+  const isExcluded = placement?.excluded.includes(self)
+  if (isExcluded && others === 0 && !replica?.wasHeld) {
+    const why = 'the machine keeps only part of the folder, or keeps it only as ordinary files (lean)'
+    return { action: 'refuse', why, releases: true }
+  }
+
+  const isPreferred = placement?.preferred.includes(self) === true
   const needsSpace = !replica && !isPreferred
   if (needsSpace && refusal !== undefined) return { action: 'refuse', why: refusal }
-  if (pin.sizeBytes > space.capacity && !isPreferred && !replica?.wasHeld)
+
+  const mayExceedCapacity = isPreferred || replica?.wasHeld
+  if (pin.sizeBytes > space.capacity && !mayExceedCapacity)
     return { action: 'refuse', why: noRoom(pin.sizeBytes, space) }
+
   return { action: 'accept', isPreferred, needsSpace }
 }
 
@@ -108,7 +125,9 @@ export function afterNoSpace(
 ): { hasFailed: boolean; state: Partial<FetchState> } {
   const waits = verdict === 'later' ? before + 1 : 0
   const hasFailed = verdict === 'full' || waits * pinTimes.roomRetryMs > times.roomWaitMs
-  return { hasFailed, state: { waits, ...(!hasFailed && { retryAtMs: nowMs + pinTimes.roomRetryMs }) } }
+
+  if (hasFailed) return { hasFailed, state: { waits } }
+  return { hasFailed, state: { waits, retryAtMs: nowMs + pinTimes.roomRetryMs } }
 }
 
 export interface Failure {
@@ -128,10 +147,15 @@ export function afterFailure(
 ): { action: 'giveUp' | 'retry'; state: Partial<FetchState> } {
   // Give up for lack of space, unless this machine has an earlier revision or a partial copy. Giving up would release
   // those blocks, which may exist nowhere else.
-  if (code === 'NO_ROOM' && !(pin.group && wasHeld) && !hasPartial)
+  const hasEarlierRevision = pin.group !== undefined && wasHeld
+  if (code === 'NO_ROOM' && !hasEarlierRevision && !hasPartial) {
     return { action: 'giveUp', state: { why, isFull: true, retryAtMs: nowMs + pinTimes.holdRetryMostMs } }
+  }
+
   const isFull = code === 'STORE_FULL' || code === 'NO_ROOM'
-  const failures = isFull || code === 'PIN_INVALID' ? pinLimits.holdFailuresCounted : state.failures
+  const isLasting = isFull || code === 'PIN_INVALID'
+  const failures = isLasting ? pinLimits.holdFailuresCounted : state.failures
+
   const delayMs = pinTimes.holdRetryFirstMs * 2 ** Math.min(failures, pinLimits.holdFailuresCounted)
   const retryAtMs = nowMs + Math.min(delayMs, pinTimes.holdRetryMostMs)
   return { action: 'retry', state: { why, isFull, failures: failures + 1, retryAtMs } }
@@ -140,9 +164,11 @@ export function afterFailure(
 export function progressOf({ isHeld, sizeBytes, pin, cid }: Replica, state: FetchState): HolderProgress {
   const { doneBytes, why, isFull } = state
   const root = pin.group && cid.toString()
+
   if (isHeld) return { state: 'held', doneBytes: sizeBytes, why: undefined, root }
   if (isFull && state.isUndecided) return { state: 'full', doneBytes, why: undefined, root }
-  return { state: why === undefined ? 'fetching' : isFull ? 'full' : 'failing', doneBytes, why, root }
+  if (why === undefined) return { state: 'fetching', doneBytes, why, root }
+  return { state: isFull ? 'full' : 'failing', doneBytes, why, root }
 }
 
 /** True if the last attempt to fetch the replica has failed. */

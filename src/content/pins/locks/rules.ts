@@ -8,8 +8,13 @@ import { joinNotices, slackOf } from './notices.ts'
 /** The time until a lock runs out; zero or less once it has. */
 export function remainingMs({ notice, sinceMs }: Seen, { elapsedMs, wallMs, maxMs }: Now): number {
   const ageMs = Math.max(0, elapsedMs - sinceMs)
-  const askedMs = Math.max(notice.forMs - ageMs, notice.untilMs - wallMs) + slackOf(notice.forMs)
-  return Math.min(askedMs, maxMs + slackOf(maxMs) - ageMs)
+
+  const periodLeftMs = notice.forMs - ageMs
+  const untilDateMs = notice.untilMs - wallMs
+  const askedMs = Math.max(periodLeftMs, untilDateMs) + slackOf(notice.forMs)
+
+  const allowedMs = maxMs + slackOf(maxMs) - ageMs
+  return Math.min(askedMs, allowedMs)
 }
 
 export function isCapped({ notice }: Seen, maxMs: number): boolean {
@@ -21,17 +26,27 @@ export function isCapped({ notice }: Seen, maxMs: number): boolean {
  * the group keeps the lock until that notice arrives.
  */
 export function isReleased(release: LockRelease, { notice }: Kept, { seen }: LockedGroup, isHolder: boolean): boolean {
-  const hasNext = seen.some((one) => isReleasableMode(one.notice) && one.notice.serial > release.serial)
-  return isReleasableMode(notice) && notice.serial <= release.serial && (!release.isReplaced || !isHolder || hasNext)
+  const isCovered = isReleasableMode(notice) && notice.serial <= release.serial
+  if (!isCovered) return false
+
+  const needsReplacement = release.isReplaced && isHolder
+  if (!needsReplacement) return true
+  return seen.some((next) => isReleasableMode(next.notice) && next.notice.serial > release.serial)
 }
 
 /** The entry that replaces two entries when their manifests are merged. */
 export function joinKept(a: Kept, b: Kept): Kept {
   const notice = joinNotices(a.notice, b.notice)
   const sinceMs = Math.max(a.sinceMs, b.sinceMs)
-  const extraOf = (one: Kept): number =>
-    one.extraMs + Math.max(sinceMs + notice.forMs - one.sinceMs - one.notice.forMs, notice.untilMs - one.notice.untilMs)
-  return { ...b, notice, sinceMs, isHeld: a.isHeld || b.isHeld, extraMs: wholeMs(Math.max(extraOf(a), extraOf(b))) }
+
+  const extraMsOf = (entry: Kept): number => {
+    const periodAddedMs = sinceMs + notice.forMs - entry.sinceMs - entry.notice.forMs
+    const dateAddedMs = notice.untilMs - entry.notice.untilMs
+    return entry.extraMs + Math.max(periodAddedMs, dateAddedMs)
+  }
+  const extraMs = wholeMs(Math.max(extraMsOf(a), extraMsOf(b)))
+
+  return { ...b, notice, sinceMs, isHeld: a.isHeld || b.isHeld, extraMs }
 }
 
 /**
@@ -39,9 +54,12 @@ export function joinKept(a: Kept, b: Kept): Kept {
  * oldest lock might never end.
  */
 export function closestPair(kept: readonly Kept[]): [Kept, Kept] | undefined {
-  const pairs = [...Map.groupBy(kept, ({ notice }) => notice.mode).values()].flatMap((some) =>
-    some.slice(1).map((one, at): [Kept, Kept] => [some[at]!, one]),
-  )
+  const byMode = Map.groupBy(kept, ({ notice }) => notice.mode)
+  const pairs: [Kept, Kept][] = []
+  for (const entries of byMode.values()) {
+    for (let at = 1; at < entries.length; at++) pairs.push([entries[at - 1]!, entries[at]!])
+  }
+
   const costs = pairs.map((pair) => joinKept(...pair).extraMs)
   return pairs[costs.indexOf(Math.min(...costs))]
 }

@@ -48,6 +48,7 @@ const keep: Decision = { action: 'keep', retries: false }
 export function isAccountedFor({ self, replica, own }: LocalCopies, reported: Pin): boolean {
   if (own && !hasOwnRequest(own, reported, self)) return false
   if (!replica) return true
+
   const isHolder = reported.pinRequests.length > 0 && reported.holders.includes(self)
   return isHolder && !isUnfinishedTrash(replica, reported) && !isNewerRevision(replica.pin, reported)
 }
@@ -66,22 +67,32 @@ export function decide(
   record: ReadRecord,
   { isReplicated, isRequestedAgain }: { isReplicated: boolean; isRequestedAgain: boolean },
 ): Decision {
-  const { self, own } = copies
-  const pin = pinOf(record)
   if (hasUnreadable(record)) return keep
+
+  const { self, own, replica } = copies
+  const pin = pinOf(record)
   const lost = pin && lostUpdate(copies, pin)
   if (lost) return { action: 'publish', pin: { ...mergePins(pin, lost), holders: pin.holders } }
 
-  const replica = isRequestedAgain ? undefined : copies.replica
-  const release = {
-    own: own !== undefined && !hasOwnRequest(own, pin, self),
-    replica: replica !== undefined && isSurplus(replica, pin, { ...copies, isReplicated }),
+  const mayReleaseReplica = replica !== undefined && !isRequestedAgain
+  const releasesReplica = mayReleaseReplica && isSurplus(replica, pin, { ...copies, isReplicated })
+  const releasesOwn = own !== undefined && !hasOwnRequest(own, pin, self)
+
+  const isNoLongerHolder = pin !== undefined && !pin.holders.includes(self)
+  const retries = mayReleaseReplica && !releasesReplica && isNoLongerHolder
+  if (!releasesOwn && !releasesReplica) return { action: 'keep', retries }
+
+  const keepsOwn = own !== undefined && !releasesOwn
+  const keepsReplica = replica !== undefined && !releasesReplica
+  const isIncompleteTrash = replica !== undefined && isUnfinishedTrash(replica, pin)
+  const needsProof = !keepsOwn && !keepsReplica && !isIncompleteTrash
+  return {
+    action: 'release',
+    own: releasesOwn,
+    replica: releasesReplica,
+    provenFor: needsProof ? pin : undefined,
+    retries,
   }
-  const retries = replica !== undefined && !release.replica && pin?.holders.includes(self) === false
-  if (!release.own && !release.replica) return { action: 'keep', retries }
-  const isLastCopy = (release.own || !own) && (release.replica || !copies.replica)
-  const needsProof = isLastCopy && !(copies.replica && isUnfinishedTrash(copies.replica, pin))
-  return { action: 'release', ...release, provenFor: needsProof ? pin : undefined, retries }
 }
 
 /**
@@ -95,18 +106,29 @@ export function decideWithoutRecord(
 ): Decision {
   const pin = replica?.pin ?? own
   if (!pin || record.acks < record.wanted) return keep
+
   // Release on an admin's ruling, or if the copy has no request to publish. A failed `pin add` on a full disk leaves
   // such an own copy.
-  if (ruling === 'release' || (pin.pinRequests.length === 0 && (!replica || (wasAway && !own))))
+  const isOnlyOwnCopy = !replica
+  const isOnlyOldReplica = wasAway && !own
+  const hasNothingToPublish = pin.pinRequests.length === 0 && (isOnlyOwnCopy || isOnlyOldReplica)
+  if (ruling === 'release' || hasNothingToPublish) {
     return { action: 'release', own: !!own, replica: !!replica, provenFor: undefined, retries: false }
+  }
+
   if (wasAway && ruling !== 'restore') return { action: 'orphan' }
   return { action: 'publish', pin: { ...pin, holders: [], proven: undefined } }
 }
 
 /** The local value, if it has a newer revision than the record, or an unended request that the record lacks. */
 function lostUpdate({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
-  if (own && !hasOwnRequest(own, pin, self) && hasOwnRequest(own, mergePins(pin, own), self)) return own
-  return replica && isNewerRevision(replica.pin, pin) ? replica.pin : undefined
+  if (own && !hasOwnRequest(own, pin, self)) {
+    const isUnended = hasOwnRequest(own, mergePins(pin, own), self)
+    if (isUnended) return own
+  }
+
+  if (replica && isNewerRevision(replica.pin, pin)) return replica.pin
+  return undefined
 }
 
 type LocalReplica = NonNullable<LocalCopies['replica']>
@@ -118,6 +140,7 @@ function isSurplus(
   { self, isFull, isReplicated }: LocalCopies & { isReplicated: boolean },
 ): boolean {
   if (!pin || pin.pinRequests.length === 0 || isUnfinishedTrash(replica, pin)) return true
+
   // If a group has grown too large for this machine and has too few holders, keep the earlier revision: it still has
   // most of the blocks.
   const isOutgrown = isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
@@ -135,6 +158,9 @@ function isUnfinishedTrash({ wasHeld }: LocalReplica, pin: Pin | undefined): boo
 
 /** True if the record has a request that this machine made, in the trash or not. */
 function hasOwnRequest(own: Pin, pin: Pin | undefined, self: PeerId): boolean {
-  const stems = new Set(own.pinRequests.flatMap(({ id, by }) => (by === self ? [turnsOf(id).stem] : [])))
-  return pin?.pinRequests.some(({ id }) => stems.has(turnsOf(id).stem)) ?? false
+  if (!pin) return false
+
+  const ownRequests = own.pinRequests.filter(({ by }) => by === self)
+  const stems = new Set(ownRequests.map(({ id }) => turnsOf(id).stem))
+  return pin.pinRequests.some(({ id }) => stems.has(turnsOf(id).stem))
 }

@@ -15,7 +15,8 @@ export interface Justification {
 
 /** `answering`: machines that have just answered, and are not checking their copies for damage. */
 export function isJustified({ provers, needed }: Justification, answering: ReadonlySet<PeerId>): boolean {
-  return spreadOf([provers.filter((peer) => answering.has(peer))]) >= Math.max(1, needed)
+  const present = provers.filter((peer) => answering.has(peer))
+  return spreadOf([present]) >= Math.max(1, needed)
 }
 
 /**
@@ -24,7 +25,8 @@ export function isJustified({ provers, needed }: Justification, answering: Reado
  */
 export function byHolders(state: GroupState): Justification {
   const { pin, report } = state
-  return { provers: pin ? holdersOf(state) : [], needed: Math.min(pin ? copiesOf(pin) : 0, report?.possible ?? 0) }
+  if (!pin) return { provers: [], needed: 0 }
+  return { provers: holdersOf(state), needed: Math.min(copiesOf(pin), report?.possible ?? 0) }
 }
 
 /**
@@ -33,5 +35,6 @@ export function byHolders(state: GroupState): Justification {
  */
 export function byOtherHolders(state: GroupState, self: PeerId, isHolder: boolean): Justification {
   const { provers, needed } = byHolders(state)
-  return { provers: provers.filter((peer) => peer !== self), needed: needed - Number(isHolder) }
+  const otherProvers = provers.filter((peer) => peer !== self)
+  return { provers: otherProvers, needed: isHolder ? needed - 1 : needed }
 }

@@ -4,6 +4,9 @@
 
 import { pinLimits, pinTimes } from '../limits.ts'
 
+/** A member and a time on its wall clock. */
+type Reading = readonly [peer: string, wallMs: number]
+
 export interface Reckoning {
   readonly elapsedMs: number
   /** The zero of this machine's clock, as of the last adjustment. */
@@ -38,49 +41,81 @@ export function unprovenMs({ elapsedMs, zeroMs }: Reckoning, wallMs: number): nu
  * (cluster-time.ts), with which the peer stamps removals.
  */
 export function advanced(before: Reckoning, ranMs: number, wallMs: number, clusterMs: number): Reckoning {
-  const ran = { ...before, elapsedMs: before.elapsedMs + ranMs }
-  const backMs = -unprovenMs(ran, wallMs)
-  const after = backMs > 0 ? { ...ran, zeroMs: wallMs - ran.elapsedMs, setBackMs: (ran.setBackMs ?? 0) + backMs } : ran
+  let after: Reckoning = { ...before, elapsedMs: before.elapsedMs + ranMs }
+
+  const backMs = -unprovenMs(after, wallMs)
+  if (backMs > 0) {
+    after = { ...after, zeroMs: wallMs - after.elapsedMs, setBackMs: (after.setBackMs ?? 0) + backMs }
+  }
+
   const clusterZeroMs = clusterMs - after.elapsedMs
-  return clusterZeroMs < after.zeroMs - pinTimes.clockDriftMs ? withLow(after, clusterZeroMs) : after
+  const isClusterBehind = clusterZeroMs < after.zeroMs - pinTimes.clockDriftMs
+  return isClusterBehind ? withLow(after, clusterZeroMs) : after
 }
 
 /**
  * Applies readings of other members' clocks (none on a lone machine). A gap counts if they confirm it, and is discarded
  * otherwise.
  */
-export function compared(
-  before: Reckoning,
-  wallMs: number,
-  readings: readonly (readonly [peer: string, wallMs: number])[],
-): Reckoning {
-  const zeros = new Map(before.members)
-  const theirs = readings.flatMap(([peer, ms]) => (zeros.has(peer) ? [ms - before.elapsedMs - zeros.get(peer)!] : []))
-  const gaps = [unprovenMs(before, wallMs), ...theirs]
+export function compared(before: Reckoning, wallMs: number, readings: readonly Reading[]): Reckoning {
+  const ownGapMs = unprovenMs(before, wallMs)
+
   // Do not count a gap that seems to correct a clock that was set back. A power cut can set back all clocks of a house,
   // and when they are corrected together they would confirm each other's gap.
-  const { setBackMs: backMs = 0 } = before
-  const isCorrection = backMs > 0 && gaps[0]! >= backMs / 2
-  const setBackMs = isCorrection ? Math.max(0, backMs - gaps[0]!) : backMs
-  const isAgreed = !isCorrection && theirs.length > 0 && Math.max(...gaps) - Math.min(...gaps) <= pinTimes.clocksAgreeMs
-  const elapsedMs = before.elapsedMs + (isAgreed ? Math.max(0, Math.min(...gaps)) : 0)
-  const isKept = ([peer]: readonly [string, number]): boolean => !readings.some(([other]) => other === peer)
-  const members = [...readings.map(([peer, ms]) => [peer, ms - elapsedMs] as const), ...before.members.filter(isKept)]
-  const after = { ...before, elapsedMs, setBackMs, members: members.slice(0, pinLimits.clocksRemembered) }
-  return unprovenMs(after, wallMs) > 0 ? { ...withLow(after, after.zeroMs), zeroMs: wallMs - elapsedMs } : after
+  const backMs = before.setBackMs ?? 0
+  const isCorrection = backMs > 0 && ownGapMs >= backMs / 2
+  const setBackMs = isCorrection ? Math.max(0, backMs - ownGapMs) : backMs
+  const countedMs = isCorrection ? 0 : confirmedMs(ownGapMs, gapsOfMembers(before, readings))
+
+  const elapsedMs = before.elapsedMs + countedMs
+  const after = { ...before, elapsedMs, setBackMs, members: membersAfter(before, readings, elapsedMs) }
+
+  const isGapLeft = unprovenMs(after, wallMs) > 0
+  if (!isGapLeft) return after
+  return { ...withLow(after, after.zeroMs), zeroMs: wallMs - elapsedMs }
+}
+
+/** How far each clock that was read before has advanced beyond the count. */
+function gapsOfMembers({ elapsedMs, members }: Reckoning, readings: readonly Reading[]): number[] {
+  const zeros = new Map(members)
+  const known = readings.filter(([peer]) => zeros.has(peer))
+  return known.map(([peer, wallMs]) => wallMs - elapsedMs - zeros.get(peer)!)
+}
+
+/** The shortest gap, if there is another clock and all clocks agree. Otherwise zero. */
+function confirmedMs(ownGapMs: number, otherGapsMs: readonly number[]): number {
+  if (otherGapsMs.length === 0) return 0
+
+  const shortestMs = Math.min(ownGapMs, ...otherGapsMs)
+  const longestMs = Math.max(ownGapMs, ...otherGapsMs)
+  const doAgree = longestMs - shortestMs <= pinTimes.clocksAgreeMs
+  return doAgree ? Math.max(0, shortestMs) : 0
+}
+
+/** The zeros of the members' clocks, the most recently read first. */
+function membersAfter(before: Reckoning, readings: readonly Reading[], elapsedMs: number): Reckoning['members'] {
+  const read = readings.map(([peer, wallMs]) => [peer, wallMs - elapsedMs] as const)
+  const unread = before.members.filter(([peer]) => !readings.some(([other]) => other === peer))
+  return [...read, ...unread].slice(0, pinLimits.clocksRemembered)
 }
 
 /** A cutoff for timestamps: anything that this machine stamped with an earlier time is at least `periodMs` old. */
 export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs: number, wallMs: number): number {
-  const lowMs = lows.find(([untilMs]) => untilMs > elapsedMs - periodMs)?.[1] ?? zeroMs
-  return Math.min(wallMs, elapsedMs + Math.min(lowMs, zeroMs)) - periodMs
+  const periodStartMs = elapsedMs - periodMs
+  const [, lowMs = zeroMs] = lows.find(([untilMs]) => untilMs > periodStartMs) ?? []
+  const provenNowMs = elapsedMs + Math.min(lowMs, zeroMs)
+  return Math.min(wallMs, provenNowMs) - periodMs
 }
 
+/** Records that `zeroMs` has applied until now. It replaces the past zeros that are not lower by more than drift. */
 function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
-  const lower = reckoning.lows.filter(([, low]) => low < zeroMs - pinTimes.clockDriftMs)
-  const lowest = Math.min(zeroMs, reckoning.lows[lower.length]?.[1] ?? zeroMs)
-  const lows = [...lower, [reckoning.elapsedMs, lowest] as const]
-  return { ...reckoning, lows: lows.length > pinLimits.clockJumpsRemembered ? merged(lows) : lows }
+  const lower = reckoning.lows.filter(([, lowMs]) => lowMs < zeroMs - pinTimes.clockDriftMs)
+  const [, lowestReplacedMs = zeroMs] = reckoning.lows[lower.length] ?? []
+  const latest = [reckoning.elapsedMs, Math.min(zeroMs, lowestReplacedMs)] as const
+
+  const lows = [...lower, latest]
+  const isTooLong = lows.length > pinLimits.clockJumpsRemembered
+  return { ...reckoning, lows: isTooLong ? merged(lows) : lows }
 }
 
 /**
@@ -88,8 +123,18 @@ function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
  * then applies to the whole span, which can only delay expiry.
  */
 function merged(lows: Reckoning['lows']): Reckoning['lows'] {
-  const nowMs = lows.at(-1)![0]
-  const costs = lows.slice(1).map(([untilMs], at) => (untilMs - (lows[at - 1]?.[0] ?? 0)) / (1 + nowMs - untilMs))
-  const at = costs.indexOf(Math.min(...costs))
-  return lows.toSpliced(at, 2, [lows[at + 1]![0], lows[at]![1]])
+  const endsMs = lows.map(([untilMs]) => untilMs)
+  const nowMs = endsMs.at(-1)!
+
+  // The cost at an index is that of joining this entry with the next.
+  const costs = endsMs.slice(1).map((untilMs, at) => {
+    const sinceMs = endsMs[at - 1] ?? 0
+    const ageMs = nowMs - untilMs
+    return (untilMs - sinceMs) / (1 + ageMs)
+  })
+  const cheapest = costs.indexOf(Math.min(...costs))
+
+  const [, lowerZeroMs] = lows[cheapest]!
+  const [laterUntilMs] = lows[cheapest + 1]!
+  return lows.toSpliced(cheapest, 2, [laterUntilMs, lowerZeroMs])
 }

@@ -35,28 +35,40 @@ export class DeletionPace {
   /** When the current run may be shared, unless more paths vanish. */
   get settlesAtMs(): number {
     if (!this.#run) return Number.POSITIVE_INFINITY
+
     const { massPaths, fewMs, manyMs, msPerPath, gapFactor, pauseMostMs, delayMostMs } = settleLimits
     const { sinceMs, paths, gapMs } = this.#run
-    const pauseMs = Math.max(paths < massPaths ? fewMs : manyMs + paths * msPerPath, gapFactor * gapMs)
-    return Math.min(this.#lastMs + Math.min(pauseMs, pauseMostMs), sinceMs + delayMostMs)
+    const pauseForPathsMs = paths < massPaths ? fewMs : manyMs + paths * msPerPath
+    const wantedPauseMs = Math.max(pauseForPathsMs, gapFactor * gapMs)
+    const pauseMs = Math.min(wantedPauseMs, pauseMostMs)
+
+    return Math.min(this.#lastMs + pauseMs, sinceMs + delayMostMs)
   }
 
   /** True if paths that vanish now may have been deleted by the same program as the previous ones. */
   continues(paths: number, nowMs: number): boolean {
+    if (this.#run) return true
+
     const { massPaths, seriesMs, fastSeriesMs } = settleLimits
-    return this.#run !== undefined || nowMs - this.#lastMs <= (paths < massPaths ? seriesMs : fastSeriesMs)
+    const gapMostMs = paths < massPaths ? seriesMs : fastSeriesMs
+    return nowMs - this.#lastMs <= gapMostMs
   }
 
   /** Records deletions, which may start or extend a run. `isBurst`: several files have vanished together. */
   note({ paths, isBurst }: { paths: number; isBurst: boolean }, nowMs: number): void {
     const { massPaths, seriesMs } = settleLimits
-    const earlier = this.#recentMs.filter((atMs) => nowMs - atMs <= seriesMs)
+    const earlierMs = this.#recentMs.filter((atMs) => nowMs - atMs <= seriesMs)
+    const pathsInSeries = earlierMs.length + paths
+
     if (this.#run) {
       this.#run.paths += paths
       this.#run.gapMs = Math.max(this.#run.gapMs, nowMs - this.#lastMs)
-    } else if (isBurst || earlier.length + paths >= massPaths)
-      this.#run = { sinceMs: nowMs, paths: earlier.length + paths, gapMs: 0 }
-    this.#recentMs = [...earlier, ...Array<number>(Math.min(paths, massPaths)).fill(nowMs)].slice(-massPaths)
+    } else if (isBurst || pathsInSeries >= massPaths) {
+      this.#run = { sinceMs: nowMs, paths: pathsInSeries, gapMs: 0 }
+    }
+
+    const addedMs = Array<number>(Math.min(paths, massPaths)).fill(nowMs)
+    this.#recentMs = [...earlierMs, ...addedMs].slice(-massPaths)
   }
 
   /** Extends the current run without counting a path, because the program may be deleting ignored files. */
