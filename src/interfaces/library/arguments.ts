@@ -43,10 +43,14 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
 export function splitOptions({ positional }: Operation, given: unknown[]): { first: unknown[]; options: Options } {
   const fields = Object.values(positional.fields)
   const last = given.length - 1
-  const at = fields[last] && mayBeOmitted(fields[last]) && isOptions(given[last]) ? last : fields.length
-  const options = given[at] ?? {}
+  const lastField = fields[last]
+  const replacesOmitted = lastField && mayBeOmitted(lastField) && isOptions(given[last])
+  const optionsIndex = replacesOmitted ? last : fields.length
+
+  const options = given[optionsIndex] ?? {}
   if (!isOptions(options)) throw wrongArgument('the options', 'an object', options)
-  return { first: given.slice(0, at), options }
+
+  return { first: given.slice(0, optionsIndex), options }
 }
 
 export function readPositional({ positional, body }: Operation, given: unknown[], signal: AbortSignal): unknown[] {
@@ -54,6 +58,7 @@ export function readPositional({ positional, body }: Operation, given: unknown[]
     const value = given[at]
     const isPath = typeof value === 'string' && schema.format !== 'binary'
     if (name === body && !isPath) return contentFrom(value, 'the content', signal)
+
     const reader = readers[schema['x-kind'] as Kind]
     return reader ? reader(value, name, signal) : read(schema, value, name)
   })
@@ -70,25 +75,42 @@ export function readFields(fields: Fields, given: Options): Options {
 
 function read(schema: Schema, value: unknown, name: string): unknown {
   // Null counts as omitted, except for an enum: a choice such as a role is too important to default by accident.
-  if ((value === undefined || (value === null && !schema.enum)) && mayBeOmitted(schema)) return undefined
+  const isOmitted = value === undefined || (value === null && !schema.enum)
+  if (isOmitted && mayBeOmitted(schema)) return undefined
+
   const choices = (schema.anyOf as Schema[] | undefined) ?? [schema]
-  const { items, properties } = choices.find(({ type }) => type === (Array.isArray(value) ? 'array' : 'object')) ?? {}
+  const containerType = Array.isArray(value) ? 'array' : 'object'
+  const { items, properties } = choices.find(({ type }) => type === containerType) ?? {}
   if (items) return Array.from(value as unknown[], (item) => read(items as Schema, item, `each of ${name}`))
   if (properties && isOptions(value)) return readFields(properties as Fields, value)
-  if ((name === 'ref' || name === 'replaces') && isObject(value) && CID.asCID(value))
-    return cidFrom(value, name).toString()
+
+  const takesCid = name === 'ref' || name === 'replaces'
+  if (takesCid && isObject(value) && CID.asCID(value)) return cidFrom(value, name).toString()
+
+  return readScalar(schema, value, name)
+}
+
+function readScalar(schema: Schema, value: unknown, name: string): unknown {
   // An empty path, as from an unset variable, must not resolve to the working directory.
   if (value === '' && schema.format) throw new ArgumentError('REQUEST_INVALID', `${name} must not be empty`)
+
   // Times are rounded down, because file times such as `mtimeMs` have fractions of a millisecond.
-  const isTime =
-    name.endsWith('Ms') && (typeof value === 'number' || (isDate(value) && schema['x-text'] !== 'duration'))
-  const plain = isTime ? Math.floor(Number(value)) : value
+  const plain = isTime(schema, value, name) ? Math.floor(Number(value)) : value
+
   // Unlike an HTTP request, a library call may give a relative path, Infinity for no limit, and any number of results.
   const lenient = { ...schema, format: undefined, ...(name === 'most' && { minimum: 0, maximum: undefined }) }
-  const fault = faultOf(lenient, plain === Infinity ? Number.MAX_SAFE_INTEGER : plain, name)
-  if (fault !== undefined)
-    throw new ArgumentError(codes[schema === keeping.wait ? 'copies' : name] ?? 'REQUEST_INVALID', fault)
-  return plain
+  const checked = plain === Infinity ? Number.MAX_SAFE_INTEGER : plain
+  const fault = faultOf(lenient, checked, name)
+  if (fault === undefined) return plain
+
+  const code = schema === keeping.wait ? codes.copies : codes[name]
+  throw new ArgumentError(code ?? 'REQUEST_INVALID', fault)
+}
+
+function isTime(schema: Schema, value: unknown, name: string): boolean {
+  if (!name.endsWith('Ms')) return false
+
+  return typeof value === 'number' || (isDate(value) && schema['x-text'] !== 'duration')
 }
 
 /** Copies a CID, which may come from the application's own version of multiformats. Throws REQUEST_INVALID. */
@@ -103,21 +125,34 @@ export function cidFrom(value: unknown, what: string): CID {
 const globFields = ['path', 'content', 'mode', 'mtime']
 
 function entriesFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<MemoryEntry> {
-  const entryFrom = (entry: unknown): MemoryEntry => {
-    const { path, content } = Object(entry) as { path: unknown; content: unknown }
-    if (typeof path !== 'string') throw wrongArgument('the path of each entry', 'a string', path)
-    // An entry without content is a directory if its path ends in a slash, or if it has the form that Helia's
-    // `globSource` yields. Otherwise the content was probably forgotten, and the entry is rejected.
-    if (path.endsWith('/') && content === undefined) return { path: path.slice(0, -1), content }
-    const isOfGlob = path.startsWith('/') && Object.keys(entry as object).every((key) => globFields.includes(key))
-    if (isOfGlob && content === undefined) return { path, content }
-    return { path, content: contentFrom(content, `the content of '${path.slice(0, 80)}'`, signal) }
-  }
   // An array is validated and copied immediately; other iterables as they are read.
-  const listed = Array.isArray(value) ? Array.from(value, entryFrom) : undefined
+  const listed = Array.isArray(value) ? Array.from(value, (entry) => entryFrom(entry, signal)) : undefined
   const items = itemsFrom(value, what, signal)
-  return (async function* () {
-    if (listed) yield* listed
-    else for await (const entry of items) yield entryFrom(entry)
-  })()
+
+  async function* entries(): AsyncGenerator<MemoryEntry> {
+    if (listed) {
+      yield* listed
+      return
+    }
+
+    for await (const entry of items) yield entryFrom(entry, signal)
+  }
+
+  return entries()
+}
+
+function entryFrom(entry: unknown, signal: AbortSignal): MemoryEntry {
+  const { path, content } = Object(entry) as { path: unknown; content: unknown }
+  if (typeof path !== 'string') throw wrongArgument('the path of each entry', 'a string', path)
+
+  // An entry without content is a directory if its path ends in a slash, or if it has the form that Helia's
+  // `globSource` yields. Otherwise the content was probably forgotten, and the entry is rejected.
+  if (content === undefined) {
+    if (path.endsWith('/')) return { path: path.slice(0, -1), content }
+
+    const isOfGlob = path.startsWith('/') && Object.keys(entry as object).every((key) => globFields.includes(key))
+    if (isOfGlob) return { path, content }
+  }
+
+  return { path, content: contentFrom(content, `the content of '${path.slice(0, 80)}'`, signal) }
 }

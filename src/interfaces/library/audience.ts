@@ -19,9 +19,11 @@ export function requireParticipant(online: Online): Online {
 
 /** Whether this peer may exchange application data with `peer`. Checked for every message, since roles can change. */
 export function mayTalkTo(online: Online, peer: PeerId): boolean {
+  if (!isPrivate(online)) return true
+
   const { members, circles } = online.components
-  const state = circles.readable.membership.member(peer)?.state
-  return !isPrivate(online) || (members.standing === 'member' && state !== undefined && state !== 'left')
+  const member = circles.readable.membership.member(peer)
+  return members.standing === 'member' && member !== undefined && member.state !== 'left'
 }
 
 export function requireMayTalkTo(online: Online, peer: PeerId): void {

@@ -16,7 +16,8 @@ import type { UnpinnedBlocks } from '../../peer/operations/unpinned-blocks.ts'
 import { cidFrom } from './arguments.ts'
 import { blockFrom } from './bytes.ts'
 
-interface BlocksDeps extends RpcDeps {
+interface BlocksDeps
+  extends Pick<RpcDeps, 'store' | 'readable' | 'environment' | 'operations' | 'needOnline' | 'peer'> {
   unpinned: UnpinnedBlocks
 }
 
@@ -49,6 +50,7 @@ export class Blocks {
     return this.#run(cid, options, async (signal) => {
       const bytes = await readAtMost(content, limits.blockBytesMax, { signal })
       if (!bytes) throw new CoreError('BLOCK_TOO_LARGE', `a block can have at most ${formatSize(limits.blockBytesMax)}`)
+
       await this.#deps.unpinned.put(Block.verify(cid, bytes), signal)
       return cid
     })
@@ -56,7 +58,8 @@ export class Blocks {
 
   async *get(cid: CID, options: Options): AsyncGenerator<Uint8Array> {
     const isHere = await this.has(cid, options)
-    const offline = isHere ? options.offline : options.offline || this.#isAlone()
+    const offline = options.offline || (!isHere && this.#isAlone())
+
     // A read would find a deleted block that a lease still keeps.
     if (!isHere && offline && this.#deps.store.loose.isDeleted(cid.multihash.bytes))
       throw new NotFoundError('NOT_FOUND', `${cid} has been deleted`)
@@ -78,6 +81,7 @@ export class Blocks {
     return this.#run(cid, options, async () => {
       const { store, environment, needOnline } = this.#deps
       if (!store.has(cid) && !store.loose.keeps(cid.multihash.bytes)) return
+
       await environment.withReserve(() => store.loose.delete(cid))
       needOnline().finishDeletionsSoon()
     })
@@ -119,6 +123,7 @@ export class Blocks {
       refuseOnStorage(this.#deps.needOnline())
       if (isPrivateBlock(cid))
         throw new NodeError('REQUEST_INVALID', `the hash of ${cid} is reserved for private folders`)
+
       return work(signal)
     })
   }
@@ -127,8 +132,10 @@ export class Blocks {
   #isAlone(): boolean {
     const { host, components } = this.#deps.needOnline()
     const { bootstrap, hubs, network, mdns } = this.#deps.peer.settings
+
     const knowsOthers = bootstrap.length > 0 || hubs.length > 0 || components.members.members().length > 1
-    return !knowsOthers && !(network === 'open' && mdns) && host.network.connected().length === 0
+    const mayDiscoverOthers = network === 'open' && mdns
+    return !knowsOthers && !mayDiscoverOthers && host.network.connected().length === 0
   }
 }
 
@@ -137,20 +144,29 @@ async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) 
   const running: Promise<T>[] = []
   const iterator = items[Symbol.asyncIterator]()
   let next = iterator.next()
+
   try {
     for (;;) {
       // Wait for the oldest result as well as the next item, because `items` may not produce another item until the
       // caller has received that result.
-      const finished = running.slice(0, 1).map((oldest) => oldest.then(() => undefined))
-      const item = await Promise.race(running.length < writesAtOnce ? [...finished, next] : finished)
-      if (item?.done) break
-      if (item) {
-        running.push(work(item.value))
-        next = iterator.next()
-        // Prevent unhandled rejections. A failure is thrown later, when its promise is awaited.
-        void Promise.allSettled([running.at(-1), next])
-      } else yield await running.shift()!
+      const events: Promise<IteratorResult<unknown> | undefined>[] = []
+      if (running[0]) events.push(running[0].then(() => undefined))
+      if (running.length < writesAtOnce) events.push(next)
+
+      const item = await Promise.race(events)
+      if (item === undefined) {
+        yield await running.shift()!
+        continue
+      }
+      if (item.done) break
+
+      const result = work(item.value)
+      running.push(result)
+      next = iterator.next()
+      // Prevent unhandled rejections. A failure is thrown later, when its promise is awaited.
+      void Promise.allSettled([result, next])
     }
+
     for (const result of running) yield await result
   } finally {
     iterator.return?.().catch(abandoned)

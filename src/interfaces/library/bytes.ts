@@ -11,6 +11,7 @@ import { wrongArgument } from './errors.ts'
 /** Copies the bytes into a new, unshared ArrayBuffer. A Buffer stays a Buffer. */
 export function ownCopy(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   if (!Buffer.isBuffer(bytes)) return new Uint8Array(bytes)
+
   const copy = Buffer.allocUnsafeSlow(bytes.byteLength)
   copy.set(bytes)
   return copy
@@ -23,10 +24,14 @@ const isChunk = (value: unknown): value is string | ArrayBufferLike | ArrayBuffe
 export function bytesFrom(value: unknown, what: string): Uint8Array {
   if (!isChunk(value)) throw wrongArgument(what, 'bytes or text', value)
   if (typeof value === 'string') return Buffer.from(value)
-  const buffer = ArrayBuffer.isView(value) ? value.buffer : value
+
+  const isView = ArrayBuffer.isView(value)
+  const buffer = isView ? value.buffer : value
   if ((buffer as ArrayBuffer).detached)
     throw new NodeError('REQUEST_INVALID', `${what} has a detached buffer: its memory was transferred`)
-  return Buffer.from(new Uint8Array(buffer, 'byteOffset' in value ? value.byteOffset : 0, value.byteLength))
+
+  const offset = isView ? value.byteOffset : 0
+  return Buffer.from(new Uint8Array(buffer, offset, value.byteLength))
 }
 
 export function hasMethod(value: unknown, name: PropertyKey): boolean {
@@ -36,8 +41,11 @@ export function hasMethod(value: unknown, name: PropertyKey): boolean {
 /** The bytes of text, bytes, a Blob or a stream. Throws REQUEST_INVALID, now or at the first wrong chunk. */
 export function contentFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
   if (isChunk(value)) return only(bytesFrom(value, what))
-  const source = hasMethod(value, 'stream') && hasMethod(value, 'arrayBuffer') ? (value as Blob).stream() : value
+
+  const isBlob = hasMethod(value, 'stream') && hasMethod(value, 'arrayBuffer')
+  const source = isBlob ? (value as Blob).stream() : value
   if (!hasMethod(source, Symbol.asyncIterator)) throw wrongArgument(what, 'bytes, a string, a Blob or a stream', value)
+
   return encoded(itemsFrom(source, what, signal), what)
 }
 
@@ -50,16 +58,29 @@ async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   if (bytes.byteLength > 0) yield bytes
 }
 
+const highSurrogate = /[\ud800-\udbff]/
+
 async function* encoded(chunks: AsyncIterable<unknown>, what: string): AsyncGenerator<Uint8Array> {
   // If a chunk of text ends in the middle of a surrogate pair, carry the first half over to the next chunk.
-  let half = ''
+  let carried = ''
+
   for await (const chunk of chunks) {
-    const text: string = half + (typeof chunk === 'string' ? chunk : '')
-    half = typeof chunk === 'string' && /[\ud800-\udbff]/.test(text.slice(-1)) ? text.slice(-1) : ''
-    if (text.length > half.length) yield Buffer.from(text.slice(0, text.length - half.length))
-    if (typeof chunk !== 'string') yield bytesFrom(chunk, `each chunk of ${what}`)
+    if (typeof chunk !== 'string') {
+      if (carried) yield Buffer.from(carried)
+      carried = ''
+      yield bytesFrom(chunk, `each chunk of ${what}`)
+      continue
+    }
+
+    const text: string = carried + chunk
+    const last = text.slice(-1)
+    carried = highSurrogate.test(last) ? last : ''
+
+    const complete = text.slice(0, text.length - carried.length)
+    if (complete) yield Buffer.from(complete)
   }
-  if (half) yield Buffer.from(half)
+
+  if (carried) yield Buffer.from(carried)
 }
 
 /**
@@ -72,22 +93,22 @@ const consumed = new WeakSet<object>()
 export function itemsFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<unknown> {
   const protocol = [Symbol.asyncIterator, Symbol.iterator].find((name) => hasMethod(value, name))
   if (!protocol || isChunk(value)) throw wrongArgument(what, 'iterable', value)
+
   const source = value as Record<symbol, () => Iterator<unknown> | AsyncIterator<unknown>>
   const stream = nodeStreamIn(value)
-  const requireUnread = (): void => {
-    const hasEnded =
-      Readable.isDisturbed(value as Readable) && isReadable(value as Readable) === false && !stream?.errored
-    if (consumed.has(source) || hasEnded || (value as ReadableStream).locked === true)
-      throw new NodeError('REQUEST_INVALID', `${what} has been read already; pass a new stream`)
-  }
-  requireUnread()
+  requireUnread(source, what)
+
   holdErrors(stream)
   // A flowing stream would lose chunks before reading begins.
   if (stream?.readableFlowing) stream.pause()
-  return (async function* () {
-    requireUnread()
+
+  const items = async function* (): AsyncGenerator<unknown> {
+    // Another call may have read the source meanwhile.
+    requireUnread(source, what)
+
     const iterator = hasMethod(source, 'getReader') ? readerOf(value as ReadableStream) : source[protocol]!()
     if (stream || iterator === value) consumed.add(source)
+
     const next = (): Promise<IteratorResult<unknown>> => abortable(Promise.resolve(iterator.next()), signal)
     try {
       for (let item = await next(); !item.done; item = await next()) yield item.value
@@ -97,7 +118,19 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
       // Destroy a Node.js stream on abort, unless it has a socket: an HTTP request still needs that for its response.
       if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
     }
-  })()
+  }
+
+  return items()
+}
+
+function requireUnread(source: object, what: string): void {
+  const isExhausted = Readable.isDisturbed(source as Readable) && isReadable(source as Readable) === false
+  // A stream that has failed reports its own error when it is read.
+  const hasEnded = isExhausted && !nodeStreamIn(source)?.errored
+  const isLocked = (source as ReadableStream).locked === true
+
+  if (consumed.has(source) || hasEnded || isLocked)
+    throw new NodeError('REQUEST_INVALID', `${what} has been read already; pass a new stream`)
 }
 
 /**

@@ -29,6 +29,7 @@ export class Calls {
     return (...given) => {
       const call = new LibraryCall(this)
       const start = call.prepare(operation, method, given)
+
       if (operation.gives === 'one') return call.answer(start, copy)
       return abortOnReturn(call, call.iterate(start, operation.gives, copy))
     }
@@ -86,17 +87,25 @@ class LibraryCall {
    */
   prepare(operation: Operation, method: Method, given: unknown[]): () => unknown {
     const { signal } = this.#controller
+
     try {
       for (const value of given) holdErrors(value)
+
       const { first, options } = splitOptions(operation, given)
       const values = readPositional(operation, first, signal)
-      const read = { ...readFields(operation.options as Fields, options), ...this.#progressOf(options), signal }
-      const callers = signalFrom(options.signal)
+      const copiedOptions = {
+        ...readFields(operation.options as Fields, options),
+        ...this.#progressOf(options),
+        signal,
+      }
+      const callerSignal = signalFrom(options.signal)
+
       return () => {
         this.#detachers.push(this.#calls.begin(this))
-        if (callers) this.#detachers.push(onAbort(callers, (error) => this.abort(error)))
+        if (callerSignal) this.#detachers.push(onAbort(callerSignal, (error) => this.abort(error)))
         signal.throwIfAborted()
-        return method(...values, read)
+
+        return method(...values, copiedOptions)
       }
     } catch (error) {
       return () => {
@@ -123,9 +132,12 @@ class LibraryCall {
       this.#iterator ??= (start() as AsyncIterable<unknown>)[Symbol.asyncIterator]()
       return await this.#iterator.next()
     }
+
     const first = gives === 'watch' ? next() : undefined
     first?.catch(() => this.#release())
-    return this.#results(first, next, gives === 'bytes' ? undefined : copy)
+
+    const copyResult = gives === 'bytes' ? undefined : copy
+    return this.#results(first, next, copyResult)
   }
 
   abort(reason: unknown): void {
@@ -141,6 +153,7 @@ class LibraryCall {
     copy: Copy | undefined,
   ): AsyncGenerator<unknown> {
     const { signal } = this.#controller
+
     try {
       for (let item = await (first ?? next()); !item.done; item = await next()) {
         signal.throwIfAborted()
@@ -149,7 +162,8 @@ class LibraryCall {
       }
       signal.throwIfAborted()
     } catch (error) {
-      if (signal.reason !== returned) throw signal.aborted ? signal.reason : error
+      if (signal.reason === returned) return
+      throw signal.aborted ? signal.reason : error
     } finally {
       this.#release()
       await this.#released
@@ -169,9 +183,11 @@ class LibraryCall {
     const { onProgress } = options
     if (!onProgress) return {}
     if (typeof onProgress !== 'function') throw wrongArgument('onProgress', 'a function', onProgress)
+
     return {
-      onProgress: (progress) =>
-        void Promise.try(() => onProgress.call(options, { ...progress })).catch((error) => this.abort(error)),
+      onProgress: (progress) => {
+        Promise.try(() => onProgress.call(options, { ...progress })).catch((error) => this.abort(error))
+      },
     }
   }
 }
@@ -188,5 +204,6 @@ export function onAbort(signal: AbortSignal, abort: (error: unknown) => void): (
   const listener = (): void => abort(abortErrorOf(signal.reason))
   if (signal.aborted) listener()
   else signal.addEventListener('abort', listener, { once: true })
+
   return () => signal.removeEventListener('abort', listener)
 }

@@ -25,11 +25,17 @@ const reasons = new WeakMap<object, boolean>()
  */
 export function abortErrorOf(reason: unknown = new DOMException('This operation was aborted', 'AbortError')): unknown {
   if (typeof reason !== 'object' || reason === null || reasons.has(reason)) return reason
+
   const isStandard = Object.prototype.toString.call(reason) === '[object DOMException]' && Object.isExtensible(reason)
   reasons.set(reason, isStandard)
+  if (!isStandard) return reason
+
   const code = cancellationCodeOf(reason)
-  for (const [name, value] of isStandard ? Object.entries({ code, retryable: code === 'TIMED_OUT' }) : [])
+  const fields = { code, retryable: code === 'TIMED_OUT' }
+  for (const [name, value] of Object.entries(fields)) {
     Reflect.defineProperty(reason, name, { value, configurable: true, writable: true })
+  }
+
   return reason
 }
 
@@ -45,9 +51,10 @@ function cancellationCodeOf(error: unknown): CancellationCode | undefined {
  */
 export function describeError(error: unknown): ReturnType<typeof describeOwn> {
   const code = error instanceof CodedError ? undefined : cancellationCodeOf(error)
-  return describeOwn(
-    code ? new CancelledError(code, (error as Partial<Error>).message ?? 'the call was aborted') : error,
-  )
+  if (!code) return describeOwn(error)
+
+  const message = (error as Partial<Error>).message ?? 'the call was aborted'
+  return describeOwn(new CancelledError(code, message))
 }
 
 export function wrongArgument(what: string, wanted: string, given: unknown): NodeError {

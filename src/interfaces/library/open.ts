@@ -37,36 +37,47 @@ const opened = new WeakMap<Peer['identity'], Opened>()
 export async function open(options: Options): Promise<Peer> {
   const log = logFrom(options.log)
   const given = settingsFrom(options, log)
-  const callers = signalFrom(options.signal)
+  const callerSignal = signalFrom(options.signal)
+
+  // The caller's signal applies only while the peer opens.
   const controller = new AbortController()
   const { signal } = controller
   await using opening = new Scope()
   opening.defer(stayAwake())
-  if (callers) opening.defer(onAbort(callers, (error) => controller.abort(error)))
+  if (callerSignal) opening.defer(onAbort(callerSignal, (error) => controller.abort(error)))
   signal.throwIfAborted()
+
   await using parts = new Scope()
   const home = await homeFrom(options, parts)
   const flags = options.temporary ? { ...temporarySettings, ...given } : given
   // A program that embeds a peer gets desktop notifications only if it passes `alerts.desktop`.
   const hasDesktop = flags['alerts.desktop'] === true
+
   const local = parts.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
   await openListeners({ peer: local, home, log, scope: parts }, given)
   signal.throwIfAborted()
+
   return handOver({ local, calls: new Calls(), scope: parts.move() }, log)
 }
 
 function handOver(parts: Opened, log: Log): Peer {
   const { local, calls, scope } = parts
+
   const close = (): Promise<void> => {
     calls.close(new NodeError('STOPPING', 'the peer is closed', { retryable: true }))
     return scope.close().finally(stayAwake())
   }
+
   const peer = publicPeer(local, calls, close)
   const warn = (error: unknown): void => log.warn(`the peer did not close cleanly: ${sentenceOf(error)}`)
-  // Not awaited: the HTTP response to `stop` must be sent before the listener closes.
-  local.shutDown = async () => void Promise.try(peer.shutDown).catch(warn)
+
+  local.shutDown = async () => {
+    // Not awaited: the HTTP response to `stop` must be sent before the listener closes.
+    Promise.try(peer.shutDown).catch(warn)
+  }
   void local.rpc.deps.store.homeGone.then((why) => calls.close(why))
   local.ended.then(close).catch(warn)
+
   opened.set(peer.identity, parts)
   return peer
 }
@@ -81,27 +92,37 @@ export function partsOf(peer: unknown): Opened {
 export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: Options): Promise<Listener> {
   const { local, calls, scope } = partsOf(peer)
   calls.requireOpen()
-  const address = parseSetting(protocol, options.address, protocol === 's3' ? 'serveS3' : 'serveWebdav') as string
+
+  const caller = protocol === 's3' ? 'serveS3' : 'serveWebdav'
+  const address = parseSetting(protocol, options.address, caller) as string
+
   // Reuse a listener that `createPeer` opened at this address. In earlier potluck versions the setting opened none, so
   // a program may pass the same address to both functions.
-  const served = address === local.settings[protocol] && !address.endsWith(':0') && local.page.protocols[protocol]
-  if (served) return { address: served, [Symbol.asyncDispose]: async () => {} }
+  const isConfigured = address === local.settings[protocol] && !address.endsWith(':0')
+  const existing = isConfigured && local.page.protocols[protocol]
+  if (existing) return { address: existing, [Symbol.asyncDispose]: async () => {} }
+
   await using opening = new Scope()
   const listener = opening.use(await openProtocol(protocol, local, { address, log: logFrom(options.log) }))
   calls.requireOpen()
+
   const own = scope.use(opening.move())
   return { address: listener.address, [Symbol.asyncDispose]: () => own.close() }
 }
 
 async function openListeners(deps: ServersDeps, given: Partial<Config>): Promise<void> {
   await openProtocols(deps, given, given)
-  if (deps.peer.settings.hub && (given.hub || given.routing))
+
+  const wantsHubIndex = deps.peer.settings.hub && (given.hub || given.routing)
+  if (wantsHubIndex) {
     await openHubIndex(deps).catch((error: unknown) => {
       // If no address was given, only warn: another hub on this machine may have the default port, and this one can
       // still relay without the routing API.
       if (given.routing) throw error
       deps.log.warn(sentenceOf(error))
     })
+  }
+
   // The gateway serves links, so `links.home` needs one.
   await openServers(deps, { ...(given['links.home'] && { gateway: freePort }), ...given })
 }
@@ -109,29 +130,36 @@ async function openListeners(deps: ServersDeps, given: Partial<Config>): Promise
 async function homeFrom({ home, temporary }: Options, scope: Scope): Promise<Home> {
   if (typeof (temporary ?? false) !== 'boolean') throw wrongArgument('temporary', 'a boolean', temporary)
   if (typeof (home ?? '') !== 'string') throw wrongArgument('home', 'a path', home)
+
   if (!temporary) return new Home(homePath(home as string | undefined, process.env))
   if (typeof home === 'string')
     throw new NodeError(
       'CONFIG_INVALID',
       "a temporary peer deletes its home directory, so the option 'home' is not allowed",
     )
+
   const path = await mkdtemp(join(tmpdir(), 'potluck-')).catch((cause: unknown) => {
     throw new NodeError('HOME_INVALID', `cannot create a temporary home directory: ${sentenceOf(cause)}`, { cause })
   })
   scope.defer(() => rm(path, { recursive: true, force: true, maxRetries: 5 }))
+
   return new Home(path)
 }
 
 /** Extracts and validates the settings in `options`, including inherited ones and getters. Throws CONFIG_INVALID. */
 function settingsFrom(options: Options, log: Log): Partial<Config> {
   const settings: Options = {}
-  for (const key of new Set([...Object.keys(options), ...Object.keys(configKeys)]).difference(ownOptions)) {
+  const keys = new Set([...Object.keys(options), ...Object.keys(configKeys)]).difference(ownOptions)
+
+  for (const key of keys) {
     const value = options[key]
     if (value === undefined) continue
+
     settings[key] = parseSetting(key, value, 'createPeer')
     const warning = settingWarning(key, value)
     if (warning) log.warn(warning)
   }
+
   return settings
 }
 
@@ -141,9 +169,11 @@ function settingsFrom(options: Options, log: Log): Partial<Config> {
  */
 function logFrom(log: unknown): AdjustableLog {
   if (log && Object(log) !== log) throw wrongArgument('log', 'an object such as console', log)
+
   const at = (level: LogLevel) => (sentence: string) => {
     // There is nowhere left to report a failure of the log.
     if (log) Promise.try(() => (log as Partial<Log>)[level]?.(sentence)).catch(() => {})
   }
+
   return adjustableLog({ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }, 'debug')
 }

@@ -12,6 +12,7 @@ export function isOptions(value: unknown): value is Options {
 /** Copies the own properties of `options`. Inherited ones are still read from the original. Throws REQUEST_INVALID. */
 export function snapshotOf(options: unknown): Options {
   if (!isOptions(options)) throw wrongArgument('the options', 'an object', options)
+
   const own = Object.entries(options).map(([key, value]) => [key, Array.isArray(value) ? [...value] : value])
   return new Proxy(Object.fromEntries(own), {
     get: (copy, key) => (Object.hasOwn(copy, key) ? copy[key] : Reflect.get(options, key)),

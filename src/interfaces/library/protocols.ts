@@ -2,6 +2,7 @@
 // Noise handshake has authenticated the remote peer. A broken stream always fails; it never appears to end normally.
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import { membersOnly } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -50,9 +51,11 @@ export class Protocols {
     requireId(id)
     if (typeof handler !== 'function') throw wrongArgument('handler', 'a function', handler)
     requireParticipant(this.#deps.needOnline())
+
     if (this.#handlers.has(id)) throw new NodeError('REQUEST_INVALID', `${id} has a handler already`)
     if (this.#handlers.size >= protocolLimits.handlersMax)
       throw new NodeError('REQUESTS_FULL', `a peer can handle at most ${protocolLimits.handlersMax} protocols`)
+
     const stop = this.#deps.follow((online) => this.#register(online, id, handler))
     const registration = {
       [Symbol.dispose]: (): void => {
@@ -64,6 +67,7 @@ export class Protocols {
         return this.#turns.run(id, async () => {})
       },
     }
+
     this.#handlers.set(id, registration)
     return registration
   }
@@ -72,22 +76,26 @@ export class Protocols {
     requireId(id)
     const online = requireParticipant(this.#deps.needOnline())
     if (peer === online.host.network.self) throw new NetError('DIAL_FAILED', 'a peer cannot dial itself')
-    const dial = { peer, id }
-    const dialing = this.#dialing
-      .values()
-      .filter((other) => other.peer === peer && other.id === id)
-      .toArray().length
-    if (dialing + (online.host.network.openStreams?.(peer, id) ?? 0) >= protocolLimits.streamsMax) {
-      const why = `${protocolLimits.streamsMax} streams of ${id} to this peer are open, which is the limit; a stream ends when both sides have closed their writable`
-      throw new NodeError('REQUESTS_FULL', why, { retryable: true })
-    }
+    this.#requireFreeStream(online, peer, id)
     requireMayTalkTo(online, peer)
+
+    const dial = { peer, id }
     this.#dialing.add(dial)
+
     const addresses = [...(online.components.members.member(peer)?.addresses ?? [])]
-    return streamOf(
-      online,
-      await online.host.network.open({ peer, addresses }, [id], { signal }).finally(() => this.#dialing.delete(dial)),
-    )
+    const opening = online.host.network.open({ peer, addresses }, [id], { signal })
+    const channel = await opening.finally(() => this.#dialing.delete(dial))
+
+    return streamOf(online, channel)
+  }
+
+  #requireFreeStream({ host }: Online, peer: PeerId, id: string): void {
+    const dialing = [...this.#dialing].filter((dial) => dial.peer === peer && dial.id === id).length
+    const open = host.network.openStreams?.(peer, id) ?? 0
+    if (dialing + open < protocolLimits.streamsMax) return
+
+    const why = `${protocolLimits.streamsMax} streams of ${id} to this peer are open, which is the limit; a stream ends when both sides have closed their writable`
+    throw new NodeError('REQUESTS_FULL', why, { retryable: true })
   }
 
   #register(online: Online, id: string, handler: Handler): () => void {
@@ -95,79 +103,120 @@ export class Protocols {
     const { network, admission } = online.host
     const { membership } = online.components.circles.readable
     const admitting = isPrivate(online) ? membersOnly(network, { membership, admission, clock }) : network
+
     const serve = async (channel: Channel): Promise<void> => {
       requireMayTalkTo(online, channel.peer)
+
       try {
         await handler(streamOf(online, channel))
       } catch (error) {
-        log[channel.gone.aborted ? 'debug' : 'warn'](`the handler of ${id} failed: ${sentenceOf(error)}`)
+        const level = channel.gone.aborted ? 'debug' : 'warn'
+        log[level](`the handler of ${id} failed: ${sentenceOf(error)}`)
         throw error
       }
     }
+
     // The dialer enforces the limit itself, with a clearer error. Accept twice as many streams here, because streams
     // that it has already closed stay open on this side a little longer.
     const streamsMax = 2 * protocolLimits.streamsMax
     const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
     handling.catch((error) => log.warn(`the handler of ${id} could not be registered: ${sentenceOf(error)}`))
-    // A failed registration was logged above, and leaves nothing to remove.
-    return () => void this.#turns.run(id, async () => (await handling)()).catch(() => {})
+
+    return () => {
+      const removing = this.#turns.run(id, async () => {
+        const unregister = await handling
+        return unregister()
+      })
+      // A failed registration was logged above, and leaves nothing to remove.
+      removing.catch(handledElsewhere)
+    }
   }
 }
 
 function requireId(id: unknown): void {
   const { idCharactersMax } = protocolLimits
-  if (typeof id !== 'string' || !/^\/[!-~]+$/.test(id) || id.length > idCharactersMax)
+  const isValid = typeof id === 'string' && /^\/[!-~]+$/.test(id) && id.length <= idCharactersMax
+  if (!isValid)
     throw new NodeError(
       'REQUEST_INVALID',
       `a protocol ID looks like /chat/1.0.0, with at most ${idCharactersMax} ASCII characters and no spaces`,
     )
+
   if (reserved.test(id)) throw new NodeError('REQUEST_INVALID', `${id} is reserved for potluck and libp2p`)
 }
 
 function streamOf(online: Online, channel: Channel): ProtocolStream {
   channel.resetUnlessClosed?.()
   channel.followReader?.()
+
   const drop = (cause?: unknown): void =>
     channel.abort(new NetError('STREAM_BROKEN', 'this side has dropped the stream', { cause }))
-  const orDropped = async (work: () => Promise<void>): Promise<void> => {
-    try {
-      await work()
-    } catch (error) {
-      drop(error)
-      throw error
-    }
-  }
+  const stream: OpenStream = { online, channel, drop }
+  const writable = writableOf(stream)
+
+  return { peerId: channel.peer, readable: readableOf(stream), writable, abort: drop }
+}
+
+interface OpenStream {
+  online: Online
+  channel: Channel
+  /** Resets the stream in both directions. */
+  drop(cause?: unknown): void
+}
+
+function readableOf({ online, channel, drop }: OpenStream): ProtocolStream['readable'] {
   let isCancelled = false
   let pending: ReturnType<Channel['read']> | undefined
+
   const source: UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> = {
-    pull: (controller) =>
-      orDropped(async () => {
+    async pull(controller) {
+      try {
         pending = channel.read()
         const pieces = await pending
         pending = undefined
         if (isCancelled) return
+
         requireMayTalkTo(online, channel.peer)
         if (!pieces) controller.close()
         for (const piece of pieces ?? []) controller.enqueue(new Uint8Array(piece))
-      }),
+      } catch (error) {
+        drop(error)
+        throw error
+      }
+    },
+
     // As in TCP, this side can still write after it stops reading. The stream is reset only if more data arrives.
     cancel() {
       isCancelled = true
-      void (pending ?? channel.read()).then((pieces) => pieces && drop(), drop)
+
+      const next = pending ?? channel.read()
+      next.then((pieces) => {
+        if (pieces) drop()
+      }, drop)
     },
   }
-  const writable = new WritableStream<Uint8Array | string>({
+
+  return new ReadableStream(source, { highWaterMark: 0 })
+}
+
+function writableOf({ online, channel, drop }: OpenStream): ProtocolStream['writable'] {
+  return new WritableStream<Uint8Array | string>({
     start(controller) {
       channel.gone.addEventListener('abort', () => controller.error(channel.gone.reason))
       // Use the signal, because the sink's `abort` method would be called only after a pending write has finished.
       controller.signal.addEventListener('abort', () => queueMicrotask(() => drop(controller.signal.reason)))
     },
-    write: (chunk) =>
-      orDropped(async () => {
+
+    async write(chunk) {
+      try {
         requireMayTalkTo(online, channel.peer)
         await channel.write([bytesFrom(chunk, 'each chunk')])
-      }),
+      } catch (error) {
+        drop(error)
+        throw error
+      }
+    },
+
     close: () => channel.close(),
   })
-  return { peerId: channel.peer, readable: new ReadableStream(source, { highWaterMark: 0 }), writable, abort: drop }
 }

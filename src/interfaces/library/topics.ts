@@ -47,34 +47,43 @@ export class Topics {
         'GOSSIP_TOO_LARGE',
         `a message can have at most ${formatSize(topicLimits.messageBytesMax)}; add the data and publish its CID`,
       )
-    return { recipients: await gossipOf(online).publishPaced(wireName(online, topic), data, options) }
+
+    const recipients = await gossipOf(online).publishPaced(wireName(online, topic), data, options)
+    return { recipients }
   }
 
   async *subscribe(topic: string, { signal }: { signal: AbortSignal }): AsyncGenerator<TopicMessage> {
     requireTopic(topic)
     requireParticipant(this.#deps.needOnline())
+
     const { unreadBytesMax, overheadBytes, messageBytesMax, topicsMax } = topicLimits
     if (!this.#subscribers.has(topic) && this.#subscribers.size >= topicsMax)
       throw new NodeError('REQUESTS_FULL', `a peer can subscribe to at most ${topicsMax} topics`)
+
     const unread = new Lru<number, TopicMessage>(unreadBytesMax, ({ data }) => data.byteLength + overheadBytes)
     let count = 0
     let arrived = Promise.withResolvers<void>()
+
     const unsubscribe = this.#deps.follow((online) =>
       gossipOf(online).subscribe(wireName(online, topic), ({ from, bytes }) => {
         if (bytes.byteLength > messageBytesMax || !mayTalkTo(online, from)) return
+
         unread.set(count++, { from, data: new Uint8Array(bytes) })
         arrived.resolve()
       }),
     )
+
     this.#count(topic, 1)
     try {
       for (;;) {
         await abortable(arrived.promise, signal)
         arrived = Promise.withResolvers()
+
         // Use a new iterator for each message: an open one would keep the queue's old hash tables in memory.
         for (let [oldest] = unread; oldest; [oldest] = unread) {
-          unread.delete(oldest[0])
-          yield oldest[1]
+          const [number, message] = oldest
+          unread.delete(number)
+          yield message
         }
       }
     } finally {
@@ -140,8 +149,10 @@ function wireName(online: Online, topic: string): string {
 }
 
 function requireTopic(topic: string): void {
-  if (topic === '' || !topic.isWellFormed() || Buffer.byteLength(topic) > topicLimits.nameBytesMax)
+  const isValid = topic !== '' && topic.isWellFormed() && Buffer.byteLength(topic) <= topicLimits.nameBytesMax
+  if (!isValid)
     throw new NodeError('REQUEST_INVALID', `a topic must have 1 to ${topicLimits.nameBytesMax} bytes of valid text`)
+
   // Skip leading byte order marks: some decoders drop them, which could turn the topic into a reserved one.
   if (/^\ufeff*\/?potluck\//.test(topic))
     throw new NodeError('REQUEST_INVALID', "topics that begin with 'potluck/' are reserved")
