@@ -30,32 +30,45 @@ export async function* addEach<Added>(
   const underway: Underway<Added>[] = []
   let yielded = 0
   let bytesInFlight = 0
+
+  const hasRoomFor = (bytes: number): boolean =>
+    underway.length < filesInFlightMax && bytesInFlight + bytes <= bytesInFlightMax
+
   const next = async () => {
     const { path, bytes, adding } = underway[0]!
     const added = await adding
+
     underway.shift()
     bytesInFlight -= bytes
     yielded++
     return { path, added, follows: true }
   }
+
   try {
-    for (const [at, path] of paths.entries()) {
+    for (const [index, path] of paths.entries()) {
       const bytes = await weightOf(path)
-      while (underway.length >= filesInFlightMax || bytesInFlight + bytes > bytesInFlightMax) yield await next()
+      while (!hasRoomFor(bytes)) yield await next()
+
       // Report progress only for the next path to be yielded, so that the user sees one progress bar at a time.
-      const report: LongOptions['onProgress'] = (progress) => at === yielded && onProgress?.(progress)
+      const report: LongOptions['onProgress'] = (progress) => {
+        if (index === yielded) onProgress?.(progress)
+      }
       const adding = add(path, { signal: controller.signal, onProgress: report })
       adding.catch(handledElsewhere)
+
       underway.push({ path, bytes, adding })
       bytesInFlight += bytes
     }
+
     while (underway.length > 0) yield await next()
   } catch (error) {
     controller.abort(error)
+
     for (const { path, adding } of underway) {
       const added = await adding.catch(keepFirstError)
       if (added) yield { path, added, follows: false }
     }
+
     throw error
   } finally {
     controller.abort()
@@ -66,5 +79,7 @@ export async function* addEach<Added>(
 async function weightOf(path: string): Promise<number> {
   // Adding the path reports why it cannot be examined.
   const stats = path === '-' ? undefined : await stat(path).catch(() => undefined)
-  return stats?.isFile() && stats.size <= smallBytes ? Math.max(1, stats.size) : bytesInFlightMax
+  if (!stats?.isFile() || stats.size > smallBytes) return bytesInFlightMax
+
+  return Math.max(1, stats.size)
 }

@@ -41,69 +41,84 @@ type Options = AddOptions & PinRequestOptions & { profile: string; except: strin
 interface Stored {
   cid: CID
   added: Omit<Added, 'cid'>
-  kept: PinInfo | undefined
+  pinned: PinInfo | undefined
 }
 
 export async function add(deps: AddingDeps, source: Source, given: AddOptions & { profile: string }): Promise<Added> {
   const { pinning, home, collect } = deps
   const { onlyHash = false, signal, onProgress } = given
+
   const isPinned = !onlyHash && (given.pin ?? true)
   if (!isPinned) requireNoPinOptions(given)
   requireValidPinRequest(pinning, given)
+
+  const defaultLabel = typeof source === 'string' ? basename(source) : undefined
   const options = {
     ...given,
     except: home.path,
     exceptBlocks: deps.store.disks.places().map(({ directory }) => directory),
-    label: given.label ?? (typeof source === 'string' ? basename(source) : undefined),
+    label: given.label ?? defaultLabel,
   }
-  const pins = given.offload && !given.reference ? await streamingPins(pinning, options) : undefined
-  const { cid, added, kept } = pins
-    ? await stream(deps, pins, source, options)
-    : await store(deps, source, options, isPinned)
+
+  const mayStream = given.offload && !given.reference
+  const pins = mayStream ? await streamingPins(pinning, options) : undefined
+  const { cid, added, pinned } = pins
+    ? await streamToMembers(deps, pins, source, options)
+    : await storeHere(deps, source, options, { isPinned })
+
   // No lease is held while waiting for copies, or garbage collection could free little during that time.
-  const settled = await waitForCopies(pinning, cid, options, { signal, onProgress, pinned: kept })
+  const settled = await waitForCopies(pinning, cid, options, { signal, onProgress, pinned })
   if (given.offload) await collect()
-  return { cid: cid.toString(), ...added, ...copiesAdded(settled ?? kept) }
+
+  return { cid: cid.toString(), ...added, ...copiesAdded(settled ?? pinned) }
 }
 
-async function store(
+async function storeHere(
   { store, pinning }: AddingDeps,
   source: Source,
   options: Options,
-  isPinned: boolean,
+  { isPinned }: { isPinned: boolean },
 ): Promise<Stored> {
+  const { signal } = options
   using lease = store.lease('add')
   await using writer = options.onlyHash ? discardingWriter : store.writer(lease)
+
   const { cid, dagBytes, added } = await addContent(writer, source, options)
-  const { signal } = options
+
   // For a small pin, skip the flush: its blocks are committed in the same transaction that pins its root.
   const sharesCommit = isPinned && dagBytes <= limits.smallPinBytesMax
   if (!sharesCommit) await writer.flush({ signal })
   signal?.throwIfAborted()
-  const size = { dagBytes, blocks: added.blocks, signal, ...(sharesCommit && { writer }) }
-  return { cid, added, kept: isPinned ? await pinContent(pinning, cid, options, size) : undefined }
+  if (!isPinned) return { cid, added, pinned: undefined }
+
+  const dag = { dagBytes, blocks: added.blocks, signal, ...(sharesCommit && { writer }) }
+  return { cid, added, pinned: await pinContent(pinning, cid, options, dag) }
 }
 
-async function stream(deps: AddingDeps, pins: Pins, source: Source, options: Options): Promise<Stored> {
-  const { pinning, config } = deps
+async function streamToMembers(deps: AddingDeps, pins: Pins, source: Source, options: Options): Promise<Stored> {
+  const { home, store, pinning, config } = deps
   const { copies = config.copies, signal } = options
-  const roomBytes = Math.min((await blockSpace(deps)).freeBytes, config.capacity || Number.POSITIVE_INFINITY)
+
+  const { freeBytes } = await blockSpace({ home, store })
+  const roomBytes = Math.min(freeBytes, config.capacity || Number.POSITIVE_INFINITY)
+
+  // The builder learns the size of the content from the progress of reading it.
   let totalBytes = 0
   const onProgress = (progress: Progress): void => {
     if (progress.unit === 'bytes') totalBytes = progress.total ?? totalBytes
     options.onProgress?.(progress)
   }
+
   const builder = pins.pool.builder({ copies, offload: true, setBytes: () => totalBytes, roomBytes, signal })
-  const writer = new OffloadingWriter({ ...deps, builder })
+  const writer = new OffloadingWriter({ store, clock: deps.clock, collect: deps.collect, builder })
+
   try {
-    const { cid, dagBytes, added } = await addContent(writer, source, {
-      ...options,
-      onProgress,
-    })
+    const { cid, dagBytes, added } = await addContent(writer, source, { ...options, onProgress })
     await writer.flush({ signal })
     await writer.finish()
+
     const streamed = writer.isStreaming ? builder : undefined
-    return { cid, added, kept: await pinContent(pinning, cid, options, { dagBytes, streamed, signal }) }
+    return { cid, added, pinned: await pinContent(pinning, cid, options, { dagBytes, streamed, signal }) }
   } catch (error) {
     await builder.abandon()
     throw error

@@ -49,38 +49,46 @@ export interface Remainder {
 export async function commitPending(deps: BarrierDeps, options: BarrierOptions): Promise<Remainder> {
   const { folders, scanMs, signal } = options
   const mounts = await flushMounts(deps, options)
-  const left: Remainder = { mounts, unscanned: [], findings: mountFindings(mounts) }
+  const remainder: Remainder = { mounts, unscanned: [], findings: mountFindings(mounts) }
+
   for (const folder of folders) {
-    const {
-      disk,
-      options: { name },
-    } = folder
+    const { disk } = folder
+    const { name } = folder.options
     const scan = (signal: AbortSignal): Promise<void> => disk.scan({ signal })
     options.onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: `${name}: scanning for changes` })
+
     let failure: string | undefined
     try {
-      await (scanMs === undefined ? scan(signal) : withDeadline(deps.clock, scanMs, 'the scan', scan, { signal }))
+      if (scanMs === undefined) await scan(signal)
+      else await withDeadline(deps.clock, scanMs, 'the scan', scan, { signal })
     } catch (error) {
       signal.throwIfAborted()
-      left.unscanned.push({ folder, error })
+      remainder.unscanned.push({ folder, error })
       failure = sentenceOf(error)
     }
+
+    // A pause explains the failure better than the scan's error does.
     const status = disk.status()
-    left.findings.push(...diskFindings(name, failure && status.state !== 'paused' ? { ...status, failure } : status))
+    const reported = failure && status.state !== 'paused' ? { ...status, failure } : status
+    remainder.findings.push(...diskFindings(name, reported))
   }
-  return left
+
+  return remainder
 }
 
 async function flushMounts({ mounts, clock }: BarrierDeps, options: BarrierOptions): Promise<MountInfo[]> {
-  const { mounts: whose, isPatient, signal } = options
-  if (whose === 'none') return []
-  const flush = (): Promise<MountInfo[]> =>
-    mounts().flush(signal, whose === 'all' ? undefined : whose, isPatient ? mountTimes.patientMs : mountTimes.flushMs)
-  const left = await flush()
-  if (!isPatient || left.every(({ open }) => open === 0)) return left
+  const { mounts: which, isPatient, signal } = options
+  if (which === 'none') return []
+
+  const folder = which === 'all' ? undefined : which
+  const timeoutMs = isPatient ? mountTimes.patientMs : mountTimes.flushMs
+
+  const unflushed = await mounts().flush(signal, folder, timeoutMs)
+  if (!isPatient || unflushed.every(({ open }) => open === 0)) return unflushed
+
   // Flush again: the kernel tells the mount of a closed file only after the program's `close` has returned.
   await sleep(clock, times.folderBusyMs, signal)
-  return await flush()
+  return await mounts().flush(signal, folder, timeoutMs)
 }
 
 /**
@@ -93,6 +101,7 @@ export async function commitPendingDeletions(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const share = async (signal: AbortSignal): Promise<void> => await folder?.disk.shareDeletions?.({ signal })
+
   // The folder goes on sharing the deletions in the background, and reports failures in its status.
   await withDeadline(clock, 2 * settleLimits.pauseMostMs, 'the deletion', share, { signal }).catch(() =>
     signal?.throwIfAborted(),
@@ -137,6 +146,7 @@ export async function publishPending(
   { isPrivateOnly, insists, onProgress, signal }: PassOptions,
 ): Promise<FindingInfo[]> {
   const open = (): OpenFolder[] => (all?.all() ?? []).filter(({ isPrivate }) => isPrivate || !isPrivateOnly)
+
   const { findings } = await commitPending(deps, {
     folders: open(),
     mounts: 'all',
@@ -144,11 +154,17 @@ export async function publishPending(
     onProgress,
     signal,
   })
+
   for (;;) {
     const failures = (await Promise.all(open().map((folder) => deliver(deps, folder, signal)))).flat()
-    const [first] = omissionsOf(failures)
-    if (!first || !insists) return omissionsOf([...unopenedFindings(all?.unopened() ?? []), ...findings, ...failures])
-    onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: first.message })
+    const [firstFailure] = omissionsOf(failures)
+
+    if (!firstFailure || !insists) {
+      const unopened = unopenedFindings(all?.unopened() ?? [])
+      return omissionsOf([...unopened, ...findings, ...failures])
+    }
+
+    onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: firstFailure.message })
     await sleep(deps.clock, times.drainPollMs, signal)
   }
 }
@@ -156,15 +172,21 @@ export async function publishPending(
 /** Groups and publishes the folder's state. Returns a finding if that fails or times out. */
 async function deliver({ clock }: BarrierDeps, folder: OpenFolder, signal: AbortSignal): Promise<Finding[]> {
   const { access, isKnown, replication, options } = folder
-  if (access !== 'write' || isKnown === false || options.isPaused) return []
+  const mayPublish = access === 'write' && isKnown !== false && !options.isPaused
+  if (!mayPublish) return []
+
   let isPublished = false
   const work = async (signal: AbortSignal): Promise<void> => {
     if (replication.set.isActive) await replication.untilGrouped(signal)
     await folder.publishNow(signal)
     isPublished = true
+
     while ((await replication.status({ signal })).state === 'copying') await sleep(clock, times.folderBusyMs, signal)
   }
+
   const why = await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', work, { signal }).catch(sentenceOf)
   signal.throwIfAborted()
-  return why && !isPublished ? [{ cause: 'failing', folder: options.name, why }] : []
+  if (!why || isPublished) return []
+
+  return [{ cause: 'failing', folder: options.name, why }]
 }

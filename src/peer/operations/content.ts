@@ -68,12 +68,14 @@ export function contentOf(
   { root, lease, ...options }: FetchOptions & { root: CID; lease: Lease },
 ): Content {
   const { store, online, offline = false } = deps
-  if (!online || offline) return offlineContent(store, lease, offline)
+  if (!online || offline) return offlineContent(store, lease, { isChosen: offline })
+
   const { exchange } = online.components
   // If the content is only cached, first ask the peer that supplied the previous read. Do not do so for a dag-pb root,
   // which usually links to more blocks and is worth a full provider search.
   const mayGuess = deps.isPassing && !deps.fetcher && root.code !== codecs.dagPb
   const open = (): FetchSession => (deps.fetcher ?? exchange).session(root, lease, options)
+
   return new OnlineContent(store, open, mayGuess ? { root, lastSupplier: exchange.lastSupplier } : undefined)
 }
 
@@ -89,8 +91,8 @@ export class OnlineContent implements Content {
   readonly #guess: Guess | undefined
   #guessed: Block | undefined
   #session: FetchSession | undefined
-  readonly #ahead: Promise<void>[] = []
-  #isOver = false
+  readonly #prefetches: Promise<void>[] = []
+  #isDisposed = false
 
   constructor(store: BlockStore, open: () => FetchSession, guess?: Guess) {
     this.#guess = guess
@@ -101,14 +103,19 @@ export class OnlineContent implements Content {
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
     if (this.#guessed?.cid.equals(cid)) return this.#guessed
     if (this.#session) return await this.#session.get(cid, options)
+
     try {
       return await this.#store.get(cid, options)
     } catch {
       // Whether the block is missing or damaged, another peer may have a good copy.
       options.signal?.throwIfAborted()
-      if (!this.#guess?.root.equals(cid)) return await this.#opened().get(cid, options)
-      this.#guessed = await this.#guess.lastSupplier.get(cid, options)
-      return this.#guessed ?? (await this.#opened().get(cid, options))
+
+      if (this.#guess?.root.equals(cid)) {
+        this.#guessed = await this.#guess.lastSupplier.get(cid, options)
+        if (this.#guessed) return this.#guessed
+      }
+
+      return await this.#opened().get(cid, options)
     }
   }
 
@@ -123,7 +130,7 @@ export class OnlineContent implements Content {
   }
 
   async prefetch(cid: CID, options?: DagOptions): Promise<void> {
-    this.#ahead.push(this.fetchDag(cid, options).catch(useFallback))
+    this.#prefetches.push(this.fetchDag(cid, options).catch(useFallback))
   }
 
   fetchAll(roots: readonly CID[], options?: DagOptions): Promise<void> {
@@ -135,33 +142,42 @@ export class OnlineContent implements Content {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isOver = true
+    this.#isDisposed = true
     if (this.#session) this.#guess?.lastSupplier.searched(this.#session.report())
+
     await this.#session?.[Symbol.asyncDispose]()
-    await Promise.all(this.#ahead)
+    await Promise.all(this.#prefetches)
   }
 
   #opened(): FetchSession {
     // A session opened after disposal would never be closed.
-    if (this.#isOver && !this.#session) throw new NodeError('STOPPING', 'this read has already ended')
+    if (this.#isDisposed && !this.#session) throw new NodeError('STOPPING', 'this read has already ended')
+
     this.#session ??= this.#open()
     return this.#session
   }
 }
 
-function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Content {
+/** `isChosen`: the caller asked for local blocks only, so a missing one needs no advice to start a peer. */
+function offlineContent(store: BlockStore, lease: Lease, { isChosen }: { isChosen: boolean }): Content {
   const get = async (cid: CID, options?: Abortable & Passing) => {
     try {
       return await store.get(cid, options)
     } catch (error) {
       if (isChosen || codeOf(error) !== 'NOT_FOUND') throw error
+
       const why = `${cid} is not in this store, and no peer is running: start one with '${commands.start()}'`
       throw new NodeError('NO_PEER', why, { cause: error })
     }
   }
+
   const fetchHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
     await using writer = store.writer(lease)
-    const touch = (cid: CID) => !(copiesReferences && store.isReference?.(cid)) && writer.touch(cid)
+    const touch = (cid: CID): boolean => {
+      const needsCopy = copiesReferences && store.isReference?.(cid)
+      return !needsCopy && writer.touch(cid)
+    }
+
     // Touch every block, so that the lease protects it. That needs no read of a leaf that is in the store. A leaf that
     // exists only in a user's file is read and copied into the store. If `linksOf` is given, such leaves are not
     // copied, since the caller reads them itself.
@@ -172,11 +188,16 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
         if (!isKept) await writer.put(block, options)
         return block
       },
-      sizeOf: (cid: CID) => (touch(cid) || linksOf ? store.sizeOf(cid) : undefined),
+      sizeOf: (cid: CID) => {
+        const isKept = touch(cid)
+        return isKept || linksOf ? store.sizeOf(cid) : undefined
+      },
     }
+
     for (const root of roots) await measureDag(reader, root, { signal })
     await writer.flush({ signal })
   }
+
   return {
     get,
     fetchDag: (root, options) => fetchHere([root], options),
@@ -192,107 +213,121 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
 
 /** The CID that a REF resolves to. A REF without a path needs no reads. */
 export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): Promise<CID> {
-  return ref.path.length === 0 ? ref.root : (await resolvePath(content, ref, { signal })).cid
+  if (ref.path.length === 0) return ref.root
+
+  const target = await resolvePath(content, ref, { signal })
+  return target.cid
 }
 
 /** A path of this machine, a stream, or a directory in memory. */
 export type Source = string | AsyncIterable<Uint8Array> | { directory: AsyncIterable<MemoryEntry> }
 
+type AddContentOptions = AddOptions & { profile: string; except: string; exceptBlocks: readonly string[] }
+
 /** Writes a source's blocks, without pinning or flushing them. `except` and `exceptBlocks` are always skipped. */
 export async function addContent(
   writer: BlockWriter,
   source: Source,
-  options: AddOptions & { profile: string; except: string; exceptBlocks: readonly string[] },
+  options: AddContentOptions,
 ): Promise<{ cid: CID; dagBytes: number; added: Omit<Added, 'cid'> }> {
-  const { hidden = false, ignore = [], reference = false, except, exceptBlocks, signal, onProgress } = options
-  const { preserveMode, preserveMtime } = options
-  const common = { profile: profileNamed(options.profile), signal, onProgress }
-  const added =
-    typeof source === 'string'
-      ? await addPath({ writer }, source, {
-          ...common,
-          reference,
-          hidden,
-          ignore,
-          except,
-          exceptBlocks,
-          preserveMode,
-          preserveMtime,
-        })
-      : Symbol.asyncIterator in source
-        ? await addStream({ writer }, source, common)
-        : await addEntries({ writer }, source.directory, common)
-  const { cid, dagBytes, sizeBytes: size, blocks, skipped, hidden: leftOut, misnamed } = added
+  const { cid, dagBytes, sizeBytes, blocks, skipped, hidden, misnamed } = await writeSource(writer, source, options)
   const path = typeof source === 'string' ? source : '-'
-  return { cid, dagBytes, added: { path, size, blocks, skipped, hidden: leftOut, misnamed } }
+
+  return { cid, dagBytes, added: { path, size: sizeBytes, blocks, skipped, hidden, misnamed } }
 }
+
+function writeSource(writer: BlockWriter, source: Source, options: AddContentOptions) {
+  const common = { profile: profileNamed(options.profile), signal: options.signal, onProgress: options.onProgress }
+
+  if (typeof source === 'string') {
+    const {
+      reference = false,
+      hidden = false,
+      ignore = [],
+      except,
+      exceptBlocks,
+      preserveMode,
+      preserveMtime,
+    } = options
+    const pathOptions = { ...common, reference, hidden, ignore, except, exceptBlocks, preserveMode, preserveMtime }
+    return addPath({ writer }, source, pathOptions)
+  }
+
+  if (Symbol.asyncIterator in source) return addStream({ writer }, source, common)
+  return addEntries({ writer }, source.directory, common)
+}
+
+type ImportContentOptions = LongOptions & { pin: ((root: CID) => Promise<{ note?: string | undefined }>) | undefined }
 
 /** Stores the blocks of a CAR durably, and pins its roots if `pin` is given. */
 export async function importContent(
   deps: ContentDeps,
   car: AsyncIterable<Uint8Array>,
-  {
-    pin,
-    signal,
-    onProgress,
-  }: LongOptions & { pin: ((root: CID) => Promise<{ note?: string | undefined }>) | undefined },
+  { pin, signal, onProgress }: ImportContentOptions,
 ): Promise<Imported[]> {
   using lease = deps.store.lease('import')
   await using writer = deps.store.writer(lease)
+
   const { roots, blocks, sizeBytes } = await importCar({ writer }, car, { signal, onProgress })
   await writer.flush({ signal })
+
+  const infoOf = (root: CID): Imported => ({ cid: root.toString(), blocks, bytes: sizeBytes })
+  if (!pin) return roots.map(infoOf)
+
   const imported: Imported[] = []
   for (const root of roots) {
-    const one = { cid: root.toString(), blocks, bytes: sizeBytes }
-    imported.push(one)
-    if (!pin) continue
     // Fetch any missing blocks: a CAR may hold only part of a DAG, but a pin needs all of it.
     await using content = contentOf(deps, { root, lease, signal, onProgress })
     await content.fetchDag(root, { signal })
+
     const { note } = await pin(root)
-    if (note !== undefined) Object.assign(one, { note })
+    imported.push({ ...infoOf(root), ...(note !== undefined && { note }) })
   }
+
   return imported
+}
+
+interface WriteContentDeps {
+  /** For each directory, the files that were written to it. */
+  table: Table
+  pieces: WrittenPieces | undefined
+  clock: Clock
+  random: Random
+}
+
+interface WriteContentOptions extends GetOptions, Pick<WriteOptions, 'attributesAt' | 'limitAttributes'> {
+  name: string
+  requirePlace?: (path: string) => Promise<void>
 }
 
 /** Fetches a REF's content and writes it to `output`, or to `name` in the working directory. Throws like `writeTo`. */
 export async function writeContent(
   content: Content,
   resolved: Ref,
-  { random, clock, table, pieces }: { random: Random; clock: Clock; table: Table; pieces: WrittenPieces | undefined },
-  {
-    output,
-    name,
-    overwrite = false,
-    delete: remove = false,
-    preserveMode,
-    preserveMtime,
-    requirePlace,
-    attributesAt,
-    limitAttributes,
-    maxSize,
-    signal,
-    onProgress,
-  }: GetOptions &
-    Pick<WriteOptions, 'attributesAt' | 'limitAttributes'> & {
-      name: string
-      requirePlace?: (path: string) => Promise<void>
-    },
+  { table, pieces, clock, random }: WriteContentDeps,
+  options: WriteContentOptions,
 ): Promise<Got> {
+  const { output, name, requirePlace, maxSize, delete: remove = false, signal, onProgress } = options
+  const { overwrite = false, preserveMode, preserveMtime, attributesAt, limitAttributes } = options
   const startMs = clock.monotonicMs()
-  const placed = new PlacedFiles()
+
   const target = await resolvePath(content, resolved, { signal })
   if (maxSize !== undefined) {
     // The content passes through the store, so that nothing is written unless all of it fits.
     await content.fetchDag(target.cid, { signal })
     await requireWritable(content, target.cid, { maxSize, signal })
   }
+
   // Prefetch the directory structure, which is faster in one batch. File contents are written as they arrive.
   await content.prefetch(target.cid, { signal, linksOf: linksBesidesPieces })
-  const named = output ?? name
+
   // Like `cp`: if the destination of a file is a directory, the file is written into it under its own name.
-  const path = target.type === 'file' && (await isFolder(named)) ? join(named, name) : named
+  const destination = output ?? name
+  const goesInside = target.type === 'file' && (await isDirectory(destination))
+  const path = goesInside ? join(destination, name) : destination
   await requirePlace?.(path)
+
+  const placed = new PlacedFiles()
   const written = await writeTo({ reader: content, random, pieces }, target.cid, path, {
     signal,
     onProgress,
@@ -303,15 +338,17 @@ export async function writeContent(
     limitAttributes,
     placed,
   })
-  const clearing = { placed, remove, signal }
-  const cleared =
-    target.type === 'directory' &&
-    (await clearEarlier(
-      { reader: content, table, random },
-      await content.get(target.cid, { signal }),
-      written.path,
-      clearing,
-    ))
+
+  let cleared: Awaited<ReturnType<typeof clearEarlier>> | undefined
+  if (target.type === 'directory') {
+    const directory = await content.get(target.cid, { signal })
+    cleared = await clearEarlier({ reader: content, table, random }, directory, written.path, {
+      placed,
+      remove,
+      signal,
+    })
+  }
+
   return {
     cid: target.cid.toString(),
     path: written.path,
@@ -322,7 +359,7 @@ export async function writeContent(
   }
 }
 
-async function isFolder(path: string): Promise<boolean> {
+async function isDirectory(path: string): Promise<boolean> {
   return await stat(path).then(
     (stats) => stats.isDirectory(),
     () => false,

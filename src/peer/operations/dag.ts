@@ -102,17 +102,23 @@ export class Dag {
     const { readable: store, needOnline, pinning, reading } = this.#deps
     const { signal, onProgress } = options
     const linksOf = reading.linksFor(options)
-    const [first, ...others] = linksOf(block)
+    const links = linksOf(block)
+    const hasLinks = links.length > 0
+
     using lease = store.lease('dag put')
     using shortcuts = pinning().store.whole.shortcuts({ isHeld: false })
-    if (first) {
-      await using content = contentOf({ store, online: needOnline() }, { root: first, lease, signal, onProgress })
-      await content.fetchAll!([first, ...others], { signal, linksOf, shortcuts })
+    if (hasLinks) {
+      await using content = contentOf({ store, online: needOnline() }, { root: links[0]!, lease, signal, onProgress })
+      await content.fetchAll!(links, { signal, linksOf, shortcuts })
     }
+
     await using writer = store.writer(lease)
     await writer.put(block, { signal })
-    if (!first)
+
+    // A single block is committed together with its pin.
+    if (!hasLinks)
       return await pinContent(pinning(), block.cid, options, { dagBytes: block.bytes.byteLength, writer, signal })
+
     await writer.flush({ signal })
     return await pinContent(pinning(), block.cid, options, { signal })
   }

@@ -27,41 +27,60 @@ const sizeBytesMin = 1_000_000
 
 export function peerDisks(deps: DisksDeps): Peer['disks'] {
   const { store, operations } = deps
+
   return {
     add: (given, { size, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        if (size !== undefined && size !== 0 && !(Number.isSafeInteger(size) && size >= sizeBytesMin))
-          throw new NodeError(
-            'REQUEST_INVALID',
-            'the size of a disk must be at least 1 MB, such as 500GB, or 0 for no limit',
-          )
-        await requireNoMount(deps, absolute(given))
-        await requireNoFolder(deps, absolute(given))
-        const { path, arrival } = await abortable(store.diskChanges.add(absolute(given), size), signal)
+        if (size !== undefined) requireDiskSize(size)
+
+        const directory = absolute(given)
+        await requireNoMount(deps, directory)
+        await requireNoFolder(deps, directory)
+
+        const { path, arrival } = await abortable(store.diskChanges.add(directory, size), signal)
         await deps.followDisks()
-        const status = (await store.disks.statuses()).find((each) => each.path === path)!
+
+        const statuses = await store.disks.statuses()
+        const status = statuses.find((disk) => disk.path === path)!
         return { ...diskInfo(status), known: arrival === 'known' }
       }),
+
     list: (options = {}) =>
       operations.stream(options, async function* () {
-        yield* (await store.disks.statuses()).map(diskInfo)
+        const statuses = await store.disks.statuses()
+        yield* statuses.map(diskInfo)
       }),
+
     remove: (given, { lost, ...options } = {}) =>
       operations.run(options, async (signal) => {
         if (lost !== undefined && typeof lost !== 'boolean')
           throw new NodeError('REQUEST_INVALID', 'lost must be true or false')
+
         const removed = await store.diskChanges.remove(absolute(given), { ...options, lost, signal })
         await deps.followDisks()
+
         return { path: removed.path, moved: removed.movedBytes, lost: removed.lostBytes }
       }),
   }
 }
 
+function requireDiskSize(size: number): void {
+  const isUnlimited = size === 0
+  const isPlausible = Number.isSafeInteger(size) && size >= sizeBytesMin
+  if (isUnlimited || isPlausible) return
+
+  throw new NodeError('REQUEST_INVALID', 'the size of a disk must be at least 1 MB, such as 500GB, or 0 for no limit')
+}
+
+function isWithin(path: string, directory: string): boolean {
+  return path === directory || isInside(path, directory)
+}
+
 /** Throws SPECIAL_FILE if `folder`, a path with symbolic links resolved, overlaps one of the store's disks. */
 export function requireNoDisk({ disks }: Pick<Store, 'disks'>, folder: string): void {
-  const isWithin = (path: string, around: string): boolean => path === around || isInside(path, around)
   const disk = disks.places().find(({ path, directory }) => isWithin(path, folder) || isWithin(folder, directory))
   if (!disk) return
+
   throw new FilesError(
     'SPECIAL_FILE',
     `'${folder}' would include the blocks that this peer stores in ${disk.directory}; use another directory on that disk`,
@@ -72,11 +91,12 @@ async function requireNoFolder({ store, environment, home }: DisksDeps, given: s
   const path = await environment.realPath(given).catch(() => given)
   // The home directory may be inside a shared folder, because scans skip it.
   if (path === (await environment.realPath(home.path))) return
-  const table = store.table('folders')
-  const tables = [table, ...privateTables(table)]
-  for (const { name, path: folder } of tables.flatMap(openRows))
-    if (folder !== undefined && (path === folder || isInside(path, folder)))
-      throw refused(`${path} is in the shared folder '${name}'; use a directory outside it`)
+
+  const plainTable = store.table('folders')
+  const openFolders = [plainTable, ...privateTables(plainTable)].flatMap(openRows)
+
+  const folder = openFolders.find((row) => row.path !== undefined && isWithin(path, row.path))
+  if (folder) throw refused(`${path} is in the shared folder '${folder.name}'; use a directory outside it`)
 }
 
 function absolute(path: unknown): string {

@@ -19,11 +19,14 @@ const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why
 /** Throws REQUEST_INVALID. */
 export function requireMayGrant({ folders, hub, role, friend, once }: InviteOptions): void {
   if (folders === undefined) return
-  if (hub || role === 'storage' || friend !== undefined)
+
+  const isForNonReader = hub || role === 'storage' || friend !== undefined
+  if (isForNonReader)
     throw invalid(
       'an invite for a storage machine or a hub cannot grant folders, because such machines must not read them',
     )
   if (once === false) throw invalid('an invite that grants folders admits only one machine')
+
   const isList = Array.isArray(folders) && folders.every((name) => typeof name === 'string' && name !== '')
   if (folders !== 'all' && !isList) throw invalid("folders must be 'all' or a list of private folders")
 }
@@ -36,25 +39,38 @@ export async function foldersToGrant(
 ): Promise<PrivateFolder[]> {
   const known = requireConclusive(await folders.known(options))
   const readable = folders.private.all().filter(({ id }) => known.some(({ ids }) => ids.includes(id)))
+
   const find = (typed: string): PrivateFolder => {
     const name = folderName(typed).normalize('NFC')
-    const [folder, ...others] = readable.filter((one) => one.id === name || one.name === name)
-    if (!folder && known.some((one) => one.name === name))
-      throw invalid(`the folder '${name}' is not private, so every member can read it; leave it out`)
-    if (!folder) throw unknownFolder(name)
-    if (others.length > 0)
-      throw ambiguousName(
-        name,
-        [folder, ...others].map(({ id }) => ({ id, path: folders.get(id)?.options.path })),
-      )
-    if (folder.access === 'write') return folder
-    throw new CoreError(
-      'ROLE_REFUSED',
-      `this machine can only read the folder '${name}'; create the invite on a machine that can write to it`,
-    )
+    const matches = readable.filter((folder) => folder.id === name || folder.name === name)
+
+    if (matches.length === 0) {
+      const isPlain = known.some((folder) => folder.name === name)
+      if (isPlain) throw invalid(`the folder '${name}' is not private, so every member can read it; leave it out`)
+      throw unknownFolder(name)
+    }
+
+    if (matches.length > 1) {
+      const namesakes = matches.map(({ id }) => ({ id, path: folders.get(id)?.options.path }))
+      throw ambiguousName(name, namesakes)
+    }
+
+    return requireWritable(matches[0]!, name)
   }
-  const found = new Set(chosen === 'all' ? readable.filter(({ access }) => access === 'write') : chosen.map(find))
-  if (found.size > grantsMax)
+
+  const found = chosen === 'all' ? readable.filter(({ access }) => access === 'write') : chosen.map(find)
+  const distinct = [...new Set(found)]
+  if (distinct.length > grantsMax)
     throw invalid(`an invite grants at most ${grantsMax} folders; '${commands.folderGrant()}' adds more`)
-  return [...found]
+
+  return distinct
+}
+
+function requireWritable(folder: PrivateFolder, name: string): PrivateFolder {
+  if (folder.access === 'write') return folder
+
+  throw new CoreError(
+    'ROLE_REFUSED',
+    `this machine can only read the folder '${name}'; create the invite on a machine that can write to it`,
+  )
 }

@@ -46,7 +46,7 @@ export class Live {
   readonly #known = new Map<Topic, Known>()
   #version = 0
   #watchers = 0
-  #looking = new AbortController()
+  #polling = new AbortController()
   #changed = Promise.withResolvers<void>()
 
   constructor(deps: LiveDeps, pollers: TopicPollers) {
@@ -57,43 +57,67 @@ export class Live {
 
   /** Yields the topics that have changed since the event ID `since`, and then each change, until the signal aborts. */
   async *watch({ since = '', signal }: Abortable & { since?: string | undefined }): AsyncGenerator<PeerEvent> {
-    const [run, version] = since.split('.')
-    let seen = run === this.#run ? Number(version) || 0 : 0
-    if (this.#watchers++ === 0) this.#begin()
+    let seen = this.#versionIn(since)
+
+    this.#watchers++
+    if (this.#watchers === 1) this.#startPolling()
+
     // An abort wakes all watchers, and only the aborted one ends.
     const wake = () => this.#wake()
     signal?.addEventListener('abort', wake, { once: true })
+
     try {
       for (;;) {
         signal?.throwIfAborted()
-        const news = [...this.#known].filter(([, { version }]) => version > seen)
-        for (const [topic, { value, version }] of news.sort(([, a], [, b]) => a.version - b.version)) {
+
+        const changes = this.#changesAfter(seen)
+        for (const [topic, { value, version }] of changes) {
           seen = version
           yield { id: `${this.#run}.${version}`, topic, value } as PeerEvent
         }
-        if (news.length === 0) await this.#changed.promise
+
+        if (changes.length === 0) await this.#changed.promise
       }
     } finally {
       signal?.removeEventListener('abort', wake)
-      if (--this.#watchers === 0) this.#looking.abort()
+
+      this.#watchers--
+      if (this.#watchers === 0) this.#polling.abort()
     }
   }
 
-  /** Polls each topic in its own loop, so that topics that query other machines do not delay the rest. */
-  #begin(): void {
-    this.#looking = new AbortController()
-    const { signal } = this.#looking
-    for (const topic of Object.keys(everyMs) as Topic[]) void this.#follow(topic, signal)
+  /** The version in an event ID; 0 if the ID is from another run. */
+  #versionIn(eventId: string): number {
+    const [run, version] = eventId.split('.')
+    if (run !== this.#run) return 0
+
+    return Number(version) || 0
   }
 
-  async #follow(topic: Topic, signal: AbortSignal): Promise<void> {
+  /** The oldest change first. */
+  #changesAfter(seen: number): [Topic, Known][] {
+    const changes = [...this.#known].filter(([, { version }]) => version > seen)
+    return changes.sort(([, a], [, b]) => a.version - b.version)
+  }
+
+  /** Polls each topic in its own loop, so that topics that query other machines do not delay the rest. */
+  #startPolling(): void {
+    this.#polling = new AbortController()
+    const { signal } = this.#polling
+
+    for (const topic of Object.keys(everyMs) as Topic[]) void this.#poll(topic, signal)
+  }
+
+  async #poll(topic: Topic, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#deps
+
     while (!signal.aborted) {
       try {
         this.#note(topic, await this.#pollers[topic](signal))
       } catch (error) {
         if (!signal.aborted) log.debug(`cannot read '${topic}' for the event stream: ${sentenceOf(error)}`)
       }
+
       await sleep(clock, everyMs[topic], signal).catch(waitCancelled)
     }
   }
@@ -101,7 +125,9 @@ export class Live {
   #note(topic: Topic, value: PeerEvent['value']): void {
     const text = JSON.stringify(value)
     if (this.#known.get(topic)?.text === text) return
-    this.#known.set(topic, { text, value, version: ++this.#version })
+
+    this.#version++
+    this.#known.set(topic, { text, value, version: this.#version })
     this.#wake()
   }
 
@@ -118,6 +144,7 @@ export function pollersOf(
   online: () => Online | undefined,
 ): TopicPollers {
   const isMember = () => online()?.components.members.standing === 'member'
+
   return {
     status: (signal) => peer().status({ signal }),
     members: (signal) => Array.fromAsync(isMember() ? peer().members({ signal }) : []),
@@ -132,16 +159,20 @@ export function trafficOf(
   totals: () => { bytesSent: number; bytesReceived: number } | undefined,
 ): () => Traffic {
   let last: { atMs: number; bytesSent: number; bytesReceived: number } | undefined
+
   return () => {
-    const now = { atMs: clock.monotonicMs(), ...(totals() ?? { bytesSent: 0, bytesReceived: 0 }) }
-    const before = last ?? now
-    last = now
+    const current = { atMs: clock.monotonicMs(), ...(totals() ?? { bytesSent: 0, bytesReceived: 0 }) }
+    const previous = last ?? current
+    last = current
+
     // After a gap of more than 10 seconds, report 0: the average over the gap would not be the current rate.
-    const seconds = Math.max(now.atMs - before.atMs, 1) / 1000
-    const rate = (from: number, to: number) => (seconds > 10 ? 0 : Math.max(0, Math.round((to - from) / seconds)))
+    const seconds = Math.max(current.atMs - previous.atMs, 1) / 1000
+    if (seconds > 10) return { sentPerSecond: 0, receivedPerSecond: 0 }
+
+    const rate = (bytes: number) => Math.max(0, Math.round(bytes / seconds))
     return {
-      sentPerSecond: rate(before.bytesSent, now.bytesSent),
-      receivedPerSecond: rate(before.bytesReceived, now.bytesReceived),
+      sentPerSecond: rate(current.bytesSent - previous.bytesSent),
+      receivedPerSecond: rate(current.bytesReceived - previous.bytesReceived),
     }
   }
 }

@@ -29,26 +29,31 @@ export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
 
 export function peerNames({ operations, needOnline, follow, clock, log }: NamesDeps): PeerNames {
   const needNames = () => requireMember(needOnline()).names
+
   return {
     publish: (ref, { lifetimeMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const components = needOnline()
         const { ipns, members } = components
         const value = await publishable(ref, resolversOf(components), members.self, { signal })
+
         const { record, servers } = await ipns.publish(value, { ...given({ lifetimeMs }), signal })
         return { ...ipnsInfo(members.self, record), servers }
       }),
+
     resolve: (name, options = {}) =>
       operations.run(options, async (signal) => {
         const peer = parseIpnsName(name)
         return ipnsInfo(peer, await needOnline().ipns.resolve(peer, { signal }))
       }),
+
     get: (name, options = {}) =>
       operations.run(options, (signal) => needNames().get(name, { ...given(options), signal })),
     set: (name, value, options = {}) =>
       operations.run(options, (signal) => needNames().set(name, value, { ...given(options), signal })),
     remove: (name, options = {}) =>
       operations.run(options, (signal) => needNames().remove(name, { ...given(options), signal })),
+
     list: (prefix = '', options = {}) =>
       operations.stream(options, (signal) =>
         needNames().list(prefix, {
@@ -59,17 +64,19 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
           signal,
         }),
       ),
+
     watch: (prefix = '', options = {}) =>
       operations.stream(options, (signal) => {
         needNames()
-        return watchNames(
-          { clock, log, follow: (attach) => follow(({ components }) => attach(components.records)) },
-          prefix,
-          { initial: options.initial, signal },
-        )
+
+        const followRecords: Parameters<typeof watchNames>[0]['follow'] = (attach) =>
+          follow(({ components }) => attach(components.records))
+        return watchNames({ clock, log, follow: followRecords }, prefix, { initial: options.initial, signal })
       }),
+
     history: (name, options = {}) =>
       operations.stream(options, (signal) => needNames().history(name, { r: options.r, signal })),
+
     policy: (prefix, policy, options = {}) =>
       operations.run(options, (signal) => needNames().policy(prefix, parsePolicy(policy), { signal })),
     policies: (options = {}) => operations.stream(options, () => needNames().policies()),
@@ -89,8 +96,10 @@ export function resolversOf(
         requireMember(components)
         throw error
       }),
-    pinsLabeled: async (label, options) =>
-      components.members.standing === 'member' ? ((await components.pins?.findByLabel(label, options)) ?? []) : [],
+    async pinsLabeled(label, options) {
+      if (components.members.standing !== 'member') return []
+      return (await components.pins?.findByLabel(label, options)) ?? []
+    },
     names: { get: (name, options) => requireMember(components).names.get(name, options) },
     ipns: components.ipns,
   }

@@ -49,10 +49,14 @@ export class OffloadingWriter implements BlockWriter {
   put(block: Block, options: Abortable = {}): Promise<void> {
     const { builder } = this.#deps
     const { cid, bytes } = block
+
     return this.#turns.run(async () => {
       if (impliedBytes(cid) || builder.has(cid)) return
-      const kind = kindOf(cid, cid.code === codecs.raw ? [] : linksOf(block))
+
+      const links = cid.code === codecs.raw ? [] : linksOf(block)
+      const kind = kindOf(cid, links)
       if (!builder.fits(kind, bytes.byteLength)) await this.#handOver(kind, options)
+
       await this.#writer.put(block, options)
       builder.add(cid, kind, bytes.byteLength)
       if (kind === 'index') this.#nodes.push(cid)
@@ -89,18 +93,27 @@ export class OffloadingWriter implements BlockWriter {
 
   async #handOver(kind: 'data' | 'index', options: Abortable): Promise<void> {
     const { store, builder, collect } = this.#deps
+
     await this.#writer.flush(options)
     await builder.seal(kind)
-    if (kind === 'index') this.#nodes = []
-    if (kind === 'index' || this.#isStalled) return
-    const lease = this.#lease
-    const writer = this.#writer
+
+    if (kind === 'index') {
+      this.#nodes = []
+      return
+    }
+    if (this.#isStalled) return
+
+    // Replace the lease, so that only the nodes of the unfinished index group stay protected.
+    const oldLease = this.#lease
+    const oldWriter = this.#writer
     this.#lease = store.lease('offload')
     this.#writer = store.writer(this.#lease)
     for (const cid of this.#nodes) this.#writer.touch(cid)
     await this.#writer.flush(options)
-    await writer[Symbol.asyncDispose]()
-    lease[Symbol.dispose]()
+
+    await oldWriter[Symbol.asyncDispose]()
+    oldLease[Symbol.dispose]()
+
     await this.#waitForOthers(options)
     await collect()
   }
@@ -108,11 +121,15 @@ export class OffloadingWriter implements BlockWriter {
   /** Waits until at most one group is unproven, so that one can be transferred while the next is read. */
   async #waitForOthers({ signal }: Abortable): Promise<void> {
     const { builder, clock } = this.#deps
-    for (let movingAtMs = clock.monotonicMs(); !this.#isStalled; ) {
+    let lastMovingMs = clock.monotonicMs()
+
+    while (!this.#isStalled) {
       const unproven = await builder.unproven()
       if (unproven.length <= 1) return
-      if (unproven.some(isMoving)) movingAtMs = clock.monotonicMs()
-      this.#isStalled = clock.monotonicMs() - movingAtMs >= times.roomWaitMs / 4
+
+      if (unproven.some(isMoving)) lastMovingMs = clock.monotonicMs()
+      this.#isStalled = clock.monotonicMs() - lastMovingMs >= times.roomWaitMs / 4
+
       await sleep(clock, times.pinWaitMs / 10, signal)
     }
   }

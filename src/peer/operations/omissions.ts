@@ -8,14 +8,18 @@ import { stagedText } from '../mounts/text.ts'
 import { namesText } from './folders/recovered-text.ts'
 
 export function omissionsOf(findings: readonly Finding[]): FindingInfo[] {
-  return findings.flatMap((finding): FindingInfo[] => {
+  const omissions: FindingInfo[] = []
+
+  for (const finding of findings) {
     const { cause, folder } = finding
     const text = textOf(finding)
-    if (text === undefined || folder === undefined) return []
-    return [
-      { cause, level: levelOf(finding), subject: 'changes', loss: 'machine', folder, message: `${folder}: ${text}` },
-    ]
-  })
+    if (text === undefined || folder === undefined) continue
+
+    const message = `${folder}: ${text}`
+    omissions.push({ cause, level: levelOf(finding), subject: 'changes', loss: 'machine', folder, message })
+  }
+
+  return omissions
 }
 
 const files = (paths: readonly string[], count = paths.length): string =>
@@ -26,7 +30,8 @@ function textOf(finding: Finding): string | undefined {
     case 'staged':
     case 'stuck': {
       const { mount } = finding
-      return `in the mount at ${mount.path}, ${stagedText(mount)}${mount.open > 0 ? '; close the programs that write there' : ''}`
+      const advice = mount.open > 0 ? '; close the programs that write there' : ''
+      return `in the mount at ${mount.path}, ${stagedText(mount)}${advice}`
     }
     case 'stranded':
       return `${files(finding.mount.stranded!)} in the mount at ${finding.mount.path} cannot be shared`

@@ -31,6 +31,7 @@ import { runningPeerOf } from '../http-client/running-peer.ts'
 import { plainLinks } from '../links/plain-links.ts'
 import { realEnvironment } from '../node/environment.ts'
 import { awaitFirstMember } from '../node/first-contact.ts'
+import type { PeerPorts } from './assembly/base.ts'
 import { followingRenames } from './folders/follow-rename.ts'
 import { createLocalPeer, type LocalPeer } from './local-peer.ts'
 import { adoptSecret, readSecretFile } from './secret-file.ts'
@@ -58,76 +59,112 @@ export interface OpenOptions extends Abortable {
 const lockWaitMs = 10_000
 
 /** Throws ALREADY_RUNNING, HOME_BUSY, HOME_INVALID, CONFIG_INVALID, and what store and network throw. */
-export async function openPeer({
-  home,
-  online,
-  doing,
-  flags = {},
-  fromEnvironment = {},
-  secretFile,
-  log: output = silentLog,
-  hasDesktop = false,
-  signal,
-}: OpenOptions): Promise<LocalPeer> {
+export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
+  const { home, online, doing, flags = {}, secretFile, signal } = options
+  const output: Log & Partial<AdjustableLog> = options.log ?? silentLog
+  const clock = systemClock
+  const random = systemRandom
   const secrets = secretFile === undefined ? undefined : await readSecretFile(home, secretFile, flags)
 
+  // Lock the home directory.
   await using scope = new Scope()
-  const log = countingLog(output, systemClock)
+  const log = countingLog(output, clock)
+  const deps = { home, clock, random, log, linksOf }
   await home.make()
-  const deps = { home, clock: systemClock, random: systemRandom, log, linksOf, hubPort: { port: undefined } }
   scope.defer(await withReserve(home, () => lockHome(deps, { doing, waitMs: lockWaitMs, signal })))
-  // An identity key alone does not prove earlier use: the user may have copied it into a new home directory.
-  const wasUsed = existsSync(home.at('identity.key')) && ['blocks', 'reserve'].some((name) => existsSync(home.at(name)))
-  await makeReserve(deps)
+
+  // Open the store, and finish what an earlier run left undone.
+  const wasUsed = showsEarlierUse(home)
+  await makeReserve({ home, random })
   const oldCatalog = await shrinkCatalog({ log, space: () => home.space() }, home.path)
   const storeDeps = { ...deps, trySyncWithOneFlush }
   const store = scope.use(await withReserve(home, () => openStore(storeDeps, { directory: home.path, wasUsed })))
+
   scope.defer(home.guard(() => store.requireHome()))
   if (oldCatalog) await noteNewCatalog({ home, store }, oldCatalog).catch(logged(log, 'note the new catalog'))
   await finishChange({ home, store })
 
+  // Read the settings.
   const settings = await readSettings(home)
   const logLevel = flags['log.level'] ?? settings['log.level']
   if (logLevel) output.setLevel?.(logLevel)
 
-  for (const [key, value] of Object.entries(settings)) {
-    const warning = !Object.hasOwn(flags, key) && settingWarning(key, value)
-    if (warning) log.warn(`config.json: ${warning}`)
-  }
+  warnOfSettings(log, settings, flags)
   const config = mergeConfig(flags, withDiskDefaults(settings, store.disks))
   if (secrets) await adoptSecret({ home, store }, secrets, config)
 
-  const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
+  const pieces = new WrittenPieces({ table: store.table('pieces'), references: store.references, clock, random, log })
   // Only log a failure. The peer must open even on a full disk, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
-  const environment = {
-    ...realEnvironment(home, systemRandom),
-    alerts: realAlertPorts({ hasDesktop }),
-    checkService: () => new Autostart(deps).check(),
-  }
-  const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
-  const links = { plainLinks: () => plainLinks({ ...deps, store }) }
-  // Pass these settings on to a second peer that `setup` opens, because flags may have turned them off without changing
-  // config.json.
-  const local = { mdns: config.mdns, upnp: config.upnp }
-  const openOther: OpenHome = (home, options) => reachHome(home, { ...options, flags: local })
-  const setLogLevel = output.setLevel
-  const peer = createLocalPeer(
-    { ...deps, ...parts, ...links, flags, fromEnvironment, openOther, setLogLevel },
-    config,
-    scope.move(),
-  )
+
+  const peer = createLocalPeer(realPorts({ store, pieces, log }, config, options), config, scope.move())
   if (!online) return peer
+
+  // Go online. The scope closes the peer if that fails.
   scope.use(peer)
   await peer.goOnline()
   if (config['cluster.expect'] === 0)
-    await awaitFirstMember({ ...peer.rpc.deps.needOnline(), clock: systemClock }, config.bootstrap, { signal })
+    await awaitFirstMember({ ...peer.rpc.deps.needOnline(), clock }, config.bootstrap, { signal })
 
   const isUndecided = doing === 'start' && config.presence === '' && config.network === 'private'
   const suggestion = isUndecided && suggestPresence(await presenceFacts(store))
   if (suggestion) log.info(adviceOn(suggestion))
+
   scope.move()
   return peer
+}
+
+/** An identity key alone does not prove earlier use: the user may have copied it into a new home directory. */
+function showsEarlierUse(home: Home): boolean {
+  const has = (name: string): boolean => existsSync(home.at(name))
+  return has('identity.key') && (has('blocks') || has('reserve'))
+}
+
+/** Warns of doubtful values in config.json, unless a flag overrides them. */
+function warnOfSettings(log: Log, settings: Partial<Config>, flags: Partial<Config>): void {
+  for (const [key, value] of Object.entries(settings)) {
+    const warning = !Object.hasOwn(flags, key) && settingWarning(key, value)
+    if (warning) log.warn(`config.json: ${warning}`)
+  }
+}
+
+function realPorts(
+  { store, pieces, log }: Pick<PeerPorts, 'store' | 'pieces' | 'log'>,
+  config: Config,
+  { home, flags = {}, fromEnvironment = {}, log: output, hasDesktop = false }: OpenOptions,
+): PeerPorts {
+  const clock = systemClock
+  const random = systemRandom
+
+  const environment = {
+    ...realEnvironment(home, random),
+    alerts: realAlertPorts({ hasDesktop }),
+    checkService: () => new Autostart({ home, random }).check(),
+  }
+
+  // Pass these settings on to a second peer that `setup` opens, because flags may have turned them off without changing
+  // config.json.
+  const inherited = { mdns: config.mdns, upnp: config.upnp }
+  const openOther: OpenHome = (other, options) => reachHome(other, { ...options, flags: inherited })
+
+  return {
+    home,
+    store,
+    readable: store.readable,
+    pieces,
+    linksOf,
+    environment,
+    hubPort: { port: undefined },
+    beforeFolderRename: followingRenames(store),
+    plainLinks: () => plainLinks({ store, clock }),
+    openOther,
+    flags,
+    fromEnvironment,
+    setLogLevel: output?.setLevel,
+    clock,
+    random,
+    log,
+  }
 }
 
 /** For `setup`: the running peer of a home directory, or else a new peer in this process. */

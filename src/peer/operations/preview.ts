@@ -19,19 +19,22 @@ export async function previewChange(
   asked: string,
   options: Abortable,
 ): Promise<PreviewInfo> {
-  const { kind, ...change } = changeOf(cluster, names, asked)
-  const preview = await cluster.pins.preview({ kind, ...change } as Change, options)
-  const { peer: peerId, ...zone } = change
+  const change = changeOf(cluster, names, asked)
+  const preview = await cluster.pins.preview(change, options)
+
+  const { kind, peer: peerId, ...zone } = change
   const warning = 'zone' in change && ownZoneWarning(cluster.members, change.zone)
   return { change: kind, peerId, ...zone, ...preview, ...(warning && { warning }) }
 }
 
 function changeOf({ members }: Cluster, names: MachineNames, asked: string): Change {
   const [, kind, value = ''] = /^(leave|forget|zone)(?:=(.*))?$/su.exec(asked) ?? []
+
   if (kind === 'leave' && value === '') return { kind, peer: members.self }
   if (kind === 'forget' && value) return { kind, peer: memberNamed(members, names, value).peer }
   if (kind === 'zone')
     return { kind, peer: members.self, zone: parseSetting('zone', value, '--preview') as Config['zone'] }
+
   throw new NodeError(
     'REQUEST_INVALID',
     `'${asked}' is not a change that can be previewed; use leave, forget=PEER or zone=NAME`,

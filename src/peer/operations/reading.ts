@@ -62,6 +62,11 @@ export interface ReadOptions extends LongOptions, KeyOptions, Pick<FetchOptions,
   restrict?: ((namers: NameResolvers) => NameResolvers) | undefined
 }
 
+interface ResolveOptions extends Abortable, Pick<ReadOptions, 'isAnonymous' | 'isByKey' | 'offline' | 'restrict'> {
+  /** A pin or a link is made or changed, so a doubtful name will not do. */
+  isLasting?: boolean
+}
+
 function refusePrivateBlock(cid: CID): CID {
   if (isPrivateBlock(cid)) throw new NodeError('ACCESS_DENIED', 'private folders are not available through this API')
   return cid
@@ -88,45 +93,30 @@ export class Reading {
     return this.#dnslinks.links
   }
 
-  /** Throws as `resolveRef` does. `isLasting`: a pin or a link is made or changed, so a doubtful name will not do. */
-  async resolve(
-    ref: string,
-    {
-      isAnonymous = false,
-      isByKey,
-      offline,
-      isLasting,
-      restrict,
-      signal,
-    }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'isByKey' | 'offline' | 'restrict'> & { isLasting?: boolean },
-  ): Promise<Resolved> {
+  /** Throws as `resolveRef` does. */
+  async resolve(ref: string, options: ResolveOptions): Promise<Resolved> {
+    const { isAnonymous = false, isByKey, offline, isLasting, restrict, signal } = options
+
     // A lookup would show the secret to other machines.
     if (ref.search(ticketStart) >= 0) throw new NodeError('REQUEST_INVALID', ticketAdvice.onlyForGet)
     if (hasInvite(ref)) throw new NodeError('REQUEST_INVALID', ticketAdvice.notATicket)
 
     const online = this.#online()
     const folders = isByKey ? undefined : online?.folders
-    let named: Resolved | undefined
-    const unixfsRoot = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
-      const root = await folders?.unixfsRoot(name, options)
-      if (root) named = { root, path: [], space: await folders?.privateOf(name, options) }
-      return root
-    }
-    const localUnixfsRoot = async (name: string): Promise<CID | undefined> => {
-      const here = folders?.localUnixfsRoot(name)
-      if (here) named = { ...here, path: [] }
-      return here?.root
-    }
-    const byName = folders ? { unixfsRoot } : online?.folders?.plain
-    const namers =
-      online && (offline ? localResolvers(online.components, localUnixfsRoot) : resolversOf(online.components, byName))
-    const isHere = (root: CID): boolean => named?.root === root || (!isLasting && this.#store.has(root))
-    const allowed = namers && restrict ? restrict(namers) : namers
-    const resolved = await resolveRef(ref, allowed && { ...allowed, isHere }, { signal, dnslinks: this.dnslinks })
+    const lookup = new FolderLookup(folders)
+
+    let namers = online && lookup.resolvers(online, { offline })
+    if (namers && restrict) namers = restrict(namers)
+
+    const isHere = (root: CID): boolean => lookup.found?.root === root || (!isLasting && this.#store.has(root))
+    const resolved = await resolveRef(ref, namers && { ...namers, isHere }, { signal, dnslinks: this.dnslinks })
     if (isByKey) refusePrivateBlock(resolved.root)
-    if (named?.root === resolved.root) return { ...resolved, space: named.space }
+
+    if (lookup.found?.root === resolved.root) return { ...resolved, space: lookup.found.space }
+    if (isAnonymous || this.#store.has(resolved.root)) return resolved
+
     // Check private folders before the network: a search would reveal a private CID to other machines.
-    const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
+    const space = folders?.privateWith(resolved.root)
     return space ? { ...resolved, space } : resolved
   }
 
@@ -134,8 +124,11 @@ export class Reading {
   readonly plainLinks = (block: Block): CID[] => {
     const links = linksOf(block)
     const folders = this.#online()?.folders
-    const hidden = links.find((cid) => isPrivateBlock(cid) || (!this.#store.has(cid) && folders?.privateWith(cid)))
+
+    const isPrivate = (cid: CID) => isPrivateBlock(cid) || (!this.#store.has(cid) && folders?.privateWith(cid))
+    const hidden = links.find(isPrivate)
     if (!hidden) return links
+
     const why = `${hidden} is in a private folder, so a pin cannot link to it; adding the file publishes it unencrypted`
     throw new NodeError('REQUEST_INVALID', why)
   }
@@ -176,6 +169,7 @@ export class Reading {
   ): AsyncGenerator<T> {
     const open = (signal: AbortSignal) => this.#open(ref, reason, { ...options, signal })
     const explained = this.#explained.bind(this)
+
     yield* this.#operations.stream(options, async function* (signal) {
       await using opened = await open(signal)
       try {
@@ -190,6 +184,7 @@ export class Reading {
   async #explained(error: unknown, resolved: Resolved, signal: AbortSignal): Promise<unknown> {
     if (codeOf(error) === 'PATH_NOT_FOUND') return resolved.doubt ?? error
     if (codeOf(error) !== 'NO_PROVIDERS') return error
+
     return (await this.doubtOfAbsence(resolved, sentenceOf(error), { signal })) ?? error
   }
 
@@ -202,9 +197,12 @@ export class Reading {
     const key = space || isPrivateBlock(root) ? undefined : pinKey(root)
     const read = await components.records.list(key ?? pinPrefix, { limit: 1, signal })
     const { entries, unreached } = acceptPartial(read)
-    const pin = entries.filter((record) => record.key === key).map((record) => pinOf(record))[0]
+
+    const record = entries.find((entry) => entry.key === key)
+    const pin = record && pinOf(record)
     const sources = pin ? [...pin.holders, ...pin.pinRequests.map(({ by }) => by)] : []
-    if (!(read instanceof Inconclusive) && !sources.some((peer) => unreached.includes(peer))) return undefined
+    const hasSilentSource = sources.some((peer) => unreached.includes(peer))
+    if (!(read instanceof Inconclusive) && !hasSilentSource) return undefined
 
     const why = `${unreached.length} of the members did not answer, and may have the content: ${failure}`
     return new PinsError('PINS_UNREACHED', why, { retryable: true })
@@ -220,27 +218,22 @@ export class Reading {
     // folder has the same file.
     const isAboutPin = isPublishing && reason !== 'pin add'
     const isLasting = isPublishing || reason === 'link'
-    const resolved =
-      given ??
-      (await this.resolve(ref, {
-        signal,
-        offline,
-        isLasting,
-        isByKey,
-        restrict,
-        isAnonymous: isAnonymous || isAboutPin,
-      }))
+
+    const resolveOptions = { signal, offline, isLasting, isByKey, restrict, isAnonymous: isAnonymous || isAboutPin }
+    const resolved = given ?? (await this.resolve(ref, resolveOptions))
     const { root, space } = resolved
     if (space && isPublishing)
       throw new NodeError(
         'REQUEST_INVALID',
         `'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
       )
+
     const store = space?.store.readable ?? this.#store
     const isPassing = passingReads.has(reason)
     const lease = store.lease(`${reason} ${ref}`, { isCache: isPassing })
     const deps = { store, online: this.#online(), offline, isPassing, fetcher: space?.fetcher }
     const content = contentOf(deps, { root, lease, signal, onProgress, patienceMs })
+
     return {
       content,
       resolved,
@@ -249,5 +242,37 @@ export class Reading {
         await content[Symbol.asyncDispose]()
       },
     }
+  }
+}
+
+/** Looks up folders by name for one REF, and remembers the one that it found, which may be private. */
+class FolderLookup {
+  found: Resolved | undefined
+  readonly #folders: Online['folders']
+
+  /** Without `folders`, only the plain folders are found, and only if other machines may be asked. */
+  constructor(folders: Online['folders']) {
+    this.#folders = folders
+  }
+
+  resolvers({ components, folders }: Online, { offline }: Pick<ReadOptions, 'offline'>): NameResolvers {
+    if (offline) return localResolvers(components, this.#localUnixfsRoot)
+
+    const byName = this.#folders ? { unixfsRoot: this.#unixfsRoot } : folders?.plain
+    return resolversOf(components, byName)
+  }
+
+  readonly #unixfsRoot = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
+    const root = await this.#folders?.unixfsRoot(name, options)
+    if (root) this.found = { root, path: [], space: await this.#folders?.privateOf(name, options) }
+
+    return root
+  }
+
+  readonly #localUnixfsRoot = async (name: string): Promise<CID | undefined> => {
+    const local = this.#folders?.localUnixfsRoot(name)
+    if (local) this.found = { ...local, path: [] }
+
+    return local?.root
   }
 }

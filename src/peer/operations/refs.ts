@@ -55,17 +55,23 @@ export async function resolveRef(
     })
     if (named) return named
   }
+
   let path = plain
   for (let hops = 0; hops <= limits.ipnsDepthMax; hops++) {
     path = throughDnslink(path, options.dnslinks)
+
     const ipns = parseIpnsRef(path)
+    if (!ipns && hops === 0) return await refOrName(path, namers, options)
     // An IPNS record may come from a stranger, so its value is never resolved as a name of this cluster.
-    if (!ipns) return hops === 0 ? await refOrName(path, namers, options) : contentRef(path, text)
+    if (!ipns) return contentRef(path, text)
+
     if (!namers)
       throw new NodeError('NO_PEER', `an IPNS name needs a running peer: start one with '${commands.start()}'`)
+
     const { value } = await namers.ipns.resolve(ipns.peer, options)
     path = [value.replace(/\/+$/, ''), ...ipns.path].join('/')
   }
+
   throw new NodeError(
     'REF_NOT_FOUND',
     `'${text}' leads through more than ${limits.ipnsDepthMax} names, perhaps in a loop`,
@@ -82,8 +88,13 @@ export async function publishable(
   self: PeerId,
   options: Abortable = {},
 ): Promise<string> {
-  const ipns = parseIpnsRef(isName(ref) ? ref : normalizeRef(ref))
-  if (!ipns) return `/ipfs/${formatRef(await resolveRef(ref, namers, options))}`
+  const text = isName(ref) ? ref : normalizeRef(ref)
+  const ipns = parseIpnsRef(text)
+  if (!ipns) {
+    const resolved = await resolveRef(ref, namers, options)
+    return `/ipfs/${formatRef(resolved)}`
+  }
+
   if (ipns.peer === self) throw new NodeError('REQUEST_INVALID', 'a name cannot point at itself')
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
 }
@@ -95,29 +106,35 @@ async function refOrName(text: string, namers: NameResolvers | undefined, option
   } catch (error) {
     notCid = error
   }
+
   const bare = text.replace(/\/+$/, '')
   if (/^https?:\/\//i.test(bare))
     throw new CoreError(
       'REF_INVALID',
       'this URL has no /ipfs/CID, /ipns/NAME or /name/NAME in it; open it in a browser instead',
     )
+
   if (almostCid.test(bare)) {
     // Still try it as a name: a folder called `baffin` also starts like a CID.
     const named = namers && isName(bare) && (await namedRef(bare, namers, options).catch(unlessUnavailable))
     if (named) return named
     throw notCid
   }
+
   if (!isName(bare)) {
-    const pinned = await weighed(namers, (doubts) => resolvePinLabel(bare, namers, doubts, options))
+    const pinned = await searchWithDoubts(namers, (doubts) => resolvePinLabel(bare, namers, doubts, options))
     if (pinned) return pinned
     throw notCid
   }
+
   if (!namers) {
     const why = `'${text}' is not a CID, and names need a running peer: start one with '${commands.start()}'`
     throw new NodeError('NO_PEER', why, { cause: notCid })
   }
+
   const named = await namedRef(bare, namers, options)
   if (named) return named
+
   throw new NodeError(
     'REF_NOT_FOUND',
     `'${text}' is neither a CID nor a name; '${commands.pinLs()}' and '${commands.nameLs()}' list the pins and names`,
@@ -131,7 +148,7 @@ function unlessUnavailable(error: unknown): undefined {
 }
 
 /** Runs a search that collects the errors of inconclusive lookups. After one, only local content is a match. */
-async function weighed(
+async function searchWithDoubts(
   namers: NameResolvers | undefined,
   search: (doubts: Error[]) => Promise<Ref | undefined>,
 ): Promise<MatchedRef | undefined> {
@@ -146,7 +163,7 @@ async function weighed(
 
 /** The folder, name or pin that the text starts with, if there is one. */
 function namedRef(bare: string, namers: NameResolvers, options: Abortable): Promise<MatchedRef | undefined> {
-  return weighed(namers, (doubts) => longestMatch(bare, namers, doubts, options))
+  return searchWithDoubts(namers, (doubts) => longestMatch(bare, namers, doubts, options))
 }
 
 async function longestMatch(
@@ -163,9 +180,11 @@ async function longestMatch(
 
   const parts = bare.split('/')
   let unconfirmed: unknown
+
   for (let length = parts.length; length > 0; length--) {
     const name = parts.slice(0, length).join('/')
     const path = parts.slice(length)
+
     const folder = await namers.folder?.(name, { ...options, path }).catch(noteDoubt)
     if (folder) return { root: folder, path }
 
@@ -179,15 +198,18 @@ async function longestMatch(
     const value = (await reading.catch(noteDoubt))?.value ?? null
     if (value === null) continue
     if (unconfirmed) throw unconfirmed
-    const below = [value.trim(), ...path].join('/')
-    if (parseIpnsValue(below)) return await resolveRef(below, namers, options)
+
+    const target = [value.trim(), ...path].join('/')
+    if (isIpnsRef(target)) return await resolveRef(target, namers, options)
+
     try {
-      return parseRef(below)
+      return parseRef(target)
     } catch (error) {
       const why = `the name '${name}' holds text that is not a CID; '${commands.nameGet()}' shows it`
       throw doubts[0] ?? new NodeError('REF_NOT_FOUND', why, { cause: error })
     }
   }
+
   if (unconfirmed) throw unconfirmed
   return await resolvePinLabel(bare, namers, doubts, options)
 }
@@ -207,11 +229,12 @@ async function resolvePinLabel(
   const [pin] = pins
   if (!pin) return undefined
   if (pins.length === 1) return { ...parseRef([pin.cid, ...path].join('/')), isPinned: true }
+
   const which = pins.map(({ cid, since }) => `${cid} (${since?.slice(0, 16).replace('T', ' ')})`).join(', ')
   throw new NodeError('REQUEST_INVALID', `'${label}' matches ${pins.length} pins; choose one by its CID: ${which}`)
 }
 
-function parseIpnsValue(text: string): boolean {
+function isIpnsRef(text: string): boolean {
   try {
     return parseIpnsRef(text) !== undefined
   } catch (error) {

@@ -19,14 +19,18 @@ export function routingIndex(
 ): RoutingIndex {
   const bounded = <T>(options: Abortable, what: string, work: (signal: AbortSignal) => Promise<T>) =>
     operations.run(options, (signal) => withDeadline(clock, operationTimes.routingMs, what, work, { signal }))
+
   return {
     providers: (cid, { hubs = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const { findProviders, findHere } = needOnline().components
-        yield* inTime(clock, signal, (each) => (hubs ? findProviders : findHere)(cid, { signal: each }))
+        const find = hubs ? findProviders : findHere
+        yield* inTime(clock, signal, (searchSignal) => find(cid, { signal: searchSignal }))
       }),
+
     peer: (peer, options = {}) =>
       bounded(options, `looking for ${peer}`, (signal) => peerOf(needOnline(), peer, signal)),
+
     ipns: (name, options = {}) =>
       bounded(options, 'looking for the name', async (signal) => {
         try {
@@ -36,10 +40,12 @@ export function routingIndex(
           throw error
         }
       }),
+
     publishIpns: (name, record, options = {}) =>
       bounded(options, 'publishing the name', (signal) =>
         needOnline().components.ipns.republish(name, record, { signal }),
       ),
+
     tokens: () => needOnline().host.hubTokens(),
     servedAt: (port) => {
       hubPort.port = port
@@ -55,6 +61,7 @@ async function* inTime<T>(
 ): AsyncGenerator<T> {
   const { controller, detach } = linkedController(signal)
   const cancel = clock.timer(operationTimes.routingMs, () => controller.abort(new Error('the search timed out')))
+
   try {
     yield* source(controller.signal)
   } catch (error) {
@@ -74,9 +81,11 @@ async function peerOf(
   signal: AbortSignal,
 ): Promise<RoutedPeer | undefined> {
   if (peer === host.network.self) return { peer, addresses: host.network.addresses().map(withoutPeerId), protocols: [] }
+
   const known = await host.findPeer(peer, { signal })
   const claimed = components.members.member(peer)?.addresses ?? []
   if (!known && claimed.length === 0) return undefined
+
   const addresses = [...new Set([...claimed, ...(known?.addresses ?? [])])]
   return { peer, addresses, protocols: known?.protocols ?? [] }
 }

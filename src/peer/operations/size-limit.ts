@@ -28,7 +28,9 @@ export function withFetchLimit<Options extends LongOptions & SizeLimit>(options:
     if (progress.phase === 'fetching' && progress.done > maxSize) limit.abort(tooLarge(maxSize))
     options.onProgress?.(progress)
   }
-  return { ...options, onProgress, signal: AbortSignal.any(signal ? [signal, limit.signal] : [limit.signal]) }
+
+  const signals = signal ? [signal, limit.signal] : [limit.signal]
+  return { ...options, onProgress, signal: AbortSignal.any(signals) }
 }
 
 /** Counts a block each time that it is linked: a few blocks can fill a disk when they are written out. */

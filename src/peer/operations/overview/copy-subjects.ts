@@ -24,7 +24,9 @@ function versionOneOf(id: string): string | undefined {
  */
 export function unnamedSubject(id: string): Subject {
   if (versionOneOf(id) || id.startsWith(pinSetPrefix)) return { about: 'content', title: 'a pin' }
-  return { about: 'folder', title: `the ${isPrivateId(id) ? 'private ' : ''}folder with the ID ${id}` }
+
+  const kind = isPrivateId(id) ? 'private folder' : 'folder'
+  return { about: 'folder', title: `the ${kind} with the ID ${id}` }
 }
 
 export async function namedSubjects(
@@ -32,22 +34,35 @@ export async function namedSubjects(
   pins: readonly Pick<PinInfo, 'cid' | 'label'>[],
   { signal }: Abortable,
 ): Promise<(id: string) => Subject> {
-  // Ignore listings that fail, so that the log can be shown while other machines are offline.
-  const lists = folders
+  const listings = folders
     ? [folders.ended.list({ signal }).then(acceptPartial), folders.known({ signal }).then(acceptPartial)]
     : []
-  const listed = (await Promise.allSettled(lists)).flatMap((one) => (one.status === 'fulfilled' ? [...one.value] : []))
-  const open = folders?.all().map(({ ids, options }) => ({ ids, name: options.name })) ?? []
-  const names = new Map([...listed, ...open].flatMap(({ ids, name }) => ids.map((id) => [id, name] as const)))
+  const named: { ids: readonly string[]; name: string }[] = []
+
+  // Ignore listings that fail, so that the log can be shown while other machines are offline.
+  for (const listing of await Promise.allSettled(listings)) {
+    if (listing.status === 'fulfilled') named.push(...listing.value)
+  }
+  for (const { ids, options } of folders?.all() ?? []) named.push({ ids, name: options.name })
+
+  const folderNames = new Map<string, string>()
+  for (const { ids, name } of named) {
+    for (const id of ids) folderNames.set(id, name)
+  }
+
   const converted = new Set(await folders?.conversions.replaced({ signal }).catch(() => []))
-  const byCid = new Map(pins.map((pin) => [versionOneOf(pin.cid), pin]))
+  const pinsByCid = new Map(pins.map((pin) => [versionOneOf(pin.cid), pin]))
+
   return (id) => {
-    const folder = names.get(id)
-    const key = versionOneOf(id)
     if (converted.has(id)) return { about: 'folder', title: 'the unencrypted form of a folder that was made private' }
+
+    const folder = folderNames.get(id)
     if (folder !== undefined) return { about: 'folder', folder, title: `the folder ${folder}` }
+
+    const key = versionOneOf(id)
     if (key === undefined) return unnamedSubject(id)
-    const { cid = id, label = cid } = byCid.get(key) ?? {}
+
+    const { cid = id, label = cid } = pinsByCid.get(key) ?? {}
     return { about: 'content', cid, title: `the pin ${label}` }
   }
 }

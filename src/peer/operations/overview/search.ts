@@ -29,9 +29,10 @@ export async function* matchesInFolder(
   options: Abortable,
 ): AsyncGenerator<Match> {
   for await (const { name: path, type, sizeBytes } of listDirectory(reader, root, { recursive: true, ...options })) {
-    const above = path.slice(0, path.lastIndexOf('/') + 1)
-    const name = path.slice(path.lastIndexOf('/') + 1)
-    if (!matches(path) || matches(above)) continue
+    const parent = path.slice(0, path.lastIndexOf('/') + 1)
+    if (!matches(path) || matches(parent)) continue
+
+    const name = path.slice(parent.length)
     const kind = type === 'directory' ? 'folder' : 'file'
     yield { kind, name, ref: `${folder}/${path}`, folder, path, size: sizeBytes ?? null }
   }

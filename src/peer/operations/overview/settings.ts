@@ -11,18 +11,20 @@ export function* describeSettings(
   fromEnvironment: Partial<Config> = {},
 ): Generator<SettingInfo> {
   const next = mergeConfig(fromEnvironment, file)
+
   for (const key of Object.keys(configKeys) as ConfigKey[]) {
     const { explain, atOnce = false, choices } = configKeys[key]
-    const now = plain(key, inForce[key])
-    const later = plain(key, next[key])
+    const current = plain(key, inForce[key])
+    const afterRestart = plain(key, next[key])
+
     yield {
       key,
-      value: now,
+      value: current,
       explain,
       atOnce,
       kind: kindOf(key),
       isDefault: !Object.hasOwn(file, key),
-      ...(later !== now && { next: later }),
+      ...(afterRestart !== current && { next: afterRestart }),
       ...(choices && { choices: [...choices] }),
       ...(Object.hasOwn(fromEnvironment, key) && { variable: variableOf(key) }),
     }
@@ -40,5 +42,8 @@ function kindOf(key: ConfigKey): SettingInfo['kind'] {
   if (Array.isArray(fallback)) return 'list'
   if (typeof fallback === 'boolean') return 'flag'
   if (typeof fallback !== 'number') return 'text'
-  return show === exactSize ? 'size' : show === exactTime ? 'time' : 'number'
+
+  if (show === exactSize) return 'size'
+  if (show === exactTime) return 'time'
+  return 'number'
 }

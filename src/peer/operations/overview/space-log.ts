@@ -14,16 +14,19 @@ const samples = message(list('space samples', sample, operationLimits.spaceSampl
 })
 
 /** Adds a sample to `all`, and keeps only the last sample of each hour for a week, and of each day for a year. Pure. */
-export function withSample(all: readonly Sample[], now: Sample): Sample[] {
-  const periodOf = ({ atMs }: Sample) => {
-    const each = now.atMs - atMs < 7 * dayMs ? hourMs : dayMs
-    return `${each} ${Math.floor(atMs / each)}`
+export function withSample(all: readonly Sample[], latest: Sample): Sample[] {
+  const periodOf = ({ atMs }: Sample): string => {
+    const periodMs = latest.atMs - atMs < 7 * dayMs ? hourMs : dayMs
+    return `${periodMs} ${Math.floor(atMs / periodMs)}`
   }
+
   // Drop samples dated in the future, which would otherwise linger after the clock was set back.
-  const past = all.filter(({ atMs }) => atMs <= now.atMs && now.atMs - atMs < 366 * dayMs)
-  return [...new Map([...past, now].map((one) => [periodOf(one), one])).values()].slice(
-    -operationLimits.spaceSamplesMax,
-  )
+  const past = all.filter(({ atMs }) => atMs <= latest.atMs && latest.atMs - atMs < 366 * dayMs)
+
+  const lastByPeriod = new Map<string, Sample>()
+  for (const sample of [...past, latest]) lastByPeriod.set(periodOf(sample), sample)
+
+  return [...lastByPeriod.values()].slice(-operationLimits.spaceSamplesMax)
 }
 
 const key = 'space'
@@ -43,8 +46,8 @@ export class SpaceLog {
     return this.#samples
   }
 
-  async note(now: Sample): Promise<void> {
-    this.#samples = withSample(this.#samples, now)
+  async note(latest: Sample): Promise<void> {
+    this.#samples = withSample(this.#samples, latest)
     await this.#table.write([{ put: key, value: samples.encode(this.#samples) }])
   }
 

@@ -63,8 +63,9 @@ export class PinReplacements extends WakeableWorker {
 
     // Read the requests first. Two calls that replace each other's pins then cannot both end one.
     const { ids: requests, copies } = await this.#requestsOf(old, { signal })
-    const inherits = options.copies === undefined && copies > this.#deps.pinning().copies
-    const result = await pin(inherits ? { ...options, copies } : options)
+    const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
+    const pinOptions = inheritsCopies ? { ...options, copies } : options
+    const result = await pin(pinOptions)
 
     const successor = CID.parse(result.cid)
     if (successor.toV1().equals(old.toV1())) return result
@@ -74,11 +75,9 @@ export class PinReplacements extends WakeableWorker {
     const isContained =
       (await containsBlock(this.#deps.readable, successor, old, { signal }).catch(missingBlock)) ?? false
     const replacement = { old: `${old}`, successor: result.cid, requests, isContained, isOffloaded: offload, isByKey }
-    const obstacle = await this.#attemptNow(
-      replacement,
-      options.copies ?? Math.max(copies, this.#deps.pinning().copies),
-      { signal },
-    )
+
+    const wantedCopies = options.copies ?? Math.max(copies, this.#deps.pinning().copies)
+    const obstacle = await this.#attemptNow(replacement, wantedCopies, { signal })
     if (obstacle !== undefined) await this.#pending.add(replacement)
     if (this.#pending.size > 0) this.wake()
 
@@ -114,34 +113,35 @@ export class PinReplacements extends WakeableWorker {
 
   /** Waits briefly for the copies if enough members are online, and then makes the first attempt. */
   async #attemptNow(replacement: Replacement, wantedCopies: number, options: Abortable): Promise<string | undefined> {
-    const { components } = this.#deps.needOnline()
+    const members = this.#deps.needOnline().components.members.members()
     const pins = clusterPins(this.#deps.pinning())
     const needed = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
-    const online = components.members.members().filter(({ liveness, capacity }) => liveness === 'alive' && capacity > 0)
+
+    const holders = members.filter(({ capacity }) => capacity > 0)
+    const online = holders.filter(({ liveness }) => liveness === 'alive')
     if (pins && online.length < needed) return 'too few members are online for the copies of the new pin'
 
     // A suspected member is still asked to coordinate and to hold pins, so a wait could only run out.
-    const isAnySuspected = components.members
-      .members()
-      .some(({ liveness, capacity }) => liveness === 'suspect' && capacity > 0)
-    if (pins && isAnySuspected) return 'a member does not answer'
+    if (pins && holders.some(({ liveness }) => liveness === 'suspect')) return 'a member does not answer'
 
     const successor = CID.parse(replacement.successor)
-    const away = components.members.members().filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
-    const awaitsAbsent = async (signal: AbortSignal): Promise<boolean> => {
+    const away = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
+
+    const awaitCopies = async (signal: AbortSignal): Promise<'copied' | 'away'> => {
       // Only once the members that are online have their copies does the status say what the others wait for.
-      const first =
-        away.length > 0 ? await pins?.wait(successor, Math.max(1, needed - away.length), { signal }) : undefined
-      if (first?.cause === 'away' && first.held < needed) return true
+      if (away.length > 0) {
+        const status = await pins?.wait(successor, Math.max(1, needed - away.length), { signal })
+        if (status?.cause === 'away' && status.held < needed) return 'away'
+      }
 
       await pins?.wait(successor, needed, { signal })
-      return false
+      return 'copied'
     }
 
     try {
       const { replaceWaitMs } = operationTimes
-      if (await withDeadline(this.#deps.clock, replaceWaitMs, 'copying the new pin', awaitsAbsent, options))
-        return 'the new pin waits for a member that is offline'
+      const outcome = await withDeadline(this.#deps.clock, replaceWaitMs, 'copying the new pin', awaitCopies, options)
+      if (outcome === 'away') return 'the new pin waits for a member that is offline'
 
       return await this.#attempt(replacement, options)
     } catch (error) {
@@ -169,10 +169,15 @@ export class PinReplacements extends WakeableWorker {
     if (name !== undefined) return `the name '${name}' points to it`
 
     await this.#pending.passOn(replacement)
+
     const pins = clusterPins(pinning)
-    if (pins)
+    if (pins) {
       await pins.unpin(cid, { ...options, isFinal: decision === 'end', isAutomatic: isByKey, expected: requests })
-    else if (requests.includes(this.#localRequest(cid) ?? '')) await unpinContent(pinning, cid, options)
+    } else {
+      const isSamePin = requests.includes(this.#localRequest(cid) ?? '')
+      if (isSamePin) await unpinContent(pinning, cid, options)
+    }
+
     return undefined
   }
 

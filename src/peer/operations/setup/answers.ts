@@ -7,6 +7,7 @@ import * as commands from '../../../advice/commands.ts'
 import type { Joined } from '../../../api/cluster.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupChange, SetupOptions, SetupResult } from '../../../api/setup.ts'
+import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { times } from '../../../core/times.ts'
 import { decodeInvite } from '../../../network/p2p/secrets/invite.ts'
@@ -22,24 +23,31 @@ export async function checkAnswers(
   { invite, name, presence, alerts, disk, share = [] }: SetupOptions,
   { mayReceive }: { mayReceive: boolean },
 ): Promise<void> {
-  for (const [key, value] of Object.entries({ name, presence, 'alerts.url': alerts }))
+  const settings = { name, presence, 'alerts.url': alerts }
+  for (const [key, value] of Object.entries(settings)) {
     if (value !== undefined) parseSetting(key, value, 'setup')
+  }
+
   const decoded = invite === undefined ? undefined : decodeInvite(invite.trim())
   if (decoded && 'key' in decoded && decoded.key.kind === 'hub')
     throw new NodeError(
       'REQUEST_INVALID',
       `this invite is for a hub: run '${commands.join()}' and '${commands.startHub()}'`,
     )
+
   if (!Array.isArray(share)) throw new NodeError('REQUEST_INVALID', 'share must be a list of directories')
   if (share.length > 0 && isStorageTicket(invite))
     throw new NodeError('REQUEST_INVALID', 'this invite is for a storage machine, which has no folders of its own')
+
   if (disk !== undefined) await requireDirectory(disk, false)
   for (const path of share) await requireDirectory(path, mayReceive)
 }
 
 export function isStorageTicket(line: string | undefined): boolean {
-  const invite = line !== undefined && decodeInvite(line.trim())
-  return invite && 'role' in invite && invite.role === 'storage'
+  if (line === undefined) return false
+
+  const invite = decodeInvite(line.trim())
+  return 'role' in invite && invite.role === 'storage'
 }
 
 /** The peer IDs of the machines in an invite. Relays are left out. */
@@ -51,10 +59,14 @@ export function machinesIn(line: string): string[] {
 /** Whether the invite is from the cluster that the peer is in, or was forgotten by. */
 export async function isOwnCluster(peer: Peer, line: string): Promise<boolean> {
   const { origin } = await peer.joinPreview({ line })
+
   // A running peer of an earlier release does not report `origin`.
   const members = origin ? [] : await Array.fromAsync(peer.members(), ({ peerId }) => peerId)
-  const known = [...members, ...((await peer.config('bootstrap')).bootstrap as string[])]
-  return (origin ?? 'other') !== 'other' || machinesIn(line).some((id) => known.some((one) => one.endsWith(id)))
+  const bootstrap = (await peer.config('bootstrap')).bootstrap as string[]
+  if (origin && origin !== 'other') return true
+
+  const known = [...members, ...bootstrap]
+  return machinesIn(line).some((id) => known.some((entry) => entry.endsWith(id)))
 }
 
 export async function applyAnswers(
@@ -65,74 +77,117 @@ export async function applyAnswers(
 ): Promise<Pick<SetupResult, 'changed' | 'joined' | 'unconfirmed'>> {
   const changed: SetupChange[] = []
   const settings = await peer.config()
-  const set = async (key: string, value: string | undefined): Promise<boolean> => {
+  const setIfChanged = async (key: string, value: string | undefined): Promise<boolean> => {
     if (value === undefined || parseSetting(key, value) === settings[key]) return false
+
     await peer.config(key, value)
     return true
   }
-  const joins = invite !== undefined && (await mustJoin(peer, invite, { clock, signal }))
+
+  const joining = invite === undefined ? 'skip' : await decideJoin(peer, invite, { clock, signal })
+
   // Set these before joining, so that the cluster never relies on a sleeper's vote or sends copies to the wrong disk.
-  if (await set('name', name)) changed.push({ what: 'name', value: name! })
-  if (await set('presence', presence)) changed.push({ what: 'presence', value: presence! })
+  if (await setIfChanged('name', name)) changed.push({ what: 'name', value: name! })
+  if (await setIfChanged('presence', presence)) changed.push({ what: 'presence', value: presence! })
   if (disk !== undefined) changed.push(...(await addDisk(peer, await realpath(disk), signal)))
-  const joined: Joined | false =
-    joins &&
-    (await peer.join(invite!, { signal }).catch((error: unknown) => {
-      if (joins === 'try' && ['JOIN_UNREACHED', 'INVITE_INVALID'].includes(describeError(error).code))
-        return false as const
-      throw error
-    }))
-  if (await set('alerts.url', alerts)) {
-    const value = URL.parse(alerts!)?.host
-    const why = value && (await peer.alerts.test({ signal })).channels.find(({ channel }) => channel === 'url')?.why
-    changed.push({ what: 'alerts', value: value ?? 'off', ...(why && { why }) })
+
+  const joined = joining === 'skip' ? undefined : await join(peer, invite!, { joining, signal })
+
+  if (await setIfChanged('alerts.url', alerts)) {
+    const host = URL.parse(alerts!)?.host
+    const tested = host ? await peer.alerts.test({ signal }) : undefined
+    const why = tested?.channels.find(({ channel }) => channel === 'url')?.why
+    changed.push({ what: 'alerts', value: host ?? 'off', ...(why && { why }) })
   }
-  for (const path of share)
-    changed.push(
-      ...(await addFolder(peer, await realpath(path).catch(() => resolve(path)), { clock, questions, signal })),
-    )
+
+  for (const given of share) {
+    const path = await realpath(given).catch(() => resolve(given))
+    changed.push(...(await addFolder(peer, path, { clock, questions, signal })))
+  }
+
   await peer.overview.setup({ step: 'done', signal })
-  return { changed, ...(joined ? { joined } : joins && { unconfirmed: true }) }
+
+  if (joined) return { changed, joined }
+  return joining === 'skip' ? { changed } : { changed, unconfirmed: true }
+}
+
+/** `try` means that no member answers: the join is attempted, and a failure to connect is tolerated. */
+type JoinDecision = 'join' | 'try' | 'skip'
+
+function join(
+  peer: Peer,
+  line: string,
+  { joining, signal }: Abortable & { joining: JoinDecision },
+): Promise<Joined | undefined> {
+  return peer.join(line, { signal }).catch((error: unknown) => {
+    const { code } = describeError(error)
+    const isUnreached = code === 'JOIN_UNREACHED' || code === 'INVITE_INVALID'
+    if (joining === 'try' && isUnreached) return undefined
+
+    throw error
+  })
 }
 
 /**
  * Whether to use the invite. A member joins again only if the invite grants more folders or the cluster does not accept
- * this machine, and never with an outdated secret. `try` means that no member answers: the caller attempts the join,
- * and tolerates a failure to connect. Throws IN_CLUSTER.
+ * this machine, and never with an outdated secret. Throws IN_CLUSTER.
  */
-async function mustJoin(
+async function decideJoin(
   peer: Peer,
   line: string,
-  { clock, signal }: { clock: Clock; signal: AbortSignal | undefined },
-): Promise<boolean | 'try'> {
-  if ((await peer.joinPreview({ line, signal })).origin === 'outdated') return false
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<JoinDecision> {
+  const { origin } = await peer.joinPreview({ line, signal })
+  if (origin === 'outdated') return 'skip'
+
   const isOwn = await isOwnCluster(peer, line)
+
   // Poll for a while: a peer that has just started may not have learned yet that it was excluded.
-  for (const untilMs = clock.monotonicMs() + times.welcomeMs; ; await sleep(clock, times.welcomeMs / 20, signal)) {
+  const untilMs = clock.monotonicMs() + times.welcomeMs
+  for (;;) {
     const { findings = [], members = 0, network } = await peer.status({ signal })
     const isOutside = findings.some(({ cause }) => cause === 'excluded' || cause === 'unmet')
-    if (!isOwn && (isOutside || members > 1 || network === 'open'))
-      throw new NodeError(
-        'IN_CLUSTER',
-        `this machine has joined another cluster, and setup never leaves one; run '${isOutside ? commands.join('INVITE') : commands.leave()}' first, or use another --home`,
-      )
-    if (!isOwn || isOutside || (await grantsMore(peer, line, signal))) return true
-    const others = (await Array.fromAsync(peer.members({ signal })).catch(() => [])).filter(({ self }) => !self)
-    if (others.some(({ used }) => used !== null)) return false
-    if (clock.monotonicMs() > untilMs) return others.length > 0 && 'try'
+
+    const hasJoined = isOutside || members > 1 || network === 'open'
+    if (!isOwn && hasJoined) throw inOtherCluster({ isOutside })
+    if (!isOwn || isOutside || (await grantsMore(peer, line, signal))) return 'join'
+
+    const all = await Array.fromAsync(peer.members({ signal })).catch(() => [])
+    const others = all.filter(({ self }) => !self)
+    const hasAnswer = others.some(({ used }) => used !== null)
+    if (hasAnswer) return 'skip'
+    if (clock.monotonicMs() > untilMs) return others.length > 0 ? 'try' : 'skip'
+
+    await sleep(clock, times.welcomeMs / 20, signal)
   }
+}
+
+function inOtherCluster({ isOutside }: { isOutside: boolean }): NodeError {
+  const command = isOutside ? commands.join('INVITE') : commands.leave()
+
+  return new NodeError(
+    'IN_CLUSTER',
+    `this machine has joined another cluster, and setup never leaves one; run '${command}' first, or use another --home`,
+  )
 }
 
 /** Whether the invite grants a private folder that this machine cannot write yet. */
 async function grantsMore(peer: Peer, line: string, signal: AbortSignal | undefined): Promise<boolean> {
   const invite = decodeInvite(line.trim())
   if (!('token' in invite) || !invite.grants) return false
+
   const folders = await Array.fromAsync(peer.folders.list({ signal }))
-  return !invite.grants.every((end) => folders.some(({ id, readOnly }) => id?.endsWith(end) && !readOnly))
+  const isWritable = (idSuffix: string): boolean =>
+    folders.some(({ id, readOnly }) => id?.endsWith(idSuffix) && !readOnly)
+
+  return !invite.grants.every(isWritable)
 }
 
 async function addDisk(peer: Peer, path: string, signal: AbortSignal | undefined): Promise<SetupChange[]> {
-  for await (const known of peer.disks.list({ signal })) if (known.path === path && !known.home) return []
+  for await (const disk of peer.disks.list({ signal })) {
+    if (disk.path === path && !disk.home) return []
+  }
+
   const { known, home } = await peer.disks.add(path, { signal })
   return known && home ? [] : [{ what: 'disk', value: path }]
 }

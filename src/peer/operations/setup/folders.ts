@@ -47,29 +47,43 @@ export function listHidden(peer: Peer, options: Abortable & { name?: string }): 
 export async function addFolder(peer: Peer, path: string, options: Options): Promise<SetupChange[]> {
   const { clock, signal } = options
   const name = basename(path).normalize('NFC')
+
   // Poll for a while: a peer that has just started or joined may be about to receive access to a private folder.
-  for (const untilMs = clock.monotonicMs() + times.welcomeMs; ; await sleep(clock, times.welcomeMs / 10, signal)) {
+  const untilMs = clock.monotonicMs() + times.welcomeMs
+  for (;;) {
     const hidden = await listHidden(peer, { name, signal })
     const folders = await Array.fromAsync(peer.folders.list({ signal }))
     const namesakes = folders.filter((folder) => folder.name === name)
+
+    // A plain folder that is open here is not enough if another folder has its name: that one may be meant.
     const own = folders.find((folder) => folder.path === path)
-    if (own && (own.private || own.name !== name || namesakes.length === 1)) return []
+    const mayMeanOther = own && !own.private && own.name === name && namesakes.length !== 1
+    if (own && !mayMeanOther) return []
+
     const { findings = [] } = await peer.status({ signal })
     // Do nothing if this machine has the folder but its disk is missing. The folder opens when the disk is back.
     if (findings.some(({ cause, folder }) => cause === 'unopened' && folder === name)) return []
+
     if (namesakes.length === 1) await requireReceivable(path, namesakes[0]!)
     if (namesakes.length > 0) {
       // If several folders have this name, `open` throws an error that lists them.
       await peer.folders.open(name, path, { signal })
       return [{ what: 'open', value: path }]
     }
+
     const isUnmet = findings.some(({ cause }) => cause === 'unmet')
-    if ((isUnmet || hidden.length > 0) && clock.monotonicMs() < untilMs) continue
+    const mayLearnMore = isUnmet || hidden.length > 0
+    if (mayLearnMore && clock.monotonicMs() < untilMs) {
+      await sleep(clock, times.welcomeMs / 10, signal)
+      continue
+    }
+
     if (isUnmet && (await isEmpty(path)))
       throw notShared(
         path,
         'this machine has not reached its cluster yet, and does not know its folders. Start another machine of the cluster',
       )
+
     return [await shareNew(peer, { path, name, hidden }, options)]
   }
 }
@@ -81,16 +95,23 @@ async function shareNew(
 ): Promise<SetupChange> {
   // If a hidden folder's name is encrypted, only its length was compared. Such a weak match needs no confirmation when
   // setup runs without a terminal and the directory has files.
-  const mustAsk = questions !== undefined || hidden.some((one) => one.name) || (await isEmpty(path))
-  const yes = (hidden.length > 0 && mustAsk) || undefined
-  if (yes && !((await stat(path).catch(() => false)) && (await questions?.sharesAnyway(name, hidden))))
-    throw notShared(path, possibleNamesake(name, hidden))
+  const mustAsk = questions !== undefined || hidden.some((folder) => folder.name) || (await isEmpty(path))
+  const needsConfirmation = hidden.length > 0 && mustAsk
+  if (needsConfirmation) {
+    const exists = await stat(path).catch(() => false)
+    const isConfirmed = exists && (await questions?.sharesAnyway(name, hidden))
+    if (!isConfirmed) throw notShared(path, possibleNamesake(name, hidden))
+  }
+
   await requireDirectory(path, false)
+
+  const yes = needsConfirmation || undefined
   const isPrivate = (await questions?.wantsPrivate(name)) || undefined
   const { note } = await withDownloadConsent(
     (download) => peer.folders.share(path, { signal, yes, download, private: isPrivate }),
     async (sentence) => await questions?.downloads(sentence),
   )
+
   return { what: 'share', value: path, ...(note && { why: note }) }
 }
 
@@ -104,10 +125,12 @@ function notShared(path: string, why: string): NodeError {
 }
 
 async function requireReceivable(path: string, folder: { name: string; path: string | null }): Promise<void> {
-  if (folder.path === null && (await isEmpty(path))) return
-  const merge = `, and '${commands.folderOpen(folder.name, path)}' merges the two`
+  const isOpenHere = folder.path !== null
+  if (!isOpenHere && (await isEmpty(path))) return
+
+  const merge = isOpenHere ? '' : `, and '${commands.folderOpen(folder.name, path)}' merges the two`
   throw new NodeError(
     'REQUEST_INVALID',
-    `the cluster has a folder ${folder.name} already: '${commands.folderShareAs(path)}' shares this directory as a separate folder${folder.path === null ? merge : ''}`,
+    `the cluster has a folder ${folder.name} already: '${commands.folderShareAs(path)}' shares this directory as a separate folder${merge}`,
   )
 }

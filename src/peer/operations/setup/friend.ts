@@ -1,7 +1,7 @@
 // Invites a friend's machine, with a ticket for a storage machine in its own zone. On request it also makes folders
 // private and turns on the rendezvous. It composes `invite`, `folder/set` and `config`.
 
-import type { FriendPreview, Invited, InviteOptions } from '../../../api/cluster.ts'
+import type { FriendPreview, Invited, InviteOptions, MemberInfo } from '../../../api/cluster.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -13,6 +13,7 @@ import { requireMayGrant } from '../invited-folders.ts'
 
 export async function previewFriend(peer: Peer, { signal }: Abortable): Promise<FriendPreview> {
   const folders: FriendPreview['folders'] = []
+
   for (const name of await plainFolders(peer, { signal })) {
     const found = await peer.folders.set(name, { private: true, dryRun: true, signal }).then(
       ({ conversion }) => ({ conversion }),
@@ -21,12 +22,14 @@ export async function previewFriend(peer: Peer, { signal }: Abortable): Promise<
     signal?.throwIfAborted()
     folders.push({ name, ...found })
   }
+
   const isOff = (await peer.config('rendezvous')).rendezvous === 'off'
   return { folders, ...(isOff && { disclosure: disclosureOf('public') }) }
 }
 
 async function plainFolders(peer: Peer, options: Abortable): Promise<string[]> {
-  return (await Array.fromAsync(peer.folders.list(options))).flatMap((one) => (one.private ? [] : (one.id ?? one.name)))
+  const folders = await Array.fromAsync(peer.folders.list(options))
+  return folders.filter((folder) => !folder.private).map(({ id, name }) => id ?? name)
 }
 
 /** Validates the options, and returns the friend's zone. Throws REQUEST_INVALID and CONFIG_INVALID. */
@@ -42,35 +45,50 @@ export async function checkFriend(
       'REQUEST_INVALID',
       "a friend's invite is for a storage machine in a zone named after the friend: do not give a role, zone or hub",
     )
+
   if (rendezvous !== undefined) parseSetting('rendezvous', rendezvous, 'invite')
-  const place = parseSetting('zone', friend, "the friend's name") as string
-  if ([defaultZone, String((await peer.config('zone')).zone).toLowerCase()].includes(place.toLowerCase()))
-    throw new NodeError('REQUEST_INVALID', `copies in zone '${place}' would not count as off-site; choose another name`)
-  return place
+
+  const friendZone = parseSetting('zone', friend, "the friend's name") as string
+  const ownZone = String((await peer.config('zone')).zone)
+  const onSiteZones = [defaultZone, ownZone.toLowerCase()]
+  if (onSiteZones.includes(friendZone.toLowerCase()))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `copies in zone '${friendZone}' would not count as off-site; choose another name`,
+    )
+
+  return friendZone
 }
 
 /** Issues the ticket, and then makes folders private, which is irreversible. A failed conversion is only reported. */
 export async function inviteFriend(peer: Peer, options: InviteOptions): Promise<Invited> {
   const { convert = false, rendezvous, expiresMs, signal, onProgress } = options
   const zone = await checkFriend(peer, options)
+
   const plain = await plainFolders(peer, { signal })
   const chosen = convert === true ? plain : convert || []
   if (!Array.isArray(chosen)) throw new NodeError('REQUEST_INVALID', 'convert must be true, false or a list of folders')
-  const isOn = (await peer.config('rendezvous', rendezvous)).rendezvous !== 'off'
+
+  const usesRendezvous = (await peer.config('rendezvous', rendezvous)).rendezvous !== 'off'
   const invited = await peer.invite({ role: 'storage', zone, once: true, expiresMs, signal })
+
   const folders: NonNullable<Invited['folders']> = []
   for (const name of new Set([...plain, ...chosen])) {
     const isChosen = chosen.includes(name)
     const converting = isChosen ? peer.folders.set(name, { private: true, yes: true, signal, onProgress }) : undefined
     const why = await converting?.then(() => undefined, sentenceOf)
     signal?.throwIfAborted()
+
     folders.push({ name, private: isChosen && why === undefined, ...(why !== undefined && { why }) })
   }
-  const withoutRendezvous = (isOn ? await Array.fromAsync(peer.members({ signal })) : [])
-    .filter(
-      ({ self, state, role, addresses }) =>
-        !self && state === 'joined' && role !== 'storage' && !addresses.some(isRendezvous),
-    )
-    .map(({ peerId }) => peerId)
+
+  const members = usesRendezvous ? await Array.fromAsync(peer.members({ signal })) : []
+  const withoutRendezvous = members.filter(lacksRendezvous).map(({ peerId }) => peerId)
+
   return { ...invited, folders, withoutRendezvous }
+}
+
+function lacksRendezvous({ self, state, role, addresses }: MemberInfo): boolean {
+  const isOtherReader = !self && state === 'joined' && role !== 'storage'
+  return isOtherReader && !addresses.some(isRendezvous)
 }

@@ -29,30 +29,41 @@ export async function secondHome(
   if (line === undefined || !isStorageTicket(line) || (await isOwnCluster(peer, line))) return undefined
   if (!(await isInUse(peer))) return undefined
   await requireRoomBeside(peer, first, disk)
-  const beside: Config[] = [mergeConfig({}, await readSettings(first))]
-  const { name, presence, mdns, upnp } = beside[0]!
+
+  const firstConfig = mergeConfig({}, await readSettings(first))
+  const otherConfigs: Config[] = [firstConfig]
+
   for (let number = 1; ; number++) {
-    const home = new Home(`${first.path}-friend${number > 1 ? number : ''}`)
+    const suffix = number > 1 ? `-friend${number}` : '-friend'
+    const home = new Home(first.path + suffix)
+
     if (await home.isMissing()) {
       // Copy `rendezvous` only if the user has set it to 'off'. The default is off too, but only the explicit value
       // keeps an invite from turning it on.
-      const declined = (await readSettings(first)).rendezvous === 'off' && { rendezvous: 'off' }
-      await writeSettings(home, { name, presence, mdns, upnp, ...declined })
-      await chooseFreePorts(home, beside)
+      const isDeclined = (await readSettings(first)).rendezvous === 'off'
+      const { name, presence, mdns, upnp } = firstConfig
+
+      await writeSettings(home, { name, presence, mdns, upnp, ...(isDeclined && { rendezvous: 'off' }) })
+      await chooseFreePorts(home, otherConfigs)
       return home
     }
+
     const config = mergeConfig({}, await readSettings(home))
-    if (await isFor(line, home, config, () => open(home, { online: false, signal }))) return home
+    if (await isHomeFor(line, home, config, () => open(home, { online: false, signal }))) return home
+
     signal?.throwIfAborted()
-    beside.push(config)
+    otherConfigs.push(config)
   }
 }
 
-async function isFor(line: string, home: Home, { bootstrap }: Config, open: () => Promise<Peer>): Promise<boolean> {
-  if (machinesIn(line).some((id) => bootstrap.some((address) => address.endsWith(id)))) return true
+async function isHomeFor(line: string, home: Home, { bootstrap }: Config, open: () => Promise<Peer>): Promise<boolean> {
+  const knowsInviter = machinesIn(line).some((id) => bootstrap.some((address) => address.endsWith(id)))
+  if (knowsInviter) return true
+
   try {
     // Reuse a home directory without a cluster, left from a failed attempt. The join refuses it if it has content.
     if (bootstrap.length === 0 && (await secretsIn(home))?.current.kind !== 'storage') return true
+
     await using peer = await open()
     return await isOwnCluster(peer, line)
   } catch {
@@ -73,15 +84,24 @@ async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefin
       `a friend's copies need a second home directory for potluck, but ${why}; run '${commands.inHome('DIRECTORY', commands.setup())}' with a new directory elsewhere`,
     )
   }
-  if ((await lstat(parent)).dev !== (await lstat(first.path)).dev) refuse(`${first.path} is a mount point`)
+
+  const isMountPoint = (await lstat(parent)).dev !== (await lstat(first.path)).dev
+  if (isMountPoint) refuse(`${first.path} is a mount point`)
+
   const places = disk === undefined ? [parent] : [parent, await realpath(disk)]
-  for await (const { name, path } of peer.folders.list({ partial: true }))
-    for (const place of places)
-      if (path && (place === path || isInside(place, path))) refuse(`${place} is in the shared folder ${name}`)
+  for await (const { name, path } of peer.folders.list({ partial: true })) {
+    if (!path) continue
+
+    const shared = places.find((place) => place === path || isInside(place, path))
+    if (shared !== undefined) refuse(`${shared} is in the shared folder ${name}`)
+  }
 }
 
 async function isInUse(peer: Peer): Promise<boolean> {
   const { step } = await peer.overview.setup()
   const { members = 0, store } = await peer.status()
-  return step === 'done' || members > 1 || store.pins > 0 || (await peer.joinPreview()).folders.length > 0
+  if (step === 'done' || members > 1 || store.pins > 0) return true
+
+  const { folders } = await peer.joinPreview()
+  return folders.length > 0
 }

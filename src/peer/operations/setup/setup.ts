@@ -30,18 +30,25 @@ async function setUp(
 ): Promise<SetupResult> {
   requireFlag('service', answers.service)
   await checkAnswers(answers, { mayReceive: true })
+
   const second = openOther && (await secondHome(peer, first, answers, openOther))
   const isRunning = second && (await isTaken(second))
+
   const apply = async (): ReturnType<typeof applyAnswers> => {
     await using other = second && (await openOther(second, { online: true, signal: answers.signal }))
     return await applyAnswers(other ?? peer, answers, clock)
   }
+
   const home = second ?? first
   const result = { home: home.path, second: second !== undefined, ...(await apply()) }
+
   const autostart = new Autostart({ home, random })
   const status = answers.service === false ? undefined : await autostart.status()
   if (!status?.available) return result
-  const service = (second || !status.enabled) && (await autostart.install())
+
+  const needsInstall = second !== undefined || !status.enabled
+  const service = needsInstall && (await autostart.install())
   if (second && !isRunning) await autostart.start()
+
   return { ...result, ...(service && { service }) }
 }
