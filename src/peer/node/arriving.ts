@@ -33,7 +33,9 @@ export function visibleAfterJoin(store: Tables): Visible {
   const records = store.table(clusterTables.records)
   const countOf = (prefix: string): number =>
     localRecords(records, prefix).filter(({ siblings }) => siblings.some(({ value }) => value)).length
+
   const folders = [...locallyDefined(records), ...withdrawnFolders(store.table('folders'))].map(({ name }) => name)
+
   return {
     folders: [...new Set(folders)].sort(),
     pins: countOf('pin/'),

@@ -19,9 +19,12 @@ export async function connectToAny(
   { signal }: Abortable,
 ): Promise<void> {
   const untilMs = clock.monotonicMs() + rendezvousLimits.attemptMs
-  const punched = bootstrap.filter(isRendezvous)
-  for (let addresses = bootstrap; ; addresses = punched) {
-    const errors = await Promise.any(addresses.map((address) => host.network.connect(address, { signal }))).then(
+  const rendezvous = bootstrap.filter(isRendezvous)
+
+  // The first attempt dials all addresses, and later ones only those of the rendezvous.
+  for (let addresses = bootstrap; ; addresses = rendezvous) {
+    const dials = addresses.map((address) => host.network.connect(address, { signal }))
+    const errors = await Promise.any(dials).then(
       () => undefined,
       (error: AggregateError): unknown[] => error.errors,
     )
@@ -33,11 +36,12 @@ export async function connectToAny(
 
     const status = host.status().rendezvous
     const mayPass = status.state === 'starting' || (status.state === 'ready' && status.uncrossable.length === 0)
-    if (punched.length === 0 || !mayPass || clock.monotonicMs() >= untilMs) {
+    if (rendezvous.length === 0 || !mayPass || clock.monotonicMs() >= untilMs) {
       const cause = errors[addresses.findIndex(isRendezvous)]
       const why = cause ? ` (${sentenceOf(cause)}); '${commands.doctor()}' says more` : ''
       throw new NodeError('JOIN_UNREACHED', unreached + why, { retryable: true })
     }
+
     await sleep(clock, rendezvousLimits.visitRetryMs, signal)
   }
 }

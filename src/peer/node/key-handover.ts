@@ -24,7 +24,8 @@ export function answerKeyHandover({ ledger, members }: Cluster, inherit: Inherit
     for (const peer of [from, members.self]) requireRight(ledger, peer, 'keepOthersKey')
 
     const mayInherit = members.proven(from) && members.member(members.self)?.state === 'joined'
-    return verdicts.encode(mayInherit && (await inherit?.(ids.decode(request), from, options)) === true)
+    const hasInherited = mayInherit && (await inherit?.(ids.decode(request), from, options)) === true
+    return verdicts.encode(hasInherited)
   }
 }
 
@@ -43,7 +44,8 @@ export async function handOverKey(
   let failure = ''
   for (const { peer } of heirs) {
     try {
-      if (verdicts.decode(await calls.call(peer, ids.encode(id), { signal }))) return
+      const answer = await calls.call(peer, ids.encode(id), { signal })
+      if (verdicts.decode(answer)) return
     } catch (error) {
       signal?.throwIfAborted()
       failure = ` (${sentenceOf(error)})`

@@ -31,20 +31,29 @@ export function awaitedHere(parts: Parts, kit: Kit): string[] {
 /** The private folders that the excluded machines could read, and the kits they sponsored that now need confirming. */
 export function affectedBy(components: Components, excluded: readonly PeerId[]): Pick<Rotated, 'folders' | 'kits'> {
   const { ledger, keys } = components
-  const folders = [...ledger.state.folders].flatMap(([id, { readers, recovery }]) => {
-    const former = excluded.filter((peer) => (readers.get(peer)?.level ?? 'none') !== 'none')
+  const folders: NonNullable<Rotated['folders']> = []
+
+  for (const [id, { readers, recovery }] of ledger.state.folders) {
+    const formerReaders = excluded.filter((peer) => (readers.get(peer)?.level ?? 'none') !== 'none')
+    if (formerReaders.length === 0) continue
+
     const name = keys.nameOf(id)
-    const recoveryKeys = former.filter((peer) => recovery.values().some((owner) => owner === peer))
-    const remaining = [...readers.keys()].filter(
-      (peer) => !excluded.includes(peer) && levelIn(ledger.state, id, peer) !== 'none',
-    )
-    return former.length > 0 ? [{ id, ...(name !== undefined && { name }), recoveryKeys, readers: remaining }] : []
-  })
-  const kits = [...ledger.state.kits].filter(
-    ([, kit]) => kit.sponsors.some((peer) => excluded.includes(peer)) && isUnconfirmed(components, kit),
-  )
-  return {
-    ...(folders.length > 0 && { folders }),
-    ...(kits.length > 0 && { kits: kits.map(([statement]) => kitIdOf(statement)) }),
+    const recoveryKeys = formerReaders.filter((peer) => recovery.values().some((owner) => owner === peer))
+    const stillReads = (peer: PeerId): boolean => !excluded.includes(peer) && levelIn(ledger.state, id, peer) !== 'none'
+
+    folders.push({
+      id,
+      ...(name !== undefined && { name }),
+      recoveryKeys,
+      readers: [...readers.keys()].filter(stillReads),
+    })
   }
+
+  const kits: string[] = []
+  for (const [statement, kit] of ledger.state.kits) {
+    const hasLostSponsor = kit.sponsors.some((peer) => excluded.includes(peer))
+    if (hasLostSponsor && isUnconfirmed(components, kit)) kits.push(kitIdOf(statement))
+  }
+
+  return { ...(folders.length > 0 && { folders }), ...(kits.length > 0 && { kits }) }
 }

@@ -28,6 +28,8 @@ type Settings = Pick<Config, 'network' | 'bootstrap'>
 /** Whether an address is this peer's. Also compares whole addresses, since a bootstrap address may lack a peer ID. */
 export const isAddressOf = (address: string, { peer, addresses }: PeerInfo): boolean =>
   address.endsWith(`/p2p/${peer}`) || addresses.includes(address)
+const isListed = (hub: PeerInfo, addresses: readonly string[]): boolean =>
+  addresses.some((address) => isAddressOf(address, hub))
 const addressOf = ({ peer, addresses }: PeerInfo): string => `${addresses[0]}/p2p/${peer}`
 
 /** The stored list of hubs. It works without a running peer. */
@@ -47,19 +49,19 @@ export class HubList {
 
   /** In the open network any peer can claim to be a hub, so only hubs that the user has chosen are dialed. */
   isWanted(hub: Hub, bootstrap: readonly string[]): boolean {
-    if (hub.origin === 'named' || bootstrap.some((address) => isAddressOf(address, hub))) return true
+    if (hub.origin === 'named' || isListed(hub, bootstrap)) return true
     return hub.origin === 'met' && this.#network === 'private'
   }
 
   /** The `bootstrap` setting, followed by one address of each wanted hub that is not in it. */
   shownWith(bootstrap: readonly string[]): string[] {
-    const others = this.all().filter((hub) => this.isWanted(hub, []) && !bootstrap.some((one) => isAddressOf(one, hub)))
+    const others = this.all().filter((hub) => this.isWanted(hub, []) && !isListed(hub, bootstrap))
     return [...bootstrap, ...others.map(addressOf)]
   }
 
   /** Marks every stored hub as removed unless one of its addresses is in `listed`. */
   retain(listed: readonly string[]): Promise<void> {
-    return this.remove(this.all().filter((hub) => !listed.some((address) => isAddressOf(address, hub))))
+    return this.remove(this.all().filter((hub) => !isListed(hub, listed)))
   }
 
   remove(hubs: readonly Hub[]): Promise<void> {
@@ -98,11 +100,18 @@ export class KnownHubs implements Disposable {
     this.#deps = deps
     this.#list = new HubList(table, settings.network)
     this.#bootstrap = bootstrapAddresses(settings)
-    const met = (peer: PeerId): void =>
-      void this.note(peer).catch((error: unknown) => log.warn(`cannot save the address of a hub: ${sentenceOf(error)}`))
-    this.#listeners.defer(host.network.onPeer(({ peer, connected }) => connected && met(peer)))
+
+    const noteInBackground = (peer: PeerId): void => {
+      this.note(peer).catch((error: unknown) => log.warn(`cannot save the address of a hub: ${sentenceOf(error)}`))
+    }
+    this.#listeners.defer(
+      host.network.onPeer(({ peer, connected }) => {
+        if (connected) noteInBackground(peer)
+      }),
+    )
     this.#listeners.defer(members.onChange(() => this.#apply()))
-    for (const { peer } of host.network.connected()) met(peer)
+
+    for (const { peer } of host.network.connected()) noteInBackground(peer)
     this.#apply()
   }
 
@@ -114,37 +123,53 @@ export class KnownHubs implements Disposable {
 
   /** An address of each hub that is not connected, except members that are often off or have left. */
   unconnected(): string[] {
-    const connected = new Set(this.#deps.host.network.connected().map(({ peer }) => peer))
+    const { host, members } = this.#deps
+    const connected = new Set(host.network.connected().map(({ peer }) => peer))
     const isExcused = ({ presence, state }: Partial<Member> = {}): boolean =>
       presence === 'sometimes' || state === 'left'
-    return this.wanted().flatMap((hub) =>
-      connected.has(hub.peer) || isExcused(this.#deps.members.member(hub.peer)) ? [] : addressOf(hub),
-    )
+
+    const absent = this.wanted().filter(({ peer }) => !connected.has(peer) && !isExcused(members.member(peer)))
+    return absent.map(addressOf)
   }
 
   /** Remembers a connected peer if it is a hub. `named`: the address that the user gave for it. */
   async note(peer: PeerId, named?: string): Promise<void> {
-    const connected = this.#deps.host.network.connected().find((one) => one.peer === peer)
+    const connection = this.#deps.host.network.connected().find((other) => other.peer === peer)
     const known = this.#list.all().find((hub) => hub.peer === peer)
-    if (!connected?.protocols.includes(hubProtocol)) {
-      const isNoHubAnyMore = known?.origin === 'met' && connected?.protocols.length
-      return isNoHubAnyMore ? await this.#list.delete(peer).then(() => this.#apply()) : undefined
+
+    if (!connection?.protocols.includes(hubProtocol)) {
+      const isNoLongerHub = known?.origin === 'met' && connection?.protocols.length
+      if (isNoLongerHub) await this.#list.delete(peer).then(() => this.#apply())
+      return
     }
+
     const origin = named ? 'named' : (known?.origin ?? 'met')
+    const hub = { peer, origin, addresses: this.#addressesOf(connection, known, named) }
+
+    const hasRoom = named || known || this.wanted().length < limits.hubsMax
+    const isNew = hub.addresses.length > 0 && JSON.stringify(hub) !== JSON.stringify(known)
+    if (!hasRoom || !isNew || !this.#list.isWanted(hub, this.#bootstrap)) return
+
+    await this.#list.put([hub])
+    this.#apply()
+  }
+
+  #addressesOf(
+    { addresses, remote }: { addresses: readonly string[]; remote: string },
+    known: Hub | undefined,
+    named: string | undefined,
+  ): string[] {
     // Keep the address that the user gave, because a host name outlasts the addresses that the hub reports. Put it
     // second, since the first address is the one shown to the user, and the given address has not been tested if the
     // hub was already connected.
     const earlier = known?.origin === 'named' ? known.addresses.slice(0, 2) : []
-    const given = named ? [...connected.addresses.slice(0, 1), withoutPeerId(named.trim())] : earlier
+    const given = named ? [...addresses.slice(0, 1), withoutPeerId(named.trim())] : earlier
+
     // If an unknown peer lists a bootstrap address as its own, accept that only if we are connected to it there.
     // Otherwise any stranger could pose as a hub that the user has chosen.
-    const own = connected.addresses.filter((one) => one === connected.remote || known || !this.#bootstrap.includes(one))
-    const hub = { peer, origin, addresses: [...new Set([...given, ...own])] }
-    const hasRoom = named || known || this.wanted().length < limits.hubsMax
-    const isNew = hub.addresses.length > 0 && JSON.stringify(hub) !== JSON.stringify(known)
-    if (!hasRoom || !isNew || !this.#list.isWanted(hub, this.#bootstrap)) return
-    await this.#list.put([hub])
-    this.#apply()
+    const isCredible = (address: string) => known || address === remote || !this.#bootstrap.includes(address)
+
+    return [...new Set([...given, ...addresses.filter(isCredible)])]
   }
 
   /** Stops dialing addresses that were removed from the setting. Added ones are dialed only after a restart. */
@@ -161,10 +186,12 @@ export class KnownHubs implements Disposable {
   #apply(): void {
     const { host, members, log } = this.#deps
     if (this.#listeners.disposed) return
+
     const forgotten = this.#list.all().filter(({ peer, origin }) => origin !== 'removed' && members.isForgotten(peer))
     this.#list
       .remove(forgotten)
       .catch((error: unknown) => log.debug(`cannot remove a forgotten hub from the stored list: ${sentenceOf(error)}`))
+
     const bootstrap = this.#bootstrap.filter((address) => !members.isForgotten(address.split('/p2p/').at(-1) as PeerId))
     host.stayConnected([...bootstrap, ...this.wanted()])
   }

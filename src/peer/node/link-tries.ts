@@ -33,13 +33,16 @@ export interface TryDeps {
 /** Returns the handler that tests URLs for other members. */
 export function answerTries(deps: TryDeps): AnswerCall {
   let running = 0
+
   return async (request, _from, { signal }) => {
     const { urls, answer } = questions.decode(request)
     if (running >= nodeLimits.linkTriesAtATime)
       throw new NodeError('REQUEST_INVALID', 'this machine is already testing too many links; try again later')
+
     running++
     try {
-      return answers.encode(await Promise.all(urls.map((url) => respondsWith(deps, url, answer, signal))))
+      const matches = await Promise.all(urls.map((url) => respondsWith(deps, url, answer, signal)))
+      return answers.encode(matches)
     } finally {
       running--
     }
@@ -49,15 +52,19 @@ export function answerTries(deps: TryDeps): AnswerCall {
 /** Whether a URL responds with `answer` before the timeout. */
 export async function respondsWith({ fetch, clock }: TryDeps, url: string, answer: string, signal?: AbortSignal) {
   if (!questionUrl.test(url)) return false
+
   const ask = async (signal: AbortSignal) => {
     const response = await fetch(url, { redirect: 'error', signal, headers: { accept: 'text/plain' } })
+
     let given = ''
     for await (const bytes of response.body ?? []) {
       given += Buffer.from(bytes).toString('latin1')
       if (given.length > answer.length + 1) break
     }
+
     return given.trimEnd() === answer
   }
+
   return await withDeadline(clock, nodeTimes.linkTryMs, `opening ${url}`, ask, { signal }).catch(() => false)
 }
 

@@ -38,6 +38,8 @@ export const machinePrefix = 'machine/'
 const fullSuffix = '/full'
 const nameRow = 'name/'
 
+const machinesMax = limits.membersMax + limits.forgottenMax
+
 export type MachineNames = ReadonlyMap<PeerId, string>
 
 export class MachineNameSync extends WakeableWorker {
@@ -45,13 +47,14 @@ export class MachineNameSync extends WakeableWorker {
   /** All known names, including those of machines that are offline or have left. */
   readonly names: MachineNames
   readonly #deps: MachinesDeps
-  #own: string
+  #ownName: string
   readonly #names: Map<PeerId, string>
   /** The content of each machine's two records, which arrive in any order. */
-  readonly #spellings = new Lru<PeerId, { basic?: string; full?: string }>(limits.membersMax + limits.forgottenMax)
+  readonly #spellings = new Lru<PeerId, { basic?: string; full?: string }>(machinesMax)
   readonly #stops: (() => void)[]
   #stopWatchingVault: (() => void) | undefined
-  #looksInVain = 0
+  /** How many exchanges in a row have left a name missing. */
+  #incompleteExchanges = 0
   /** True if a name has arrived since the last step. That alone is no reason to ask all members again. */
   #hasNewName = false
   /** How many renames and new members call for an exchange of names, and how many of them have had one. */
@@ -60,18 +63,21 @@ export class MachineNameSync extends WakeableWorker {
   constructor(deps: MachinesDeps, { name }: { name: string }) {
     super()
     this.#deps = deps
-    this.#own = name
+    this.#ownName = name
     this.#names = new Map([...storedNames(deps.table), [deps.members.self, name]])
     this.names = this.#names
+
     this.#stops = [
-      deps.records.watch(machinePrefix, (found) => this.#take(found)),
-      deps.members.onChange(({ view }) => view && this.#greet()),
+      deps.records.watch(machinePrefix, (found) => this.#learn(found)),
+      deps.members.onChange(({ view }) => {
+        if (view) this.#onMembersChanged()
+      }),
     ]
   }
 
   /** Renames this machine. The next step publishes the name. */
   rename(name: string): void {
-    this.#own = name
+    this.#ownName = name
     this.#names.set(this.#deps.members.self, name)
     this.#causes.seen++
     this.wake()
@@ -82,7 +88,8 @@ export class MachineNameSync extends WakeableWorker {
   }
 
   status(): string {
-    return `this machine is called ${this.#own}; ${counted(this.#names.size - 1, 'other is', 'others are')} known by name`
+    const others = counted(this.#names.size - 1, 'other is', 'others are')
+    return `this machine is called ${this.#ownName}; ${others} known by name`
   }
 
   /** Publishes this machine's name and reads the names of the others. */
@@ -95,20 +102,24 @@ export class MachineNameSync extends WakeableWorker {
     await this.#store()
     if (!onlyStores) await this.#exchange(signal)
 
+    const backOff = { firstMs: nodeTimes.machineNamesFirstMs, mostMs: nodeTimes.machineNamesMostMs }
+    if (this.#isComplete()) {
+      this.#incompleteExchanges = 0
+      return whileActive(backOff.mostMs)
+    }
+
     // Back off while a name is missing: a new member publishes its name soon, but one of an older release never does.
-    const isComplete = this.#isComplete()
-    if (isComplete) this.#looksInVain = 0
-    else if (!onlyStores) this.#looksInVain++
-    const wait = { firstMs: nodeTimes.machineNamesFirstMs, mostMs: nodeTimes.machineNamesMostMs }
-    return isComplete ? whileActive(wait.mostMs) : { next: 'later', delayMs: backOffMs(this.#looksInVain, wait) }
+    if (!onlyStores) this.#incompleteExchanges++
+    return { next: 'later', delayMs: backOffMs(this.#incompleteExchanges, backOff) }
   }
 
   async #exchange(signal: AbortSignal): Promise<void> {
     const { seen } = this.#causes
     const { own, vault } = this.#records()
-    if (own) await this.#tell(own, signal)
+
+    if (own) await this.#publishName(own, signal)
     await this.refresh(signal)
-    if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#take(found))
+    if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#learn(found))
 
     await this.#store()
     this.#causes.handled = seen
@@ -116,13 +127,18 @@ export class MachineNameSync extends WakeableWorker {
 
   /** Reads the names from all members. Returns the members that did not answer. */
   async refresh(signal?: AbortSignal): Promise<PeerId[]> {
+    const { own, vault } = this.#records()
+    const instances = new Set([own, vault].filter((records) => records !== undefined))
     const unreached: PeerId[] = []
-    for (const records of new Set(Object.values(this.#records()).filter((one) => one !== undefined)))
+
+    for (const records of instances) {
       for await (const read of pagesBelow(records, machinePrefix, { signal })) {
         const page = acceptPartial(read)
-        for (const found of page.entries) this.#take(found)
+        for (const found of page.entries) this.#learn(found)
         unreached.push(...page.unreached)
       }
+    }
+
     return unreached
   }
 
@@ -130,7 +146,10 @@ export class MachineNameSync extends WakeableWorker {
   #records(): Record<'own' | 'vault', MachinesDeps['records'] | undefined> {
     const { members, ledger, records } = this.#deps
     const isStorage = (peer: PeerId): boolean => ledger?.roleOf(peer) === 'storage'
-    const vault = members.members().some(({ peer }) => isStorage(peer)) ? this.#deps.vault?.()?.records : undefined
+
+    const hasStorageMachine = members.members().some(({ peer }) => isStorage(peer))
+    const vault = hasStorageMachine ? this.#deps.vault?.()?.records : undefined
+
     return { own: isStorage(members.self) ? vault : records, vault }
   }
 
@@ -141,9 +160,10 @@ export class MachineNameSync extends WakeableWorker {
 
   // Reads the names again if one is missing after the members have changed. `watch` is not enough, because a new
   // member's name may be stored only on other machines.
-  #greet(): void {
+  #onMembersChanged(): void {
     if (this.#isComplete()) return
-    this.#looksInVain = 0
+
+    this.#incompleteExchanges = 0
     this.#causes.seen++
     this.wake()
   }
@@ -152,36 +172,44 @@ export class MachineNameSync extends WakeableWorker {
     const { members, ledger } = this.#deps
     // A storage machine cannot read the names of admins and members, so it is done once it watches the vault.
     if (ledger?.roleOf(members.self) === 'storage') return this.#stopWatchingVault !== undefined
+
     return members.members().every(({ peer, state }) => state === 'left' || this.#names.has(peer))
   }
 
-  async #tell(records: MachinesDeps['records'], signal: AbortSignal): Promise<void> {
-    const { members } = this.#deps
-    const full = this.#own
-    const basic = basicMachineName(this.#own)
-    for (const [suffix, name] of [
-      [fullSuffix, full],
-      ['', basic],
-    ] as const) {
-      const key = machinePrefix + members.self + suffix
+  async #publishName(records: MachinesDeps['records'], signal: AbortSignal): Promise<void> {
+    const full = this.#ownName
+    const basic = basicMachineName(full)
+    const basicKey = machinePrefix + this.#deps.members.self
+    const wanted = [
+      { key: basicKey + fullSuffix, name: full, isOptional: full === basic },
+      { key: basicKey, name: basic, isOptional: false },
+    ]
+
+    for (const { key, name, isOptional } of wanted) {
       const found = acceptPartial(await records.get(key, { signal }))
-      if (suffix === fullSuffix && full === basic && found.siblings.length === 0) continue
-      if (found.siblings.length === 1 && nameIn(found)?.[1] === name) continue
-      await records.put(key, Buffer.from(name), { signal, context: found.context })
+      if (isOptional && found.siblings.length === 0) continue
+
+      const isCurrent = found.siblings.length === 1 && nameIn(found)?.name === name
+      if (!isCurrent) await records.put(key, Buffer.from(name), { signal, context: found.context })
     }
   }
 
-  #take(found: Pick<Found, 'key' | 'siblings'>): void {
-    const [peer, spelling] = nameIn(found) ?? []
-    const name = peer && spelling && this.#bestName(peer, found.key, spelling)
-    const isNew = peer && !this.#names.has(peer)
-    if (!peer || !name || peer === this.#deps.members.self) return
-    if (isNew && this.#names.size >= limits.membersMax + limits.forgottenMax) return
+  #learn(found: Pick<Found, 'key' | 'siblings'>): void {
+    const published = nameIn(found)
+    if (!published) return
+
+    const { peer } = published
+    const name = this.#bestName(peer, found.key, published.name)
+    if (!name || peer === this.#deps.members.self) return
+    if (!this.#names.has(peer) && this.#names.size >= machinesMax) return
+
     // A forgotten machine that rejoins has the same name under a new ID. The ID that is a member keeps the name.
-    for (const [other] of [...this.#names].filter(([other, same]) => same === name && other !== peer)) {
-      if (!this.#isMember(peer)) return
+    const namesakes = [...this.#names.keys()].filter((other) => other !== peer && this.#names.get(other) === name)
+    if (namesakes.length > 0 && !this.#isMember(peer)) return
+    for (const other of namesakes) {
       if (!this.#isMember(other)) this.#names.delete(other)
     }
+
     if (this.#names.get(peer) === name) return
 
     this.#names.set(peer, name)
@@ -192,12 +220,15 @@ export class MachineNameSync extends WakeableWorker {
   async #store(): Promise<void> {
     const { table } = this.#deps
     const stored = storedNames(table)
-    const changes: TableOperation[] = [
-      ...stored.keys().flatMap((peer) => (this.#names.has(peer) ? [] : [{ delete: nameRow + peer }])),
-      ...[...this.#names].flatMap(([peer, name]) =>
-        stored.get(peer) === name ? [] : [{ put: nameRow + peer, value: Buffer.from(name) }],
-      ),
-    ]
+    const changes: TableOperation[] = []
+
+    for (const peer of stored.keys()) {
+      if (!this.#names.has(peer)) changes.push({ delete: nameRow + peer })
+    }
+    for (const [peer, name] of this.#names) {
+      if (stored.get(peer) !== name) changes.push({ put: nameRow + peer, value: Buffer.from(name) })
+    }
+
     if (changes.length > 0) await table.write(changes)
   }
 
@@ -206,9 +237,12 @@ export class MachineNameSync extends WakeableWorker {
    * the basic one. Otherwise the full name is missing or stale, and the basic one is shown.
    */
   #bestName(peer: PeerId, key: string, spelling: string): string | undefined {
-    const known = { ...this.#spellings.get(peer), [key.endsWith(fullSuffix) ? 'full' : 'basic']: spelling }
+    const kind = key.endsWith(fullSuffix) ? 'full' : 'basic'
+    const known = { ...this.#spellings.get(peer), [kind]: spelling }
     this.#spellings.set(peer, known)
-    return known.full && basicMachineName(known.full) === known.basic ? known.full : known.basic
+
+    const { full, basic } = known
+    return full && basicMachineName(full) === basic ? full : basic
   }
 
   #isMember(peer: PeerId): boolean {
@@ -222,9 +256,11 @@ function storedNames(table: Table): Map<PeerId, string> {
 }
 
 /** The machine and the name in a record; undefined if another machine wrote it. */
-function nameIn({ key, siblings }: Pick<Found, 'key' | 'siblings'>): [peer: PeerId, name: string] | undefined {
+function nameIn({ key, siblings }: Pick<Found, 'key' | 'siblings'>): { peer: PeerId; name: string } | undefined {
   const peer = key.slice(machinePrefix.length).replace(fullSuffix, '') as PeerId
   const own = siblings.find(({ author, value }) => author === peer && value !== undefined)
-  const name = own && bytesToString(own.value!)
-  return name !== undefined && isMachineName(name) ? [peer, name] : undefined
+  if (!own) return undefined
+
+  const name = bytesToString(own.value!)
+  return isMachineName(name) ? { peer, name } : undefined
 }

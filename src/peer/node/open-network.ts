@@ -69,8 +69,10 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
   }
 
   // Both networks store their DHT in the same rows, so even a hub would pass on its cluster's CIDs.
-  if (withholds || (isOpen && !(await wasOpen(deps))))
+  const clearsDht = withholds || (isOpen && !(await wasOpen(deps)))
+  if (clearsDht) {
     for (const prefix of dhtPrefixes) await withReserve(home, () => clearTable(prefixed(store.table('libp2p'), prefix)))
+  }
 
   if (notedNetwork(store) !== network) {
     const row = { put: networkRow, value: Buffer.from(network) }

@@ -80,8 +80,9 @@ function reachesQuorums(view: View, reached: ReadonlySet<PeerId>, copies: number
 
   const ring = ringOf(view)
   let served = 0
-  for (let partition = 0; partition < partitionCount; partition += partitionCount / sampled)
+  for (let partition = 0; partition < partitionCount; partition += partitionCount / sampled) {
     if (hasMajority(ring.owners(partition, copies))) served++
+  }
 
   const voters = view.members.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer)
   if (hasMajority(voters)) return served > 0

@@ -43,10 +43,13 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
       await announcer.announce(cid)
     },
     async remove(cid, more) {
-      if (!(await roots.remove(cid, more))) return false
+      const wasKept = await roots.remove(cid, more)
+      if (!wasKept) return false
+
       // Announcements are by multihash, so keep this one if a root with the same multihash and another codec remains.
-      const needed = Object.values(codecs).some((code) => roots.has(CID.createV1(code, cid.multihash)))
-      if (!needed) await announcer.withdraw(cid)
+      const isNeeded = Object.values(codecs).some((code) => roots.has(CID.createV1(code, cid.multihash)))
+      if (!isNeeded) await announcer.withdraw(cid)
+
       return true
     },
   }
@@ -70,7 +73,7 @@ export function announceKept(
   { isUrgent }: { isUrgent: boolean },
 ): Worker {
   const unchecked = pins.list()
-  let slice: Pin[] = []
+  let batch: Pin[] = []
 
   return {
     name: 'looking for what was never announced',
@@ -78,14 +81,29 @@ export function announceKept(
     async step(signal) {
       signal.throwIfAborted()
 
-      // A slice that has failed is tried again. `take` would close the iterator.
-      if (slice.length === 0)
-        slice = Array.from({ length: limits.announcedAtOnce }, () => unchecked.next().value ?? []).flat()
-      await Promise.all(slice.map(({ cid }) => announcer.announce(cid, { signal })))
+      // A batch that has failed is tried again.
+      if (batch.length === 0) batch = nextBatch(unchecked)
+      await Promise.all(batch.map(({ cid }) => announcer.announce(cid, { signal })))
 
-      if (slice.splice(0).length < limits.announcedAtOnce) return { next: 'never' }
+      const wasLast = batch.length < limits.announcedAtOnce
+      batch = []
+      if (wasLast) return { next: 'never' }
+
       const mustHurry = isUrgent || announcer.size() < pins.count
       return mustHurry ? { next: 'later', delayMs: 0 } : whileActive(nodeTimes.announceKeptPauseMs)
     },
   }
+}
+
+/** Leaves the iterator open, which `take` would not. */
+function nextBatch(pins: Iterator<Pin>): Pin[] {
+  const batch: Pin[] = []
+
+  while (batch.length < limits.announcedAtOnce) {
+    const next = pins.next()
+    if (next.done) break
+    batch.push(next.value)
+  }
+
+  return batch
 }

@@ -22,6 +22,7 @@ export class StoredSecrets {
     const kept = table.get(row)
     const first = invited instanceof Uint8Array ? secretsOf({ kind: 'member', bytes: invited }) : invited
     const secrets = kept ? decodeSecrets(kept) : first
+
     this.live = new ValidSecrets(clock, { self, secrets, bootstrap: [] })
     this.#self = self
     this.#table = table
@@ -44,6 +45,7 @@ export class StoredSecrets {
     const theirs = new Map(other.live.list().map((secret) => [secret.keys.keyId, secret]))
     const common = this.live.list().find(({ keys }) => theirs.has(keys.keyId))
     if (!common) return false
+
     return this.live.connects(common, other.#self) && other.live.connects(theirs.get(common.keys.keyId)!, this.#self)
   }
 }

@@ -17,12 +17,13 @@ export function requireNoReadableContent(store: Pick<Store, 'table' | 'pins'>): 
   const records = store.table(clusterTables.records)
   const hasRecords = (kind: string): boolean =>
     [...records.range({ from: indexRow(`${kind}/`), to: indexRow(`${kind}0`), limit: 1 })].length > 0
-  const found = Object.entries({
-    pins: store.pins.count > 0 || hasRecords('pin'),
-    folders: openRows(store.table('folders')).length > 0 || hasRecords('folder'),
-    names: hasRecords('name'),
-  }).flatMap(([what, isPresent]) => (isPresent ? [what] : []))
+
+  const found: string[] = []
+  if (store.pins.count > 0 || hasRecords('pin')) found.push('pins')
+  if (openRows(store.table('folders')).length > 0 || hasRecords('folder')) found.push('folders')
+  if (hasRecords('name')) found.push('names')
   if (found.length === 0) return
+
   throw new NodeError(
     'IN_CLUSTER',
     `this invite is for a storage machine, which could no longer read the ${found.join(' and ')} in this home directory; join with a new directory as --home`,
@@ -39,6 +40,7 @@ export interface OwnLedger {
 /** Throws IN_CLUSTER if only this machine reads some private folder: its keys stay in the old cluster's ledger. */
 export async function requireNoPrivateFolders(own: OwnLedger | undefined, options: Abortable): Promise<void> {
   if (!own || (await countSoleReads(own, own.self, options)) === 0) return
+
   throw new NodeError(
     'IN_CLUSTER',
     'this machine is the only reader of a private folder, which cannot move to another cluster; invite the other machine from here, or join with a new directory as --home',

@@ -63,19 +63,24 @@ export async function redeemOver(
 ): Promise<Redeemed | undefined> {
   const { token } = ticket
   const signature = signer.sign(redemptionBytes(issuerOf(ticket), token))
+
   const ask = async (signal: AbortSignal): Promise<Uint8Array | undefined> => {
     await channel.write([frameOf([redeemRequests.encode({ token, peer: signer.self, signature })])], { signal })
-    return await new ByteReader((each) => channel.read(each)).frame(ticketLimits.answerBytesMax, { signal })
+    const reader = new ByteReader((readOptions) => channel.read(readOptions))
+    return await reader.frame(ticketLimits.answerBytesMax, { signal })
   }
+
   const bytes = await withDeadline(clock, ticketLimits.redeemMs, 'the answer', ask, options).catch((error) => {
     options.signal?.throwIfAborted()
     throw unreached([error])
   })
+
   const answer = redeemAnswers.decode(bytes ?? new Uint8Array(0))
   if (answer.kind === 'refused') {
     if (answer.refusal === 'forgotten') return undefined
     throw refused(answer.refusal)
   }
+
   const rotation = openRotation(signer, answer.rotation)
   const secrets = { ...secretsOf(keyOfRotation(rotation), rotation.generation), rotation: answer.rotation }
   return { secrets, statements: answer.statements }
@@ -88,29 +93,48 @@ export async function redeemOver(
 async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, options: Abortable): Promise<Channel> {
   const { controller, detach } = linkedController(options.signal)
   const { signal } = controller
-  const isRelayed = (address: string): boolean => relayOfAddress(parseAddress(address)) !== undefined
-  const peer = issuerOf(ticket)
-  const attempts = [...new Set([...(ticket.further ?? []), ...ticket.addresses])]
-    .filter((address) => !isRelayed(address))
-    .map((address) => {
-      const visit = { identity: newIdentity(), address, service: ticketProtocol, signal }
-      return peerOfAddress(parseAddress(address)) === peer ? knock(deps, visit) : knockThrough(deps, { ...visit, peer })
-    })
+
+  const attempts = knockAtAll(deps, ticket, signal)
   const relayed = ticket.addresses.filter(isRelayed)
   const hosts = new Scope()
   if (ticket.networkKey && relayed.length > 0)
     attempts.push(openRelayed(deps, { ...ticket, addresses: relayed }, hosts, signal))
+
   scope.defer(async () => {
     controller.abort(new Error('the invite needs no further connection'))
     detach()
-    for (const attempt of await Promise.allSettled(attempts))
+
+    for (const attempt of await Promise.allSettled(attempts)) {
       if (attempt.status === 'fulfilled') attempt.value.abort(signal.reason)
+    }
     await hosts.close()
   })
+
   return await Promise.any(attempts).catch(({ errors }: AggregateError) => {
     options.signal?.throwIfAborted()
-    throw errors.some((error) => codeOf(error) === 'PROTOCOL_UNSUPPORTED') ? refused('unknown') : unreached(errors)
+
+    // A machine that has no open tickets does not speak the protocol.
+    const hasNoTickets = errors.some((error) => codeOf(error) === 'PROTOCOL_UNSUPPORTED')
+    throw hasNoTickets ? refused('unknown') : unreached(errors)
   })
+}
+
+/** Knocks at each direct address: at the issuer's own door, or at that of a member, which forwards to the issuer. */
+function knockAtAll(deps: RedeemDeps, ticket: Ticket, signal: AbortSignal): Promise<Channel>[] {
+  const issuer = issuerOf(ticket)
+  const addresses = new Set([...(ticket.further ?? []), ...ticket.addresses])
+  const direct = [...addresses].filter((address) => !isRelayed(address))
+
+  return direct.map((address) => {
+    const visit = { identity: newIdentity(), address, service: ticketProtocol, signal }
+    const isIssuer = peerOfAddress(parseAddress(address)) === issuer
+
+    return isIssuer ? knock(deps, visit) : knockThrough(deps, { ...visit, peer: issuer })
+  })
+}
+
+function isRelayed(address: string): boolean {
+  return relayOfAddress(parseAddress(address)) !== undefined
 }
 
 /**
@@ -121,6 +145,7 @@ async function openRelayed(deps: RedeemDeps, ticket: Ticket, scope: Scope, signa
   const network = { kind: 'private', secrets: secretsOf({ kind: 'hub', bytes: ticket.networkKey! }) } as const
   const options = { identity: newIdentity(), listen: [], bootstrap: [], network, mdns: false }
   const host = scope.use(await openHost({ ...deps, log: silentLog, datastore: discardingTable }, options))
+
   const issuer = { peer: issuerOf(ticket), addresses: [...ticket.addresses] }
   return await host.network.open(issuer, [ticketProtocol], { signal })
 }

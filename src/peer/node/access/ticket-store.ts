@@ -53,9 +53,15 @@ export class TicketStore {
   /** Deletes used, expired and revoked tickets after `rememberMs`, or at once if `storedMax` tickets are stored. */
   async prune(issuer: IssuerState): Promise<void> {
     const all = [...this.#table.range(allRows)]
-    const keepMs = all.length < ticketLimits.storedMax ? ticketLimits.rememberMs : Number.NEGATIVE_INFINITY
-    const isOver = (ticket: IssuedTicket): boolean =>
-      endOf(ticket, issuer) !== undefined && issuer.nowMs - (ticket.expiresMs ?? ticket.issuedMs) > keepMs
+    const isFull = all.length >= ticketLimits.storedMax
+
+    const isOver = (ticket: IssuedTicket): boolean => {
+      if (endOf(ticket, issuer) === undefined) return false
+
+      const ageMs = issuer.nowMs - (ticket.expiresMs ?? ticket.issuedMs)
+      return isFull || ageMs > ticketLimits.rememberMs
+    }
+
     const over = all.filter(([, bytes]) => isOver(rows.decode(bytes)))
     if (over.length > 0) await this.#table.write(over.map(([row]) => ({ delete: row })))
   }
