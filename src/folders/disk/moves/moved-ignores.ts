@@ -184,7 +184,10 @@ async function directoriesOf({ files, index, root }: Deps, renamed: Renamed): Pr
   }
 
   for (const [to, from] of parents) {
-    if (to === '' || from === '' || directories.has(to) || index.get(to)) continue
+    if (to === '' || from === '') continue
+
+    const isKnown = directories.has(to) || index.get(to) !== undefined
+    if (isKnown) continue
 
     // A directory whose old path still exists has not moved. A weak fingerprint is the exception, since the directory
     // there may then be a new one.
