@@ -67,14 +67,17 @@ export interface AccessKeysDeps {
   random: Random
 }
 
+interface CachedKey {
+  known: Promise<Known | undefined>
+  /** On the monotonic clock. Afterwards the key is only a fallback for when its record cannot be read. */
+  untilMs: number
+}
+
 export class AccessKeys implements PeerKeys {
   readonly #deps: AccessKeysDeps
   readonly #turns = new Turns()
   /** One key cache per `records` instance, that is, per cluster. Closing the records also ends the cache's watch. */
-  readonly #caches = new WeakMap<
-    Components['records'],
-    Lru<string, { known: Promise<Known | undefined>; untilMs: number }>
-  >()
+  readonly #caches = new WeakMap<Components['records'], Lru<string, CachedKey>>()
 
   /** Called when the record of a key has changed. */
   onChange: (id: string) => void = () => {}
@@ -92,9 +95,11 @@ export class AccessKeys implements PeerKeys {
         const apiFields = apiFieldsOf(api, { folders, appendOnly, admin })
         const terms = await this.#termsOf(name, { folders, readOnly, signal })
         const kind = kindOf({ readOnly, appendOnly, admin })
+
         const { ledger, members } = this.#deps.needMember()
         if (admin) requireRight(ledger, members.self, 'createAdminKey')
         requireRoom(await this.#names({ signal }), name)
+
         return await this.#add({ ...terms, ...kind, ...apiFields }, signal)
       }),
     )
@@ -115,13 +120,15 @@ export class AccessKeys implements PeerKeys {
       const { ledger, members } = this.#deps.needMember()
       if (ledger.roleOf(members.self) === 'storage')
         throw new CoreError('ROLE_REFUSED', 'this is a storage machine, and has no folders; pair with another machine')
+
       const names = await this.#names({ signal })
       const name = given ?? freeName('phone', [...names, ...taken])
       const asked = await this.#termsOf(name, { folders, readOnly, signal })
       requireRoom(names, name)
-      const terms = asked.folders
-        ? asked
-        : { ...asked, ...(await presentFolders(this.#deps.needFolders(), { signal })) }
+
+      let terms = asked
+      if (!asked.folders) terms = { ...asked, ...(await presentFolders(this.#deps.needFolders(), { signal })) }
+
       return { terms, folderNames: this.#folderNames(terms) }
     })
   }
@@ -136,7 +143,9 @@ export class AccessKeys implements PeerKeys {
         const names = await this.#names({ signal })
         const name = freeName(terms.name, names)
         requireRoom(names, name)
-        return { id: (await this.#add({ ...terms, name, isDevice: true }, signal)).id, name }
+
+        const { id } = await this.#add({ ...terms, name, isDevice: true }, signal)
+        return { id, name }
       }),
     )
   }
@@ -151,6 +160,7 @@ export class AccessKeys implements PeerKeys {
       const grant = this.#grantOf(known)
       return typeof grant === 'string' ? 'refused' : grant
     }
+
     const { siblings } = await this.#read(id)
     return siblings.some(({ value }) => !value) ? 'removed' : 'unknown'
   }
@@ -171,9 +181,11 @@ export class AccessKeys implements PeerKeys {
       const { records, ledger, members } = this.#deps.needMember()
       const known = await this.#named(name, { signal })
       if (known.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
+
       await records.remove(keyPrefix + known.id, { signal })
       this.#cache().delete(known.id)
       this.onChange(known.id)
+
       return { name: known.key.name, id: known.id }
     })
 
@@ -183,18 +195,22 @@ export class AccessKeys implements PeerKeys {
       const known = await this.#named(name, { signal })
       const { key, maker } = await withPlainIds(this.#deps.needFolders, known, { signal })
       if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
-      if (key.isAdmin || key.isDevice)
+
+      if (!mayBeKept(key))
         throw invalid(
           `the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`,
         )
+
       const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
       if (typeof secret === 'string')
         throw invalid(`the key '${key.name}' cannot be taken over by this machine: ${refusals[secret]}`)
+
       // This machine becomes the key's creator, and the key must not gain its rights. So make the key read-only unless
       // the original creator had write access to all of the key's private folders.
       const mayWrite = (folder: string): boolean =>
         !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'
-      const narrowed = key.folders?.every(mayWrite) === false && { isReadOnly: true, isAppendOnly: false }
+      const wouldGainRights = key.folders?.every(mayWrite) === false
+      const narrowed = wouldGainRights ? { isReadOnly: true, isAppendOnly: false } : {}
 
       // Record forgotten readers first, or the key would end again when that happens.
       if (key.handedOverBy) await this.#deps.needFolders().private.step()
@@ -203,6 +219,7 @@ export class AccessKeys implements PeerKeys {
       const terms = { ...key, ...narrowed, isKept: true, handedOverBy }
       const { secret: _, ...info } = await this.#add(terms, signal, secret.text)
       this.#cache().delete(known.id)
+
       return { ...info, changed: true }
     })
 
@@ -220,7 +237,7 @@ export class AccessKeys implements PeerKeys {
     return mapRead(await this.#all(options), (all) =>
       all
         .filter((known) => ends(known) && !this.#endingOf(known))
-        .map(({ id, key }) => ({ name: key.name, id, mayBeKept: !key.isAdmin && !key.isDevice }))
+        .map(({ id, key }) => ({ name: key.name, id, mayBeKept: mayBeKept(key) }))
         .sort((a, b) => a.name.localeCompare(b.name)),
     )
   }
@@ -231,7 +248,7 @@ export class AccessKeys implements PeerKeys {
       const { records, ledger, members } = this.#deps.needMember()
       const found = requireConclusive(await records.get(keyPrefix + id, { r: 'quorum', signal }))
       const known = knownIn(found)
-      if (!known || known.key.isAdmin || known.key.isDevice) return false
+      if (!known || !mayBeKept(known.key)) return false
 
       const grant = this.#grantOf(known)
       if (typeof grant === 'string') return false
@@ -239,7 +256,8 @@ export class AccessKeys implements PeerKeys {
       const { key, maker } = await withPlainIds(this.#deps.needFolders, known, { signal })
       const differs = (folder: string): boolean =>
         levelIn(ledger.state, folder, maker) !== levelIn(ledger.state, folder, members.self)
-      if (!onlyReads(key) && key.folders?.filter(isPrivateId).some(differs)) return false
+      const wouldChangeRights = !onlyReads(key) && key.folders?.filter(isPrivateId).some(differs)
+      if (wouldChangeRights) return false
 
       const earlier = key.handedOverBy?.filter((peer) => peer !== from) ?? []
       const terms = { ...key, isKept: true, handedOverBy: [...earlier, from].slice(-limits.membersMax) }
@@ -251,19 +269,29 @@ export class AccessKeys implements PeerKeys {
 
   /** The keys that have stopped working without being removed. Reads no records unless a machine has lost a right. */
   async ended(options: Abortable): Promise<EndedKey[]> {
-    const { ledger, members } = this.#deps.needMember()
-    const hasLostRights =
-      members.formerPeers().length > 0 ||
-      members.members().some(({ state }) => state === 'left') ||
-      ledger.state.machines
-        ?.values()
-        .some((one) => one.memberUntilMs > 0 && !['admin', 'member'].includes(one.standing)) ||
-      ledger.state.folders.values().some(({ readers }) => readers.values().some(({ level }) => level === 'none'))
-    return (hasLostRights ? acceptPartial(await this.#all(options)) : []).flatMap((known) => {
+    if (!this.#hasAnyMachineLostRights()) return []
+
+    const ended: EndedKey[] = []
+    for (const known of acceptPartial(await this.#all(options))) {
       const { id, key } = known
       const why = this.#endingOf(known)
-      return why ? { id, name: key.name, why, mayBeKept: !key.isAdmin && !key.isDevice } : []
-    })
+      if (why) ended.push({ id, name: key.name, why, mayBeKept: mayBeKept(key) })
+    }
+    return ended
+  }
+
+  #hasAnyMachineLostRights(): boolean {
+    const { ledger, members } = this.#deps.needMember()
+    if (members.formerPeers().length > 0) return true
+    if (members.members().some(({ state }) => state === 'left')) return true
+
+    const { machines, folders } = ledger.state
+    const isAnyDemoted = machines
+      ?.values()
+      .some(({ memberUntilMs, standing }) => memberUntilMs > 0 && !['admin', 'member'].includes(standing))
+    if (isAnyDemoted) return true
+
+    return folders.values().some(({ readers }) => readers.values().some(({ level }) => level === 'none'))
   }
 
   #endingOf(known: Known): keyof typeof endings | undefined {
@@ -282,7 +310,9 @@ export class AccessKeys implements PeerKeys {
     if (await this.#mayBeOfFormerCluster(id, known))
       throw new NodeError('LEFT_CLUSTER', 'this machine has left its cluster; use another member', { retryable: true })
 
-    const grant = known && !known.key.isDevice ? this.#grantOf(known) : undefined
+    if (!known || known.key.isDevice) return undefined
+
+    const grant = this.#grantOf(known)
     return typeof grant === 'string' ? undefined : grant
   }
 
@@ -301,8 +331,11 @@ export class AccessKeys implements PeerKeys {
    */
   async bySecret(secret: string): Promise<Grant | undefined> {
     const grant = await this.byId(idOf(secret))
-    const [given, expected] = [secret, grant?.secret ?? ''].map((text) => sha256(Buffer.from(text)))
-    if (!timingSafeEqual(given!, expected!)) return undefined
+
+    const given = sha256(Buffer.from(secret))
+    const expected = sha256(Buffer.from(grant?.secret ?? ''))
+    if (!timingSafeEqual(given, expected)) return undefined
+
     return grant?.isAppendOnly ? { ...grant, isReadOnly: true } : grant
   }
 
@@ -310,12 +343,15 @@ export class AccessKeys implements PeerKeys {
   onRevoked(id: string, end: () => void): Disposable {
     const { clock } = this.#deps
     let isOver = false
+
     const check = async (): Promise<void> => {
       const stillWorks = await this.byId(id).then(Boolean, (error) => codeOf(error) !== 'LEFT_CLUSTER')
       if (isOver) return
+
       if (stillWorks) cancel = clock.timer(keyLimits.recheckMs, () => void check())
       else end()
     }
+
     let cancel = clock.timer(keyLimits.recheckMs, () => void check())
     const stopListening = this.#onLeft(() => {
       stop()
@@ -360,33 +396,44 @@ export class AccessKeys implements PeerKeys {
     const nowMs = this.#deps.clock.monotonicMs()
     const cached = cache.get(id)
     if (cached && nowMs < cached.untilMs) return cached.known
+
     // If the record cannot be read, keep using the cached key, just as an offline owner of the record uses its copy.
     const known = this.#read(id)
       .then(knownIn)
       .then((found) => found && withPlainIds(this.#deps.needFolders, found))
       .catch((error: unknown) => cached?.known ?? Promise.reject(error))
     cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
+
     // Do not cache a miss: a key that another machine has just created must work at once.
-    const forget = (): void => void cache.delete(id)
-    known.then((found) => found ?? forget(), forget)
+    const forget = (): void => {
+      cache.delete(id)
+    }
+    known.then((found) => {
+      if (!found) forget()
+    }, forget)
+
     return known
   }
 
-  #cache(): Lru<string, { known: Promise<Known | undefined>; untilMs: number }> {
+  #cache(): Lru<string, CachedKey> {
     const { records } = this.#deps.needMember()
-    const known = this.#caches.get(records)
-    if (known) return known
-    const cache = new Lru<string, { known: Promise<Known | undefined>; untilMs: number }>(keyLimits.keysMax)
+    const existing = this.#caches.get(records)
+    if (existing) return existing
+
+    const cache = new Lru<string, CachedKey>(keyLimits.keysMax)
     this.#caches.set(records, cache)
+
     records.watch(keyPrefix, (found) => {
       const id = found.key.slice(keyPrefix.length)
       const cached = cache.get(id)
+
       // If the key still exists, expire its entry instead of deleting it, so that it remains as a fallback while this
       // member is offline. Otherwise a late notification of the key's creation would remove that fallback.
       if (cached && knownIn(found)) cache.set(id, { ...cached, untilMs: -Infinity })
       else cache.delete(id)
       this.onChange(id)
     })
+
     return cache
   }
 
@@ -400,7 +447,9 @@ export class AccessKeys implements PeerKeys {
   async #named(name: string, options: Abortable): Promise<Known> {
     const read = await this.#all(options)
     const isFound = acceptPartial(read).some(({ id, key }) => id === name || key.name === name)
-    return named(isFound ? acceptPartial(read) : requireConclusive(read), name)
+    const all = isFound ? acceptPartial(read) : requireConclusive(read)
+
+    return named(all, name)
   }
 
   #grantOf(known: Known): Grant | Refusal {
@@ -410,7 +459,8 @@ export class AccessKeys implements PeerKeys {
     if (ledger.roleOf(members.self) === 'storage') return 'storage'
 
     // Without roles, the ledger may still list a forgotten machine as a reader.
-    if (key.folders?.some(isPrivateId) && key.handedOverBy?.some((peer) => members.isForgotten(peer))) return 'exposed'
+    const isExposed = key.folders?.some(isPrivateId) && key.handedOverBy?.some((peer) => members.isForgotten(peer))
+    if (isExposed) return 'exposed'
 
     const hasDeparted = (peer: PeerId): boolean =>
       !members.isForgotten(peer) && members.member(peer)?.state !== 'joined'
@@ -422,6 +472,8 @@ export class AccessKeys implements PeerKeys {
     const grant = this.#grantOf(known)
     const folders = this.#folderNames(key)
     const made = timeOf(atMs)
+    const countsAsAdmin = typeof grant !== 'string' && grant.isAdmin && !key.isDevice
+
     const info = {
       name: key.name,
       id,
@@ -430,11 +482,12 @@ export class AccessKeys implements PeerKeys {
       ...(key.isAppendOnly && { appendOnly: true }),
       ...(key.isAdmin && { admin: true }),
       ...(key.isApi && { api: true }),
-      ...(typeof grant !== 'string' && grant.isAdmin && !key.isDevice && { countsAsAdmin: true }),
+      ...(countsAsAdmin && { countsAsAdmin: true }),
       maker,
       made,
       ...(key.isDevice && { device: true }),
     }
+
     return typeof grant === 'string' ? { ...info, problem: refusals[grant] } : info
   }
 
@@ -459,13 +512,17 @@ export class AccessKeys implements PeerKeys {
     { folders, readOnly, signal }: { folders: readonly string[] | undefined; readOnly: boolean; signal: AbortSignal },
   ): Promise<KeyTerms> {
     this.#deps.needMember()
+
     if (typeof name !== 'string' || !isMachineName(name) || isKeyId(name))
       throw invalid(
         `the name of a key must consist of letters, digits and punctuation, and have at most ${limits.machineNameBytesMax} bytes`,
       )
     if (typeof readOnly !== 'boolean') throw invalid('readOnly must be true or false')
-    const named = folders === undefined ? unlimited : await foldersNamed(this.#deps.needFolders(), folders, { signal })
-    return { name, ...named, isReadOnly: readOnly }
+
+    if (folders === undefined) return { name, ...unlimited, isReadOnly: readOnly }
+
+    const limited = await foldersNamed(this.#deps.needFolders(), folders, { signal })
+    return { name, ...limited, isReadOnly: readOnly }
   }
 
   async #add(
@@ -475,9 +532,15 @@ export class AccessKeys implements PeerKeys {
     options: PutOptions = {},
   ): Promise<KeyInfo & { secret: string }> {
     const { records, keys, envelopes, members } = this.#deps.needMember()
+
     let sealed: Uint8Array = Buffer.from(secret)
     if (terms.isAdmin) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
-    for (const folder of terms.folders?.filter(isPrivateId) ?? []) sealed = (await keys.current(folder)).seal(sealed)
+    const privateIds = terms.folders?.filter(isPrivateId) ?? []
+    for (const folder of privateIds) {
+      const folderKey = await keys.current(folder)
+      sealed = folderKey.seal(sealed)
+    }
+
     const id = idOf(secret)
     const key = {
       isDevice: undefined,
@@ -490,14 +553,22 @@ export class AccessKeys implements PeerKeys {
       secret: sealed,
     }
     await records.put(keyPrefix + id, storedKeys.encode(key), { ...options, signal })
-    return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
+
+    const info = this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() })
+    return { ...info, secret }
   }
+}
+
+/** Whether another machine can take the key over. Admin and device keys work only on the machine that made them. */
+function mayBeKept(key: StoredKey): boolean {
+  return !key.isAdmin && !key.isDevice
 }
 
 /** Decodes a key's record. Undefined if it is malformed or removed; a removal wins over a concurrent write. */
 function knownIn({ key, siblings }: Found): Known | undefined {
   const [first] = siblings
   if (!first?.value || siblings.some(({ value }) => !value)) return undefined
+
   try {
     return {
       id: key.slice(keyPrefix.length),

@@ -35,7 +35,7 @@ export async function foldersNamed(
 
   const found = new Set<string>()
   const plainIds: string[] = []
-  for (const name of typed.map((one) => String(one).normalize('NFC'))) {
+  for (const name of typed.map((given) => String(given).normalize('NFC'))) {
     const space = await folders.privateOf(name, options)
     if (space) {
       found.add(space.id)
@@ -72,7 +72,9 @@ export async function replacementIn(
   options: Abortable,
 ): Promise<string | undefined> {
   const { id, key, atMs } = known
-  const unknownWithoutAnswer = (): undefined => void options.signal?.throwIfAborted()
+  const unknownWithoutAnswer = (): undefined => {
+    options.signal?.throwIfAborted()
+  }
 
   for (const name of plainNamesOf(known)) {
     const record = await folders().plainRecord(name, options).catch(unknownWithoutAnswer)

@@ -10,10 +10,12 @@ export const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALI
 export function kindOf(
   flags: Record<'readOnly' | 'appendOnly' | 'admin', boolean>,
 ): Pick<StoredKey, 'isReadOnly' | 'isAppendOnly' | 'isAdmin'> {
-  for (const [name, value] of Object.entries(flags))
+  for (const [name, value] of Object.entries(flags)) {
     if (typeof value !== 'boolean') throw invalid(`${name} must be true or false`)
+  }
   if (Object.values(flags).filter(Boolean).length > 1)
     throw invalid('a key can be only one of read-only, append-only and admin')
+
   return { isReadOnly: flags.readOnly || flags.appendOnly, isAppendOnly: flags.appendOnly, isAdmin: flags.admin }
 }
 
@@ -24,6 +26,7 @@ export function apiFieldsOf(
 ): Partial<Pick<StoredKey, 'isApi' | 'isKept'>> {
   if (typeof api !== 'boolean') throw invalid('api must be true or false')
   if (!api) return {}
+
   if (folders || appendOnly || admin)
     throw invalid(
       'a key for the API cannot be limited to folders, append-only or admin; create a separate key for that',
@@ -37,6 +40,7 @@ export function named(all: readonly Known[], name: string): Known {
   if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; '${commands.keyLs()}' shows all`)
   if (found.length > 1)
     throw invalid(`several keys are called '${name}'; give one of the IDs ${found.map(({ id }) => id).join(', ')}`)
+
   return found[0]
 }
 

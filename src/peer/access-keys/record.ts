@@ -96,12 +96,15 @@ export function ownFolderId(keyId: string, randomId: string): string {
 
 /** Whether a plain folder is one that the key was made for, or has created itself. */
 export function isBoundTo({ id, plainIds }: Pick<Grant, 'id' | 'plainIds'>, folderIds: readonly string[]): boolean {
-  return !plainIds || folderIds.some((one) => plainIds.includes(one) || one === ownFolderId(id, one))
+  if (!plainIds) return true
+
+  return folderIds.some((folderId) => plainIds.includes(folderId) || folderId === ownFolderId(id, folderId))
 }
 
 /** The ID is derived from the secret, so that a key's record can be found from a bearer token alone. */
 export function idOf(secret: string): string {
-  return `PK${base32upper.baseEncode(sha256(Buffer.from(`potluck access key 1\n${secret}`))).slice(0, 18)}`
+  const digest = sha256(Buffer.from(`potluck access key 1\n${secret}`))
+  return `PK${base32upper.baseEncode(digest).slice(0, 18)}`
 }
 
 export function isKeyId(text: string): boolean {
@@ -145,18 +148,25 @@ export function secretOf(
   { state, keys, envelopes, self, hasDeparted }: Rights,
   { id, key }: Known,
 ): { text: string; isExposed: boolean } | 'unreadable' | 'damaged' {
+  const trusted = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
+  const privateIds = key.folders?.filter(isPrivateId) ?? []
   let secret: Uint8Array | undefined = key.secret
   let isExposed = false
-  const trusted = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
-  for (const folder of (key.folders ?? []).filter(isPrivateId).reverse()) {
-    const used: FolderKey | undefined =
-      secret && levelIn(state, folder, self) !== 'none' ? keys.keyFor(folder, secret) : undefined
-    if (!used || !secret) return 'unreadable'
-    const holders = keys.held(folder).find((one) => one.key.id === used.id)?.holders
-    isExposed ||= !holders?.isSubsetOf(new Set([...recipientsIn(state, folder), ...withPapers(state, folder, trusted)]))
+
+  // Each private folder has added a layer of encryption, the last folder the outermost.
+  for (const folder of privateIds.toReversed()) {
+    if (!secret || levelIn(state, folder, self) === 'none') return 'unreadable'
+    const used: FolderKey | undefined = keys.keyFor(folder, secret)
+    if (!used) return 'unreadable'
+
+    const holders = keys.held(folder).find((held) => held.key.id === used.id)?.holders
+    const entitled = new Set([...recipientsIn(state, folder), ...withPapers(state, folder, trusted)])
+    if (!holders?.isSubsetOf(entitled)) isExposed = true
+
     secret = used.open(secret)?.plain
   }
-  if (key.isAdmin) secret &&= envelopes.open(secret, adminKeyContext)
+  if (key.isAdmin && secret) secret = envelopes.open(secret, adminKeyContext)
+
   const text = Buffer.from(secret ?? []).toString()
   return idOf(text) === id ? { text, isExposed } : 'damaged'
 }
@@ -165,6 +175,7 @@ export function secretOf(
 function withPapers(state: State, folder: string, trusted: readonly PeerId[]): PeerId[] {
   const machines = trusted.filter((peer) => state.folders.get(folder)?.readers.get(peer)?.level !== 'none')
   const isListed = (peer: PeerId): boolean => machines.includes(peer)
+
   const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => isListed(owner))
   const kits = [...state.kits.values()].filter(({ isRevoked, sponsors }) => !isRevoked && sponsors.some(isListed))
 
@@ -175,32 +186,44 @@ function withPapers(state: State, folder: string, trusted: readonly PeerId[]): P
 export function grantOf(rights: Rights, known: Known): Grant | Refusal {
   const { state, self } = rights
   const { id, key, maker } = known
+
   if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'makerDemoted'
   if (key.isAdmin && maker !== self) return 'adminElsewhere'
-  if (key.folders?.some((folder) => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'))
-    return 'makerRevoked'
+  const isLostToMaker = (folder: string): boolean => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'
+  if (key.folders?.some(isLostToMaker)) return 'makerRevoked'
+
   const secret = secretOf(rights, known)
   if (typeof secret === 'string') return secret
   if (secret.isExposed) return 'exposed'
+
   const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
   const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
-  const allowed = {
+
+  return {
+    id,
+    name: key.name,
+    secret: secret.text,
     isReadOnly: onlyReads(key),
     isAppendOnly: key.isAppendOnly === true,
     isAdmin: hasAdminRights(state, known),
     ...(key.isApi && { isApi: true }),
+    folders,
+    plainIds: key.plainIds,
   }
-  return { id, name: key.name, secret: secret.text, ...allowed, folders, plainIds: key.plainIds }
 }
 
 export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly
 
 /** A key has the rights of an admin only while every machine that may have read its secret is an admin. */
 export function hasAdminRights(state: State, { key, maker, atMs }: Known): boolean {
-  if (roleIn(state, maker) !== 'admin' || key.isReadOnly || key.isDevice || key.isKept) return false
+  if (roleIn(state, maker) !== 'admin') return false
+  if (key.isReadOnly || key.isDevice || key.isKept) return false
   if (key.isAdmin) return true
-  const others = [...(state.machines?.values() ?? [])].filter(({ standing }) => standing !== 'admin')
-  return !key.folders && others.every(({ standing, memberUntilMs }) => standing !== 'member' && memberUntilMs < atMs)
+  if (key.folders) return false
+
+  // Any machine that has been an ordinary member since the key was made can have read its secret.
+  const nonAdmins = [...(state.machines?.values() ?? [])].filter(({ standing }) => standing !== 'admin')
+  return nonAdmins.every(({ standing, memberUntilMs }) => standing !== 'member' && memberUntilMs < atMs)
 }
 
 export interface EndedKey {

@@ -14,24 +14,34 @@ const virtual =
 /** The hosts for a listener on `bound`, best first; never empty. */
 export function hostsFor(bound: string, interfaces: Interfaces = networkInterfaces()): string[] {
   if (bound !== '0.0.0.0' && bound !== '::') return [bound]
+
   const ranked = Object.entries(interfaces).flatMap(([name, all = []]) =>
     all
       .filter(({ family, internal }) => family === 'IPv4' && !internal)
       .map(({ address }) => ({ address, rank: rankOf(name, address) })),
   )
-  return ranked.length === 0 ? ['127.0.0.1'] : ranked.sort((a, b) => a.rank - b.rank).map(({ address }) => address)
+  if (ranked.length === 0) return ['127.0.0.1']
+
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ address }) => address)
 }
 
+/** Lower is better. */
+const ranks = { homeNetwork: 0, localNetwork: 1, public: 2, virtual: 3, linkLocal: 4 }
+
 function rankOf(name: string, address: string): number {
-  if (address.startsWith('169.254.')) return 4
-  if (virtual.test(name)) return 3
-  return address.startsWith('192.168.') ? 0 : isLocalIp(address) ? 1 : 2
+  if (address.startsWith('169.254.')) return ranks.linkLocal
+  if (virtual.test(name)) return ranks.virtual
+  if (address.startsWith('192.168.')) return ranks.homeNetwork
+
+  return isLocalIp(address) ? ranks.localNetwork : ranks.public
 }
 
 /** Who can reach a listener at these hosts. A host name is assumed to be in the local network (`home`). */
 export function opensFor(hosts: readonly string[]): Pairing['opens'] {
   if (hosts.every(isLoopback)) return 'machine'
-  return hosts.some((host) => isIP(host) !== 0 && !isLocalIp(host)) ? 'everybody' : 'home'
+
+  const hasPublicIp = hosts.some((host) => isIP(host) !== 0 && !isLocalIp(host))
+  return hasPublicIp ? 'everybody' : 'home'
 }
 
 export function isLoopback(host: string): boolean {

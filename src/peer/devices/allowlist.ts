@@ -51,6 +51,7 @@ export function shownStatus(status: FolderInfo): FolderInfo {
   const { name, mode, cid, state, files, size, keepMs, keep, machines, conflicts, changes, paused } = status
   const hidden = { path: '', extra: 0, holders: [], behind: [], problems: [] }
   const kept = { keepMs: status.keepLimit?.keepMs ?? keepMs, keep: status.keepLimit?.keep ?? keep }
+
   return {
     name,
     mode,

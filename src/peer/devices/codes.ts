@@ -32,7 +32,8 @@ export class PairingCodes {
   /** The names that unused, unexpired codes will give their devices. */
   get pendingNames(): string[] {
     const nowMs = this.#deps.clock.nowMs()
-    return this.#unused().flatMap(({ terms, expiresMs }) => (nowMs < expiresMs ? [terms.name] : []))
+    const valid = this.#unused().filter(({ expiresMs }) => nowMs < expiresMs)
+    return valid.map(({ terms }) => terms.name)
   }
 
   /** Whether the listener must stay open because an unused code is still valid or has only recently expired. */
@@ -42,10 +43,17 @@ export class PairingCodes {
 
   /** Creates a code, and invalidates any unused code for the same device name. */
   create(terms: KeyTerms, expiresMs: number): string {
-    for (const earlier of this.#unused()) if (earlier.terms.name === terms.name) earlier.state = 'replaced'
+    for (const earlier of this.#unused()) {
+      if (earlier.terms.name === terms.name) earlier.state = 'replaced'
+    }
+
     const code = Buffer.from(this.#deps.random.bytes(deviceLimits.codeBytes)).toString('base64url')
     this.#codes.set(sha256Text(code), { terms, expiresMs, state: 'unused' })
-    if (this.#codes.size > deviceLimits.codesMax) this.#codes.delete(this.#codes.keys().next().value!)
+
+    if (this.#codes.size > deviceLimits.codesMax) {
+      const [oldest] = this.#codes.keys()
+      this.#codes.delete(oldest!)
+    }
     return code
   }
 
@@ -55,6 +63,7 @@ export class PairingCodes {
     if (!code) throw refused('unknown')
     if (code.state !== 'unused') throw refused(code.state)
     if (this.#deps.clock.nowMs() >= code.expiresMs) throw refused('expired')
+
     code.state = 'used'
     try {
       return await pair(code.terms)

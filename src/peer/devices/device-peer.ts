@@ -60,15 +60,18 @@ export function notForDevices(what: string): NodeError {
 export function devicePeer(access: Access): Peer {
   const methods: Args = {}
   for (const { name, operation } of table) {
-    const group = name.slice(0, -1).reduce((outer, key) => {
-      outer[key] ??= {}
-      return outer[key] as Args
-    }, methods)
+    let group = methods
+    for (const key of name.slice(0, -1)) {
+      group[key] ??= {}
+      group = group[key] as Args
+    }
+
     group[name.at(-1)!] = (...given: unknown[]) => {
       const results = perform(access, { name, operation }, given)
       return operation.gives === 'one' ? Array.fromAsync(results).then(([result]) => result) : results
     }
   }
+
   return methods as unknown as Peer
 }
 
@@ -78,29 +81,45 @@ export function devicePeer(access: Access): Peer {
  */
 async function* perform(outer: Access, { name, operation }: (typeof table)[number], given: unknown[]): AsyncGenerator {
   const fields = Object.keys(operation.positional.fields)
-  const { signal: own, onProgress: _progress, ...options } = (given[fields.length] ?? {}) as Args
-  const signal = AbortSignal.any([outer.signal, ...(own ? [own as AbortSignal] : [])])
+  const { signal: callerSignal, onProgress: _progress, ...options } = (given[fields.length] ?? {}) as Args
+  const signals = callerSignal ? [outer.signal, callerSignal as AbortSignal] : [outer.signal]
+  const signal = AbortSignal.any(signals)
   const access = { ...outer, signal }
-  const args = { ...options, ...Object.fromEntries(fields.map((field, index) => [field, given[index]])) }
+  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, given[index]]))
+  const args = { ...options, ...positionalArgs }
+
   try {
     if (!isForDevices(operation)) throw notForDevices(`'${operation.path}'`)
+
     const special = filtered[operation.path]
     const rule = folderRules[operation.path] as Rule
     requireArguments(args, special?.args ?? ['name', ...rule.args])
     if (special) return yield* special.run(access, args)
+
     requireRelative(args)
     const folder = await openFolder(access, args.name, rule.use)
     // Pass the folder's ID: the error for an ambiguous name would list folders that the device must not learn of.
     if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
-    const first = fields.map((field) => (field === operation.body ? untilAborted(args[field], signal) : args[field]))
-    const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), access.peer as object)
+
+    const positional = fields.map((field) =>
+      field === operation.body ? untilAborted(args[field], signal) : args[field],
+    )
     const change: ChangeOptions = { signal, protectsRules: true }
-    const answer = Reflect.apply(Reflect.get(owner, name.at(-1)!), owner, [...first, { ...options, ...change }])
-    for await (const result of (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>)
-      yield rule.show ? rule.show(result) : result
+    const answer = callMethod(access.peer, name, [...positional, { ...options, ...change }])
+
+    const results = (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>
+    for await (const result of results) yield rule.show ? rule.show(result) : result
   } catch (error) {
     throw deviceError(signal.aborted ? signal.reason : error, access.log)
   }
+}
+
+/** Calls the method at a path such as `['folders', 'read']`. */
+function callMethod(peer: LocalPeer, path: readonly string[], args: unknown[]): unknown {
+  let owner: object = peer
+  for (const key of path.slice(0, -1)) owner = Reflect.get(owner, key)
+
+  return Reflect.apply(Reflect.get(owner, path.at(-1)!), owner, args)
 }
 
 function requireArguments(args: Args, allowed: readonly string[]): void {
@@ -110,25 +129,26 @@ function requireArguments(args: Args, allowed: readonly string[]): void {
 
 /** Refuses absolute paths. Some operations accept them, which would let a device test where the folder is on disk. */
 function requireRelative({ name: _name, ...args }: Args): void {
-  if (
-    Object.values(args)
-      .flat()
-      .some((value) => typeof value === 'string' && isAbsolute(value))
-  )
+  const values = Object.values(args).flat()
+  if (values.some((value) => typeof value === 'string' && isAbsolute(value)))
     throw new NodeError('REQUEST_INVALID', 'a path in a folder starts at its top, without a leading slash')
 }
 
 /** Opens a folder if the device's grant allows it. The refusal does not reveal whether the folder exists. */
 async function openFolder({ peer, grant, signal }: Access, name: unknown, use: Use): Promise<OpenFolder> {
   const denied = new NodeError('ACCESS_DENIED', `this device has no access to a folder '${name}'`)
+
   // Accept only a bare folder name. Operations also resolve `./name/` and a folder's directory, so they could otherwise
   // use a different folder than the one checked here.
   if (typeof name !== 'string' || isAbsolute(name) || folderName(name) !== name) throw denied
+
   return await peer.served.run({ signal }, async (signal) => {
     const folder = await peer.served.open(grant, name, 'read', { signal }).catch((error: unknown) => {
-      throw ['ROLE_REFUSED', 'FOLDER_EXISTS', 'FOLDER_UNKNOWN'].includes(codeOf(error) ?? '') ? denied : error
+      const revealsFolder = ['ROLE_REFUSED', 'FOLDER_EXISTS', 'FOLDER_UNKNOWN'].includes(codeOf(error) ?? '')
+      throw revealsFolder ? denied : error
     })
     if (use === 'read') return folder
+
     if (grant.isReadOnly) throw new NodeError('ACCESS_DENIED', 'this device is paired read-only')
     return await peer.served.open(grant, name, 'write', { signal })
   })
@@ -138,8 +158,11 @@ async function openFolder({ peer, grant, signal }: Access, name: unknown, use: U
 async function* untilAborted(content: unknown, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const pieces = (content as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]()
   try {
-    for (let next = await abortable(pieces.next(), signal); !next.done; next = await abortable(pieces.next(), signal))
+    while (true) {
+      const next = await abortable(pieces.next(), signal)
+      if (next.done) return
       yield next.value
+    }
   } finally {
     pieces.return?.().catch(abandoned)
   }
@@ -164,15 +187,18 @@ async function* statuses(access: Access, { name }: Args): AsyncGenerator<FolderI
 }
 
 function ownStatuses({ peer, grant }: Access, all: FolderInfo[]): FolderInfo[] {
-  return all.filter((one) => peer.served.coversOpen(grant, one)).map(shownStatus)
+  return all.filter((folder) => peer.served.coversOpen(grant, folder)).map(shownStatus)
 }
 
 /** Yields every `status` event, as a sign of life, and a `folders` event only if the device's folders have changed. */
 async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 'topic'> & { value: unknown }> {
   let last = ''
   for await (const event of access.peer.events({ signal: access.signal })) {
-    if (event.topic === 'status') for await (const value of status(access)) yield { id: '', topic: 'status', value }
+    if (event.topic === 'status') {
+      for await (const value of status(access)) yield { id: '', topic: 'status', value }
+    }
     if (event.topic !== 'folders') continue
+
     const value = ownStatuses(access, event.value)
     const text = JSON.stringify(value)
     if (text !== last) yield { id: '', topic: 'folders', value }
@@ -183,18 +209,25 @@ async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 't
 async function* search(access: Access, { words, most = 200 }: Args): AsyncGenerator<Match> {
   const { peer, grant } = access
   const matches = finder(String(words))
+
   yield* await peer.served.run(access, async (signal) => {
     const found: Match[] = []
     for (const name of await peer.served.names(grant, { signal })) {
       // One folder that cannot be opened does not fail the search.
-      const state = (await openFolder(access, name, 'read').catch(() => signal.throwIfAborted()))?.state
+      const folder = await openFolder(access, name, 'read').catch(() => signal.throwIfAborted())
+      const state = folder?.state
       const top = state?.state.top
+
       if (matches(name))
         found.push({ kind: 'folder', name, ref: name, folder: name, path: '', size: top?.bytes ?? null })
       if (!state || !top) continue
-      for await (const match of matchesInFolder(state.reader, { name, root: top.unixfsRoot }, matches, { signal }))
-        if (found.push(match) >= Number(most)) return found.slice(0, Number(most))
+
+      for await (const match of matchesInFolder(state.reader, { name, root: top.unixfsRoot }, matches, { signal })) {
+        found.push(match)
+        if (found.length >= Number(most)) return found.slice(0, Number(most))
+      }
     }
+
     return found.slice(0, Number(most))
   })
 }

@@ -5,7 +5,7 @@ import * as commands from '../../advice/commands.ts'
 import type { Pairing, UiOptions } from '../../api/devices.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { logged } from '../../base/failures.ts'
+import { handledElsewhere, logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
@@ -89,8 +89,11 @@ export class Devices implements Worker, AsyncDisposable {
   async serveWith(open: (request: ListenerRequest) => Promise<DeviceListener>): Promise<void> {
     const { keys } = this.#deps
     this.#open = open
-    // The check throws for a revoked device, after it has aborted its requests.
-    keys.onChange = (id) => void (this.secretOf(id) && this.#check(id).catch(() => {}))
+    keys.onChange = (id) => {
+      // The check throws for a revoked device, after it has aborted its requests.
+      if (this.secretOf(id)) this.#check(id).catch(handledElsewhere)
+    }
+
     await this.step()
     this.#loop = new WorkerLoop({ ...this.#deps, worker: this })
     this.#loop.start()
@@ -99,29 +102,40 @@ export class Devices implements Worker, AsyncDisposable {
   /** Opens the listener and creates a code. Throws API_FAILED, CONFIG_INVALID, and what creating a key throws. */
   pair({ name, folders, readOnly, validMs = deviceLimits.codeMs, signal }: UiOptions): Promise<Pairing> {
     return this.#turns.run(async () => {
-      const { keys, clock, config } = this.#deps
-      if (!this.#open)
-        throw new NodeError('API_FAILED', `pairing a device needs a peer that was started with '${commands.start()}'`)
-      if (!config().devices)
-        throw new NodeError(
-          'CONFIG_INVALID',
-          `pairing is turned off; '${commands.configDevices('0.0.0.0:0')}' turns it on`,
-        )
-      if (!(Number.isFinite(validMs) && validMs > 0 && validMs <= deviceLimits.codeMaxMs))
-        throw new NodeError(
-          'REQUEST_INVALID',
-          `a pairing code can be valid for up to ${formatTime(deviceLimits.codeMaxMs)}`,
-        )
+      const { keys, clock } = this.#deps
+      this.#requireMayPair(validMs)
+
       const taken = this.#codes.pendingNames
       const { terms, folderNames } = await keys.termsForDevice({ name, taken, folders, readOnly, signal })
+
       const listener = await this.#listen()
-      const { origins, ...reach } = await listener.refresh({ mayReplace: !this.#hasDevices() && taken.length === 0 })
+      const isCertificateUnused = !this.#hasDevices() && taken.length === 0
+      const { origins, ...reach } = await listener.refresh({ mayReplace: isCertificateUnused })
+
       const expiresMs = clock.nowMs() + validMs
       const code = this.#codes.create(terms, expiresMs)
+
       const [url = '', ...otherUrls] = origins.map((origin) => `${origin}/#pair=${code}`)
       const scope = { name: terms.name, folders: folderNames, readOnly: terms.isReadOnly }
       return { url, otherUrls, ...scope, expires: new Date(expiresMs).toISOString(), ...reach }
     })
+  }
+
+  #requireMayPair(validMs: number): void {
+    if (!this.#open)
+      throw new NodeError('API_FAILED', `pairing a device needs a peer that was started with '${commands.start()}'`)
+    if (!this.#deps.config().devices)
+      throw new NodeError(
+        'CONFIG_INVALID',
+        `pairing is turned off; '${commands.configDevices('0.0.0.0:0')}' turns it on`,
+      )
+
+    const isInRange = Number.isFinite(validMs) && validMs > 0 && validMs <= deviceLimits.codeMaxMs
+    if (!isInRange)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `a pairing code can be valid for up to ${formatTime(deviceLimits.codeMaxMs)}`,
+      )
   }
 
   /** Trades a code for a new device. Throws PAIRING_REFUSED. */
@@ -131,12 +145,14 @@ export class Devices implements Worker, AsyncDisposable {
       this.#codes.use(code, async (terms) => {
         const { id, name } = await keys.createForDevice(terms)
         const secret = random.bytes(32)
+
         try {
           await this.#table.write([{ put: devicePrefix + id, value: secret }])
         } catch (error) {
           await keys.remove(id).catch(logged(log, 'remove the key of an unpaired device'))
           throw error
         }
+
         log.info(`the device '${name}' is paired`)
         return { id, secret }
       }),
@@ -153,10 +169,13 @@ export class Devices implements Worker, AsyncDisposable {
    */
   async admit(id: string, request: AbortController): Promise<{ grant: Grant; release: () => void }> {
     const requests = this.#requests.get(id) ?? new Set()
-    this.#requests.set(id, requests.add(request))
+    requests.add(request)
+    this.#requests.set(id, requests)
     const release = (): void => {
-      if (requests.delete(request) && requests.size === 0) this.#requests.delete(id)
+      const wasPending = requests.delete(request)
+      if (wasPending && requests.size === 0) this.#requests.delete(id)
     }
+
     try {
       const grant = await this.#check(id)
       request.signal.throwIfAborted()
@@ -175,7 +194,10 @@ export class Devices implements Worker, AsyncDisposable {
     const { clock, log } = this.#deps
     const isDue = clock.monotonicMs() >= this.#checkAllAtMs
     if (isDue) this.#checkAllAtMs = clock.monotonicMs() + deviceLimits.idleCheckMs
-    await Promise.allSettled((isDue ? this.#ids() : [...this.#requests.keys()]).map((id) => this.#check(id)))
+
+    const ids = isDue ? this.#ids() : [...this.#requests.keys()]
+    await Promise.allSettled(ids.map((id) => this.#check(id)))
+
     try {
       await this.#turns.run(() => this.#reconcile(isDue))
       if (isDue) this.#lastWarning = ''
@@ -184,6 +206,7 @@ export class Devices implements Worker, AsyncDisposable {
       if (this.#open && warning !== this.#lastWarning) log.warn(warning)
       this.#lastWarning = warning
     }
+
     return {
       next: 'later',
       delayMs: deviceLimits.activeCheckMs,
@@ -201,9 +224,11 @@ export class Devices implements Worker, AsyncDisposable {
   async #reconcile(shouldRefresh: boolean): Promise<void> {
     const { clock, config } = this.#deps
     if (!this.#open) return
+
     const isLingering = this.#listening && clock.monotonicMs() < this.#lingersUntilMs
-    if (!config().devices || !(this.#hasDevices() || this.#codes.needListener || isLingering))
-      return await this.#close()
+    const isNeeded = config().devices && (this.#hasDevices() || this.#codes.needListener || isLingering)
+    if (!isNeeded) return await this.#close()
+
     const listener = await this.#listen()
     if (shouldRefresh) await listener.refresh({ mayReplace: false })
   }
@@ -212,17 +237,24 @@ export class Devices implements Worker, AsyncDisposable {
     const { config, home, log } = this.#deps
     const address = config().devices
     if (this.#listening?.address === address) return this.#listening.listener
+
     await this.#close()
-    const port = Number(Buffer.from(this.#table.get(portRow) ?? []).toString()) || undefined
+    const port = this.#storedPort()
     const listener = await this.#open?.({ home, log, port, mayMove: !this.#hasDevices() })
     if (!listener || !this.#open) {
       await listener?.[Symbol.asyncDispose]()
       throw new NodeError('STOPPING', 'the peer is stopping')
     }
+
     this.#listening = { listener, address }
     if (listener.port !== port) await this.#table.write([{ put: portRow, value: Buffer.from(String(listener.port)) }])
     log.info(`listening for paired devices on port ${listener.port}`)
     return listener
+  }
+
+  #storedPort(): number | undefined {
+    const text = Buffer.from(this.#table.get(portRow) ?? []).toString()
+    return Number(text) || undefined
   }
 
   async #close(): Promise<void> {
@@ -241,16 +273,20 @@ export class Devices implements Worker, AsyncDisposable {
       if (codeOf(error) !== 'NO_MEMBER') throw error
       return 'unknown' as const
     })
+
     if (state === 'unknown') this.#unknown.add(id)
     else this.#unknown.delete(id)
     if (typeof state === 'object') return state
+
     const refusal = notPaired()
     for (const request of this.#requests.get(id) ?? []) request.abort(refusal)
+
     if (state === 'removed' && this.secretOf(id)) {
       this.#lingersUntilMs = clock.monotonicMs() + deviceLimits.afterRevocationMs
       // If the disk is full, the row stays. The device is still refused, because its key has been removed.
       await this.#table.write([{ delete: devicePrefix + id }]).catch(() => this.#unknown.add(id))
     }
+
     throw refusal
   }
 
@@ -273,7 +309,9 @@ export function notPaired(): NodeError {
  * sign-in URL with full access.
  */
 export function wantsPairing({ pair, name, folders, readOnly, validMs }: UiOptions): boolean {
-  if (!pair && [name, folders, readOnly, validMs].some((value) => value !== undefined))
+  const hasPairingOptions = [name, folders, readOnly, validMs].some((value) => value !== undefined)
+  if (!pair && hasPairingOptions)
     throw new NodeError('REQUEST_INVALID', 'name, folders, readOnly and validMs can only be used with pair')
+
   return Boolean(pair)
 }

@@ -50,10 +50,14 @@ const replacements: Partial<Record<AnyErrorCode, string>> = {
  */
 export function deviceError(error: unknown, log: Log): Error {
   if (error instanceof DeviceError) return error
+
   const { code, message } = describeError(error)
   if (error instanceof CodedError && passedOn.has(code)) return error
+
   const replacement = replacements[code as AnyErrorCode]
   if (!replacement) log.warn(`a request of a paired device failed: ${message}`)
+
   const shown = replacement ?? 'potluck could not do this; its log says why'
-  return new DeviceError(error instanceof CodedError ? (code as AnyErrorCode) : 'API_FAILED', shown)
+  const shownCode = error instanceof CodedError ? (code as AnyErrorCode) : 'API_FAILED'
+  return new DeviceError(shownCode, shown)
 }
