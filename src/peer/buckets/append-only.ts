@@ -22,11 +22,18 @@ export function isResticLock(key: string): boolean {
 export async function displaces(nodes: Nodes, { top }: State, versions: KeyVersions): Promise<boolean> {
   const { names } = versions.place
   const isLock = isResticLock(versions.key)
+  const checkedNames = isLock ? names.slice(0, -1) : names
+
   let directory = top
-  for (const name of isLock ? names.slice(0, -1) : names) {
+  for (const name of checkedNames) {
     const row = await nodes.row(directory?.names, name)
     if (row?.live.some(({ item }) => item.type !== 'folder')) return true
     directory = row?.below
   }
-  return !isLock && versions.settings.versioning === 'Suspended' && (await versions.find('null'))?.isMarker === false
+
+  if (isLock || versions.settings.versioning !== 'Suspended') return false
+
+  // While versioning is suspended, a write replaces the version 'null'.
+  const replaced = await versions.find('null')
+  return replaced?.isMarker === false
 }

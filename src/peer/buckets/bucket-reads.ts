@@ -22,6 +22,7 @@ const knownRules = new Lru<string, readonly LifecycleRule[]>(10 * bucketLimits.r
 export async function rulesOf(nodes: Nodes, state: State): Promise<readonly LifecycleRule[]> {
   const id = (await nodes.row(state.bucket?.names, 'lifecycle'))?.below?.names.toString()
   if (id === undefined) return []
+
   const rules = knownRules.get(id) ?? decoded(lifecycleRules, await documentOf(nodes, state, 'lifecycle')) ?? []
   knownRules.set(id, rules)
   return rules
@@ -49,21 +50,29 @@ export class BucketReads {
   head: Bucket['head'] = async (key, versionId) => {
     await this.#sync()
     await this.folder.completeness.require(this.signal, key.split('/'))
+
     const versions = await KeyVersions.of(this.nodes, this.folder.state.state, key)
     const found = await versions.find(versionId)
     if (found || versions.settings.versioning) return found && infoOf(found)
-    return versionsIn(key, versions.place.row).find((one) => one.versionId === versionId)
+
+    return versionsIn(key, versions.place.row).find((version) => version.versionId === versionId)
   }
 
   list: Bucket['list'] = async (query) => {
     await this.#updateIndex()
+
     const page: Page<ObjectInfo> = { items: [], prefixes: [], next: undefined }
     let after = query.after
-    for (const one of walkKeys((first) => this.#index.from('live', first), query)) {
+    for (const entry of walkKeys((first) => this.#index.from('live', first), query)) {
       if (page.items.length + page.prefixes.length >= query.limit) return { ...page, next: { after } }
-      after = typeof one === 'string' ? one : one.key
-      if (typeof one === 'string') page.prefixes.push(one)
-      else page.items.push(one.object())
+
+      if (typeof entry === 'string') {
+        page.prefixes.push(entry)
+        after = entry
+      } else {
+        page.items.push(entry.object())
+        after = entry.key
+      }
     }
     return page
   }
@@ -71,24 +80,29 @@ export class BucketReads {
   versions: Bucket['versions'] = async ({ afterVersion, ...query }) => {
     await this.#updateIndex()
     const { state } = this.folder.state
-    const earlier = (await settingsOf(this.nodes, state)).versioning ? 'versioned' : 'past'
+    const { versioning } = await settingsOf(this.nodes, state)
+    const earlier = versioning ? 'versioned' : 'past'
     const seek = (first: Buffer): Iterable<Indexed> =>
       mergeKeys(this.#index.from('live', first), this.#index.from(earlier, first))
+
     const page: Page<ObjectVersion> = { items: [], prefixes: [], next: undefined }
     let last: Page<ObjectVersion>['next'] = { after: query.after, ...(afterVersion && { afterVersion }) }
     const isFull = (): boolean => page.items.length + page.prefixes.length >= query.limit
-    for (const one of walkKeys(seek, query, { isInclusive: afterVersion !== undefined })) {
-      if (typeof one === 'string') {
+
+    for (const entry of walkKeys(seek, query, { isInclusive: afterVersion !== undefined })) {
+      if (typeof entry === 'string') {
         if (isFull()) return { ...page, next: last }
-        page.prefixes.push(one)
-        last = { after: one }
+        page.prefixes.push(entry)
+        last = { after: entry }
         continue
       }
-      const versions = await KeyVersions.of(this.nodes, state, one.key)
-      for await (const version of listedVersions(versions, one.key === query.after ? afterVersion : undefined)) {
+
+      const versions = await KeyVersions.of(this.nodes, state, entry.key)
+      const resumeAfter = entry.key === query.after ? afterVersion : undefined
+      for await (const version of listedVersions(versions, resumeAfter)) {
         if (isFull()) return { ...page, next: last }
         page.items.push(version)
-        last = { after: one.key, afterVersion: version.versionId }
+        last = { after: entry.key, afterVersion: version.versionId }
       }
     }
     return page
@@ -99,14 +113,10 @@ export class BucketReads {
   document: Bucket['document'] = async (name) => await documentOf(this.nodes, await this.#synced(), name)
 
   expiryOf: Bucket['expiryOf'] = async ({ key, sizeBytes, writtenMs, tags = [] }) => {
+    const rules = await rulesOf(this.nodes, await this.#synced())
     const current = { rank: 0, isMarker: false, isOnlyVersion: false, noncurrentMs: undefined }
-    const expiry = expiryOf(await rulesOf(this.nodes, await this.#synced()), {
-      key,
-      sizeBytes,
-      writtenMs,
-      tags,
-      ...current,
-    })
+    const expiry = expiryOf(rules, { key, sizeBytes, writtenMs, tags, ...current })
+
     return expiry && { atMs: expiry.untilMs, ruleId: expiry.ruleId }
   }
 
@@ -118,7 +128,10 @@ export class BucketReads {
     if (this.#onMinorityRead) {
       const consistency = await this.committer.reads.sync(this.signal)
       if (consistency !== 'linearizable') this.#onMinorityRead(consistency)
-    } else await this.committer.view.sync(this.signal)
+    } else {
+      await this.committer.view.sync(this.signal)
+    }
+
     this.isSynced = true
     return this.folder.state.state
   }
@@ -133,10 +146,13 @@ export class BucketReads {
 /** Yields a key's S3 versions, or the folder's own file versions if the bucket has never had versioning. */
 export async function* listedVersions(versions: KeyVersions, after: string | undefined): AsyncGenerator<ObjectVersion> {
   if (versions.settings.versioning) {
-    for await (const one of versions.all(after)) yield { ...infoOf(one), isLatest: one.id === versions.latest?.id }
+    for await (const version of versions.all(after)) {
+      yield { ...infoOf(version), isLatest: version.id === versions.latest?.id }
+    }
     return
   }
+
   const all = versionsIn(versions.key, versions.place.row)
-  for (const one of all.slice(all.findIndex(({ versionId }) => versionId === after) + 1))
-    yield { ...one, isLatest: one === all[0] }
+  const start = all.findIndex(({ versionId }) => versionId === after) + 1
+  for (const version of all.slice(start)) yield { ...version, isLatest: version === all[0] }
 }

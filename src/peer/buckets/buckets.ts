@@ -36,6 +36,7 @@ import type {
   BucketSettings,
   Buckets,
   DeleteMarker,
+  Ingested,
   ObjectInfo,
   ObjectWrite,
 } from './objects.ts'
@@ -49,9 +50,11 @@ export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
     async open(grant, name, use, options) {
       const { signal } = options
       const folder = await served.open(grant, name, use, { signal })
+
       const online = needOnline()
-      if (!folder.state.mayUpgrade() && folder.replication.upgrades.mayLackGroups)
-        await online.components.pins.requireUpgraded('S3', { signal })
+      const mayNeedUpgrade = !folder.state.mayUpgrade() && folder.replication.upgrades.mayLackGroups
+      if (mayNeedUpgrade) await online.components.pins.requireUpgraded('S3', { signal })
+
       return new FolderBucket(online, folder, grant, options)
     },
   }
@@ -93,41 +96,46 @@ export class FolderBucket extends BucketReads implements Bucket {
       mtimeMs: fileTimeOf(object.mtimeMs),
     }
     if (annotations.tags?.length) await this.#upgrade('tagging objects')
+
     const after = await this.#change({ key, content: object?.content, forwarded }, async (versions, state) => {
       const { current, settings } = versions
       check?.(current && (infoOf(current) as ObjectInfo))
+
       if (item && this.#grant.isAppendOnly && (await displaces(this.nodes, state, versions))) {
         // Accept an identical write as a no-op: a client retries a request whose response it did not get.
-        if (
-          current?.content.cid.equals(item.cid) &&
-          current.extension &&
-          sameBytes(current.extension, item.extension) &&
-          hasLocksOf(current, annotations)
-        )
-          return []
+        if (current && hasContentOf(current, item) && hasLocksOf(current, annotations)) return []
         throw appendOnly('replace an object')
       }
+
       requireLockEnabled(settings, annotations)
       const asker = this.#lockContext()
-      return await versions.add(item, item ? withDefault(settings, annotations, asker) : unannotated, asker.nowMs)
+      const effective = item ? withDefault(settings, annotations, asker) : unannotated
+      return await versions.add(item, effective, asker.nowMs)
     })
+
     const { latest } = await KeyVersions.of(this.nodes, after, key)
     return latest && infoOf(latest)
   }
 
   deleteVersion: Bucket['deleteVersion'] = async ({ key, versionId, bypasses, check }) => {
     this.#requireMayDelete(key)
+
     let deleted: ObjectInfo | DeleteMarker | undefined
     await this.#change({ key, content: undefined }, async (versions) => {
       const version = await versions.find(versionId)
-      if (!version && !versions.settings.versioning && (versionId ?? 'null') !== 'null')
+      const isCurrentMeant = (versionId ?? 'null') === 'null'
+      if (!version && !versions.settings.versioning && !isCurrentMeant)
         throw new FoldersError('BUCKET_STATE', 'without versioning, only the current version can be deleted')
+
       deleted = version && infoOf(version)
-      check?.(deleted && 'cid' in deleted ? deleted : undefined)
+      const deletedObject = deleted && 'cid' in deleted ? deleted : undefined
+      check?.(deletedObject)
+
       const why = version && protectionOf(version, this.#lockContext(bypasses))
       if (why) throw new FoldersError('LOCKED', why)
       return version ? await versions.remove(version) : []
     })
+
     return deleted
   }
 
@@ -135,14 +143,17 @@ export class FolderBucket extends BucketReads implements Bucket {
     // An append-only key must not change tags, because a tag can make a lifecycle rule delete the object.
     if (annotations.tags && this.#grant.isAppendOnly) throw appendOnly('change tags')
     if (annotations.tags?.length) await this.#upgrade('tagging objects')
+
     let result: ObjectInfo | DeleteMarker | undefined
     await this.#change({ key, content: undefined }, async (versions) => {
       requireLockEnabled(versions.settings, annotations)
+
       const before = await versions.find(versionId)
       const after = before?.isMarker === false ? annotated(before, annotations, this.#lockContext(bypasses)) : before
       result = after && infoOf(after)
       return after && after !== before ? versions.update(after) : []
     })
+
     return result
   }
 
@@ -153,19 +164,22 @@ export class FolderBucket extends BucketReads implements Bucket {
   }
 
   configure: Bucket['configure'] = (change) =>
-    this.#changeSettings('versioning', async (state) =>
-      settingsPuts(configured(await settingsOf(this.nodes, state), change, this.#lockContext())),
-    )
+    this.#changeSettings('versioning', async (state) => {
+      const settings = await settingsOf(this.nodes, state)
+      return settingsPuts(configured(settings, change, this.#lockContext()))
+    })
 
   setDocument: Bucket['setDocument'] = async (name, content) => {
     if (content && content.byteLength > bucketLimits.documentBytesMax)
       throw new NodeError('REQUEST_INVALID', `a bucket's rules can have at most ${bucketLimits.documentBytesMax} bytes`)
+
     await this.#changeSettings(content && `a bucket's ${name} configuration`, async () => documentPuts(name, content))
   }
 
   async #changeSettings(feature: string | undefined, decide: Change['decide']): Promise<void> {
     if (this.#grant.isAppendOnly) throw appendOnly("change a bucket's settings")
     if (feature) await this.#upgrade(feature)
+
     await this.committer.commit({ key: settingsKey, content: undefined, decide }, this.signal)
     this.isSynced = true
   }
@@ -175,6 +189,7 @@ export class FolderBucket extends BucketReads implements Bucket {
     plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
   ): Promise<State> {
     requireKey(key, content)
+
     const decide: Change['decide'] = async (state) => await plan(await KeyVersions.of(this.nodes, state, key), state)
     const after = await this.committer.commit({ key, content, forwarded, decide }, this.signal)
     this.isSynced = true
@@ -204,6 +219,15 @@ function requireKey(key: string, content: Change['content']): void {
   const names = pathOfKey(key)
   requireOutsideRules(names)
   if (content) requireDepth(names.length)
+}
+
+function hasContentOf(
+  version: KeyVersion,
+  { cid, extension }: Pick<Ingested, 'cid'> & { extension: Uint8Array },
+): boolean {
+  if (!version.content.cid.equals(cid) || !version.extension) return false
+
+  return sameBytes(version.extension, extension)
 }
 
 /** True if the version is locked at least as the request asks. */

@@ -87,14 +87,18 @@ export class ServedFolders {
   /** True if new blocks may go to the disk of this path. */
   async isOnStoreDisk(path: string): Promise<boolean> {
     const disks = this.#deps.store.disks.assigned()
-    return (await Promise.all(disks.map(({ place }) => isSameDisk(path, place.path)))).includes(true)
+    const matches = await Promise.all(disks.map(({ place }) => isSameDisk(path, place.path)))
+    return matches.includes(true)
   }
 
   /** The names of the folders that a key can read, sorted. */
   async names(grant: Grant, options: Abortable): Promise<string[]> {
+    const known = requireConclusive(await this.#deps.needFolders().known(options))
+
     const names = new Set<string>()
-    for (const { name, ids } of requireConclusive(await this.#deps.needFolders().known(options)))
+    for (const { name, ids } of known) {
       if (coversFolder(grant, name, ids)) names.add(name)
+    }
     return [...names].sort()
   }
 
@@ -145,13 +149,18 @@ export class ServedFolders {
 
   async #open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folders = this.#deps.needFolders()
-    requireUse(grant, (await folders.privateOf(name, { signal }))?.id ?? name.normalize('NFC'), use, name)
+    const space = await folders.privateOf(name, { signal })
+    requireUse(grant, space?.id ?? name.normalize('NFC'), use, name)
+
     const folder = await folders.attach(name, signal)
     const { id, mode } = folder.options
-    requireUse(grant, isPrivateId(id) ? id : folder.options.name, use, name)
+    const idOrName = isPrivateId(id) ? id : folder.options.name
+    requireUse(grant, idOrName, use, name)
     await this.#requireBound(grant, folder, { signal })
+
     if (use === 'write' || folder.access === 'none') folder.requireRunning()
     if (use === 'write' && mode !== 'both') throw refused(`the folder '${name}' is ${mode}-only on this machine`)
+
     if (!this.#caughtUp.has(folder)) await folder.catchUp(signal)
     this.#caughtUp.add(folder)
     return folder
@@ -179,6 +188,7 @@ export class ServedFolders {
     work: (folder: OpenFolder) => Promise<T>,
   ): Promise<T> {
     if (grant.isAppendOnly) throw refused(onlyOverS3)
+
     await this.open(grant, name, 'write', { signal })
     return await this.#deps.needFolders().write(name, signal, async (folder) => {
       await this.#requireBound(grant, folder, { signal })
@@ -189,6 +199,7 @@ export class ServedFolders {
   /** Throws FOLDER_EXISTS, ROLE_REFUSED, and QUORUM_UNAVAILABLE, after which the folder may exist. */
   async create(grant: Grant, name: string, options: Abortable): Promise<void> {
     requireUse(grant, name.normalize('NFC'), 'write', name)
+
     // A user can create a folder offline, but a client expects every member to see it at once, so require a majority.
     await this.#deps.needFolders().requireMajority(name, options)
     if (grant.folders) await this.#createFor(grant, name, options)
@@ -207,8 +218,9 @@ export class ServedFolders {
   async remove(grant: Grant, name: string, { signal }: { signal: AbortSignal }): Promise<void> {
     const folder = await this.open(grant, name, 'write', { signal })
     if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
-    if (this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id))
-      throw refused(`an access key cannot remove this folder; an admin can run '${commands.folderRm()}'`)
+    const needsAdmin = this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id)
+    if (needsAdmin) throw refused(`an access key cannot remove this folder; an admin can run '${commands.folderRm()}'`)
+
     // Protect the versions for their retention period: the trash expires sooner than most such periods, and a full
     // machine empties it.
     const hasVersions = Number.isFinite(oldestEndMs(folder.state.state)) || folder.state.state.snapshots
@@ -223,6 +235,7 @@ export class ServedFolders {
   async ingest({ store }: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
     await using scope = new Scope()
     await using writer = store.writer(scope.use(store.lease('put into a folder')))
+
     try {
       const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { ...options, profile: defaultProfile })
       await writer.flush(options)
@@ -247,6 +260,7 @@ export class ServedFolders {
       }
       start = Buffer.concat([start, value])
     }
+
     async function* whole(): AsyncGenerator<Uint8Array> {
       try {
         yield start
@@ -255,6 +269,7 @@ export class ServedFolders {
         await pieces.return?.()
       }
     }
+
     return await this.ingest(folder, whole(), options)
   }
 
@@ -264,7 +279,8 @@ export class ServedFolders {
     const space = this.#deps
       .needFolders()
       .private.all()
-      .find((one) => one.id === id)
+      .find((candidate) => candidate.id === id)
+
     const options = { signal: range.signal, resolved: { root: cid, path: [], space } }
     return this.#deps.reading.stream(folder.options.name, 'cat', options, (content, _, signal) =>
       readFile(content, cid, { ...range, signal }),
@@ -289,8 +305,12 @@ function requireUse(grant: Grant, folder: string, use: Use, name: string): void 
     throw refused(
       `this key has no access to the folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key with access`,
     )
-  if (use === 'write' && (grant.isReadOnly || grant.folders?.get(folder) === false))
-    throw refused(grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read')
+
+  const isWritable = !grant.isReadOnly && grant.folders?.get(folder) !== false
+  if (use !== 'write' || isWritable) return
+
+  const why = grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read'
+  throw refused(why)
 }
 
 const onlyOverS3 = 'this key is append-only, and can write only over S3'

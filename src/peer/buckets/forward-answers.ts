@@ -39,7 +39,8 @@ async function answerOffer(
 ): Promise<ForwardAnswer> {
   const { preference, view } = online.objects!.committerOf(folder)
   const known = preference.register
-  const { era, preferred } = known?.preferred?.peer === folder.self ? known : (await view.sync(signal)).register
+  const isKnownAsPreferred = known?.preferred?.peer === folder.self
+  const { era, preferred } = isKnownAsPreferred ? known : (await view.sync(signal)).register
 
   const lastTicket = preferred?.peer === folder.self ? preferred.tickets.at(-1) : undefined
   if (!lastTicket) return { type: 'unavailable' }

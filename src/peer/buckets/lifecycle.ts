@@ -51,14 +51,18 @@ export class Lifecycle implements Worker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const objects = this.#deps.objects()
-    for (const folder of objects?.indexed() ?? [])
-      if (folder.access === 'write' && folder.options.mode === 'both' && !folder.options.isPaused)
-        await this.#check(objects!, folder, signal).catch((error: unknown) => {
-          signal.throwIfAborted()
-          this.#deps.log.debug(
-            `the lifecycle rules of '${folder.options.name}' cannot be applied yet: ${sentenceOf(error)}`,
-          )
-        })
+    for (const folder of objects?.indexed() ?? []) {
+      const isWritable = folder.access === 'write' && folder.options.mode === 'both' && !folder.options.isPaused
+      if (!isWritable) continue
+
+      await this.#check(objects!, folder, signal).catch((error: unknown) => {
+        signal.throwIfAborted()
+        this.#deps.log.debug(
+          `the lifecycle rules of '${folder.options.name}' cannot be applied yet: ${sentenceOf(error)}`,
+        )
+      })
+    }
+
     return whileActive(bucketLimits.lifecycleCheckMs)
   }
 
@@ -69,14 +73,21 @@ export class Lifecycle implements Worker {
     const last = this.#passes.get(folder)
     const asker = objects.lockContext()
     if (!rules.some(({ isEnabled }) => isEnabled)) return
+
     for (const upload of uploads.list(folder)) {
       const expiry = uploadExpiryOf(rules, upload)
       if (expiry && asker.hasPassed(expiry)) await uploads.abort(upload)
     }
+
     const day = Math.floor(asker.nowMs / dayMs)
-    if (last?.rules === rules && (last.day === day || (last.state === state && asker.nowMs < last.nextMs))) return
+    if (last?.rules === rules) {
+      const isNothingDue = last.state === state && asker.nowMs < last.nextMs
+      if (last.day === day || isNothingDue) return
+    }
+
     await objects.committerOf(folder).view.sync(signal)
-    this.#passes.set(folder, { rules, state, day, nextMs: await this.#expireAll(objects, folder, signal) })
+    const nextMs = await this.#expireAll(objects, folder, signal)
+    this.#passes.set(folder, { rules, state, day, nextMs })
   }
 
   /** Deletes all expired versions in the bucket, and returns when the next one expires. */
@@ -85,33 +96,44 @@ export class Lifecycle implements Worker {
     const breaks = new Breaks(this.#deps.clock)
     const { nodes } = folder.state
     let nextMs = Number.POSITIVE_INFINITY
+
     const plan = async (state: State, key: string): ReturnType<Change['decide']> => {
       const versions = await KeyVersions.of(nodes, state, key)
       const asker = objects.lockContext()
       const { due, laterMs } = await dueIn(versions, await rulesOf(nodes, state), asker)
       nextMs = Math.min(nextMs, laterMs)
-      if (due[0] && due[0].id === versions.current?.id) return await versions.add(undefined, unannotated, asker.nowMs)
+
+      const isCurrentDue = due[0] && due[0].id === versions.current?.id
+      if (isCurrentDue) return await versions.add(undefined, unannotated, asker.nowMs)
       return await versions.remove(...due)
     }
+
+    // One commit deletes a limited number of versions, so repeat until none is due or a commit changes nothing.
     const expire = async (key: string): Promise<void> => {
-      for (
-        let state = folder.state.state, before: State | undefined;
-        state !== before && (await plan(state, key)).length > 0;
-      ) {
-        before = state
-        state = await objects
-          .committerOf(folder)
-          .commit({ key, content: undefined, decide: (base) => plan(base, key) }, signal)
+      let state = folder.state.state
+      while (true) {
+        const puts = await plan(state, key)
+        if (puts.length === 0) return
+
+        const change: Change = { key, content: undefined, decide: (base) => plan(base, key) }
+        const after = await objects.committerOf(folder).commit(change, signal)
+        if (after === state) return
+        state = after
       }
     }
+
     await index.update({ signal })
-    for (let first = Buffer.alloc(0); ; await breaks.due({ signal })) {
+
+    let first = Buffer.alloc(0)
+    while (true) {
       const keys = mergeKeys(index.from('live', first), index.from('versioned', first))
         .take(commitLimits.changesMax)
         .toArray()
       if (keys.length === 0) return nextMs
+
       await Promise.all(keys.map(({ key }) => expire(key)))
       first = Buffer.concat([keys.at(-1)!.bytes, Buffer.of(0)])
+      await breaks.due({ signal })
     }
   }
 }
@@ -128,16 +150,28 @@ async function dueIn(
   const found = { due: [] as KeyVersion[], laterMs: Number.POSITIVE_INFINITY }
   const { latest, place, key } = versions
   if (!latest || isRulesPath(place.names) || Buffer.byteLength(key) > bucketLimits.keyBytesMax) return found
+
   const isOnlyVersion = !(await firstOf(versions.all(latest.id)))
   let rank = 0
   for await (const version of versions.all()) {
-    const expiry = expiryOf(rules, { ...version, sizeBytes: version.content.sizeBytes, rank: rank++, isOnlyVersion })
+    const isNewest = rank === 0
+    const expiry = expiryOf(rules, { ...version, sizeBytes: version.content.sizeBytes, rank, isOnlyVersion })
+    rank++
     if (!expiry) continue
+
     // Locks are checked only for older versions. Expiring the current one just adds a delete marker, which a lock
     // allows.
-    if (!asker.hasPassed(expiry) || (version.id !== latest.id && protectionOf(version, asker)))
-      found.laterMs = Math.min(found.laterMs, Math.max(expiry.untilMs, (rank > 1 && version.retention?.untilMs) || 0))
-    else if (found.due.push(version) >= bucketLimits.expiredTogether) break
+    const mustWait = !asker.hasPassed(expiry) || (version.id !== latest.id && protectionOf(version, asker))
+    if (mustWait) {
+      const retainedUntilMs = isNewest ? 0 : (version.retention?.untilMs ?? 0)
+      const dueMs = Math.max(expiry.untilMs, retainedUntilMs)
+      found.laterMs = Math.min(found.laterMs, dueMs)
+      continue
+    }
+
+    found.due.push(version)
+    if (found.due.length >= bucketLimits.expiredTogether) break
   }
+
   return found
 }

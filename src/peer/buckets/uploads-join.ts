@@ -17,8 +17,9 @@ export async function joinParts(
   options: Abortable,
 ): Promise<Ingested> {
   const parts = all.filter((part) => part.sizeBytes > 0)
-  if (parts.length > 0 && parts.slice(0, -1).every((part) => part.sizeBytes % defaultProfile.chunkBytes === 0))
-    return await linkLeaves(folder, parts, options)
+  const areAligned = parts.slice(0, -1).every((part) => part.sizeBytes % defaultProfile.chunkBytes === 0)
+  if (parts.length > 0 && areAligned) return await linkLeaves(folder, parts, options)
+
   async function* content(): AsyncGenerator<Uint8Array> {
     for (const { cid } of parts) yield* served.read(folder, cid, options)
   }
@@ -28,15 +29,19 @@ export async function joinParts(
 async function linkLeaves({ store }: OpenFolder, parts: readonly UploadPart[], options: Abortable): Promise<Ingested> {
   await using scope = new Scope()
   await using writer = store.writer(scope.use(store.lease('complete an upload')))
+
   const layout = new FileLayout(defaultProfile)
-  for (const part of parts)
+  for (const part of parts) {
     for await (const { cid, length } of leavesOf(store, part.cid, { ...options, skipRaw: true })) {
       if (!writer.touch(cid)) throw notFound(cid)
       for (const node of layout.add({ cid, sizeBytes: length, tsize: length })) await writer.put(node, options)
     }
+  }
+
   const { root, done } = layout.finish()
   for (const node of done) await writer.put(node, options)
   await writer.flush(options)
+
   const kept = scope.move()
   return { cid: root.cid, sizeBytes: root.sizeBytes, dagBytes: root.tsize, [Symbol.asyncDispose]: () => kept.close() }
 }

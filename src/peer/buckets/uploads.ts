@@ -116,8 +116,10 @@ export class Uploads implements Worker {
         'UPLOADS_FULL',
         `this machine has ${uploadLimits.uploadsMax} unfinished uploads; abort some, or wait a day`,
       )
+
     const nowMs = this.#nowMs
     const upload = { id, folder: folder.options.id, key, createdMs: nowMs, activeMs: nowMs, note }
+
     this.#creating++
     await this.#table.write([{ put: `upload/${id}`, value: uploadRows.encode(upload) }]).finally(() => this.#creating--)
     return upload
@@ -175,14 +177,17 @@ export class Uploads implements Worker {
     return this.#whileOpen(id, async () => {
       const part = { ...given, writtenMs: this.#nowMs }
       const key = partKey(id, part.number)
+      const root = rootName(id, part)
       const before = this.#table.get(key)
-      const replaced = before && rootName(id, partRows.decode(before))
+      const earlierRoot = before && rootName(id, partRows.decode(before))
+
       const rows = this.#table.prepare([
         { put: key, value: partRows.encode(part) },
         { put: `upload/${id}`, value: uploadRows.encode({ ...upload, activeMs: part.writtenMs }) },
       ])
-      const drops = replaced === rootName(id, part) ? undefined : replaced
-      await folder.store.pins.keep(rootName(id, part), part.cid, { drops, rows })
+
+      const drops = earlierRoot === root ? undefined : earlierRoot
+      await folder.store.pins.keep(root, part.cid, { drops, rows })
       return part
     })
   }
@@ -208,16 +213,21 @@ export class Uploads implements Worker {
 
   /** Discards abandoned uploads, and releases the roots of parts that a crash has left without an upload. */
   async step(signal: AbortSignal): Promise<StepResult> {
-    const rooted = this.#deps.store.pins.names(rootPrefix).map((name) => name.split('/')[1]!)
-    for (const id of new Set([...this.#all().map((upload) => upload.id), ...rooted])) {
+    const rootedIds = this.#deps.store.pins.names(rootPrefix).map((name) => name.split('/')[1]!)
+    const recordedIds = this.#all().map((upload) => upload.id)
+
+    for (const id of new Set([...recordedIds, ...rootedIds])) {
       signal.throwIfAborted()
       await this.#turns.run(id, async () => {
         const upload = this.#get(id)
-        if (upload && Math.abs(this.#nowMs - upload.activeMs) < uploadLimits.idleMs) return
+        const isAlive = upload && Math.abs(this.#nowMs - upload.activeMs) < uploadLimits.idleMs
+        if (isAlive) return
+
         await this.#discard(id)
         this.#deps.collectSoon()
       })
     }
+
     return { next: 'later', delayMs: uploadLimits.sweepMs }
   }
 
