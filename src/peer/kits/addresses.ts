@@ -9,6 +9,11 @@ import { packAddress } from '../../network/p2p/packed-address.ts'
 
 export type Candidate = Pick<Member, 'peer' | 'zone' | 'presence' | 'addresses'> & { isStorage: boolean }
 
+interface HolderAddress {
+  peerId: PeerId
+  address: string
+}
+
 /** The space for all addresses. With this many bytes the QR code is 77 characters wide. */
 const roomBytes = 320
 const addressesPerHolderMax = 4
@@ -22,8 +27,10 @@ const reaches: readonly Reach[] = ['indirect', 'anywhere', 'ip6', 'network', 'ma
 function reachOf(text: string): Reach | undefined {
   if (text.includes('/p2p-circuit')) return undefined
   if (!/^\/(ip[46]|dns\w*)\//.test(text) || !isAddress(text)) return 'indirect'
+
   const address = parseAddress(text)
   if (isLocalAddress(address)) return isLoopbackAddress(address) ? 'machine' : 'network'
+
   return text.startsWith('/ip6/') ? 'ip6' : 'anywhere'
 }
 
@@ -35,36 +42,69 @@ export function worksFromAfar(address: string): boolean {
   return ['indirect', 'anywhere'].includes(reachOf(address) ?? '')
 }
 
+/** Lower is better. Each weight outweighs all the later ones together. */
+function rankOf({ peer, zone, presence, isStorage }: Candidate, self: Pick<Member, 'peer' | 'zone'>): number {
+  let rank = 0
+  if (peer === self.peer) rank += 8
+  if (!isStorage) rank += 4
+  if (zone === self.zone) rank += 2
+  if (presence !== 'always') rank += 1
+  return rank
+}
+
 export function chooseAddresses(
   candidates: readonly Candidate[],
   self: Pick<Member, 'peer' | 'zone'>,
-): { peerId: PeerId; address: string }[] {
-  const rankOf = ({ peer, zone, presence, isStorage }: Candidate): number =>
-    (peer === self.peer ? 8 : 0) + (isStorage ? 0 : 4) + (zone === self.zone ? 2 : 0) + (presence === 'always' ? 0 : 1)
-  const lists = candidates
-    .toSorted((a, b) => rankOf(a) - rankOf(b))
-    .map((one) => ({ ...one, best: bestOf(one.addresses) }))
-  const tiers = Map.groupBy(lists, ({ isStorage, zone }) => isStorage || zone !== self.zone)
-  const ranked = [tiers.get(true) ?? [], tiers.get(false) ?? []].flatMap((tier) =>
-    Array.from({ length: addressesPerHolderMax }, (_, round) =>
-      tier.flatMap(({ peer, best }) => (best[round] ? [{ peerId: peer, address: best[round] }] : [])),
-    ).flat(),
-  )
+): HolderAddress[] {
+  const machines = candidates
+    .toSorted((a, b) => rankOf(a, self) - rankOf(b, self))
+    .map((candidate) => ({ ...candidate, best: bestOf(candidate.addresses) }))
+
+  const isLikelySurvivor = ({ isStorage, zone }: Candidate): boolean => isStorage || zone !== self.zone
+  const firstTier = machines.filter(isLikelySurvivor)
+  const secondTier = machines.filter((machine) => !isLikelySurvivor(machine))
+  const chosen = fitting([...inRounds(firstTier), ...inRounds(secondTier)]).slice(0, addressesMax)
+
+  return machines.flatMap(({ peer }) => chosen.filter(({ peerId }) => peerId === peer))
+}
+
+/** Every machine's best address, then every machine's second, and so on. */
+function inRounds(machines: readonly { peer: PeerId; best: string[] }[]): HolderAddress[] {
+  const ordered: HolderAddress[] = []
+  for (let round = 0; round < addressesPerHolderMax; round++) {
+    for (const { peer, best } of machines) {
+      const address = best[round]
+      if (address) ordered.push({ peerId: peer, address })
+    }
+  }
+  return ordered
+}
+
+/** Takes each address that still fits into the key. Each needs one more byte for its length. */
+function fitting(ranked: readonly HolderAddress[]): HolderAddress[] {
+  const taken: HolderAddress[] = []
   let leftBytes = roomBytes
-  const chosen = ranked.filter(({ address }) => {
-    const { byteLength } = packAddress(address)
-    const fits = byteLength <= addressBytesMax && byteLength < leftBytes
-    if (fits) leftBytes -= 1 + byteLength
-    return fits
-  })
-  return lists.flatMap(({ peer }) => chosen.slice(0, addressesMax).filter(({ peerId }) => peerId === peer))
+
+  for (const candidate of ranked) {
+    const { byteLength } = packAddress(candidate.address)
+    if (byteLength > addressBytesMax || byteLength >= leftBytes) continue
+
+    taken.push(candidate)
+    leftBytes -= 1 + byteLength
+  }
+  return taken
 }
 
 /**
  * Orders a machine's addresses: first one of each `Reach`, then the rest. Loopback is used only if there is no other.
  */
 function bestOf(addresses: readonly string[]): string[] {
-  const byReach = reaches.map((reach) => [...new Set(addresses)].filter((address) => reachOf(address) === reach))
-  const useful = byReach.slice(0, -1).some(({ length }) => length > 0) ? byReach.slice(0, -1) : byReach
-  return [...useful.flatMap((some) => some.slice(0, 1)), ...useful.flatMap((some) => some.slice(1))]
+  const distinct = [...new Set(addresses)]
+  const byReach = reaches.map((reach) => distinct.filter((address) => reachOf(address) === reach))
+  const withoutLoopback = byReach.slice(0, -1)
+  const useful = withoutLoopback.some((group) => group.length > 0) ? withoutLoopback : byReach
+
+  const firsts = useful.flatMap((group) => group.slice(0, 1))
+  const rest = useful.flatMap((group) => group.slice(1))
+  return [...firsts, ...rest]
 }

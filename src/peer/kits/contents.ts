@@ -37,59 +37,102 @@ export interface Contents {
   others: number
 }
 
+/** The cluster's private folders, by what a kit can do with them. */
+interface Inventory {
+  found: Unplaced[]
+  trash: Unplaced[]
+  /** The names of the folders of which no holder has any data. */
+  unknown: string[]
+  /** The names of the folders that are not removed, and of which a holder has locked states. */
+  withLocks: Set<string>
+  /** How many folders the kit cannot open although it should; see `isOwed`. */
+  owed: number
+  /** How many folders the kit was never meant to open. */
+  others: number
+}
+
 /** With `isLockedOnly`, lists only the folders of which a holder has locked states, even removed folders. */
 export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false } = {}): Contents {
-  const { state, statements, ring, answers } = survey
-  const [found, trash]: [Unplaced[], Unplaced[]] = [[], []]
-  const [unknown, locked]: [string[], boolean[]] = [[], []]
-  const withLocks = new Set<string>()
-  for (const [at, statement] of statements.entries()) {
-    const id = folderIdOf(statement)
-    if (statement.content.kind !== 'share' || !state.folders.has(id)) continue
-    const hasLocks = answers.some(({ folders }) => folders.get(id)?.hasLocks)
-    if (isLockedOnly && !hasLocks) continue
-    const name = ring.nameOf(id)
-    const hasGroups = answers.some(({ folders }) => folders.get(id)?.groups.length)
-    if (name === undefined) {
-      if (hasGroups) locked.push(isOwed(survey, id, at))
-      continue
-    }
-    const folder = folderOf(survey, id, name)
-    const { isDefined, isRemoved } = folder.records
-    if (hasLocks && !isRemoved) withLocks.add(name)
-    if (isLockedOnly || isDefined || (hasGroups && !isRemoved)) found.push(folder)
-    else if (isRemoved && folder.answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)) trash.push(folder)
-    // Report only recently created folders as missing. An older one may have been removed so long ago that the record
-    // of its removal has expired.
-    else if (!isRemoved && nowMs - statement.atMs < times.removalsKeptMs) unknown.push(name)
-  }
-  const owed = locked.filter(Boolean).length
-  // Skip names that were found under another ID: an interrupted recovery leaves keys for a folder that was never
-  // created, and the next attempt reuses the name.
-  const absent = [...new Set([...unknown, ...(found.length === 0 ? withLocks : [])])].filter(
-    (name) => !found.some((folder) => folder.name === name),
-  )
+  const inventory = inventoryOf(survey, nowMs, isLockedOnly)
+  const { found, trash, others } = inventory
   const directories = directoriesOf([...found, ...trash].map(({ name }) => name))
+
   return {
     folders: found.map((folder, at) => ({ ...folder, directory: directories[at]! })),
     trash: trash.map((folder, at) => ({ ...folder, directory: directories[found.length + at]! })),
-    problems: [
-      ...(isLockedOnly && found.length === 0 ? ['the machines that answered have no locked content'] : []),
-      ...absent.map(
-        (name) =>
-          `${name}: the machines that answered have ${withLocks.has(name) ? 'only locked states of this folder; restore one with --at' : 'no data of this folder'}`,
-      ),
-      ...(owed > 0
-        ? [`the kit has no key for ${owed === 1 ? 'a newer private folder' : `${owed} newer private folders`}`]
-        : []),
-      ...(found.length + absent.length + owed === 0 && locked.length > 0
-        ? [
-            'the kit opens none of the private folders on the machines that answered; use a kit made on a machine that can read them',
-          ]
-        : []),
-    ],
-    others: locked.length - owed,
+    problems: problemsOf(inventory, isLockedOnly),
+    others,
   }
+}
+
+function inventoryOf(survey: Survey, nowMs: number, isLockedOnly: boolean): Inventory {
+  const { state, statements, ring, answers } = survey
+  const inventory: Inventory = { found: [], trash: [], unknown: [], withLocks: new Set(), owed: 0, others: 0 }
+
+  for (const [at, statement] of statements.entries()) {
+    const id = folderIdOf(statement)
+    if (statement.content.kind !== 'share' || !state.folders.has(id)) continue
+
+    const hasLocks = answers.some(({ folders }) => folders.get(id)?.hasLocks)
+    if (isLockedOnly && !hasLocks) continue
+
+    const name = ring.nameOf(id)
+    const hasGroups = answers.some(({ folders }) => folders.get(id)?.groups.length)
+    if (name === undefined) {
+      if (!hasGroups) continue
+
+      if (isOwed(survey, id, at)) inventory.owed++
+      else inventory.others++
+      continue
+    }
+
+    const folder = folderOf(survey, id, name)
+    const { isDefined, isRemoved } = folder.records
+    if (hasLocks && !isRemoved) inventory.withLocks.add(name)
+
+    const isRestorable = isDefined || (hasGroups && !isRemoved)
+    if (isLockedOnly || isRestorable) {
+      inventory.found.push(folder)
+    } else if (isRemoved) {
+      const mayBeInTrash = folder.answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)
+      if (mayBeInTrash) inventory.trash.push(folder)
+    } else if (nowMs - statement.atMs < times.removalsKeptMs) {
+      // Report only recently created folders as missing. An older one may have been removed so long ago that the record
+      // of its removal has expired.
+      inventory.unknown.push(name)
+    }
+  }
+
+  return inventory
+}
+
+function problemsOf({ found, unknown, withLocks, owed, others }: Inventory, isLockedOnly: boolean): string[] {
+  const problems: string[] = []
+  if (isLockedOnly && found.length === 0) problems.push('the machines that answered have no locked content')
+
+  // Skip names that were found under another ID: an interrupted recovery leaves keys for a folder that was never
+  // created, and the next attempt reuses the name.
+  const candidates = new Set(found.length === 0 ? [...unknown, ...withLocks] : unknown)
+  const absent = [...candidates].filter((name) => !found.some((folder) => folder.name === name))
+  for (const name of absent) {
+    const what = withLocks.has(name)
+      ? 'only locked states of this folder; restore one with --at'
+      : 'no data of this folder'
+    problems.push(`${name}: the machines that answered have ${what}`)
+  }
+
+  if (owed > 0) {
+    const which = owed === 1 ? 'a newer private folder' : `${owed} newer private folders`
+    problems.push(`the kit has no key for ${which}`)
+  }
+
+  const hasOwnFolders = found.length + absent.length + owed > 0
+  if (!hasOwnFolders && others > 0)
+    problems.push(
+      'the kit opens none of the private folders on the machines that answered; use a kit made on a machine that can read them',
+    )
+
+  return problems
 }
 
 /**
@@ -101,47 +144,80 @@ function isOwed({ state, statements, kit }: Survey, id: string, at: number): boo
   return getsKeys(state, kit, id) || (isOrphaned(state, kit) && at > lostAt)
 }
 
-function folderOf({ ring, answers, state }: Survey, id: string, name: string): Unplaced {
-  const recordsOf = (holdings: readonly Holding[]): RecoveredRecords => {
-    const records = new RecoveredRecords(ring, id)
-    for (const { frames } of holdings) for (const frame of frames) records.take(frame)
-    return records
-  }
-  const ranked = answers
-    .flatMap((answer) => {
-      const holding = answer.folders.get(id)
-      if (!holding?.frames.length) return []
-      const { heads, ungrouped } = recordsOf([holding])
-      const news = heads.reduce((sum, { sequence = 0 }) => sum + sequence, 0)
-      const held = new Set(holding.groups.flatMap(({ manifest, isHeld }) => (isHeld ? [manifest] : [])))
-      return [{ answer, holding, news, held, ungrouped: ungrouped.length }]
-    })
-    .sort((a, b) => b.news - a.news || b.held.size - a.held.size || b.ungrouped - a.ungrouped)
-  const records = recordsOf(ranked.map(({ holding }) => holding))
-  const wanted = new Set(ranked[0]?.holding.groups.map(({ manifest }) => manifest))
-  const lacking = ranked.reduce((left, { held }) => left.difference(held), wanted).size
+/** One holder's answer about a folder, with the figures by which the answers are ranked. */
+interface RankedAnswer {
+  answer: Answer
+  holding: Holding
+  /** The sum of its heads' sequence numbers. Higher is newer. */
+  recency: number
+  /** The manifests of the groups that the holder has. */
+  held: Set<string>
+  ungrouped: number
+}
+
+function folderOf(survey: Survey, id: string, name: string): Unplaced {
+  const { ring, state } = survey
+  const ranked = rankedAnswers(survey, id)
+  const holdings = ranked.map(({ holding }) => holding)
+  const newest = holdings[0]
+  const records = recordsOf(survey, id, holdings)
+
+  const wanted = new Set(newest?.groups.map(({ manifest }) => manifest))
+  const lacking = ranked.reduce((left, { held }) => left.difference(held), wanted)
+  const isPartial = lacking.size > 0 || (records.hasFiles && wanted.size === 0)
+  const complete = isPartial ? [] : ranked.filter(({ held }) => wanted.isSubsetOf(held))
+
   const rejected = ring.rejected(state, id)
-  const isLocked = ranked.some(({ holding }) =>
-    holding.keyIds.some((keyId) => !ring.byId(keyId) && !rejected.has(keyId)),
-  )
-  const isPartial = lacking > 0 || (records.hasFiles && wanted.size === 0)
-  const problems: [boolean, string][] = [
-    [isLocked || records.hasLockedSettings || records.ungrouped.some(({ root }) => !root), lockedText],
-    [isPartial, 'the machines that answered do not have the whole folder'],
-    [
-      ranked[0]?.holding.hasGaps === true,
-      `some of its files or earlier versions are on no machine, as '${commands.folderStatus()}' shows; the rest would be restored`,
-    ],
-  ]
+  const lacksKey = holdings.some(({ keyIds }) => keyIds.some((keyId) => !ring.byId(keyId) && !rejected.has(keyId)))
+  const isLocked = lacksKey || records.hasLockedSettings || records.ungrouped.some(({ root }) => !root)
+
   return {
     id,
     name,
     records,
     rejected,
     answers: ranked.map(({ answer }) => answer),
-    holders: isPartial ? [] : ranked.flatMap(({ answer, held }) => (wanted.isSubsetOf(held) ? [answer.peer] : [])),
-    problem: problems.find(([holds]) => holds)?.[1],
+    holders: complete.map(({ answer }) => answer.peer),
+    problem: problemOf({ isLocked, isPartial, hasGaps: newest?.hasGaps === true }),
   }
+}
+
+/** The answers that have records of a folder, the one with the newest heads first. */
+function rankedAnswers(survey: Survey, id: string): RankedAnswer[] {
+  const ranked: RankedAnswer[] = []
+
+  for (const answer of survey.answers) {
+    const holding = answer.folders.get(id)
+    if (!holding?.frames.length) continue
+
+    const { heads, ungrouped } = recordsOf(survey, id, [holding])
+    const recency = heads.reduce((sum, { sequence = 0 }) => sum + sequence, 0)
+    const held = new Set(holding.groups.filter(({ isHeld }) => isHeld).map(({ manifest }) => manifest))
+    ranked.push({ answer, holding, recency, held, ungrouped: ungrouped.length })
+  }
+
+  return ranked.sort((a, b) => b.recency - a.recency || b.held.size - a.held.size || b.ungrouped - a.ungrouped)
+}
+
+function recordsOf({ ring }: Survey, id: string, holdings: readonly Holding[]): RecoveredRecords {
+  const records = new RecoveredRecords(ring, id)
+  for (const { frames } of holdings) {
+    for (const frame of frames) records.take(frame)
+  }
+  return records
+}
+
+function problemOf({
+  isLocked,
+  isPartial,
+  hasGaps,
+}: Record<'isLocked' | 'isPartial' | 'hasGaps', boolean>): string | undefined {
+  if (isLocked) return lockedText
+  if (isPartial) return 'the machines that answered do not have the whole folder'
+  if (hasGaps)
+    return `some of its files or earlier versions are on no machine, as '${commands.folderStatus()}' shows; the rest would be restored`
+
+  return undefined
 }
 
 /** File systems allow 255 bytes in a name. The remainder is reserved for a numeric suffix. */
@@ -152,19 +228,27 @@ const directoryBytesMax = 240
  * numbered duplicate never takes another folder's name.
  */
 export function directoriesOf(names: readonly string[]): string[] {
-  const safe = names.map((name) => {
-    const characters = [...name.replace(/[/\\\p{Cc}]/gu, '_').replace(/^\.{0,2}$/, '_')].slice(0, directoryBytesMax)
-    while (Buffer.byteLength(characters.join('')) > directoryBytesMax) characters.pop()
-    return characters.join('')
-  })
+  const safe = names.map(safeNameOf)
   const keyOf = (directory: string): string => directory.normalize('NFC').toLowerCase()
   const reserved = new Set(safe.map(keyOf))
   const taken = new Set<string>()
-  return safe.map((first) => {
-    let directory = first
-    for (let number = 2; taken.has(keyOf(directory)) || (directory !== first && reserved.has(keyOf(directory))); )
-      directory = `${first}-${number++}`
+
+  return safe.map((name) => {
+    const isFree = (directory: string): boolean =>
+      !taken.has(keyOf(directory)) && (directory === name || !reserved.has(keyOf(directory)))
+
+    let directory = name
+    for (let number = 2; !isFree(directory); number++) directory = `${name}-${number}`
+
     taken.add(keyOf(directory))
     return directory
   })
+}
+
+function safeNameOf(name: string): string {
+  const replaced = name.replace(/[/\\\p{Cc}]/gu, '_').replace(/^\.{0,2}$/, '_')
+
+  const characters = [...replaced].slice(0, directoryBytesMax)
+  while (Buffer.byteLength(characters.join('')) > directoryBytesMax) characters.pop()
+  return characters.join('')
 }

@@ -10,9 +10,11 @@ import type { Contents, KitFolder } from './contents.ts'
 /** The machines assumed lost with this one: its whole zone if the cluster has another, and otherwise only itself. */
 export function lostWithThis(online: Pick<Online, 'components'>): PeerId[] {
   const { members } = online.components
-  const house = zoneNamed(online, members.member(members.self)?.zone ?? '')?.peers ?? []
-  const hasOtherHouse = members.members().some(({ peer, state }) => state !== 'left' && !house.includes(peer))
-  return hasOtherHouse && house.length > 0 ? house : [members.self]
+  const ownZone = members.member(members.self)?.zone ?? ''
+  const zonePeers = zoneNamed(online, ownZone)?.peers ?? []
+  const hasOtherZone = members.members().some(({ peer, state }) => state !== 'left' && !zonePeers.includes(peer))
+
+  return hasOtherZone && zonePeers.length > 0 ? zonePeers : [members.self]
 }
 
 /**
@@ -38,7 +40,10 @@ export function publishedHere({ folders }: Pick<Online, 'folders'>): Published {
  * with a complete but older folder. `own`: the published states before and after the survey.
  */
 function isBehind({ id, records }: KitFolder, own: readonly Published[]): boolean {
-  return own.every((states) => states.get(id) && !records.states.some((known) => known.equals(states.get(id))))
+  return own.every((states) => {
+    const published = states.get(id)
+    return published && !records.states.some((known) => known.equals(published))
+  })
 }
 
 /**
@@ -46,22 +51,28 @@ function isBehind({ id, records }: KitFolder, own: readonly Published[]): boolea
  * answered. Pure.
  */
 export function problemsWithout(all: Contents, left: Contents | undefined, own: readonly Published[]): string[] {
-  const ofFolders = ({ folders }: Contents): string[] =>
-    folders.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []))
-  const anyway = [...ofFolders(all), ...all.problems]
+  const anyway = problemsIn(all)
   if (anyway.length > 0 || all.folders.length === 0) return anyway
+
   if (!left)
     return [
       `the kit reaches only machines that would be lost with this one. If a machine with copies elsewhere is off, start it; if it has moved or joined since the kit was made, make a new kit with '${commands.kitCreate()}'; otherwise add a machine with '${commands.inviteStorage()}'`,
     ]
-  const unknown = all.folders.filter(({ id }) => !left.folders.some((one) => one.id === id))
+
+  const unknown = all.folders.filter(({ id }) => !left.folders.some((folder) => folder.id === id))
   const behind = left.folders.filter((folder) => !folder.problem && isBehind(folder, own))
-  return [
-    ...ofFolders(left),
-    ...left.problems,
+  const problems = [
+    ...problemsIn(left),
     ...behind.map(
       ({ name }) => `${name}: its latest changes have not reached the other machines; run '${commands.wait()}' first`,
     ),
     ...unknown.map(({ name }) => `${name}: no machine that answered knows this folder`),
-  ].map((problem) => `without the machines that would be lost with this one, ${problem}`)
+  ]
+
+  return problems.map((problem) => `without the machines that would be lost with this one, ${problem}`)
+}
+
+function problemsIn({ folders, problems }: Contents): string[] {
+  const incomplete = folders.filter(({ problem }) => problem)
+  return [...incomplete.map(({ name, problem }) => `${name}: ${problem}`), ...problems]
 }

@@ -58,24 +58,31 @@ async function create(deps: AccessDeps, preview: boolean | undefined, signal: Ab
   const online = await upToDate(deps, signal)
   const { ledger } = online.components
   await requireUpgraded(online, { signal })
-  if ([...ledger.state.kits.values()].filter(({ isRevoked }) => !isRevoked).length >= kitsMax)
+
+  const unrevoked = [...ledger.state.kits.values()].filter(({ isRevoked }) => !isRevoked)
+  if (unrevoked.length >= kitsMax)
     throw new NodeError(
       'REQUEST_INVALID',
       `the cluster already has the maximum of ${kitsMax} kits; revoke one with '${commands.kitRevoke('ID')}'`,
     )
+
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
   const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!
+  const id = kitIdOf(statement.id)
+
   // The kit exists now, so its key must be shown even if the record cannot be written.
-  if (preview)
-    await noteKitStored(online, kitIdOf(statement.id), false).catch(logged(deps.log, 'record the state of a kit'))
+  if (preview) await noteKitStored(online, id, false).catch(logged(deps.log, 'record the state of a kit'))
   const unreached = await distributeKeys(deps, signal)
+
   const holders = holdersOf(online)
   const addresses = holders.map(({ address }) => packAddress(address))
-  const key = formatKitKey({ secret, id: kitIdOf(statement.id), addresses })
-  await noteKit(online, kitIdOf(statement.id), holders)
+  const key = formatKitKey({ secret, id, addresses })
+  await noteKit(online, id, holders)
+
   const isFar = holders.some(({ peerId, address }) => peerId !== statement.author && worksFromAfar(address))
-  return { ...(await infoOf(online, statement.id, signal)), key, holders, unreached, localOnly: !isFar }
+  const info = await infoOf(online, statement.id, signal)
+  return { ...info, key, holders, unreached, localOnly: !isFar }
 }
 
 /**
@@ -85,8 +92,9 @@ async function create(deps: AccessDeps, preview: boolean | undefined, signal: Ab
 async function requireUpgraded({ components }: Online, options: Abortable): Promise<void> {
   const { ledger, pins, openVault } = components
   const hasStorage = ledger.admitted().some((peer) => ledger.roleOf(peer) === 'storage')
-  for (const { pool } of hasStorage ? [pins, (await openVault()).pins] : [pins])
-    await pool.upgrades.requireForm3('a recovery kit', options)
+  const allPins = hasStorage ? [pins, (await openVault()).pins] : [pins]
+
+  for (const { pool } of allPins) await pool.upgrades.requireForm3('a recovery kit', options)
 }
 
 function holdersOf(online: Online): KitCreated['holders'] {
@@ -94,11 +102,12 @@ function holdersOf(online: Online): KitCreated['holders'] {
   const candidates = members
     .members()
     .filter(({ state }) => state === 'joined')
-    .map((one) => ({
-      ...one,
-      addresses: addressesOf(online, one.peer),
-      isStorage: ledger.roleOf(one.peer) === 'storage',
+    .map((member) => ({
+      ...member,
+      addresses: addressesOf(online, member.peer),
+      isStorage: ledger.roleOf(member.peer) === 'storage',
     }))
+
   return chooseAddresses(candidates, members.member(members.self)!)
 }
 
@@ -110,25 +119,32 @@ async function change(
 ): Promise<KitInfo & { changed: boolean; unreached: PeerId[] }> {
   const online = await upToDate(deps, signal)
   const { ledger } = online.components
+
   const id = lettersOf(String(typed).trim().toLowerCase())
   const [statement, kit] = ledger.state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
   // The error does not echo the input, which may be the kit's secret key.
   if (!statement || !kit)
     throw new NodeError('KIT_UNKNOWN', `there is no kit with this ID; '${commands.kitLs()}' shows all`)
+
   const changed = kind === 'revoke' ? !kit.isRevoked : needsConfirming(online, kit)
   if (changed) await ledger.record(() => ({ kind, kit: statement }), { isPushed: false })
+
   const isNewlyStored = kind === 'confirm' && (await isKitUnstored(online, id, { signal })) === true
   if (isNewlyStored) await noteKitStored(online, id, true)
+
   const unreached = await distributeKeys(deps, signal)
-  return { ...(await infoOf(online, statement, signal)), changed: changed || isNewlyStored, unreached }
+  const info = await infoOf(online, statement, signal)
+  return { ...info, changed: changed || isNewlyStored, unreached }
 }
 
 /** Throws ROLE_REFUSED if the kit is revoked, or this machine reads none of the folders whose keys the kit lacks. */
 function needsConfirming({ components }: Online, kit: Kit): boolean {
   if (kit.isRevoked)
     throw new CoreError('ROLE_REFUSED', `this kit was revoked; '${commands.kitCreate()}' makes a new one`)
+
   if (!isUnconfirmed(components, kit)) return false
   if (awaitedHere(components, kit).length > 0 || awaited(components, kit).length === 0) return true
+
   throw new CoreError(
     'ROLE_REFUSED',
     'this machine reads none of the folders for which the kit needs keys; confirm the kit on a machine that can read them',
@@ -138,19 +154,23 @@ function needsConfirming({ components }: Online, kit: Kit): boolean {
 /** Distributes missing folder keys and syncs the ledger. Returns the members that could not be reached. */
 async function distributeKeys({ needOnline, clock }: AccessDeps, signal: AbortSignal): Promise<PeerId[]> {
   const { ledger, keys, members } = needOnline().components
-  for (const folder of ledger.state.folders.keys())
+  for (const folder of ledger.state.folders.keys()) {
     if (levelIn(ledger.state, folder, members.self) !== 'none') await keys.handOut(folder)
-  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  const syncLedger = (peer: PeerId): Promise<PeerId[]> =>
-    withDeadline(clock, ledgerTimes.pushMs, 'sending a kit', (signal) => ledger.syncWith(peer, { signal }), {
-      signal,
-    }).then(
+  }
+
+  const unreachedOf = (peer: PeerId): Promise<PeerId[]> => {
+    const sync = (signal: AbortSignal) => ledger.syncWith(peer, { signal })
+    return withDeadline(clock, ledgerTimes.pushMs, 'sending a kit', sync, { signal }).then(
       () => [],
       () => [peer],
     )
-  return (
-    await Promise.all(others.map(({ peer, liveness }) => (liveness === 'dead' ? [peer] : syncLedger(peer))))
-  ).flat()
+  }
+
+  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
+  const unreached = await Promise.all(
+    others.map(({ peer, liveness }) => (liveness === 'dead' ? [peer] : unreachedOf(peer))),
+  )
+  return unreached.flat()
 }
 
 async function infoOf(online: Online, statement: string, signal: AbortSignal): Promise<KitInfo> {
@@ -158,17 +178,22 @@ async function infoOf(online: Online, statement: string, signal: AbortSignal): P
   const { state } = components.ledger
   const kit = state.kits.get(statement)!
   const [maker, ...confirmedBy] = kit.sponsors as [PeerId, ...PeerId[]]
+
   const names: string[] = []
-  for (const { id, name, access, records } of (await folders?.private.current()) ?? []) {
+  const privateFolders = (await folders?.private.current()) ?? []
+  for (const { id, name, access, records } of privateFolders) {
     if (access === 'none' || !getsKeys(state, kit, id)) continue
+
     const found = await records.find(name, { signal }).catch(() => 'unreached' as const)
     if (found === 'unreached' || found?.isEnded === false) names.push(name)
   }
+
   const machine = machines.names.get(maker)
   const unstored = !kit.isRevoked && (await isKitUnstored(online, kitIdOf(statement), { signal }))
+
   return {
     id: kitIdOf(statement),
-    state: kit.isRevoked ? 'revoked' : isUnconfirmed(components, kit) ? 'unconfirmed' : 'active',
+    state: stateOf(components, kit),
     maker,
     ...(machine !== undefined && { machine }),
     created: timeOf(kit.atMs),
@@ -176,4 +201,10 @@ async function infoOf(online: Online, statement: string, signal: AbortSignal): P
     folders: names.sort(),
     ...(unstored && { unstored }),
   }
+}
+
+function stateOf(components: Online['components'], kit: Kit): KitInfo['state'] {
+  if (kit.isRevoked) return 'revoked'
+
+  return isUnconfirmed(components, kit) ? 'unconfirmed' : 'active'
 }

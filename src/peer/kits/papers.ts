@@ -70,16 +70,20 @@ async function readValues<T>(
 ): Promise<T[] | undefined> {
   // A storage machine has no such records.
   if (ledger.roleOf(members.self) === 'storage') return []
+
   const found = await records.get(key, { signal }).catch(() => signal?.throwIfAborted())
   if (found instanceof Inconclusive) return undefined
+
   return found?.siblings.flatMap(({ value }) => (value ? decoded(format, value) : []))
 }
 
 /** The addresses at which a member is known to listen now, without its ID. */
 export function addressesOf({ components: { members }, host: { network } }: Peer, peer: PeerId): string[] {
-  const known =
-    peer === members.self ? network.addresses() : network.connected().find((one) => one.peer === peer)?.addresses
-  return [...(members.member(peer)?.addresses ?? []), ...(known ?? [])].map(withoutPeerId)
+  const recorded = members.member(peer)?.addresses ?? []
+  const live =
+    peer === members.self ? network.addresses() : network.connected().find((link) => link.peer === peer)?.addresses
+
+  return [...recorded, ...(live ?? [])].map(withoutPeerId)
 }
 
 /** Whether a person could open a private folder after losing the machines `targets`, which include all its readers. */
@@ -89,32 +93,45 @@ export async function recoverabilityOf(
   { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
 ): Promise<Pick<RiskFinding, 'severity' | 'kits' | 'paper'>> {
   const { ledger, members } = online.components
+
   let isUnread = false
   const read = async <T>(key: string, format: Message<T>): Promise<T[]> => {
     const values = await readValues(online, key, format, { signal })
-    isUnread ||= !values
+    if (!values) isUnread = true
     return values ?? []
   }
+
   const owners = [...new Set(ledger.state.folders.get(folder)?.recovery.values())]
   const readers = owners.filter((peer) => levelIn(ledger.state, folder, peer) !== 'none')
-  const keys = await Promise.all(readers.map((peer) => read(shownKey(folder, peer), shownFlags)))
+  const shownByReader = await Promise.all(readers.map((peer) => read(shownKey(folder, peer), shownFlags)))
+
   const connected = new Set([members.self, ...online.host.network.connected().map(({ peer }) => peer)])
-  // The current addresses of an offline machine are unknown, so assume that the kit's address still works.
-  const leadsToSurvivor = ({ peerId: peer, address }: KitCreated['holders'][number]): boolean =>
-    !targets.has(peer) &&
-    (members.member(peer)?.state ?? 'left') !== 'left' &&
-    (!connected.has(peer) || addressesOf(online, peer).includes(address))
+  const leadsToSurvivor = ({ peerId: peer, address }: KitCreated['holders'][number]): boolean => {
+    const state = members.member(peer)?.state ?? 'left'
+    if (targets.has(peer) || state === 'left') return false
+
+    // The current addresses of an offline machine are unknown, so assume that the kit's address still works.
+    return !connected.has(peer) || addressesOf(online, peer).includes(address)
+  }
+
   const opening = kitsOpening(ledger.state, folder)
   const unstored = await Promise.all(opening.map((id) => isKitUnstored(online, id, { signal })))
-  isUnread ||= unstored.includes(undefined)
+  if (unstored.includes(undefined)) isUnread = true
   const stored = opening.filter((_, at) => unstored[at] === false)
+
   const all = await Promise.all(stored.map(async (id) => ({ id, lists: await read(addressesKey(id), addressLists) })))
   const reaching = all.filter(({ lists }) => lists.flat().some(leadsToSurvivor))
-  const kits = [...reaching, ...all.filter(({ lists }) => lists.length === 0)].map(({ id }) => id)
+  const unrecorded = all.filter(({ lists }) => lists.length === 0)
+  const kits = [...reaching, ...unrecorded].map(({ id }) => id)
+
   const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const
-  if (reaching.length > 0 || keys.flat().includes(true)) return usable
+  const isKeyShown = shownByReader.flat().includes(true)
+  if (reaching.length > 0 || isKeyShown) return usable
   if (isUnread) return { severity: 'unknown' }
-  if (kits.length > 0 || keys.some(({ length }) => length === 0)) return { ...usable, paper: 'unrecorded' }
+
+  const isKeyUnrecorded = shownByReader.some((flags) => flags.length === 0)
+  if (kits.length > 0 || isKeyUnrecorded) return { ...usable, paper: 'unrecorded' }
+
   return { severity: 'loss', paper: all.length > 0 ? 'outdated' : 'unprinted' }
 }
 
@@ -124,34 +141,54 @@ export async function paperFindings(
   { signal }: Abortable,
 ): Promise<Finding[]> {
   const { ledger, members } = online.components
-  const present = members.members().flatMap(({ peer, state }) => (state === 'left' ? [] : peer))
-  const house = lostWithThis(online)
+  const present = members
+    .members()
+    .filter(({ state }) => state !== 'left')
+    .map(({ peer }) => peer)
+  const lostTogether = lostWithThis(online)
   const findings: Finding<'kitOutdated' | 'keyUnprinted'>[] = []
-  let doubts: Finding[] = []
+  let isInDoubt = false
+
   for (const id of ledger.state.folders.keys()) {
     const readers = present.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
-    const lost = readers.every((peer) => house.includes(peer)) ? house : readers.slice(0, 1)
+    if (readers.length === 0) continue
+
+    const areAllLostTogether = readers.every((peer) => lostTogether.includes(peer))
+    const lost = areAllLostTogether ? lostTogether : readers.slice(0, 1)
     // Skip the folder if no machine would survive: the lack of copies is then the more important finding.
-    if (readers.length === 0 || lost.length >= present.length || !ledger.soleReaderOf(...lost).includes(id)) continue
+    if (lost.length >= present.length) continue
+    if (!ledger.soleReaderOf(...lost).includes(id)) continue
+
     const { paper, severity } = await recoverabilityOf(online, id, { targets: new Set(lost), signal })
-    if (severity === 'unknown') doubts = [{ cause: 'doubt', doubt: 'records', unreached: [] }]
-    const peer = readers.includes(members.self) ? undefined : readers[0]
+    if (severity === 'unknown') isInDoubt = true
+    if (severity !== 'loss') continue
+
     // Only a reader reports an outdated kit, because it may know addresses of a holder that this machine does not.
-    if (severity !== 'loss' || (paper === 'outdated' && peer)) continue
-    const open = online.folders?.all().find(({ options }) => options.id === id)?.options.name
-    const folder = peer ? undefined : (open ?? online.components.keys.nameOf(id))
-    if (open === undefined && !(await isKept(online, id, { signal }))) continue
-    const reader = peer && { peer, name: online.machines.names.get(peer) ?? peer }
-    const [cause, { length }] =
-      paper === 'outdated' ? (['kitOutdated', lost] as const) : (['keyUnprinted', readers] as const)
-    findings.push({ cause, folder, reader, loss: length > 1 ? 'zone' : 'machine' })
+    const otherReader = readers.includes(members.self) ? undefined : readers[0]
+    const isOutdated = paper === 'outdated'
+    if (isOutdated && otherReader) continue
+
+    const openName = online.folders?.all().find(({ options }) => options.id === id)?.options.name
+    const folder = otherReader ? undefined : (openName ?? online.components.keys.nameOf(id))
+    if (openName === undefined && !(await isKept(online, id, { signal }))) continue
+
+    const reader = otherReader && { peer: otherReader, name: online.machines.names.get(otherReader) ?? otherReader }
+    const cause = isOutdated ? 'kitOutdated' : 'keyUnprinted'
+    const affected = isOutdated ? lost : readers
+    findings.push({ cause, folder, reader, loss: affected.length > 1 ? 'zone' : 'machine' })
   }
-  return [...findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone')), ...doubts]
+
+  // The loss of one machine is likelier, so it comes first.
+  findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone'))
+  if (!isInDoubt) return findings
+
+  return [...findings, { cause: 'doubt', doubt: 'records', unreached: [] }]
 }
 
 /** Whether the cluster may still keep the folder's content. The ledger cannot show that: it also lists removed folders. */
 async function isKept({ components }: Peer, id: string, { signal }: Abortable): Promise<boolean> {
   const groups = await components.vault()?.records.list(prefixOfSet(id), { signal })
   if (groups instanceof Inconclusive) return true
+
   return groups?.entries.flatMap((record) => pinOf(record) ?? []).some(isWanted) === true
 }

@@ -48,9 +48,13 @@ async function visit(
 ): Promise<{ key: KitKey; visiting: Visiting; survey: Survey; contents: Contents }> {
   const { environment, needOnline, clock } = deps
   const key = parseKitKey(String(typed))
+
   const given = from === undefined ? [] : [typedAddress(String(from))]
-  const all = [...given, ...key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])]
-  const addresses = [...new Set(underSetting(all, await chosenRendezvous(deps)))]
+  const inKey = key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])
+  const all = [...given, ...inKey]
+  const rendezvous = await chosenRendezvous(deps)
+  const addresses = [...new Set(underSetting(all, rendezvous))]
+
   const visiting = {
     kit: key.id,
     isLockedOnly: atMs !== undefined,
@@ -60,19 +64,25 @@ async function visit(
     clock,
     signal,
   }
+
   onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'contacting the machines that store the folders' })
   const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
-    if (error instanceof CodedError && all.some(isRendezvous) && !addresses.some(isRendezvous))
+    const isRendezvousOff = all.some(isRendezvous) && !addresses.some(isRendezvous)
+    if (error instanceof CodedError && isRendezvousOff)
       error.message += `. The kit also has addresses at the rendezvous, which is off here: see '${commands.configRendezvous()}'`
     throw error
   })
+
   return { key, visiting, survey, contents: contentsOf(survey, clock.nowMs(), visiting) }
 }
 
 /** The `rendezvous` setting, or undefined if the user has not set it. */
 async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<string | undefined> {
   const { rendezvous } = config()
-  return rendezvous !== 'off' || flags?.rendezvous !== undefined ? rendezvous : (await readSettings(home)).rendezvous
+  if (rendezvous !== 'off' || flags?.rendezvous !== undefined) return rendezvous
+
+  const settings = await readSettings(home)
+  return settings.rendezvous
 }
 
 /**
@@ -86,46 +96,63 @@ export async function checkKit(
 ): Promise<KitChecked> {
   // Reject a mistyped key before the folders are scanned.
   parseKitKey(String(typed))
+
   const omitted = await publishPending(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
   const published = publishedHere(deps.needOnline())
   const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
   const { id } = key
   const { folders, others } = contents
+
   const without = lostInDrill(deps.needOnline(), survey.answers)
   const answers = survey.answers.filter(({ peer }) => !without.includes(peer))
   const left = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
-  const problems = problemsWithout(contents, left && contentsOf(left, deps.clock.nowMs(), visiting), [
-    published,
-    publishedHere(deps.needOnline()),
-  ])
-  const findings = without.length > 0 ? await deps.findings(options) : []
+  const leftContents = left && contentsOf(left, deps.clock.nowMs(), visiting)
+  const problems = problemsWithout(contents, leftContents, [published, publishedHere(deps.needOnline())])
+
+  const assumesLoss = without.length > 0
+  const findings = assumesLoss ? await deps.findings(options) : []
   // Fail the drill if the off-site copy has ended, since all remaining machines could then be lost together.
-  for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
+  for (const { cause, message, mend } of findings) {
+    if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
+  }
+
   const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
-  const advice = `the kit gets no new keys until you run '${commands.kitConfirm(id)}' on a machine that can still read the folders`
-  if (problems.length > 0)
-    throw new FoldersError(
-      'RECOVERY_INCOMPLETE',
-      `the kit would not restore everything: ${[...problems, ...silenceIn(survey), ...(isWaiting ? [advice] : [])].join('; ')}`,
-    )
-  const shown = folders.map(({ name, holders }) => ({ name, holders }))
+  if (problems.length > 0) {
+    const reasons = [...problems, ...silenceIn(survey)]
+    if (isWaiting)
+      reasons.push(
+        `the kit gets no new keys until you run '${commands.kitConfirm(id)}' on a machine that can still read the folders`,
+      )
+    throw new FoldersError('RECOVERY_INCOMPLETE', `the kit would not restore everything: ${reasons.join('; ')}`)
+  }
+
   const uncovered = await uncoveredBy(deps, contents, options)
-  const state = isWaiting ? 'unconfirmed' : 'active'
-  // Merge duplicates: take the message from `omitted`, which names the files, and the advice from `findings`.
-  const byCause = Map.groupBy(
-    [...findings, ...(without.length > 0 ? omitted : [])],
-    ({ cause, folder }) => `${cause} ${folder}`,
-  )
-  const unshared = Array.from(byCause.values(), (same) => ({ ...same[0]!, message: same.at(-1)!.message })).filter(
-    ({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder),
-  )
-  const rest = {
+  const unshared = assumesLoss ? unsharedIn(folders, findings, omitted) : []
+
+  return {
+    id,
+    state: isWaiting ? 'unconfirmed' : 'active',
+    folders: folders.map(({ name, holders }) => ({ name, holders })),
+    uncovered,
+    others,
     holders: survey.holders,
     without,
     ...(unshared.length > 0 && { unshared }),
     ...trashIn(contents.trash),
   }
-  return { id, state, folders: shown, uncovered, others, ...rest }
+}
+
+/** The findings about changes in the kit's folders that have not reached the other machines. */
+function unsharedIn(
+  folders: readonly KitFolder[],
+  findings: readonly FindingInfo[],
+  omitted: readonly FindingInfo[],
+): FindingInfo[] {
+  // Merge duplicates: take the message from `omitted`, which names the files, and the advice from `findings`.
+  const byCause = Map.groupBy([...findings, ...omitted], ({ cause, folder }) => `${cause} ${folder}`)
+  const merged = Array.from(byCause.values(), (same) => ({ ...same[0]!, message: same.at(-1)!.message }))
+
+  return merged.filter(({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder))
 }
 
 function trashIn(trash: readonly KitFolder[]): Pick<KitRestored, 'trash'> {
@@ -156,44 +183,66 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
     throw new NodeError('REQUEST_INVALID', 'name the directory to restore into')
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   requireFlag('trash', options.trash)
+
   const parent = await placeOf(path)
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
   const { key, visiting, survey, contents } = await visit(deps, typed, options)
+
   const restored: KitRestored['folders'] = []
   const problems = [...contents.problems]
+
   let earlierBytes = 0
   let doneBytes = 0
   const onProgress: LongOptions['onProgress'] = (progress) => {
     doneBytes = earlierBytes + progress.done
     options.onProgress?.({ ...progress, done: doneBytes })
   }
-  for (const folder of [...contents.folders, ...(options.trash ? contents.trash : [])]) {
+
+  const wanted = options.trash ? [...contents.folders, ...contents.trash] : contents.folders
+  for (const folder of wanted) {
     earlierBytes = doneBytes
-    const holders = folder.answers.map(
-      ({ address }): Source['holders'][number] =>
-        (receive) =>
-          ask(visiting, { address, folder: folder.id }, receive),
-    )
+    const holders = holdersOf(visiting, folder)
+
     try {
       const source = { ...folder, ring: survey.ring, holders, atMs: options.atMs, signal: options.signal, onProgress }
       const recovered = await recoverFolder(deps.needFolders(), source, await placeFor(deps, folder, parent, options))
       await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
-      const got = await writtenOut(recovered, { ...options, clock })
-      restored.push(got)
-      problems.push(...[...outdatedReasons(recovered), ...lossReasons(got)].map((why) => `${folder.name}: ${why}`))
+
+      const written = await writtenOut(recovered, { ...options, clock })
+      restored.push(written)
+      const reasons = [...outdatedReasons(recovered), ...lossReasons(written)]
+      problems.push(...reasons.map((why) => `${folder.name}: ${why}`))
     } catch (error) {
       options.signal?.throwIfAborted()
       problems.push(`${folder.name}: ${sentenceOf(error)}`)
     }
   }
-  const left = trashIn(options.trash ? [] : contents.trash)
-  if (problems.length === 0)
-    return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...left }
-  const came =
-    restored.length > 0 ? restored.flatMap((one) => [recoveredText(one), ...leftOutTexts(one)]).join('; ') : 'nothing'
-  throw new FoldersError(
+
+  const left = options.trash ? {} : trashIn(contents.trash)
+  if (problems.length > 0) throw incompleteRestore([...problems, ...silenceIn(survey)], restored, left)
+
+  return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...left }
+}
+
+/** For each holder that has answered, a function that requests the folder from it. */
+function holdersOf(visiting: Visiting, { id, answers }: KitFolder): Source['holders'] {
+  return answers.map(({ address }): Source['holders'][number] => {
+    return (receive) => ask(visiting, { address, folder: id }, receive)
+  })
+}
+
+function incompleteRestore(
+  problems: readonly string[],
+  restored: KitRestored['folders'],
+  { trash }: Pick<KitRestored, 'trash'>,
+): FoldersError {
+  const texts = restored.flatMap((folder) => [recoveredText(folder), ...leftOutTexts(folder)])
+  const summary = restored.length > 0 ? texts.join('; ') : 'nothing'
+  const trashNote = trash ? `. ${trashText(trash)}` : ''
+
+  return new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run the command again once that is fixed, or with another machine in --from; it adds what is missing${left.trash ? `. ${trashText(left.trash)}` : ''}`,
+    `the restore is incomplete: ${problems.join('; ')}. Restored: ${summary}. Run the command again once that is fixed, or with another machine in --from; it adds what is missing${trashNote}`,
   )
 }
 
@@ -206,11 +255,15 @@ async function placeFor(
 ): Promise<{ name: string; path: string }> {
   const folders = needFolders()
   const path = await placeOf(join(parent, folder.directory))
+
   // Create the directory first, so that a failure wastes no download and leaves no folder that occupies the name.
   await environment.makeDirectory(path)
+
   const earlier = recoveredAt(folders, folder.id, path)
   if (earlier) return { name: earlier.name, path }
-  const taken = new Set(acceptPartial(await folders.known(options)).map(({ name }) => name))
+
+  const known = acceptPartial(await folders.known(options))
+  const taken = new Set(known.map(({ name }) => name))
   let { name } = folder
   for (let number = 2; taken.has(name); number++) name = `${folder.name}-${number}`
   return { name, path }

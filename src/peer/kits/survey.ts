@@ -79,6 +79,7 @@ export async function ask<T>(
   try {
     const request = kitRequests.encode({ kit, folder, isDrill })
     await channel.write([varintBytes(request.byteLength), request], { signal })
+
     const bytesMax = folder === undefined ? surveyBytesMax : undefined
     return await read(framesOf(channel, { clock, signal, bytesMax }), channel)
   } finally {
@@ -93,6 +94,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
       'REQUEST_INVALID',
       'this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with --from HOST',
     )
+
   const asked = new Map<PeerId, Promise<Answer>>()
   const outcomes = await Promise.allSettled(
     // A holder may have several addresses. Read its answer only from the first that connects.
@@ -104,27 +106,41 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
     ),
   )
   visiting.signal?.throwIfAborted()
-  const answers = [...new Set(outcomes.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])))]
-  const failures = outcomes.flatMap((one) => (one.status === 'rejected' ? [one.reason as unknown] : []))
-  const holders = outcomes.map((one, at): KitHolder => {
+
+  const answers: Answer[] = []
+  const failures: unknown[] = []
+  const holders: KitHolder[] = []
+  for (const [at, outcome] of outcomes.entries()) {
     const address = addresses[at]!
-    return one.status === 'fulfilled' ? { address, peerId: one.value.peer } : { address, why: whyOf(one.reason) }
-  })
+    if (outcome.status === 'fulfilled') {
+      if (!answers.includes(outcome.value)) answers.push(outcome.value)
+      holders.push({ address, peerId: outcome.value.peer })
+    } else {
+      failures.push(outcome.reason)
+      holders.push({ address, why: whyOf(outcome.reason) })
+    }
+  }
+
   // Fail if any holder reports the kit as revoked: those that still serve it have not received the revocation yet. If
   // only locked states are wanted, continue as long as some holder has answered.
   const revoked = failures.find((error) => error instanceof RevokedError)
   if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
   if (answers.length === 0) throw unanswered(failures, holders)
+
   return { ...surveyOf(visiting, key, answers), holders }
 }
 
 /** Builds a survey from only these answers. Throws RECOVERY_REFUSED for a revoked kit. */
 export function surveyOf(visiting: Visiting, key: KitKey, answers: Answer[]): Omit<Survey, 'holders'> {
   const graph = new Graph()
-  for (const { statements } of answers) for (const statement of statements) graph.add(statement)
+  for (const { statements } of answers) {
+    for (const statement of statements) graph.add(statement)
+  }
+
   const kit = kitIn(graph.state, key)
   const statements = graph.statements()
   if (!kit || (kit.isRevoked && !visiting.isLockedOnly)) throw new RevokedError()
+
   const ring = new KeyRing(visiting.visitor.identity, visiting.visitor.envelopes)
   ring.read(statements)
   return { kit, state: graph.state, statements, ring, answers }
@@ -154,6 +170,7 @@ async function readAnswer(
   const graph = new Graph()
   const folders = new Map<string, Holding>()
   let frames: RecoveryFrame[] = []
+
   // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders. So if
   // the stream fails after the ledger has shown this kit, report that likely cause, unless it was a timeout.
   const explained = (error: unknown): never => {
@@ -161,19 +178,25 @@ async function readAnswer(
     const why = `that machine knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that offers no storage space cannot list them`
     throw new NetError('DIAL_FAILED', why, { retryable: true })
   }
+
   for (let frame = await next(); frame.kind !== 'end'; frame = await next().catch(explained)) {
     if (frame.kind === 'refused')
       throw frame.isRevoked ? new RevokedError() : new FoldersError('RECOVERY_REFUSED', foreignText)
-    if (graph.size > ledgerLimits.statementsMax || frames.length > limits.membersMax * limits.recordSiblingsHeldMax)
-      throw invalid('too long a list')
+
+    const framesMax = limits.membersMax * limits.recordSiblingsHeldMax
+    if (graph.size > ledgerLimits.statementsMax || frames.length > framesMax) throw invalid('too long a list')
+
     if (frame.kind === 'statement') {
       const statement = decodeStatement(frame.statement)
       if (isSigned(signer, statement)) graph.add(statement)
     } else if (frame.kind === 'holding') {
       folders.set(frame.folder, { ...frame, frames })
       frames = []
-    } else frames.push(frame)
+    } else {
+      frames.push(frame)
+    }
   }
+
   if (!kitIn(graph.state, key)) throw new FoldersError('RECOVERY_REFUSED', foreignText)
   return { ...holder, statements: graph.statements(), folders }
 }
@@ -184,14 +207,16 @@ function whyOf(error: unknown): string {
 
 function unanswered(failures: readonly unknown[], holders: readonly KitHolder[]): Error {
   const list = holders.map(({ address, why = '' }) => (why.includes(address) ? why : `${address}: ${why}`)).join('; ')
-  return failures.some((error) => whyOf(error) === foreignText)
-    ? new FoldersError(
-        'RECOVERY_REFUSED',
-        `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with --from`,
-      )
-    : new NetError(
-        'DIAL_FAILED',
-        `no machine that stores the folders could be reached (${list}). Name one with --from HOST`,
-        { retryable: true },
-      )
+
+  if (failures.some((error) => whyOf(error) === foreignText))
+    return new FoldersError(
+      'RECOVERY_REFUSED',
+      `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with --from`,
+    )
+
+  return new NetError(
+    'DIAL_FAILED',
+    `no machine that stores the folders could be reached (${list}). Name one with --from HOST`,
+    { retryable: true },
+  )
 }
