@@ -24,35 +24,42 @@ export async function lostFilesOfPin(
   const root = CID.parse(text)
   const losses = await pins.losses(root, options)
   if (!losses) return undefined
+
   await using session = exchange.session(root, undefined, options)
   const reader: BlockReader = {
     async get(cid, options) {
-      if ((await pins.pool.groups.probe([cid], options)).absent.length > 0)
-        throw new PinsError('NOT_KEPT', `no member has ${cid}`)
+      const { absent } = await pins.pool.groups.probe([cid], options)
+      if (absent.length > 0) throw new PinsError('NOT_KEPT', `no member has ${cid}`)
       return await session.get(cid, options)
     },
   }
+
   const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
   const paths: string[] = []
   const note = (path: string): void => {
     options.signal?.throwIfAborted()
-    if (lost.files++ < limits.lostPathsNamed) paths.push(path)
+    if (lost.files < limits.lostPathsNamed) paths.push(path)
+    lost.files++
   }
+
   async function* filesIn(directory: CID, above: string): AsyncGenerator<{ cid: CID; path: string }> {
     try {
-      for await (const { name, cid, type } of listDirectory(reader, directory, options))
+      for await (const { name, cid, type } of listDirectory(reader, directory, options)) {
         if (type === 'directory') yield* filesIn(cid, `${above}${name}/`)
         else yield { cid, path: above + name }
+      }
     } catch {
       note(above || label)
     }
   }
+
   async function* files(): AsyncGenerator<{ cid: CID; path: string }> {
     // An unreadable root is reported as one lost file.
     const top = await resolvePath(reader, { root, path: [] }, options).catch(() => undefined)
     if (top?.type === 'directory') yield* filesIn(root, '')
     else yield { cid: root, path: label }
   }
+
   for await (const { path } of incompleteFiles({ ...losses, reader }, files(), options)) note(path)
   return lost.files > 0 ? { ...lost, paths: paths.sort() } : undefined
 }
@@ -67,13 +74,21 @@ export async function lostContent(
     const lost = pin && (await lostFilesOfPin(components, pin, { signal }))
     return lost && { name: pin.label ?? cid, ...lost }
   }
+
   const ofFolder = async (name: string): Promise<Named | undefined> => {
     using handle = folders?.get(name) ? undefined : await folders?.read(name, signal)
-    const lost = (await handle?.folder.replication.status({ signal }))?.lost
+    const status = await handle?.folder.replication.status({ signal })
+    const lost = status?.lost
     return lost?.files ? { name, ...lost } : undefined
   }
+
   // Ignore failures: content that cannot be examined is still reported as having too few copies.
-  const found = await Promise.allSettled([...down.pins.map(ofPin), ...down.folders.map(ofFolder)])
+  const outcomes = await Promise.allSettled([...down.pins.map(ofPin), ...down.folders.map(ofFolder)])
   signal.throwIfAborted()
-  return found.flatMap((one) => (one.status === 'fulfilled' && one.value ? [one.value] : []))
+
+  const found: Named[] = []
+  for (const outcome of outcomes) {
+    if (outcome.status === 'fulfilled' && outcome.value) found.push(outcome.value)
+  }
+  return found
 }

@@ -23,130 +23,199 @@ export interface SiteFacts {
 
 export type OffSiteFacts = Omit<OffSite, 'missing'> & { missing: (OffSiteLack & { isPrivate: boolean })[] }
 
-export const hasSites = (members: readonly RingMember[]): boolean => sitesOf(givers(members)).size > 1
+type OnOne = SiteFacts['onOne'][number]
 
-const givers = <T extends RingMember>(members: readonly T[]): T[] => members.filter(({ capacity }) => capacity > 0)
+export const hasSites = (members: readonly RingMember[]): boolean => sitesOf(offeringSpace(members)).size > 1
+
+function offeringSpace<T extends RingMember>(members: readonly T[]): T[] {
+  return members.filter(({ capacity }) => capacity > 0)
+}
 
 /** Undefined if fewer than two zones offer space and there are no warnings. */
 export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
-  const bySite = Map.groupBy(givers(facts.members), siteOf)
-  const zones = [...bySite].flatMap(([site, [first]]) => (site === undefined ? [] : [first!.zone])).sort()
+  const zones = zonesOf(facts.members)
   const warnings = warningsOf(facts)
   if (zones.length < 2 && warnings.length === 0) return undefined
+
   const isPlainStuck = !hasSites(facts.members.filter(({ isStorage }) => !isStorage))
-  const alike = Map.groupBy(facts.onOne, (one) =>
-    one.name === undefined ? `${one.cause} ${one.isFolder} ${one.isPrivate}` : one,
-  )
-  const missing = Array.from(alike.values(), (same) =>
-    lackOf({ ...same[0]!, count: same.reduce((sum, { count }) => sum + count, 0) }, isPlainStuck, facts.except),
-  )
-  const order = (lack: OffSiteLack): number => 2 * Number(lack.accepted) + Number(isTemporary(lack))
-  missing.sort((a, b) => order(a) - order(b) || a.message.localeCompare(b.message, 'en'))
+  const missing = mergeUnnamed(facts.onOne).map((content) => lackOf(content, isPlainStuck, facts.except))
+
+  const rankOf = (lack: OffSiteLack): number => 2 * Number(lack.accepted) + Number(isTemporary(lack))
+  missing.sort((a, b) => rankOf(a) - rankOf(b) || a.message.localeCompare(b.message, 'en'))
+
   return { zones, missing, warnings }
+}
+
+/** The named zones that offer space, each in the spelling of its first member. */
+function zonesOf(members: readonly RingMember[]): string[] {
+  const zones: string[] = []
+  for (const [site, [first]] of Map.groupBy(offeringSpace(members), siteOf)) {
+    if (site !== undefined) zones.push(first!.zone)
+  }
+  return zones.sort()
+}
+
+/** Content without a name here can only be counted, so entries of the same kind and cause become one. */
+function mergeUnnamed(all: readonly OnOne[]): OnOne[] {
+  const alike = Map.groupBy(all, (content) =>
+    content.name === undefined ? `${content.cause} ${content.isFolder} ${content.isPrivate}` : content,
+  )
+
+  return Array.from(alike.values(), (same) => {
+    const count = same.reduce((sum, content) => sum + content.count, 0)
+    return { ...same[0]!, count }
+  })
 }
 
 /** True if the missing copy will be made automatically, now or when a machine returns. */
 export const isTemporary = ({ cause }: Pick<OffSiteLack, 'cause'>): boolean => cause === 'copying' || cause === 'away'
 
-function lackOf(
-  { name, set = '', isNamesake, isFolder, isPrivate, count, cause: found }: SiteFacts['onOne'][number],
-  isPlainStuck: boolean,
-  except: readonly string[],
-): OffSiteFacts['missing'][number] {
-  const cause = found !== 'members' ? found : !isPrivate && isPlainStuck ? 'plain' : 'excluded'
-  const kind = isFolder ? 'folder' : 'pin'
-  const what = `${count} ${isPrivate ? 'private ' : ''}${kind}${count === 1 ? ' has' : 's have'}`
-  const subject = name === undefined ? what : `${isNamesake ? 'a second, unencrypted' : 'the'} folder ${name} has`
+function lackOf(content: OnOne, isPlainStuck: boolean, except: readonly string[]): OffSiteFacts['missing'][number] {
+  const { name, isFolder, isPrivate, count } = content
+  const cause = causeOf(content, isPlainStuck)
   const isExcepted = name !== undefined && except.includes(name)
+
   // An accepted lack does not become a finding. For a pin, the causes `plain` and `excluded` are accepted because their
   // remedies, such as making it private, exist only for folders.
-  const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
-  const folder = name ?? 'NAME'
-  const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(folder)[cause]
-  const mend = isNamesake
-    ? `if it was shared by mistake, run '${commands.folderRm(typedIdOf(set))}', which keeps its files, and give the machine that shared it access to the private folder`
-    : usual
-  // Setting `offsite.except` replaces the whole list, so suggest the command only while the list is empty.
-  const doWithout =
-    except.length > 0
-      ? "or, if the folder needs no off-site copy, add its name to those in the setting 'offsite.except', with commas between them"
-      : `or, if the folder needs no off-site copy, run '${commands.configOffsiteExcept(folder)}'`
-  // A temporary lack may concern only the latest change.
-  const copy = isTemporary({ cause }) ? 'up-to-date off-site copy' : 'off-site copy'
-  // For `excluded`, do not say "no off-site copy": the only zone with copies may be the off-site one.
-  const lack = cause === 'excluded' ? 'no copy in a second zone' : `no ${copy}`
-  const message = `${subject} ${lack}${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
+  const hasNoRemedy = !isFolder && (cause === 'plain' || cause === 'excluded')
+  const accepted = isExcepted || cause === 'single' || hasNoRemedy
+
+  const explanation = explanations(name ?? 'NAME')[cause]
+  const why = isExcepted ? "it is in 'offsite.except'" : explanation.why
+  const yet = cause === 'copying' && !isExcepted ? ' yet' : ''
+  const mend = accepted ? undefined : remedyOf(content, explanation, except)
+
   return {
     ...(name !== undefined && { folder: name }),
-    kind,
+    kind: isFolder ? 'folder' : 'pin',
     count,
     cause,
     accepted,
     isPrivate,
-    message,
-    ...(mend && !accepted && { mend: isOptional ? `${mend}, ${doWithout}` : mend }),
+    message: `${subjectText(content)} ${lackText(cause)}${yet}: ${why}`,
+    ...(mend && { mend }),
   }
 }
 
-const explanations = (
-  folder: string,
-): Record<OffSiteLack['cause'], [why: string, mend?: string, isOptional?: true]> => ({
-  plain: ['storage machines keep only private folders', `encrypt it with '${commands.folderSetPrivate(folder)}'`, true],
-  excluded: [
-    'the machines of only one zone keep copies of it',
-    'keep the whole folder, without --lean or --only, on a machine in another zone',
-    true,
-  ],
-  single: ['only one copy is wanted'],
-  room: [
-    'the machines in the other zones have no room for it',
-    `make room there ('${commands.doctor()}' shows whether the capacity is reached or a disk is full or missing), or add a machine there`,
-    true,
-  ],
-  failing: ['a machine in another zone cannot store or prove its copy', `run '${commands.doctor()}' there`],
-  zones: [
-    'its copies go to zones that are unnamed or differ only in case',
-    `give each house one zone name with '${commands.configZone('NAME')}'`,
-  ],
-  away: [
-    'the machines in the other zones are offline, or the machine with its latest change is offline',
-    `start one of them: '${commands.members()}' shows them`,
-  ],
-  copying: ['it is being copied'],
+/** `isPlainStuck`: only storage machines provide a second zone. */
+function causeOf({ cause, isPrivate }: OnOne, isPlainStuck: boolean): OffSiteLack['cause'] {
+  if (cause !== 'members') return cause
+
+  return isPlainStuck && !isPrivate ? 'plain' : 'excluded'
+}
+
+/** The subject and verb of the message, such as `the folder docs has` or `2 pins have`. */
+function subjectText({ name, isNamesake, isFolder, isPrivate, count }: OnOne): string {
+  if (name !== undefined) return isNamesake ? `a second, unencrypted folder ${name} has` : `the folder ${name} has`
+
+  const kind = isFolder ? 'folder' : 'pin'
+  const noun = isPrivate ? `private ${kind}` : kind
+  return count === 1 ? `1 ${noun} has` : `${count} ${noun}s have`
+}
+
+function lackText(cause: OffSiteLack['cause']): string {
+  // For `excluded`, do not say "no off-site copy": the only zone with copies may be the off-site one.
+  if (cause === 'excluded') return 'no copy in a second zone'
+
+  // A temporary lack may concern only the latest change.
+  return isTemporary({ cause }) ? 'no up-to-date off-site copy' : 'no off-site copy'
+}
+
+function remedyOf(
+  { name = 'NAME', set = '', isNamesake }: OnOne,
+  explanation: Explanation,
+  except: readonly string[],
+): string | undefined {
+  const mend = isNamesake
+    ? `if it was shared by mistake, run '${commands.folderRm(typedIdOf(set))}', which keeps its files, and give the machine that shared it access to the private folder`
+    : explanation.mend
+  if (!mend || !explanation.isOptional) return mend
+
+  // Setting `offsite.except` replaces the whole list, so suggest the command only while the list is empty.
+  const doWithout =
+    except.length > 0
+      ? "add its name to those in the setting 'offsite.except', with commas between them"
+      : `run '${commands.configOffsiteExcept(name)}'`
+  return `${mend}, or, if the folder needs no off-site copy, ${doWithout}`
+}
+
+interface Explanation {
+  why: string
+  mend?: string
+  /** The advice also says how to do without an off-site copy. */
+  isOptional?: true
+}
+
+const explanations = (folder: string): Record<OffSiteLack['cause'], Explanation> => ({
+  plain: {
+    why: 'storage machines keep only private folders',
+    mend: `encrypt it with '${commands.folderSetPrivate(folder)}'`,
+    isOptional: true,
+  },
+  excluded: {
+    why: 'the machines of only one zone keep copies of it',
+    mend: 'keep the whole folder, without --lean or --only, on a machine in another zone',
+    isOptional: true,
+  },
+  single: { why: 'only one copy is wanted' },
+  room: {
+    why: 'the machines in the other zones have no room for it',
+    mend: `make room there ('${commands.doctor()}' shows whether the capacity is reached or a disk is full or missing), or add a machine there`,
+    isOptional: true,
+  },
+  failing: {
+    why: 'a machine in another zone cannot store or prove its copy',
+    mend: `run '${commands.doctor()}' there`,
+  },
+  zones: {
+    why: 'its copies go to zones that are unnamed or differ only in case',
+    mend: `give each house one zone name with '${commands.configZone('NAME')}'`,
+  },
+  away: {
+    why: 'the machines in the other zones are offline, or the machine with its latest change is offline',
+    mend: `start one of them: '${commands.members()}' shows them`,
+  },
+  copying: { why: 'it is being copied' },
 })
 
+type NamedMember = SiteFacts['members'][number]
+
 function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
-  const warning = (kind: ZoneWarning['kind'], some: SiteFacts['members'], message: string, mend: string) => ({
-    kind,
-    message,
-    mend,
-    peers: some.map(({ peer }) => peer),
-  })
-  return [
-    ...Array.from(Map.groupBy(members, siteOf)).flatMap(([site, same]) => {
-      if (site === undefined)
-        return same.map((one) =>
-          warning(
-            'unnamed',
-            [one],
-            `the copies on ${one.name} do not count as off-site, because its zone has no name`,
-            `if it is in another house, run '${commands.configZone('NAME')}' there`,
-          ),
-        )
-      const spellings = [...new Set(same.map(({ zone }) => zone))].sort()
-      const message = `the zones '${spellings.join("' and '")}' differ only in case, so copies that should be in two houses may be in one`
-      const mend = `give each house one zone name with '${commands.configZone('NAME')}' on its machines`
-      return spellings.length > 1 ? [warning('case', same, message, mend)] : []
-    }),
-    ...members
-      .filter(({ peer }) => silent.includes(peer))
-      .map((one) =>
-        warning(
-          'unreported',
-          [one],
-          `${one.name} has not reported which content lacks an off-site copy, so this list may be incomplete`,
-          'it may be busy or starting; if this lasts, check whether it needs an update',
-        ),
-      ),
-  ]
+  const warnings: ZoneWarning[] = []
+
+  for (const [site, inSite] of Map.groupBy(members, siteOf)) {
+    const spellings = [...new Set(inSite.map(({ zone }) => zone))].sort()
+    if (site === undefined) warnings.push(...inSite.map(unnamedWarning))
+    else if (spellings.length > 1) warnings.push(caseWarning(inSite, spellings))
+  }
+
+  const unreported = members.filter(({ peer }) => silent.includes(peer))
+  return [...warnings, ...unreported.map(unreportedWarning)]
+}
+
+function unnamedWarning({ peer, name }: NamedMember): ZoneWarning {
+  return {
+    kind: 'unnamed',
+    message: `the copies on ${name} do not count as off-site, because its zone has no name`,
+    mend: `if it is in another house, run '${commands.configZone('NAME')}' there`,
+    peers: [peer],
+  }
+}
+
+function caseWarning(members: readonly NamedMember[], spellings: readonly string[]): ZoneWarning {
+  return {
+    kind: 'case',
+    message: `the zones '${spellings.join("' and '")}' differ only in case, so copies that should be in two houses may be in one`,
+    mend: `give each house one zone name with '${commands.configZone('NAME')}' on its machines`,
+    peers: members.map(({ peer }) => peer),
+  }
+}
+
+function unreportedWarning({ peer, name }: NamedMember): ZoneWarning {
+  return {
+    kind: 'unreported',
+    message: `${name} has not reported which content lacks an off-site copy, so this list may be incomplete`,
+    mend: 'it may be busy or starting; if this lasts, check whether it needs an update',
+    peers: [peer],
+  }
 }

@@ -28,57 +28,39 @@ export async function safetyFacts(
 ): Promise<SafetyFacts> {
   const { members, pins } = components
   if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
+
   // If this machine is not admitted, return without querying: no member would answer, so every query would time out.
   const exclusion = missingAdmission(components)
   if (exclusion) return { replicas: pins.summary(), waiting: undefined, folders: [], machines: 0, exclusion }
+
   const { readable, vault: everybody } = components.circles
   const isStorage = components.ledger.roleOf(members.self) === 'storage'
-  // Skip folders that the cluster does not know and that have no directory here, as after leaving a cluster.
-  const here = (folders?.all() ?? []).filter(({ isKnown, options }) => isKnown !== false || options.path !== undefined)
-  const hasAccess = ({ access }: OpenFolder): boolean => access !== 'none' && !isStorage
-  const open = here.filter(hasAccess)
-  const revoked = here.flatMap((one) => (hasAccess(one) || one.options.path === undefined ? [] : one.options.name))
-  const copiesOf = async ({
-    options: { name, id },
-    replication,
-    others,
-    disk,
-    state,
-  }: OpenFolder): Promise<FolderCopies> => {
-    const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
-    const verdict = await replication.status(options)
-    const copies = copiesOfFolder(name, verdict, { isExpected })
-    const { keeps } = state.roots
-    const hasOnlyStorage = !isPrivateId(id) && countStorers(readable) < 2 && countStorers(everybody) > 1
-    return {
-      ...copies,
-      hasOnlyStorage,
-      awaitsKeys: folders?.conversions.obstacleOf(id)?.waitingFor === 'access',
-      isPrivate: isPrivateId(id),
-      lostVersions: verdict.lost?.versions,
-      isSparse: keeps !== 'all',
-      hasDirectory: keeps !== 'nothing',
-      disk: disk.status(),
-    }
-  }
-  const placed = everybody.membership.view().members.map((one) => ({ ...one, name: names.get(one.peer) ?? one.peer }))
+  const { open, revoked } = byAccess(folders?.all() ?? [], { isStorage })
+
+  const joined = everybody.membership.view().members
+  const placed = joined.map((member) => ({ ...member, name: names.get(member.peer) ?? member.peer }))
   const asked = { ...options, except: open.flatMap(({ ids }) => ids), hasSites: hasSites(placed) }
+
   const vault = components.vault()?.pins
-  const shortages = await Promise.all([
-    ...(isStorage ? [] : [plainShortage({ components, folders }, asked)]),
-    ...(vault ? [vault.shortage(asked)] : []),
-  ])
+  const queries: Promise<Shortage>[] = []
+  if (!isStorage) queries.push(plainShortage({ components, folders }, asked))
+  if (vault) queries.push(vault.shortage(asked))
+  const shortages = await Promise.all(queries)
   const waiting = jointShortage(shortages)
+
   // Look for lost files only in plain content: the groups of private folders do not say which folder they belong to.
   const down = isStorage ? undefined : shortages[0]?.down
   const lost = down ? await lostContent({ components, folders }, down, options) : []
+
   const replicas = pins.summary()
   const sealed = vault?.summary()
   replicas.pins += sealed?.pins ?? 0
   replicas.reservedBytes += sealed?.reservedBytes ?? 0
+
   // Refresh the cached software versions of the members, which the list of problems relies on.
   if (open.some(({ state }) => state.state.form >= 3)) await pins.pool.upgrades.withoutForm3(options)
-  const copies = await Promise.all(open.map(copiesOf))
+  const copies = await Promise.all(open.map((folder) => copiesOf({ components, folders }, folder, options)))
+
   const machine = {
     isStorage,
     isOnlyReader: readable.membership.members().every(({ peer, state }) => peer === members.self || state === 'left'),
@@ -89,7 +71,51 @@ export async function safetyFacts(
     ...storerFacts(members.members(), names),
   }
   const offSite = offSiteOf({ members: placed, except, ...siteFacts(shortages, open) })
+
   return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: countStorers(everybody) }
+}
+
+/** `revoked`: the names of the folders that have a directory here, and that this machine may no longer read. */
+function byAccess(
+  all: readonly OpenFolder[],
+  { isStorage }: { isStorage: boolean },
+): { open: OpenFolder[]; revoked: string[] } {
+  const open: OpenFolder[] = []
+  const revoked: string[] = []
+
+  for (const folder of all) {
+    // Skip folders that the cluster does not know and that have no directory here, as after leaving a cluster.
+    const hasDirectory = folder.options.path !== undefined
+    if (folder.isKnown === false && !hasDirectory) continue
+
+    if (folder.access !== 'none' && !isStorage) open.push(folder)
+    else if (hasDirectory) revoked.push(folder.options.name)
+  }
+
+  return { open, revoked }
+}
+
+async function copiesOf(
+  { components: { pins, circles }, folders }: Pick<Online, 'components' | 'folders'>,
+  { options: { name, id }, replication, others, disk, state }: OpenFolder,
+  options: Abortable,
+): Promise<FolderCopies> {
+  const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
+  const verdict = await replication.status(options)
+
+  const { keeps } = state.roots
+  const hasOnlyStorage = !isPrivateId(id) && countStorers(circles.readable) < 2 && countStorers(circles.vault) > 1
+
+  return {
+    ...copiesOfFolder(name, verdict, { isExpected }),
+    hasOnlyStorage,
+    awaitsKeys: folders?.conversions.obstacleOf(id)?.waitingFor === 'access',
+    isPrivate: isPrivateId(id),
+    lostVersions: verdict.lost?.versions,
+    isSparse: keeps !== 'all',
+    hasDirectory: keeps !== 'nothing',
+    disk: disk.status(),
+  }
 }
 
 function storerFacts(
@@ -112,9 +138,13 @@ async function plainShortage(
   asked: Abortable & { except: readonly string[]; hasSites: boolean },
 ): Promise<Shortage> {
   const all = await pins.shortage(asked)
+
   const isShort = all.pins > 0 || all.isCopying || all.sites?.onOne.some(({ isFolder }) => isFolder)
-  const replaced = (isShort && (await folders?.conversions.replaced(asked))) || []
+  if (!isShort) return all
+
+  const replaced = (await folders?.conversions.replaced(asked)) ?? []
   if (replaced.length === 0) return all
+
   const { sites, ...rest } = await pins.shortage({ ...asked, except: [...asked.except, ...replaced] })
   const onOne = sites?.onOne.filter(({ set = '' }) => !replaced.includes(set)) ?? []
   return { ...rest, ...(sites && { sites: { ...sites, onOne } }) }
@@ -122,28 +152,31 @@ async function plainShortage(
 
 /** Merges the reports of content that is in only one zone. A merged folder has several sets, but counts once. */
 function siteFacts(all: readonly Shortage[], open: readonly OpenFolder[]): Pick<SiteFacts, 'onOne' | 'silent'> {
-  const found = all
-    .flatMap(({ sites }) => sites?.onOne ?? [])
-    .map((one) => {
-      const { id = one.set, name = one.name } = open.find(({ ids }) => ids.includes(one.set ?? ''))?.options ?? {}
-      return { ...one, set: id, name }
-    })
-  const onOne = joinOnOneSite(found).map((one) => ({
-    ...one,
-    isPrivate: isPrivateId(one.set ?? ''),
-    isNamesake:
-      !isPrivateId(one.set ?? '') && open.some(({ isPrivate, options }) => isPrivate && options.name === one.name),
-  }))
+  const reports = all.flatMap(({ sites }) => sites?.onOne ?? [])
+  const byFolder = reports.map((report) => {
+    const folder = open.find(({ ids }) => ids.includes(report.set ?? ''))
+    return { ...report, set: folder?.options.id ?? report.set, name: folder?.options.name ?? report.name }
+  })
+
+  const onOne = joinOnOneSite(byFolder).map((report) => {
+    const isPrivate = isPrivateId(report.set ?? '')
+    const isNamesake = !isPrivate && open.some((folder) => folder.isPrivate && folder.options.name === report.name)
+    return { ...report, isPrivate, isNamesake }
+  })
+
   return { onOne, silent: all.flatMap(({ sites }) => sites?.silent ?? []) }
 }
 
 function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down' | 'sites'> {
+  const folderCount = all.reduce((sum, { folders = 0 }) => sum + folders, 0)
+  const isPartial = all.some((shortage) => shortage.isPartial)
+
   return {
     pins: all.reduce((sum, { pins }) => sum + pins, 0),
     reasons: all.flatMap(({ reasons }) => reasons),
-    ...(all.some(({ folders }) => folders) && { folders: all.reduce((sum, { folders = 0 }) => sum + folders, 0) }),
+    ...(folderCount > 0 && { folders: folderCount }),
     unreached: [...new Set(all.flatMap(({ unreached }) => unreached))],
-    ...(all.some(({ isPartial }) => isPartial) && { isPartial: true }),
+    ...(isPartial && { isPartial }),
     isCopying: all.some(({ isCopying }) => isCopying),
     backlogs: all.flatMap(({ backlogs = [] }) => backlogs),
     doubt: all.find(({ doubt }) => doubt)?.doubt,

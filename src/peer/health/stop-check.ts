@@ -49,7 +49,8 @@ export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSigna
     reasons.unshift({ kind: 'leaving', message, peers: [] })
   }
 
-  return { ok: reasons.length === 0, reasons: [...new Map(reasons.map((one) => [one.message, one])).values()] }
+  const byMessage = new Map(reasons.map((reason) => [reason.message, reason]))
+  return { ok: reasons.length === 0, reasons: [...byMessage.values()] }
 }
 
 /** Throws STILL_NEEDED. */
@@ -62,7 +63,11 @@ export function requireMayStop({ ok, reasons }: StopCheck): void {
 
 /** An unfinished upload is stored on one member. Only the active ones count: an abandoned one stays for a day. */
 async function uploadReasons(uploads: Uploads, patience: Patience): Promise<Reason[]> {
-  const activeIds = (): string[] => uploads.multipart().flatMap((upload) => (uploads.isActive(upload) ? upload.id : []))
+  const activeIds = (): string[] =>
+    uploads
+      .multipart()
+      .filter((upload) => uploads.isActive(upload))
+      .map(({ id }) => id)
   const awaited = new Set(activeIds())
   const remaining = (): number => activeIds().filter((id) => awaited.has(id)).length
 
@@ -136,7 +141,8 @@ function reasonOf({ kind, severity, count, folder, obstacles, why, unreadable }:
   }
   if (!atRisk[kind] || unreadable) return undefined
 
-  const details = `${count > 0 ? `${count}, ` : ''}see '${commands.risk()}'`
+  const amount = count > 0 ? `${count}, ` : ''
+  const details = `${amount}see '${commands.risk()}'`
   const message = `${atRisk[kind]}${place} have no proven copy on another member that answers (${details})`
   return { kind: 'content', message, peers }
 }

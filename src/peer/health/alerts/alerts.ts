@@ -54,6 +54,9 @@ const state = row('alerts', {
 type State = TypeOf<typeof state>
 const states = message(state, { refuse: refuseStored })
 
+type Tried = AlertsTested['channels'][number]
+type Send = (signal: AbortSignal) => Promise<unknown>
+
 /**
  * Problems of these kinds are announced without the usual hold time, because most of them have already lasted a while
  * when they are first listed.
@@ -75,15 +78,19 @@ export class Alerts {
   constructor(deps: AlertsDeps) {
     this.#deps = deps
     this.#row = new StoredRow(deps, 'alerts', states)
+
     const { incidents = [], url = [], desktop = [], target = '' } = this.#row.read() ?? {}
     const sinceMs = deps.clock.monotonicMs()
-    for (const { id, isOpen, repeats, alert } of incidents)
+    for (const { id, isOpen, repeats, alert } of incidents) {
       this.#incidents.set(id, { state: isOpen ? 'open' : 'closed', sinceMs, repeats, alert })
+    }
     this.#target = target
-    const parts = { ...deps, isCurrent: (one: Alert) => this.#isCurrent(one), save: () => this.#save() }
-    this.#url = new Outbox({ ...parts, send: (one, signal) => this.#post(one, signal) }, 'url', url)
-    this.#desktop = new Outbox({ ...parts, send: (one, signal) => this.#notify(one, signal) }, 'desktop', desktop)
-    this.#heartbeat = new Heartbeat({ ...deps, isWell: () => this.#isWell })
+
+    const { clock, log, environment, config } = deps
+    const shared = { clock, log, isCurrent: (alert: Alert) => this.#isCurrent(alert), save: () => this.#save() }
+    this.#url = new Outbox({ ...shared, send: (alert, signal) => this.#post(alert, signal) }, 'url', url)
+    this.#desktop = new Outbox({ ...shared, send: (alert, signal) => this.#notify(alert, signal) }, 'desktop', desktop)
+    this.#heartbeat = new Heartbeat({ clock, log, environment, config, isWell: () => this.#isWell })
     this.workers = [this.#url, this.#desktop, this.#heartbeat]
   }
 
@@ -102,22 +109,29 @@ export class Alerts {
     const listed = new Map(problems.map((problem) => [problem.id, problem]))
     let isChanged = this.#retarget()
     let nextMs = Number.POSITIVE_INFINITY
+
     for (const id of new Set([...this.#incidents.keys(), ...listed.keys()])) {
       const before = this.#incidents.get(id)
       const problem = listed.get(id)
       const found = problem && { hasWaited: slowKinds.includes(problem.kind) }
       const { incident, event, dueMs = nextMs } = nextStep(before, found, moment)
+
       const alert = event === 'begin' ? this.#beginning(problem!, self) : before?.alert
       if (incident) this.#incidents.set(id, { ...incident, alert })
       else this.#incidents.delete(id)
       nextMs = Math.min(nextMs, dueMs)
+
       if (!event) continue
-      this.#send(event === 'begin' ? alert! : this.#end(alert!))
+
+      if (event === 'begin') this.#send(alert!)
+      else this.#send(this.#end(alert!))
       isChanged = true
     }
+
     const wasWell = this.#isWell
     this.#isWell = problems.length === 0 && (isComplete || this.#open().length === 0)
     if (this.#isWell && !wasWell) this.#heartbeat.wake()
+
     if (isChanged) await this.#flush()
     return nextMs - clock.monotonicMs()
   }
@@ -131,7 +145,9 @@ export class Alerts {
 
   #send(alert: Alert): void {
     const { config, log } = this.#deps
-    log[alert.event === 'begin' ? 'warn' : 'info'](alert.message)
+    if (alert.event === 'begin') log.warn(alert.message)
+    else log.info(alert.message)
+
     if (config()['alerts.url'] !== '') this.#url.add(alert)
     if (config()['alerts.desktop']) this.#desktop.add(alert)
   }
@@ -144,15 +160,15 @@ export class Alerts {
   /** The `doctor` checks that report failing requests to `alerts.url` and `alerts.heartbeat`. */
   checks(): CheckResult[] {
     const failures = { 'alerts.url': this.#url.failure, 'alerts.heartbeat': this.#heartbeat.failure }
-    return Object.entries(failures).flatMap(([key, why]) =>
-      why
-        ? failedCheck(
-            'alerts',
-            `${key} fails: ${why}`,
-            `check the URL with '${commands.config(key)}'; '${commands.alertsTest()}' sends a test request`,
-          )
-        : [],
-    )
+    const checks: CheckResult[] = []
+
+    for (const [key, why] of Object.entries(failures)) {
+      if (!why) continue
+
+      const mend = `check the URL with '${commands.config(key)}'; '${commands.alertsTest()}' sends a test request`
+      checks.push(failedCheck('alerts', `${key} fails: ${why}`, mend))
+    }
+    return checks
   }
 
   readonly test: Peer['alerts']['test'] = (options = {}) =>
@@ -161,23 +177,25 @@ export class Alerts {
       const { name, 'alerts.url': url, 'alerts.heartbeat': heartbeat, 'alerts.desktop': desktop } = config()
       const texts = { title: `Test alert from ${name}`, message: `Alerts from potluck on ${name} arrive here.` }
       const alert: Alert = { event: 'test', kind: 'test', ...this.#stamp(), ...texts, machine: name }
-      type Tried = AlertsTested['channels'][number]
-      type Send = (signal: AbortSignal) => Promise<unknown>
+
       const attempt = async (channel: Tried['channel'], isOn: boolean, send: Send): Promise<Tried> => {
         if (!isOn) return { channel, state: 'off' }
+
         return await withDeadline(clock, alertLimits.requestMs, 'the request', send, { signal }).then(
-          (result): Tried => ({
-            channel,
-            state: result === 'unavailable' || result === 'unseen' ? 'unavailable' : 'sent',
-          }),
+          (result): Tried => {
+            const isMissed = result === 'unavailable' || result === 'unseen'
+            return { channel, state: isMissed ? 'unavailable' : 'sent' }
+          },
           (error: unknown): Tried => ({ channel, state: 'failed', why: sentenceOf(error) }),
         )
       }
+
       const channels = await Promise.all([
         attempt('url', url !== '', (signal) => this.#post(alert, signal)),
         attempt('heartbeat', heartbeat !== '', (signal) => environment.alerts.heartbeat(heartbeat, { signal })),
         attempt('desktop', desktop, (signal) => this.#notify(alert, signal)),
       ])
+
       signal.throwIfAborted()
       if (channels[0].state === 'sent') this.#url.wake()
       return { channels }
@@ -190,7 +208,7 @@ export class Alerts {
   }
 
   #open(): Alert[] {
-    return [...this.#incidents.values()].flatMap((one) => (isOpen(one) && one.alert) || [])
+    return [...this.#incidents.values()].filter(isOpen).flatMap(({ alert }) => alert ?? [])
   }
 
   /** If `alerts.url` has changed, queues the open incidents for the new URL and returns true. */
@@ -198,10 +216,11 @@ export class Alerts {
     const url = this.#deps.config()['alerts.url']
     const target = url && Buffer.from(sha256(Buffer.from(url))).toString('hex')
     if (target === this.#target) return false
+
     this.#target = target
     const { waiting } = this.#url
-    const untold = this.#open().filter(({ id }) => !waiting.some((one) => one.id === id))
-    this.#url.reset(url === '' ? [] : [...waiting, ...untold])
+    const unsent = this.#open().filter(({ id }) => !waiting.some((queued) => queued.id === id))
+    this.#url.reset(url === '' ? [] : [...waiting, ...unsent])
     return true
   }
 
@@ -209,10 +228,13 @@ export class Alerts {
     const { kind, peer, folder, what, mend } = forOutside(problem)
     const names = this.#deps.names()
     const stamp = this.#stamp()
-    const named = (text: string): string => text.replace(/\b12D3KooW\w{44}\b/g, (id) => names.get(id as PeerId) ?? id)
+
+    const withNames = (text: string): string =>
+      text.replace(/\b12D3KooW\w{44}\b/g, (id) => names.get(id as PeerId) ?? id)
     const isRemote = peer !== undefined && peer !== self
-    const title = named(isRemote ? what : `on ${stamp.from}, ${what}`)
+    const title = withNames(isRemote ? what : `on ${stamp.from}, ${what}`)
     const machine = isRemote ? (names.get(peer) ?? peer) : stamp.from
+
     return { event: 'begin', kind, ...stamp, title, message: `${title}; ${mend}`, machine, folder }
   }
 
@@ -236,13 +258,18 @@ export class Alerts {
 
   async #notify(alert: Alert, signal: AbortSignal): Promise<Delivered> {
     const { config, environment } = this.#deps
-    return config()['alerts.desktop'] ? await environment.alerts.notify(alert, { signal }) : 'unavailable'
+    if (!config()['alerts.desktop']) return 'unavailable'
+
+    return await environment.alerts.notify(alert, { signal })
   }
 
   #save(): Promise<void> {
-    const incidents = [...this.#incidents].flatMap(([id, one]) =>
-      one.alert ? [{ id, isOpen: isOpen(one), repeats: one.repeats, alert: one.alert }] : [],
-    )
+    const incidents = []
+    for (const [id, incident] of this.#incidents) {
+      const { repeats, alert } = incident
+      if (alert) incidents.push({ id, isOpen: isOpen(incident), repeats, alert })
+    }
+
     const waiting = { url: this.#url.waiting, desktop: this.#desktop.waiting }
     return this.#row.write({ incidents, ...waiting, target: this.#target } as State)
   }

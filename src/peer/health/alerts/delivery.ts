@@ -33,6 +33,7 @@ async function send(url: string, { method, headers, body }: Request, signal: Abo
     signal,
     autoSelectFamilyAttemptTimeout: alertLimits.connectMs,
   }
+
   const status = await new Promise<number>((resolve, reject) => {
     const sending = request(url, options, (response) => {
       resolve(response.statusCode ?? 0)
@@ -43,6 +44,7 @@ async function send(url: string, { method, headers, body }: Request, signal: Abo
     signal?.throwIfAborted()
     throw new Error(`the server cannot be reached (${codeOf(error) ?? 'invalid URL'})`)
   })
+
   if (status >= 200 && status < 300) return
   const hint = status >= 300 && status < 400 ? ', a redirect, which is not followed' : ''
   throw new Error(`the server answered with status ${status}${hint}`)
@@ -67,12 +69,15 @@ export function notifierOf(
   system: NodeJS.Platform,
   alert: Pick<Alert, 'event' | 'title' | 'message'>,
 ): { program: string; args: string[]; env?: Record<string, string> } {
-  const [title = '', message = ''] = [alert.title, alert.message].map((text) => text.replace(/\p{Cc}/gu, ' '))
+  const title = alert.title.replace(/\p{Cc}/gu, ' ')
+  const message = alert.message.replace(/\p{Cc}/gu, ' ')
+
   if (system === 'win32') {
     const program = windowsProgram('WindowsPowerShell\\v1.0\\powershell')
     const env = { POTLUCK_TITLE: shortened(title, 63), POTLUCK_MESSAGE: shortened(message, 255) }
     return { program, args: ['-NoProfile', '-NonInteractive', '-Command', balloon], env }
   }
+
   if (system === 'darwin') {
     // macOS silently drops notifications unless the user has allowed them for Script Editor. A dialog needs no
     // permission, and reports whether it was dismissed, so only "resolved" alerts use a notification.
@@ -83,6 +88,7 @@ export function notifierOf(
     const script = ['on run argv', show, 'end run']
     return { program: '/usr/bin/osascript', args: [...script.flatMap((line) => ['-e', line]), '--', title, message] }
   }
+
   // notify-send expands backslashes in the body, and the desktop reads it as markup.
   const body = escapeMarkup(message.replaceAll('\\', '\\\\'))
   return { program: 'notify-send', args: ['--app-name=potluck', '--', title, body] }
@@ -93,18 +99,16 @@ function notify(alert: Alert, signal: AbortSignal | undefined): Promise<Delivere
   const hasScreen = platform.name !== 'linux' || Boolean(process.env.DISPLAY || process.env.WAYLAND_DISPLAY)
   // A system service lacks the variable that locates its user's D-Bus session.
   const session = !hasScreen && { XDG_RUNTIME_DIR: `/run/user/${process.getuid?.()}` }
+
+  const options = { env: { ...session, ...process.env, ...env }, windowsHide: true, signal }
+
   return new Promise((resolve, reject) => {
-    execFile(
-      program,
-      args,
-      { env: { ...session, ...process.env, ...env }, windowsHide: true, signal },
-      (error, said) => {
-        if (!error) resolve(said.includes('gave up:true') ? 'unseen' : 'sent')
-        else if (signal?.aborted) reject(signal.reason)
-        else if (error.code === 'ENOENT') resolve('unavailable')
-        else if (!hasScreen) resolve('unseen')
-        else reject(new Error(`${program} failed (${error.code ?? error.signal})`))
-      },
-    )
+    execFile(program, args, options, (error, output) => {
+      if (!error) resolve(output.includes('gave up:true') ? 'unseen' : 'sent')
+      else if (signal?.aborted) reject(signal.reason)
+      else if (error.code === 'ENOENT') resolve('unavailable')
+      else if (!hasScreen) resolve('unseen')
+      else reject(new Error(`${program} failed (${error.code ?? error.signal})`))
+    })
   })
 }

@@ -26,7 +26,9 @@ export class Heartbeat extends WakeableWorker {
 
   status(): string {
     if (this.#deps.config()['alerts.heartbeat'] === '') return 'off'
-    return this.failure ?? (this.#deps.isWell() ? 'running' : 'sends no heartbeat while a problem is reported')
+    if (this.failure !== undefined) return this.failure
+
+    return this.#deps.isWell() ? 'running' : 'sends no heartbeat while a problem is reported'
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -37,13 +39,17 @@ export class Heartbeat extends WakeableWorker {
       this.failure = undefined
     }
     if (url === '' || !isWell()) return { next: 'later', delayMs: alertLimits.rememberedMs }
+
     const { atMs, failures } = this.#last
     const mostMs = soon(alertLimits.heartbeatMs, config())
     const everyMs = failures === 0 ? mostMs : backOffMs(failures, { ...alertLimits.retry, mostMs })
-    if (clock.monotonicMs() < atMs + everyMs) return { next: 'later', delayMs: atMs + everyMs - clock.monotonicMs() }
+    const dueMs = atMs + everyMs
+    if (clock.monotonicMs() < dueMs) return { next: 'later', delayMs: dueMs - clock.monotonicMs() }
+
     const request = (signal: AbortSignal): Promise<void> => environment.alerts.heartbeat(url, { signal })
     const why = await withDeadline(clock, alertLimits.requestMs, 'the request', request, { signal }).catch(sentenceOf)
     signal.throwIfAborted()
+
     if (why && why !== this.failure) log.warn(`requesting alerts.heartbeat failed, and is retried: ${why}`)
     this.failure = why || undefined
     this.#last = { url, atMs: clock.monotonicMs(), failures: why ? failures + 1 : 0 }

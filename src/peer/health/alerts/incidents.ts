@@ -43,17 +43,26 @@ export function nextStep(
     sinceMs: next === state ? sinceMs : nowMs,
   })
   const isAnnounced = state === 'open' || state === 'clearing'
+
   if (listed && isAnnounced) return { incident: enter('open') }
   if (listed) {
-    const dueMs = enter('pending').sinceMs + (listed.hasWaited ? 0 : holdMs)
-    return dueMs <= nowMs ? { incident: enter('open'), event: 'begin' } : { incident: enter('pending'), dueMs }
+    const waitMs = listed.hasWaited ? 0 : holdMs
+    const dueMs = enter('pending').sinceMs + waitMs
+    if (dueMs > nowMs) return { incident: enter('pending'), dueMs }
+
+    return { incident: enter('open'), event: 'begin' }
   }
+
   if (!isAnnounced) {
     const isRemembered = repeats > 0 && nowMs - enter('closed').sinceMs < alertLimits.rememberedMs
     return { incident: isRemembered ? enter('closed') : undefined }
   }
+
   if (!isComplete) return { incident: before }
-  const dueMs = enter('clearing').sinceMs + Math.min(holdMs * alertLimits.holdFactor ** repeats, alertLimits.holdMostMs)
+
+  const quietMs = Math.min(holdMs * alertLimits.holdFactor ** repeats, alertLimits.holdMostMs)
+  const dueMs = enter('clearing').sinceMs + quietMs
   if (dueMs > nowMs) return { incident: enter('clearing'), dueMs }
+
   return { incident: { ...enter('closed'), repeats: repeats + 1 }, event: 'end' }
 }

@@ -6,6 +6,7 @@ import { platform } from '../../../base/platform.ts'
 
 export function networks(): string[] {
   const routers = platform.hasLinuxCalls ? routersIn(textOf('/proc/net/route'), textOf('/proc/net/arp')) : undefined
+
   try {
     return Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
       addresses.flatMap(({ cidr, internal }) => {
@@ -23,13 +24,16 @@ export function networks(): string[] {
 export function routersIn(routes: string, neighbors: string): Map<string, string> {
   const rowsOf = (text: string): string[][] => text.split('\n').map((line) => line.trim().split(/\s+/))
   const routers = new Map<string, string>()
+
   for (const [name, destination, gateway = ''] of rowsOf(routes)) {
     if (destination !== '00000000') continue
+
     const address = Buffer.from(gateway, 'hex').reverse().join('.')
     const [, , flags, hardware] = rowsOf(neighbors).find((row) => row[0] === address && row[5] === name) ?? []
     // An ARP entry without flags is incomplete: the gateway has not answered.
     if (hardware && flags !== '0x0') routers.set(name!, hardware)
   }
+
   return routers
 }
 

@@ -36,7 +36,8 @@ export class Outbox extends WakeableWorker {
   }
 
   status(): string {
-    return `${counted(this.waiting.length, 'alert is', 'alerts are')} queued${this.failure === undefined ? '' : `; the last attempt failed: ${this.failure}`}`
+    const queued = `${counted(this.waiting.length, 'alert is', 'alerts are')} queued`
+    return this.failure === undefined ? queued : `${queued}; the last attempt failed: ${this.failure}`
   }
 
   add(alert: Alert): void {
@@ -54,10 +55,10 @@ export class Outbox extends WakeableWorker {
     const { clock, log, send, save } = this.#deps
     const [alert] = this.waiting
     if (!alert) return { next: 'later', delayMs: alertLimits.rememberedMs }
+
     try {
-      const result = await withDeadline(clock, alertLimits.requestMs, 'the request', (signal) => send(alert, signal), {
-        signal,
-      })
+      const sending = (signal: AbortSignal): Promise<unknown> => send(alert, signal)
+      const result = await withDeadline(clock, alertLimits.requestMs, 'the request', sending, { signal })
       this.failure = undefined
       if (result === 'unseen' && this.#deps.isCurrent(alert)) return { next: 'later', delayMs: alertLimits.unseenMs }
     } catch (error) {
@@ -65,12 +66,15 @@ export class Outbox extends WakeableWorker {
       const why = sentenceOf(error)
       if (why !== this.failure) log.warn(`${this.name} failed, and is retried: ${why}`)
       this.failure = why
-      if (++this.#tries < this.#limits.triesMax)
+
+      this.#tries++
+      if (this.#tries < this.#limits.triesMax)
         return { next: 'later', delayMs: backOffMs(this.#tries, alertLimits.retry) }
       log.warn(`an alert was dropped after ${this.#tries} attempts to send it: ${alert.title}`)
     }
+
     this.#tries = 0
-    this.waiting = this.waiting.filter((one) => one !== alert)
+    this.waiting = this.waiting.filter((queued) => queued !== alert)
     await save()
     return { next: 'now' }
   }

@@ -18,12 +18,14 @@ const chatBytesMax = 1_990
 /** What `alerts.format auto` chooses. */
 export function formatOfUrl(url: string): AlertFormat {
   const { hostname, pathname, searchParams } = new URL(url)
+
   if (hostname.includes('ntfy')) return 'ntfy'
   // Only Slack's incoming webhooks need its format. Its workflows, which use other paths, accept any JSON.
   if (/^hooks\.slack(-gov)?\.com$/.test(hostname) && pathname.startsWith('/services/')) return 'slack'
   if (/(^|\.)discord(app)?\.com$/.test(hostname)) return 'discord'
   if (/\/hooks\/[a-z\d]{26}$/.test(pathname)) return 'mattermost'
-  return pathname.endsWith('/message') && searchParams.has('token') ? 'gotify' : 'json'
+  if (pathname.endsWith('/message') && searchParams.has('token')) return 'gotify'
+  return 'json'
 }
 
 const documents: Record<Exclude<AlertFormat, 'ntfy'>, (alert: Alert) => object> = {
@@ -40,6 +42,7 @@ export function requestOf(alert: Alert, format: AlertFormat): Request {
     const body = JSON.stringify(documents[format](alert))
     return { method: 'POST', headers: { 'content-type': 'application/json' }, body }
   }
+
   const title = cut(alert.title, titleBytesMax)
   const isPlain = /^[ -~]*$/.test(title) && !title.includes('=?')
   const headers = {
@@ -58,9 +61,12 @@ export function escapeMarkup(text: string): string {
 
 /** Wraps text in a Markdown code span, so that none of it is interpreted. */
 function codeSpan(text: string): string {
-  return `\`${cut(text.replaceAll('`', "'").replace(/\p{Cc}/gu, ' '), chatBytesMax)}\``
+  const oneLine = text.replaceAll('`', "'").replace(/\p{Cc}/gu, ' ')
+  return `\`${cut(oneLine, chatBytesMax)}\``
 }
 
+/** Shortens text to `bytesMax` bytes of UTF-8, without splitting a character. */
 function cut(text: string, bytesMax: number): string {
-  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytesMax)).read)
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(bytesMax))
+  return text.slice(0, read)
 }

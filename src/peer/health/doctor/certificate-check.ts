@@ -27,14 +27,17 @@ export async function certificateCheck(settings: TlsSettings, nowMs: number): Pr
 
 function validityCheck(from: Date, to: Date, nowMs: number): CheckResult {
   const on = (date: Date): string => date.toISOString().slice(0, 10)
-  const leftMs = to.getTime() - nowMs
   if (nowMs < from.getTime())
     return failedCheck('certificate', `tls.cert is not valid before ${on(from)}`, 'check the clock of this machine')
-  if (leftMs > (to.getTime() - from.getTime()) * latePart)
-    return passedCheck('certificate', `tls.cert is valid until ${on(to)}`)
+
+  const leftMs = to.getTime() - nowMs
+  const validMs = to.getTime() - from.getTime()
+  if (leftMs > validMs * latePart) return passedCheck('certificate', `tls.cert is valid until ${on(to)}`)
+
+  const verb = leftMs < 0 ? 'expired' : 'expires'
   return failedCheck(
     'certificate',
-    `tls.cert ${leftMs < 0 ? 'expired' : 'expires'} on ${on(to)}`,
+    `tls.cert ${verb} on ${on(to)}`,
     'renew it; a running peer uses the new files within a minute',
   )
 }

@@ -73,34 +73,33 @@ const checkNames: Partial<Record<Problem['kind'], string>> = {
  * problem is listed under the same name.
  */
 export function diagnose(facts: Facts): CheckResult[] {
-  const nameOf = ({ kind, folder }: Problem): string =>
-    kind === 'space' && folder === undefined ? 'disk' : (checkNames[kind] ?? kind)
-  const found = facts.problems.map((problem) => failedCheck(nameOf(problem), problem.what, problem.mend))
-  const checks = checksOf(facts).filter(({ check, ok }) => !ok || !found.some((one) => one.check === check))
+  const found = facts.problems.map((problem) => failedCheck(checkNameOf(problem), problem.what, problem.mend))
+  const failedNames = new Set(found.map(({ check }) => check))
+  const checks = checksOf(facts).filter(({ check, ok }) => !ok || !failedNames.has(check))
+
   return facts.online ? [...found, ...checks] : [...checks, ...found]
 }
 
+function checkNameOf({ kind, folder }: Problem): string {
+  if (kind === 'space' && folder === undefined) return 'disk'
+
+  return checkNames[kind] ?? kind
+}
+
 function checksOf(facts: Facts): CheckResult[] {
-  const { online, disk, added, home } = facts
-  const spaces = [{ ...disk, path: home }, ...(added ? [{ ...added, path: undefined }] : [])]
-  const local = [passedCheck('disk', spaces.map(freeText).join('; ')), capacityCheck(facts)]
+  const { online, problems } = facts
+  const local = [diskCheck(facts), capacityCheck(facts)]
   if (!online) return [notRunning(facts), ...local]
-  // On a non-member, a refused secret is already listed as an `excluded` problem. Do not report it twice.
-  const isRefusalListed =
-    !online.replicas && online.refusing?.length && facts.problems.some(({ finding }) => finding?.cause === 'excluded')
-  const network = [
-    reachCheck(online),
-    ...(isRefusalListed ? [] : [online.isOpen ? openBootstrapCheck(online) : bootstrapCheck(online)]),
-    ...online.hubs.map(hubCheck),
-  ]
-  // Network failures are expected on a laptop that is offline, and on a machine whose only peers are asleep.
-  const isExpected = (online.isOffline || (online.isAlone && online.areOnlySleepersAway)) && !online.refusing?.length
+
+  const absentHubs = (online.absentHubs ?? []).map((address) => absentHubCheck(address, online))
+  const copies = problemOfVerdict(online, problems) ? [] : [copiesCheck(online)]
+
   return [
-    ...(isExpected ? network.map(({ check, message }) => passedCheck(check, message)) : network),
-    ...(online.absentHubs ?? []).map((address) => absentHubCheck(address, online)),
+    ...networkChecks(online, problems),
+    ...absentHubs,
     clockCheck(online),
     membersCheck(online),
-    ...(problemOfVerdict(online, facts.problems) ? [] : [copiesCheck(online)]),
+    ...copies,
     ...zoneChecks(online),
     ...local,
     passedCheck('store', 'no block was found damaged or missing lately'),
@@ -109,12 +108,36 @@ function checksOf(facts: Facts): CheckResult[] {
   ]
 }
 
+function diskCheck({ disk, added, home }: Facts): CheckResult {
+  const texts = [freeText({ ...disk, path: home })]
+  if (added) texts.push(freeText({ ...added, path: undefined }))
+
+  return passedCheck('disk', texts.join('; '))
+}
+
+function networkChecks(online: OnlineFacts, problems: readonly Problem[]): CheckResult[] {
+  const isRefused = Boolean(online.refusing?.length)
+  const checks = [reachCheck(online)]
+
+  // On a non-member, a refused secret is already listed as an `excluded` problem. Do not report it twice.
+  const isRefusalListed = !online.replicas && isRefused && problems.some(({ finding }) => finding?.cause === 'excluded')
+  if (!isRefusalListed) checks.push(online.isOpen ? openBootstrapCheck(online) : bootstrapCheck(online))
+  checks.push(...online.hubs.map(hubCheck))
+
+  // Network failures are expected on a laptop that is offline, and on a machine whose only peers are asleep.
+  const isExpected = online.isOffline || (online.isAlone && online.areOnlySleepersAway)
+  if (!isExpected || isRefused) return checks
+
+  return checks.map(({ check, message }) => passedCheck(check, message))
+}
+
 /** Copying that is under way needs no remedy, but its message must not suggest that the content is safe. */
 function copiesCheck(online: OnlineFacts): CheckResult {
   const verdict = safetyOf(online)
-  return verdict.copying
-    ? { ...verdict, message: `${verdict.unknown ? 'not known yet' : 'not yet safe'}: ${verdict.message}` }
-    : verdict
+  if (!verdict.copying) return verdict
+
+  const caveat = verdict.unknown ? 'not known yet' : 'not yet safe'
+  return { ...verdict, message: `${caveat}: ${verdict.message}` }
 }
 
 /**
@@ -156,18 +179,20 @@ export function bootstrapCheck({
 }: Pick<OnlineFacts, 'unreached' | 'refusing' | 'connections'>): CheckResult {
   const outdated = outdatedSecret(refusing)
   if (outdated) return failedCheck('bootstrap', outdated.what, outdated.mend)
+
   const [first, ...more] = unreached
-  if (first === undefined)
-    return passedCheck('bootstrap', `connected to ${connections} ${connections === 1 ? 'peer' : 'peers'}`)
-  const rest = more.length > 0 ? ` and ${more.length} more` : ''
+  if (first === undefined) {
+    const noun = connections === 1 ? 'peer' : 'peers'
+    return passedCheck('bootstrap', `connected to ${connections} ${noun}`)
+  }
+
+  const subject = more.length > 0 ? `${first} and ${more.length} more do` : `${first} does`
   const mend =
     connections > 0
       ? `other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from '${commands.configBootstrap()}'`
       : `check that the machine is on and reachable; if its address has changed, run '${commands.invite()}' there, with --role if this machine is not an admin, and '${commands.join('INVITE')}' here`
-  return {
-    ...failedCheck('bootstrap', `${first}${rest} ${rest ? 'do' : 'does'} not answer`, mend),
-    ok: connections > 0,
-  }
+
+  return { ...failedCheck('bootstrap', `${subject} not answer`, mend), ok: connections > 0 }
 }
 
 /** The bootstrap check for the open network. It fails without connections, since the peer can then find nothing. */
@@ -175,6 +200,7 @@ function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unrea
   // Do not list unreachable public bootstrap peers: the user cannot repair them, and one that answers is enough.
   const own = unreached.filter((address) => !publicBootstrapAddresses.includes(address))
   if (connections > 0) return bootstrapCheck({ unreached: own, connections })
+
   const alone = 'this peer is in the open network but is connected to no peers'
   if (own.length < unreached.length)
     return failedCheck(
@@ -182,6 +208,7 @@ function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unrea
       `${alone}: the public bootstrap peers do not answer`,
       'check that this machine can resolve DNS names and connect to TCP port 4001 on the internet',
     )
+
   if (own.length === 0) return failedCheck('bootstrap', alone, publicBootstrapHint)
   return failedCheck(
     'bootstrap',
@@ -199,6 +226,7 @@ function hubCheck({ isWell, sentence, from }: HubState): CheckResult {
 function absentHubCheck(address: string, { isOffline, isOpen }: OnlineFacts): CheckResult {
   const message = `the hub ${address} is unreachable`
   if (isOffline) return passedCheck('hub', `${message} while this machine is offline`)
+
   const invite = isOpen ? '' : `, and has had a new invite since the last '${commands.rotateExclude()}'`
   const forget = `if it is gone for good, run '${commands.forget(address.split('/').at(-1)!)}'`
   return failedCheck('hub', message, `this machine dials the hub every minute; check that it runs${invite}; ${forget}`)
@@ -207,16 +235,19 @@ function absentHubCheck(address: string, { isOffline, isOpen }: OnlineFacts): Ch
 export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>): CheckResult {
   if (clocksAheadMs.length === 0)
     return passedCheck('clock', 'no other peer has reported its time, so the clock was not checked')
+
   const sorted = [...clocksAheadMs].sort((a, b) => a - b)
   const aheadMs = sorted[Math.floor(sorted.length / 2)]!
   if (Math.abs(aheadMs) <= healthLimits.clockSkewMs)
     return passedCheck('clock', 'the clock agrees with those of other peers')
+
   const by = formatTime(Math.abs(aheadMs))
+  const direction = aheadMs > 0 ? 'behind' : 'ahead of'
   // With only one other clock, either may be the wrong one.
   const where = sorted.length === 1 ? ' of both machines' : ''
   return failedCheck(
     'clock',
-    `the clock of this machine is ${by} ${aheadMs > 0 ? 'behind' : 'ahead of'} those of other peers`,
+    `the clock of this machine is ${by} ${direction} those of other peers`,
     `turn on network time (NTP) in the system settings${where}; the expiry of pins and records depends on the clock`,
   )
 }
@@ -230,27 +261,31 @@ export function membersCheck({
   areOnlySleepersAway,
 }: OnlineFacts): CheckResult {
   if (isOpen) return passedCheck('members', 'the open network has no members')
+
   const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
   const dead = others.filter(({ liveness, trouble }) => liveness === 'dead' && !trouble)
   if (dead.length === 0) return passedCheck('members', membership)
+
   // Absent members pass, since laptops sleep. The check of copies reports whether any content is at risk.
   const names = dead.slice(0, 3).map(({ peer, zone }) => `${peer} (zone '${zone}')`)
   const more = dead.length > 3 ? ` and ${dead.length - 3} more` : ''
   const hint =
     isOffline || areOnlySleepersAway ? '' : `; if a machine is lost for good, run '${commands.forget('MACHINE')}'`
-  return passedCheck(
-    'members',
-    `${dead.length} of ${counted(others.length, 'other machine')} ${dead.length === 1 ? 'is' : 'are'} offline: ${names.join(', ')}${more}${hint}`,
-  )
+  const verb = dead.length === 1 ? 'is' : 'are'
+  const summary = `${dead.length} of ${counted(others.length, 'other machine')} ${verb} offline`
+
+  return passedCheck('members', `${summary}: ${names.join(', ')}${more}${hint}`)
 }
 
 export function capacityCheck({ disk, added = disk, storeBytes, capacity, online }: Facts): CheckResult {
   if (online && !online.replicas) return passedCheck('capacity', 'this machine offers no space to a cluster')
+
   const held = online?.replicas?.heldBytes ?? 0
   const own = online?.folders.length
     ? `; its store has ${formatSize(storeBytes)} in all, including open folders and their versions, which do not count toward that limit`
     : ''
   const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine offers are used${own}`
+
   // The check passes even if the disk has less room than the capacity. A member that runs out of space reports that in
   // time, and other members take the copies.
   const roomBytes = added.freeBytes + storeBytes
@@ -269,15 +304,18 @@ const findabilityTexts: Record<Findability, string> = {
 export function announcingCheck(facts: Pick<OnlineFacts, 'announcedLateMs' | 'findability' | 'isOpen'>): CheckResult {
   const { announcedLateMs, findability = 'unknown', isOpen } = facts
   const text = findabilityTexts[findability]
+
   if (findability === 'missing' && isOpen)
     return failedCheck(
       'announcing',
       text,
       `keep the machine connected, and check again in a few minutes; '${commands.statusVerbose()}' shows the progress`,
     )
+
   const note = findability === 'missing' ? "; members use the cluster's records instead" : ''
   // Tolerate announcements that are some hours late: a machine that was off for the night catches up by itself.
   if (announcedLateMs < healthTimes.announceLateMs) return passedCheck('announcing', text + note)
+
   return failedCheck(
     'announcing',
     `some of what this machine has should have been announced ${formatTime(announcedLateMs)} ago, so others may not find it`,
@@ -296,9 +334,11 @@ export function workersCheck({ workers }: Pick<OnlineFacts, 'workers'>): CheckRe
       'background work',
       `${counted(workers.length, 'background task is', 'background tasks are')} running normally`,
     )
+
+  const failures = failing.map(({ name, failuresInARow }) => `${name} (failed ${failuresInARow} times in a row)`)
   return failedCheck(
     'background work',
-    `${failing.map(({ name, failuresInARow }) => `${name} (failed ${failuresInARow} times in a row)`).join(', ')}; last error: ${first.lastError}`,
+    `${failures.join(', ')}; last error: ${first.lastError}`,
     'it is retried automatically; if it keeps failing, see the log of the peer',
   )
 }

@@ -36,10 +36,11 @@ const check = 'rendezvous'
 const openPort = `forward to one member the TCP port that it listens on (4101 by default) and run '${commands.configAnnounce()}' there, or add a hub`
 
 export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined {
-  const { status, setting, unconnected } = facts
+  const { status, setting } = facts
   if (status.state === 'unavailable')
     return failedCheck(check, status.why, `${openPort}; then '${commands.configRendezvous('off')}'`)
   if (status.state === 'starting') return passedCheck(check, 'the rendezvous is starting')
+
   if (status.state === 'blocked') {
     const cause = facts.hasConnections ? 'this network blocks UDP' : 'this machine is offline or its network blocks UDP'
     const blocked = failedCheck(
@@ -49,29 +50,42 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
     )
     return { ...blocked, ok: facts.isOffline }
   }
-  if (status.state !== 'ready') return whileOff(facts)
+
+  return status.state === 'ready' ? whileReady(facts, status) : whileOff(facts)
+}
+
+function whileReady(facts: RendezvousFacts, status: Extract<RendezvousStatus, { state: 'ready' }>): CheckResult {
+  const { setting, unconnected } = facts
+
   const stuck = unconnected.filter(({ peer }) => status.uncrossable.includes(peer)).map(({ name }) => name)
-  if (stuck.length > 0 || (status.uncrossable.length > 0 && !facts.hasConnections))
+  const isStuckAtJoin = status.uncrossable.length > 0 && !facts.hasConnections
+  if (stuck.length > 0 || isStuckAtJoin)
     return failedCheck(
       check,
       `this machine and ${stuck.join(', ') || 'the one that invited it'} both seem to be behind symmetric NATs, which the rendezvous cannot cross`,
       openPort,
     )
+
   if (status.lacksNodes)
     return failedCheck(
       check,
       `fewer than ${rendezvousLimits.nodesMin} nodes of the rendezvous answer, which is too few to cross a NAT`,
       'start more nodes in the DHT that is used as the rendezvous',
     )
+
   const unknown = unconnected.filter(
     ({ addresses, isElsewhere }) => isElsewhere && !addresses.filter(isAddress).some(worksElsewhere),
   )
-  if (unknown.length > 0)
+  if (unknown.length > 0) {
+    const names = unknown.map(({ name }) => name).join(', ')
+    const ownAddress = facts.addresses.find(isRendezvous) ?? 'ADDRESS'
     return failedCheck(
       check,
-      `this machine is not connected to ${unknown.map(({ name }) => name).join(', ')}, and knows no address for reaching them from another network`,
-      `run '${commands.configRendezvous(setting)}' on each of those machines, followed by '${commands.connect(facts.addresses.find(isRendezvous) ?? 'ADDRESS')}'`,
+      `this machine is not connected to ${names}, and knows no address for reaching them from another network`,
+      `run '${commands.configRendezvous(setting)}' on each of those machines, followed by '${commands.connect(ownAddress)}'`,
     )
+  }
+
   const limit = status.isSymmetric
     ? '; it is behind a symmetric NAT, so it cannot reach members that are also behind a symmetric NAT'
     : ''
@@ -80,9 +94,11 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
 
 function whileOff({ setting, unconnected }: RendezvousFacts): CheckResult | undefined {
   if (setting !== 'off') return passedCheck(check, 'the rendezvous is not used in the open network')
+
   const waiting = unconnected.filter(({ addresses, isElsewhere }) => isElsewhere && nodesIn(addresses) !== undefined)
   const [first] = waiting
   if (!first) return undefined
+
   return failedCheck(
     check,
     `this machine is not connected to ${waiting.map(({ name }) => name).join(', ')}; the rendezvous is on there, but off on this machine`,

@@ -12,7 +12,7 @@ import type { LocalChange } from '../../../folders/types.ts'
 import type { EndedKey } from '../../access-keys/record.ts'
 import type { FolderCopies } from './folder-copies.ts'
 
-type Traits = [FindingInfo['level'], FindingInfo['subject'], FindingInfo['loss']]
+type Traits = [usualLevel: FindingInfo['level'], subject: FindingInfo['subject'], loss: FindingInfo['loss']]
 
 export const causes = {
   excluded: ['unsafe', 'changes', 'machine'],
@@ -125,7 +125,14 @@ export type Finding<C extends Cause = Cause> = {
   [K in C]: { cause: K } & Common & (K extends keyof Details ? Details[K] : unknown)
 }[C]
 
+export function usualLevelOf(cause: Cause): FindingInfo['level'] {
+  const [level] = causes[cause]
+  return level
+}
+
 export function levelOf(finding: Finding): FindingInfo['level'] {
   if ('isStranded' in finding && !finding.isStranded) return 'note'
-  return finding.isExcused ? 'pending' : causes[finding.cause][0]
+  if (finding.isExcused) return 'pending'
+
+  return usualLevelOf(finding.cause)
 }

@@ -36,9 +36,12 @@ export function copiesOfFolder(
   { isExpected }: { isExpected: boolean },
 ): FolderCopies {
   const { state, cause, why, lost, copiesWithAway: copies } = replication
+
   if (state === 'unavailable') return { name, copies, is: 'lost', lost }
   if (state === 'safe' || state === 'copying' || state === 'unknown')
     return { name, copies, is: state, ...(why !== undefined && { why }) }
   if (cause === 'room' || cause === 'failing') return { name, copies, is: 'blocked', why, cause }
-  return { name, copies, is: copies > 1 ? 'safe' : isExpected ? 'awaited' : 'alone' }
+
+  if (copies > 1) return { name, copies, is: 'safe' }
+  return { name, copies, is: isExpected ? 'awaited' : 'alone' }
 }

@@ -4,9 +4,16 @@
 import type { LostFiles } from '../../../api/pins.ts'
 import { isTemporary } from '../off-site.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { type Cause, type CopiesCause, causes, type Finding, levelOf } from './causes.ts'
+import { type Cause, type CopiesCause, causes, type Finding, levelOf, usualLevelOf } from './causes.ts'
 import type { FolderCopies } from './folder-copies.ts'
 import { diskFindings, mountFindings, unopenedFindings } from './unshared.ts'
+
+interface Loss {
+  folder: string
+  lost: LostFiles
+  /** Set for a folder that is open here. */
+  copies?: FolderCopies
+}
 
 const order = Object.keys(causes) as Cause[]
 
@@ -15,8 +22,10 @@ const order = Object.keys(causes) as Cause[]
  */
 function rankOf(finding: Finding): number {
   const level = levelOf(finding)
-  if (level === causes[finding.cause][0]) return order.indexOf(finding.cause)
-  return order.indexOf(level === 'note' ? 'paused' : 'sleepers') + 0.5
+  if (level === usualLevelOf(finding.cause)) return order.indexOf(finding.cause)
+
+  const neighbor = level === 'note' ? 'paused' : 'sleepers'
+  return order.indexOf(neighbor) + 0.5
 }
 
 /** The most urgent first. */
@@ -50,55 +59,92 @@ function* ofMachine({ exclusion, hasMetNobody, hasLostCatalog, machines, waiting
 
 function* ofCopies(facts: SafetyFacts): Generator<Finding> {
   const { folders, machines, waiting, isOffline, isAlone } = facts
-  const losses = [
-    ...folders.flatMap((copies) => (copies.lost ? { folder: copies.name, lost: copies.lost, copies } : [])),
-    ...(facts.lost ?? []).map(({ name, ...lost }) => ({ folder: name, lost })),
-  ]
-  for (const one of losses)
-    yield { ...one, cause: isOffline || isOnSleepers(one.lost, facts) ? 'asleep' : 'unreadable' }
-  const found = [...folders.flatMap((copies) => ofFolder(copies, facts)), ...ofPins(facts)]
-  const isUnsafe = ({ cause }: Finding): boolean => causes[cause][0] === 'unsafe'
-  const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
+
+  const losses = lossesIn(facts)
+  for (const loss of losses) {
+    const isAsleep = isOffline || isOnSleepers(loss.lost, facts)
+    yield { ...loss, cause: isAsleep ? 'asleep' : 'unreadable' }
+  }
+
+  const found = [...ofFolders(facts), ...ofPins(facts)]
+  const isUnsafe = ({ cause }: Finding): boolean => usualLevelOf(cause) === 'unsafe'
   const isShort = found.some(isUnsafe)
-  const awaitsNetwork = isOffline && (losses.length > 0 || (canBeCopied && (isShort || waiting?.isPartial)))
+  const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
+
+  const needsOthers = canBeCopied && (isShort || waiting?.isPartial)
+  const awaitsNetwork = isOffline && (losses.length > 0 || needsOthers)
   const isAwaited = isShort && canBeCopied && awaitsSleepers(facts)
   if (awaitsNetwork) yield { cause: 'offline' }
   else if (isAwaited) yield { cause: 'sleepers' }
+
   if (waiting?.isPartial) yield { cause: 'hidden', ...(awaitsNetwork && { isExcused: true }) }
-  for (const one of found) yield isUnsafe(one) && (awaitsNetwork || isAwaited) ? { ...one, isExcused: true } : one
-  if (isAlone && (waiting?.isCopying || folders.some(({ is, why }) => is === 'copying' && !why)))
-    yield { cause: 'unconnected' }
+  for (const finding of found) {
+    const isExcused = isUnsafe(finding) && (awaitsNetwork || isAwaited)
+    yield isExcused ? { ...finding, isExcused: true } : finding
+  }
+
+  const isCopying = waiting?.isCopying || folders.some(({ is, why }) => is === 'copying' && !why)
+  if (isAlone && isCopying) yield { cause: 'unconnected' }
 }
 
-function ofFolder(copies: FolderCopies, { machines, isStorerAway }: SafetyFacts): Finding[] {
-  const { name: folder, is, isSparse, hasOnlyStorage } = copies
-  const isSingle = copies.copies < 2
-  const conditions: [CopiesCause, boolean | undefined][] = [
-    ['uncounted', is === 'unknown' && (isStorerAway || isSparse || (machines > 1 && !hasOnlyStorage))],
-    ['onlyStorage', hasOnlyStorage && isSingle],
-    ['sparse', isSparse && (is === 'alone' || is === 'awaited')],
-    ['onlyMachine', machines < 2 && isSingle && !(is === 'blocked' && (isStorerAway || isSparse))],
-    ['blocked', is === 'blocked' || is === 'unknown'],
-    ['single', is === 'alone'],
-    ['copying', is === 'copying'],
-    ['awaited', is === 'awaited'],
-  ]
-  const [cause] = conditions.find(([, holds]) => holds) ?? []
-  return cause ? [{ cause, folder, copies }] : []
+/** The folders and pins with files that cannot be read. */
+function lossesIn(facts: SafetyFacts): Loss[] {
+  const losses: Loss[] = []
+
+  for (const copies of facts.folders) {
+    if (copies.lost) losses.push({ folder: copies.name, lost: copies.lost, copies })
+  }
+  for (const { name, ...lost } of facts.lost ?? []) losses.push({ folder: name, lost })
+
+  return losses
+}
+
+function* ofFolders(facts: SafetyFacts): Generator<Finding> {
+  for (const copies of facts.folders) {
+    const cause = causeOf(copies, facts)
+    if (cause) yield { cause, folder: copies.name, copies }
+  }
+}
+
+/** Why a folder is not safe, if it is not. The first cause that applies counts. */
+function causeOf(
+  { is, copies, isSparse, hasOnlyStorage }: FolderCopies,
+  { machines, isStorerAway }: SafetyFacts,
+): CopiesCause | undefined {
+  const isSingle = copies < 2
+  const needsOthers = isStorerAway || isSparse
+  const canBeCopied = machines > 1 && !hasOnlyStorage
+
+  if (is === 'unknown' && (needsOthers || canBeCopied)) return 'uncounted'
+  if (hasOnlyStorage && isSingle) return 'onlyStorage'
+  if (isSparse && (is === 'alone' || is === 'awaited')) return 'sparse'
+
+  const isBlockedElsewhere = is === 'blocked' && needsOthers
+  if (machines < 2 && isSingle && !isBlockedElsewhere) return 'onlyMachine'
+
+  if (is === 'blocked' || is === 'unknown') return 'blocked'
+  if (is === 'alone') return 'single'
+  if (is === 'copying' || is === 'awaited') return is
+  return undefined
 }
 
 /** The findings about the copies of pins, and of folders that are not open here. */
 function* ofPins({ replicas, waiting }: SafetyFacts): Generator<Finding> {
   if (!replicas || !waiting) return
+
+  // The other reasons mean that copying is blocked, however many copies there are.
   const { reasons } = waiting
-  const held = reasons.map(({ cause, copies = 0, pins }) => ({
-    pins,
-    copies: cause === 'members' || (cause === 'away' && copies > 1) ? copies : 0,
-  }))
-  const count = pinsIn(held.filter(({ copies }) => copies === 1))
-  if (pinsIn(reasons) < waiting.pins || pinsIn(held.filter(({ copies }) => copies === 0)) > 0)
-    yield { cause: 'pinsShort' }
-  else if (count > 0) yield { cause: 'pinsSingle', count }
+  const counted = reasons.map(({ cause, copies = 0, pins }) => {
+    const countsCopies = cause === 'members' || (cause === 'away' && copies > 1)
+    return { pins, copies: countsCopies ? copies : 0 }
+  })
+  const short = pinsIn(counted.filter(({ copies }) => copies === 0))
+  const single = pinsIn(counted.filter(({ copies }) => copies === 1))
+  const hasUnexplained = pinsIn(reasons) < waiting.pins
+
+  if (hasUnexplained || short > 0) yield { cause: 'pinsShort' }
+  else if (single > 0) yield { cause: 'pinsSingle', count: single }
+
   if (waiting.isCopying) yield { cause: 'pinsCopying' }
 }
 
@@ -108,21 +154,28 @@ export function pinsIn(reasons: readonly { pins: number }[]): number {
 
 /** True if copies are missing only because sleepers are offline. Copies missing for a day still become a problem. */
 function awaitsSleepers({ areOnlySleepersAway, folders, waiting }: SafetyFacts): boolean {
+  if (areOnlySleepersAway !== true) return false
+
   const { pins = 0, reasons = [] } = waiting ?? {}
   const harmless = reasons.filter(({ cause, copies = 0 }) => cause === 'away' || (cause === 'members' && copies > 1))
-  return areOnlySleepersAway === true && pinsIn(harmless) >= pins && !folders.some(({ is }) => is === 'blocked')
+  return pinsIn(harmless) >= pins && !folders.some(({ is }) => is === 'blocked')
 }
 
 /** Findings for content whose copies are all in one zone although the cluster has another. */
 function* ofSites({ offSite }: SafetyFacts): Generator<Finding> {
-  for (const lack of offSite?.missing ?? [])
-    if (!lack.accepted) yield { cause: isTemporary(lack) ? 'offSitePending' : 'offSite', folder: lack.folder, lack }
+  for (const lack of offSite?.missing ?? []) {
+    if (lack.accepted) continue
+
+    const cause = isTemporary(lack) ? 'offSitePending' : 'offSite'
+    yield { cause, folder: lack.folder, lack }
+  }
 }
 
 function* ofDisks({ unopened = [], revoked = [], mounts = [], folders }: SafetyFacts): Generator<Finding> {
   yield* unopenedFindings(unopened)
   for (const folder of revoked) yield { cause: 'revoked', folder }
   yield* mountFindings(mounts)
+
   for (const { name: folder, disk, lostVersions } of folders) {
     if (lostVersions) yield { cause: 'versions', folder }
     if (disk) yield* diskFindings(folder, disk)

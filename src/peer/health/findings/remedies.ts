@@ -58,13 +58,12 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   awaited: () => start,
   uncounted: (_, { isStorerAway }) => (isStorerAway ? start : undefined),
   blocked: ({ copies: { cause } }) => (cause === 'room' ? makeRoom : { action: 'inspect', text: whoIsAway }),
-  pinsShort: (_, { isStorage, isOnlyPrivateShort, waiting }) => {
-    const advice: Advice = waiting?.reasons.some(({ cause }) => cause === 'room')
-      ? makeRoom
-      : { action: 'inspect', text: whoIsAway }
-    return isStorage || isOnlyPrivateShort
-      ? advice
-      : { ...advice, text: `'${commands.pinLs()}' lists them; ${advice.text}` }
+  pinsShort(_, { isStorage, isOnlyPrivateShort, waiting }) {
+    const lacksRoom = waiting?.reasons.some(({ cause }) => cause === 'room')
+    const advice: Advice = lacksRoom ? makeRoom : { action: 'inspect', text: whoIsAway }
+    if (isStorage || isOnlyPrivateShort) return advice
+
+    return { ...advice, text: `'${commands.pinLs()}' lists them; ${advice.text}` }
   },
   pinsSingle: (_, facts) =>
     facts.isStorage
@@ -83,10 +82,12 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
     text: `this machine only receives that folder; '${commands.folderStatus(folder)}' lists the local changes, and '${commands.folderRevert(folder)}' moves them out of the folder`,
   }),
   lock: () => findLockedBlocks,
-  keyEnded: ({ key: { id, mayBeKept } }) => {
+  keyEnded({ key: { id, mayBeKept } }) {
     const replace = `give the program that uses this key a new key from '${commands.keyCreate('NAME')}', and run '${commands.keyRm(id)}'`
+    if (!mayBeKept) return { action: 'replaceKey', text: `on an admin, ${replace}` }
+
     const keep = `if no stranger can have learned its secret, run '${commands.keyKeep(id)}'; otherwise ${replace}`
-    return { action: mayBeKept ? 'keepKey' : 'replaceKey', text: `on an admin, ${mayBeKept ? keep : replace}` }
+    return { action: 'keepKey', text: `on an admin, ${keep}` }
   },
   kitOutdated: forMissingKey,
   keyUnprinted: forMissingKey,
@@ -106,29 +107,42 @@ export function unshareableAdvice(folder: string): string {
 
 function forMissingKey({ reader }: Finding<'kitOutdated' | 'keyUnprinted'>): Advice {
   const text = `print a recovery kit with '${commands.kitCreate()}', and keep it outside your house`
-  return reader
-    ? { action: 'printKit', peers: [reader.peer], text: `on ${reader.name}, ${text}` }
-    : { action: 'printKit', text }
+  if (!reader) return { action: 'printKit', text }
+
+  return { action: 'printKit', peers: [reader.peer], text: `on ${reader.name}, ${text}` }
 }
 
-function forLost(
-  { folder, lost: { away, files, earlier = [] } }: Finding<'unreadable' | 'asleep'>,
-  { isAlone, hasNoPresence, waiting }: SafetyFacts,
-): Advice {
+function forLost(finding: Finding<'unreadable' | 'asleep'>, { isAlone, hasNoPresence, waiting }: SafetyFacts): Advice {
+  const { away } = finding.lost
+  const restore = restoreAdvice(finding)
   const hint =
     isAlone && hasNoPresence ? `; if this machine is often offline, run '${commands.configPresence('sometimes')}'` : ''
   const rest = waiting?.isPartial ? hint : `; everything else can be read${hint}`
-  const [first] = earlier
-  const restore =
-    first &&
-    `'${commands.folderRestoreAt(folder, first.path, first.at)}' brings back an earlier version${files > 1 ? ' of one file, and this status then names the next file' : ''}`
+
   if (away.length > 0) {
     const otherwise = restore ? `; if that is impossible, ${restore}` : ''
     return { action: 'start', peers: away, text: `start ${away.join(', ')}, which may have them${otherwise}${rest}` }
   }
-  return restore
-    ? { action: 'restoreVersion', text: `unless a backup or a missing disk has the newest version, ${restore}${rest}` }
-    : { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${rest}` }
+
+  if (restore)
+    return {
+      action: 'restoreVersion',
+      text: `unless a backup or a missing disk has the newest version, ${restore}${rest}`,
+    }
+
+  return { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${rest}` }
+}
+
+/** How to restore the first lost file that has a readable earlier version, if any has. */
+function restoreAdvice({
+  folder,
+  lost: { files, earlier = [] },
+}: Finding<'unreadable' | 'asleep'>): string | undefined {
+  const [first] = earlier
+  if (!first) return undefined
+
+  const next = files > 1 ? ' of one file, and this status then names the next file' : ''
+  return `'${commands.folderRestoreAt(folder, first.path, first.at)}' brings back an earlier version${next}`
 }
 
 /**
@@ -140,8 +154,10 @@ function forSingle(
   facts: SafetyFacts,
 ): Advice {
   if (copies.is === 'awaited' || facts.isStorerAway) return start
+
   const canBeOpened = facts.withoutCapacity?.length && (cause === 'sparse' || !facts.isOnlyReader)
   if (facts.machines < 2 && !canBeOpened) return forTooFew(facts)
+
   return {
     action: 'keepWhole',
     text: `${invite}, or keep the whole folder on one more machine: open it there without --lean or --only, or run '${commands.folderSelectAll(folder)}' and '${commands.folderSetNoLean(folder)}'`,
@@ -150,8 +166,11 @@ function forSingle(
 
 /** For a cluster with too few machines that store copies. A capacity of 0 is usually deliberate, so raising it comes second. */
 function forTooFew({ withoutCapacity = [] }: SafetyFacts): Advice {
-  const raise = `, or run '${commands.configCapacity('SIZE')}' on ${withoutCapacity.slice(0, 3).join(' or ')}, where the capacity is 0`
-  return { action: 'invite', text: invite + (withoutCapacity.length === 0 ? '; it gets a copy automatically' : raise) }
+  if (withoutCapacity.length === 0) return { action: 'invite', text: `${invite}; it gets a copy automatically` }
+
+  const machines = withoutCapacity.slice(0, 3).join(' or ')
+  const raise = `run '${commands.configCapacity('SIZE')}' on ${machines}, where the capacity is 0`
+  return { action: 'invite', text: `${invite}, or ${raise}` }
 }
 
 function forOffSite({ lack: { cause, mend } }: Finding<'offSite' | 'offSitePending'>): Advice | undefined {
@@ -161,15 +180,16 @@ function forOffSite({ lack: { cause, mend } }: Finding<'offSite' | 'offSitePendi
 export const lapseId = (peer: string): string => `off-site/${peer}`
 
 function forLapse({ peer, site, how }: Lapse): Advice {
-  const all: Record<Lapse['how'], [Remedy['action'], string]> = {
-    left: [
-      'inviteStorage',
-      `invite that machine again, or another one in its zone, with '${commands.inviteStorageOnce(site)}'`,
-    ],
-    noSpace: ['giveSpace', `run '${commands.configCapacity('SIZE')}' there`],
-    moved: ['nameZone', `if that machine has not moved, run '${commands.configZone(site)}' there`],
+  const all: Record<Lapse['how'], Advice> = {
+    left: {
+      action: 'inviteStorage',
+      text: `invite that machine again, or another one in its zone, with '${commands.inviteStorageOnce(site)}'`,
+    },
+    noSpace: { action: 'giveSpace', text: `run '${commands.configCapacity('SIZE')}' there` },
+    moved: { action: 'nameZone', text: `if that machine has not moved, run '${commands.configZone(site)}' there` },
   }
-  const [action, text] = all[how]
+  const { action, text } = all[how]
+
   return {
     action,
     peers: [peer],

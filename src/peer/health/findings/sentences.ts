@@ -1,5 +1,5 @@
-// What a finding says to people. The verdict shows only the first finding, so some sentences also count the others of their kind.
-// remedies.ts has the advice. Pure.
+// What a finding says to people. The verdict shows only the first finding, so some sentences also count the others of
+// their kind. remedies.ts has the advice. Pure.
 import * as commands from '../../../advice/commands.ts'
 import type { LostFiles } from '../../../api/pins.ts'
 import type { Doubt, Shortage } from '../../../content/pins/ports.ts'
@@ -45,24 +45,35 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   unopened: ({ folder, why }) => `the folder ${folder} cannot be opened: ${why}`,
   failing: ({ folder, why }) => `in the folder ${folder} ${why}`,
   onlyStorage: ({ folder }) => `the folder ${folder} is ${alone}`,
-  sparse: ({ folder, copies: { copies, hasDirectory } }) =>
-    `the folder ${folder} has ${copies === 0 ? 'no proven copy' : 'only one proven copy'}${hasDirectory === false ? '' : ': the files on this machine do not count, because editing a file here overwrites its only local copy'}`,
-  onlyMachine: ({ folder }, context) =>
-    `${context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`} ${alone}${othersAlone(context)}`,
-  uncounted: ({ folder }, { facts }) =>
-    `the copies of the folder ${folder} cannot be counted ${facts.isStorerAway ? 'while other machines are offline' : 'until the machines have exchanged information about it'}`,
+  sparse({ folder, copies: { copies, hasDirectory } }) {
+    const amount = copies === 0 ? 'no proven copy' : 'only one proven copy'
+    const text = `the folder ${folder} has ${amount}`
+    if (hasDirectory === false) return text
+
+    return `${text}: the files on this machine do not count, because editing a file here overwrites its only local copy`
+  },
+  onlyMachine({ folder }, context) {
+    const subject = context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`
+    return `${subject} ${alone}${othersAlone(context)}`
+  },
+  uncounted({ folder }, { facts }) {
+    const when = facts.isStorerAway
+      ? 'while other machines are offline'
+      : 'until the machines have exchanged information about it'
+    return `the copies of the folder ${folder} cannot be counted ${when}`
+  },
   blocked: ({ folder, copies: { why } }) =>
     `the folder ${folder} has fewer copies than wanted, and no more can be made for now (${why})`,
   single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
-  pinsShort: (_, context) =>
-    afterAwaited(context) +
-    waitingText(
-      context.facts.waiting!,
-      context.facts.isStorage || context.facts.isOnlyPrivateShort ? 'private folder' : 'pin',
-    ),
+  pinsShort(_, context) {
+    const { waiting, isStorage, isOnlyPrivateShort } = context.facts
+    const noun = isStorage || isOnlyPrivateShort ? 'private folder' : 'pin'
+    return afterAwaited(context) + waitingText(waiting!, noun)
+  },
   pinsSingle({ count }, context) {
     const noun = context.facts.isStorage ? 'private folder' : 'pin'
-    return `${afterAwaited(context)}${counted(count, `${noun} is`, `${noun}s are`)} on one machine alone, and would be lost if its disk failed`
+    const subject = counted(count, `${noun} is`, `${noun}s are`)
+    return `${afterAwaited(context)}${subject} on one machine alone, and would be lost if its disk failed`
   },
   offSiteEnded: ({ lapse: { name, site, how } }) =>
     `nothing has an off-site copy any more: ${name}, in zone '${site}', ${lapses[how]}`,
@@ -73,28 +84,37 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
       : 'the always-on machines cannot be reached, so some copies will be made later',
   asleep: ({ folder, lost }) =>
     `${counted(lost.files, 'file')} in ${folder} can be read when ${lost.away.join(' or ')} is online again`,
-  offSite: ({ lack }, { findings }) => {
-    const more = findings.reduce((sum, one) => sum + ('lack' in one && one.lack !== lack ? one.lack.count : 0), 0)
-    return more === 0
-      ? lack.message
-      : `${lack.message}; ${more} more ${more === 1 ? 'folder or pin has' : 'folders or pins have'} no up-to-date off-site copy`
+  offSite({ lack }, { findings }) {
+    let more = 0
+    for (const other of findings) {
+      if ('lack' in other && other.lack !== lack) more += other.lack.count
+    }
+    if (more === 0) return lack.message
+
+    const noun = more === 1 ? 'folder or pin has' : 'folders or pins have'
+    return `${lack.message}; ${more} more ${noun} no up-to-date off-site copy`
   },
   hidden: () => 'so many machines are offline that the copies of some pins and folders cannot be checked',
   doubt: ({ doubt }) => doubts[doubt],
   staged: ({ mount }) => stagedIn(mount),
-  sleepers: (_, { facts }) => {
-    const names = facts.folders.flatMap(({ name, is }) => (is === 'alone' || is === 'awaited' ? [name] : []))
-    return `${names.length > 0 ? newIn(names) : 'some content'} is on one machine alone until another machine is online`
+  sleepers(_, { facts }) {
+    const names = facts.folders.filter(({ is }) => is === 'alone' || is === 'awaited').map(({ name }) => name)
+    const subject = names.length > 0 ? newIn(names) : 'some content'
+    return `${subject} is on one machine alone until another machine is online`
   },
   unconnected: () => 'new content is on this machine alone until another machine is online',
-  copying: (finding, context) => {
+  copying(finding, context) {
     if (finding.copies.awaitsKeys)
       return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run '${commands.folderGrant()}' on a machine that can read the folder`
+
     const isCopied = alike(finding, context).some(({ copies }) => !copies.why)
-    return `${withAlike(finding, context)} being ${isCopied ? 'copied to other machines' : 'checked for changes'}`
+    const activity = isCopied ? 'copied to other machines' : 'checked for changes'
+    return `${withAlike(finding, context)} being ${activity}`
   },
-  awaited: (finding, context) =>
-    `${newIn(alike(finding, context).map(({ folder }) => folder))} is on this machine alone until another machine is online`,
+  awaited(finding, context) {
+    const names = alike(finding, context).map(({ folder }) => folder)
+    return `${newIn(names)} is on this machine alone until another machine is online`
+  },
   pinsCopying: () => 'some pins or folders are being copied',
   offSitePending: ({ lack }) => lack.message,
   revoked: ({ folder }) => `changes to ${folder} stay on this disk, since this machine has lost its access`,
@@ -122,32 +142,41 @@ export function sentenceOfFinding<C extends Cause>(finding: Finding<C>, context:
 /** The verdict's text when there are no findings other than notes. */
 export function safeText(facts: SafetyFacts): string {
   const { folders, machines, replicas, waiting } = facts
-  // An empty folder has no blocks and so reports 0 copies. Count it as being on every machine.
-  const least = Math.min(...folders.map(({ copies }) => copies || machines))
-  if (folders.length > 0) return `${allFolders(facts)} safe on ${counted(least, 'machine')}`
+  if (folders.length > 0) {
+    // An empty folder has no blocks and so reports 0 copies. Count it as being on every machine.
+    const least = Math.min(...folders.map(({ copies }) => copies || machines))
+    return `${allFolders(facts)} safe on ${counted(least, 'machine')}`
+  }
+
   if (!replicas || !waiting) return 'this machine keeps nothing for a cluster'
   if (waiting.pins === 0) return 'every folder and pin has its copies'
 
   const subject = facts.hasLooseBlocks ? 'every folder and pin' : 'everything'
-  return waiting.reasons.some(({ cause }) => cause === 'away')
-    ? `${subject} is on two machines or more, counting those that are offline for now`
-    : `${subject} is on every machine that can store it; more copies are made when more machines join`
+  const isAnyAway = waiting.reasons.some(({ cause }) => cause === 'away')
+  if (isAnyAway) return `${subject} is on two machines or more, counting those that are offline for now`
+
+  return `${subject} is on every machine that can store it; more copies are made when more machines join`
 }
 
 /** Formats a text such as `3 files cannot be read from any machine that is online: "a", "b", "c"`. */
 export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): string {
   const named = paths.slice(0, 5).map((path) => JSON.stringify(path))
   const more = files > named.length ? ` and ${files - named.length} more` : ''
-  return `${files === 1 ? '1 file' : `${files} files`} cannot be read from any machine that is online: ${named.join(', ')}${more}`
+  const subject = files === 1 ? '1 file' : `${files} files`
+
+  return `${subject} cannot be read from any machine that is online: ${named.join(', ')}${more}`
 }
 
 /** How many pins have too few copies, and why. */
 export function waitingText({ pins, folders = 0, reasons }: Shortage, noun = 'pin'): string {
   const counts = noun === 'pin' ? { pin: pins - folders, folder: folders } : { [noun]: pins }
-  const kinds = Object.entries(counts).flatMap(([kind, count]) => (count > 0 ? counted(count, kind) : []))
-  const which = `${kinds.join(' and ')} ${pins === 1 ? 'has' : 'have'}`
+  const kinds = Object.entries(counts)
+    .filter(([, count]) => count > 0)
+    .map(([kind, count]) => counted(count, kind))
+  const verb = pins === 1 ? 'has' : 'have'
   const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
-  return `${which} fewer copies than wanted, and no more can be made for now (${why.join(' · ')})`
+
+  return `${kinds.join(' and ')} ${verb} fewer copies than wanted, and no more can be made for now (${why.join(' · ')})`
 }
 
 type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
@@ -160,17 +189,26 @@ const lostPlace = ({ loss, reader }: KeyFinding): string =>
  * folders`.
  */
 function keylessFolders(finding: KeyFinding, context: Context): string {
-  const all = alike(finding, context).filter((one) => finding.loss === 'zone' || lostPlace(one) === lostPlace(finding))
+  const hasSameLoss = (other: KeyFinding): boolean => finding.loss === 'zone' || lostPlace(other) === lostPlace(finding)
+  const all = alike(finding, context).filter(hasSameLoss)
+
   const names = all.flatMap(({ folder }) => folder ?? []).slice(0, 3)
-  if (all.length > names.length)
-    names.push(counted(all.length - names.length, `${names.length > 0 ? 'other ' : ''}private folder`))
-  return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ')
+  const unnamed = all.length - names.length
+  if (unnamed > 0) {
+    const noun = names.length > 0 ? 'other private folder' : 'private folder'
+    names.push(counted(unnamed, noun))
+  }
+
+  const allButLast = names.slice(0, -1).join(', ')
+  return [allButLast, names.at(-1)].filter(Boolean).join(' and ')
 }
 
 const newIn = (names: readonly string[]): string => `new content in ${names.slice(0, 3).join(', ')}`
 
+/** The finding, followed by the others with its cause. */
 function alike<F extends Finding>(finding: F, { findings }: Context): F[] {
-  return [finding, ...findings.filter((one): one is F => one !== finding && one.cause === finding.cause)]
+  const others = findings.filter((other): other is F => other !== finding && other.cause === finding.cause)
+  return [finding, ...others]
 }
 
 function withAlike(finding: Finding, context: Context): string {
@@ -180,16 +218,22 @@ function withAlike(finding: Finding, context: Context): string {
 
 function allFolders({ folders }: SafetyFacts): string {
   if (folders.length === 1) return `the folder ${folders[0]!.name} is`
-  return `${folders.length === 2 ? 'both' : `all ${folders.length}`} folders are`
+  if (folders.length === 2) return 'both folders are'
+  return `all ${folders.length} folders are`
 }
 
 function afterAwaited({ findings }: Context): string {
-  const names = findings.flatMap((one) => (one.cause === 'awaited' ? one.folder : []))
+  const names = findings.filter((finding) => finding.cause === 'awaited').map(({ folder }) => folder)
   return names.length > 0 ? `${newIn(names)} is on this machine alone, and ` : ''
 }
 
 /** A suffix that counts the pins, and the folders not open here, that also have only one copy. */
 function othersAlone({ facts: { waiting }, findings }: Context): string {
-  const count = findings.length > 0 && pinsIn(waiting?.reasons.filter(({ copies }) => copies === 1) ?? [])
-  return count ? `; ${counted(count, 'other folder or pin has', 'other folders or pins have')} only one copy too` : ''
+  if (findings.length === 0) return ''
+
+  const single = waiting?.reasons.filter(({ copies }) => copies === 1) ?? []
+  const count = pinsIn(single)
+  if (count === 0) return ''
+
+  return `; ${counted(count, 'other folder or pin has', 'other folders or pins have')} only one copy too`
 }

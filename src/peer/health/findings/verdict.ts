@@ -5,23 +5,31 @@ import type { FindingInfo } from '../../../api/findings.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { Problem } from '../problems/problem.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { causes, levelOf } from './causes.ts'
+import { causes, type Finding, levelOf } from './causes.ts'
 import { findingsOf } from './list.ts'
 import { adviceFor } from './remedies.ts'
 import { type Context, safeText, sentenceOfFinding } from './sentences.ts'
 
 const notesMost = 3
 
+const isNote = (finding: Finding): boolean => levelOf(finding) === 'note'
+
 export function safetyOf(facts: SafetyFacts): CheckResult {
   const findings = findingsOf(facts)
-  const first = findings.find((one) => levelOf(one) !== 'note')
   const context = { facts, findings }
-  if (!first)
-    return { check: 'copies', ok: true, message: safeText(facts) + notesText(context) + blockstoreText(facts) }
+
+  const first = findings.find((finding) => !isNote(finding))
+  if (!first) {
+    const message = safeText(facts) + notesText(context) + blockstoreText(facts)
+    return { check: 'copies', ok: true, message }
+  }
+
   const level = levelOf(first)
   const message = sentenceOfFinding(first, context)
   const check = first.cause === 'excluded' ? 'members' : 'copies'
-  const unknown = (level === 'unchecked' || level === 'unknown') && { unknown: true }
+  const isUnknown = level === 'unchecked' || level === 'unknown'
+  const unknown = isUnknown ? { unknown: true } : {}
+
   if (level === 'unsafe' || level === 'unchecked')
     return { check, ok: false, message, mend: adviceFor(first, facts)!.text, ...unknown }
   return { check, ok: true, message: message + notesText(context), copying: true, ...unknown }
@@ -29,8 +37,9 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
 
 /** The problem that an unsafe verdict duplicates, if there is one. */
 export function problemOfVerdict(facts: SafetyFacts, problems: readonly Problem[]): Problem | undefined {
-  const first = findingsOf(facts).find((one) => levelOf(one) !== 'note')
+  const first = findingsOf(facts).find((finding) => !isNote(finding))
   if (!first || levelOf(first) !== 'unsafe') return undefined
+
   return problems.find(({ finding }) => finding?.cause === first.cause && finding.folder === first.folder)
 }
 
@@ -39,6 +48,7 @@ export function findingInfos(facts: SafetyFacts): FindingInfo[] {
     const { cause, folder } = finding
     const advice = adviceFor(finding, facts)
     const [, subject, loss] = causes[cause]
+
     return {
       cause,
       level: levelOf(finding),
@@ -56,13 +66,15 @@ export function findingInfos(facts: SafetyFacts): FindingInfo[] {
 
 /** The caveats that are appended to a good verdict: up to `notesMost` notes, and at most one per folder. */
 function notesText(context: Context): string {
-  const notes = context.findings.filter((one) => levelOf(one) === 'note')
-  const groups = Map.groupBy(notes, (one) => one.folder ?? one)
-  const shown = Array.from(groups.values(), ([first]) => first!).slice(0, notesMost)
+  const notes = context.findings.filter(isNote)
+  const byFolder = Map.groupBy(notes, (note) => note.folder ?? note)
+  const shown = Array.from(byFolder.values(), ([first]) => first!).slice(0, notesMost)
   if (shown.length === 0) return ''
-  const isOfFolder = shown.some((one) => one.folder !== undefined) && !context.facts.isStorage
+
+  const texts = shown.map((note) => sentenceOfFinding(note, context))
+  const isOfFolder = shown.some((note) => note.folder !== undefined) && !context.facts.isStorage
   const more = isOfFolder ? `: see '${commands.folderStatus()}'` : ''
-  return `, but ${shown.map((one) => sentenceOfFinding(one, context)).join(', and ')}${more}`
+  return `, but ${texts.join(', and ')}${more}`
 }
 
 function blockstoreText({ hasLooseBlocks }: SafetyFacts): string {

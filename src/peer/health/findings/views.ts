@@ -1,4 +1,6 @@
-// What each cause of a finding means for `wait` and for `risk`. The table must name every cause, so neither can overlook one. Pure.
+// What each cause of a finding means for `wait` and for `risk`. The table must name every cause, so neither can
+// overlook one. Pure.
+import type { MountInfo } from '../../../api/mounts.ts'
 import type { RiskFinding } from '../../../api/risk.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { strandedAdvice } from '../../mounts/text.ts'
@@ -23,64 +25,86 @@ interface View<C extends Cause> {
  * For causes that need no view, because `wait` and `risk` evaluate the same proofs in more detail: `wait` for each
  * folder and pin, and `risk` for each file and the assumed loss.
  */
-const ofProofs = {}
+const coveredByProofs = {}
 
-const unchecked = (why: string): RiskFinding => findingOf('unchecked', 'unknown', { why })
+function uncheckedRisk(why: string): RiskFinding {
+  return findingOf('unchecked', 'unknown', { why })
+}
 
-const named = (paths: readonly string[], files = paths.length): Pick<WaitReason, 'files' | 'paths'> => ({
-  files,
-  paths: paths.slice(0, waitLimits.pathsNamed),
-})
+/** The risk of losing `count` files, of which `paths` may list only some. */
+function lossOf(kind: RiskFinding['kind'], paths: readonly string[], count = paths.length): RiskFinding | undefined {
+  if (count === 0) return undefined
 
-function lost(kind: RiskFinding['kind'], paths: readonly string[], count = paths.length): RiskFinding | undefined {
-  return count > 0 ? findingOf(kind, 'loss', { count, items: paths.slice(0, riskLimits.itemsMax).sort() }) : undefined
+  const items = paths.slice(0, riskLimits.itemsMax).sort()
+  return findingOf(kind, 'loss', { count, items })
+}
+
+/** The number of files that hold up `wait`, and the first few of their paths. */
+function awaitedFiles(paths: readonly string[], files = paths.length): Pick<WaitReason, 'files' | 'paths'> {
+  return { files, paths: paths.slice(0, waitLimits.pathsNamed) }
 }
 
 const unreadable: View<'unreadable' | 'asleep'> = {
-  risk: ({ lost: { files, paths, away } }) =>
-    files === 0
-      ? undefined
-      : {
-          ...lost('files', paths, files)!,
-          severity: away.length > 0 ? 'unknown' : 'loss',
-          obstacles: away.map((peerId) => ({ reason: 'offline', peerId })),
-          unreadable: true,
-        },
+  risk({ lost: { files, paths, away } }) {
+    const loss = lossOf('files', paths, files)
+    if (!loss) return undefined
+
+    return {
+      ...loss,
+      severity: away.length > 0 ? 'unknown' : 'loss',
+      obstacles: away.map((peerId) => ({ reason: 'offline', peerId })),
+      unreadable: true,
+    }
+  },
 }
 
 const staged: View<'stuck' | 'staged'> = {
-  wait: ({ mount: { path, staged, open, stagedWhy: why } }) => ({
-    kind: why ? 'staged' : open > 0 ? 'changing' : 'scanning',
-    files: staged ?? undefined,
-    paths: [path],
-    why,
-  }),
-  risk: ({ mount: { staged, stagedWhy: why } }) =>
-    findingOf('staged', staged ? 'loss' : 'unknown', { count: staged ?? 0, why }),
+  wait({ mount }) {
+    return { kind: waitKindOf(mount), files: mount.staged ?? undefined, paths: [mount.path], why: mount.stagedWhy }
+  },
+  risk({ mount }) {
+    const severity = mount.staged ? 'loss' : 'unknown'
+    return findingOf('staged', severity, { count: mount.staged ?? 0, why: mount.stagedWhy })
+  },
   isLocal: true,
+}
+
+function waitKindOf({ stagedWhy, open }: MountInfo): WaitReason['kind'] {
+  if (stagedWhy) return 'staged'
+
+  return open > 0 ? 'changing' : 'scanning'
 }
 
 const views: { [C in Cause]: View<C> } = {
   excluded: {
     wait: ({ trouble }) => ({ kind: 'excluded', why: `${trouble.what}; ${trouble.mend}` }),
-    risk: ({ trouble }) => unchecked(trouble.what),
+    risk: ({ trouble }) => uncheckedRisk(trouble.what),
   },
-  unmet: { risk: () => unchecked(unmetText) },
-  catalog: { risk: () => unchecked(lostCatalogText) },
-  lock: { wait: () => ({ kind: 'failing', why: incompleteLockText }), risk: () => unchecked(incompleteLockText) },
+  unmet: { risk: () => uncheckedRisk(unmetText) },
+  catalog: { risk: () => uncheckedRisk(lostCatalogText) },
+  lock: {
+    wait: () => ({ kind: 'failing', why: incompleteLockText }),
+    risk: () => uncheckedRisk(incompleteLockText),
+  },
   unreadable,
   asleep: unreadable,
   doubt: {
-    wait: ({ doubt, unreached }) => {
+    wait({ doubt, unreached }) {
       if (doubt === 'silence') return { kind: 'unreached', peers: [...unreached] }
-      return doubt === 'records' ? { kind: 'untracked', why: doubts.records } : { kind: 'asking' }
+      if (doubt === 'records') return { kind: 'untracked', why: doubts.records }
+      return { kind: 'asking' }
     },
   },
+
   stuck: staged,
   staged,
+
   // The next two causes have no `risk` view, because `risk` lists the local files of mounts itself.
-  stranded: { wait: ({ mount }) => ({ kind: 'unshareable', ...named(mount.stranded!), why: strandedAdvice(mount) }) },
+  stranded: {
+    wait: ({ mount }) => ({ kind: 'unshareable', ...awaitedFiles(mount.stranded!), why: strandedAdvice(mount) }),
+  },
   ignored: {},
+
   unopened: {
     wait: ({ why }) => ({ kind: 'failed', why }),
     risk: ({ why }) => findingOf('paused', 'unknown', { why }),
@@ -102,67 +126,90 @@ const views: { [C in Cause]: View<C> } = {
     isLocal: true,
   },
   held: {
-    wait: ({ paths, files }) => ({ kind: 'held', ...named(paths, files) }),
-    risk: ({ paths, files }) => lost('unshareable', paths, files),
+    wait: ({ paths, files }) => ({ kind: 'held', ...awaitedFiles(paths, files) }),
+    risk: ({ paths, files }) => lossOf('unshareable', paths, files),
     isLocal: true,
   },
   unshareable: {
-    wait: ({ paths, why }) => ({ kind: 'unshareable', ...named(paths), why }),
-    risk: ({ paths }) => lost('unshareable', paths),
+    wait: ({ paths, why }) => ({ kind: 'unshareable', ...awaitedFiles(paths), why }),
+    risk: ({ paths }) => lossOf('unshareable', paths),
     isLocal: true,
   },
   localChanges: {
-    wait: ({ changes }) => ({ kind: 'localChanges', ...named(changes.map(({ path }) => path)) }),
-    risk: ({ changes }) =>
-      lost(
-        'localChanges',
-        changes.flatMap(({ path, change }) => (change === 'deleted' ? [] : path)),
-      ),
+    wait({ changes }) {
+      const paths = changes.map(({ path }) => path)
+      return { kind: 'localChanges', ...awaitedFiles(paths) }
+    },
+    risk({ changes }) {
+      const paths = changes.filter(({ change }) => change !== 'deleted').map(({ path }) => path)
+      return lossOf('localChanges', paths)
+    },
     isLocal: true,
   },
+
   // Recent changes have no `wait` view, because `wait` covers only the changes that were made before it began.
-  recent: { risk: ({ files }) => findingOf('unscanned', 'unknown', { count: files }), isLocal: true },
-  onlyStorage: ofProofs,
-  sparse: ofProofs,
-  onlyMachine: ofProofs,
-  blocked: ofProofs,
-  single: ofProofs,
-  copying: ofProofs,
-  awaited: ofProofs,
-  pinsShort: ofProofs,
-  pinsSingle: ofProofs,
-  pinsCopying: ofProofs,
-  offline: ofProofs,
-  sleepers: ofProofs,
-  unconnected: ofProofs,
-  hidden: ofProofs,
-  versions: ofProofs,
-  offSite: ofProofs,
-  offSitePending: ofProofs,
-  offSiteEnded: ofProofs,
-  uncounted: ofProofs,
+  recent: {
+    risk: ({ files }) => findingOf('unscanned', 'unknown', { count: files }),
+    isLocal: true,
+  },
+
+  onlyStorage: coveredByProofs,
+  sparse: coveredByProofs,
+  onlyMachine: coveredByProofs,
+  blocked: coveredByProofs,
+  single: coveredByProofs,
+  copying: coveredByProofs,
+  awaited: coveredByProofs,
+  pinsShort: coveredByProofs,
+  pinsSingle: coveredByProofs,
+  pinsCopying: coveredByProofs,
+  offline: coveredByProofs,
+  sleepers: coveredByProofs,
+  unconnected: coveredByProofs,
+  hidden: coveredByProofs,
+  versions: coveredByProofs,
+  offSite: coveredByProofs,
+  offSitePending: coveredByProofs,
+  offSiteEnded: coveredByProofs,
+  uncounted: coveredByProofs,
+
   // `risk` checks recovery kits itself for the assumed loss, through kits/papers.ts.
   kitOutdated: {},
   keyUnprinted: {},
+
   // An access key that has stopped working does not affect what the loss of a machine would destroy.
   keyEnded: {},
 }
 
-const viewOf = <C extends Cause>({ cause }: Finding<C>): View<C> => views[cause]
+function viewOf<C extends Cause>({ cause }: Finding<C>): View<C> {
+  return views[cause]
+}
 
-const inFolder = ({ folder }: Finding): { folder?: string } => (folder === undefined ? {} : { folder })
+function withFolder<T>(entry: T, { folder }: Finding): T {
+  return folder === undefined ? entry : { ...entry, folder }
+}
 
 export function waitReasonsOf(findings: readonly Finding[]): WaitReason[] {
-  return findings.flatMap((one) => {
-    const reason = viewOf(one).wait?.(one)
-    return reason ? { ...reason, ...inFolder(one) } : []
-  })
+  const reasons: WaitReason[] = []
+
+  for (const finding of findings) {
+    const reason = viewOf(finding).wait?.(finding)
+    if (reason) reasons.push(withFolder(reason, finding))
+  }
+
+  return reasons
 }
 
 export function risksOf(findings: readonly Finding[], { isSelfLost }: { isSelfLost: boolean }): RiskFinding[] {
-  return findings.flatMap((one) => {
-    const { risk, isLocal } = viewOf(one)
-    const found = isLocal && !isSelfLost ? undefined : risk?.(one)
-    return found ? { ...found, ...inFolder(one) } : []
-  })
+  const risks: RiskFinding[] = []
+
+  for (const finding of findings) {
+    const view = viewOf(finding)
+    if (view.isLocal && !isSelfLost) continue
+
+    const risk = view.risk?.(finding)
+    if (risk) risks.push(withFolder(risk, finding))
+  }
+
+  return risks
 }

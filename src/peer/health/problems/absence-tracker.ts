@@ -40,6 +40,28 @@ export interface LookoutState {
 /** `gone`: the member's liveness is `dead`, and this machine should be able to reach that member if it were running. */
 type Sight = 'here' | 'gone' | 'unknown'
 
+/** What this machine can tell at the time of an observation. */
+interface Vantage {
+  /** The running time since the previous observation. */
+  passedMs: number
+  /** The time since the start or the last sleep. */
+  awakeMs: number
+  /** This machine has been awake for long enough to believe that a member is alive without a proof. */
+  isTrusted: boolean
+  here: Observation['others']
+  /** This machine is always on, or is in its usual network. */
+  isHome: boolean
+  /** This machine should be able to reach any member that is running. */
+  isWitness: boolean
+}
+
+function sightOf(member: Observation['others'][number], settings: AbsenceSettings, vantage: Vantage): Sight {
+  if (vantage.here.includes(member)) return 'here'
+
+  const isSettled = vantage.awakeMs >= settleMsFor(member, settings)
+  return member.liveness === 'dead' && vantage.isWitness && isSettled ? 'gone' : 'unknown'
+}
+
 function settleMsFor({ presence }: Pick<Member, 'presence'>, settings: AbsenceSettings): number {
   return Math.min(soon(problemLimits.settleMs, settings), Math.max(1_000, allowedMs(presence, settings)))
 }
@@ -77,51 +99,67 @@ export class AbsenceTracker {
     return this.#absences.get(peer) ?? { seenAtMs: undefined, watchedMs: 0 }
   }
 
-  mergeReport(peer: PeerId, told: ReportedAbsence, nowMs: number): void {
-    if ((this.#sights.get(peer) ?? 'here') !== 'here')
-      this.#absences.set(peer, mergeAbsence(this.absenceOf(peer), told, nowMs))
+  mergeReport(peer: PeerId, reported: ReportedAbsence, nowMs: number): void {
+    const sight = this.#sights.get(peer) ?? 'here'
+    if (sight === 'here') return
+
+    this.#absences.set(peer, mergeAbsence(this.absenceOf(peer), reported, nowMs))
   }
 
   /** Records an observation, and returns how long this machine has been running since the previous one. */
   observe(look: Observation): number {
-    const { monotonicMs, nowMs, settings, others } = look
     const passedMs = this.#advance(look)
-    const awakeMs = monotonicMs - this.#awakeAtMs
+    const awakeMs = look.monotonicMs - this.#awakeAtMs
     const isTrusted = awakeMs >= problemLimits.assumedAliveMs
-    const isHere = ({ liveness, isProven }: Observation['others'][number]): boolean =>
-      liveness === 'alive' && (isProven || isTrusted)
-    const here = others.filter(isHere)
+
+    const here = look.others.filter(({ liveness, isProven }) => liveness === 'alive' && (isProven || isTrusted))
     this.#noteNetworks(look, here)
-    const isHome = settings.presence === 'always' || isInNetworks(this.#networks, look.networks)
+
+    const isHome = look.settings.presence === 'always' || isInNetworks(this.#networks, look.networks)
     const isWitness = isHome || here.some(({ presence }) => presence !== 'sometimes')
+    const vantage = { passedMs, awakeMs, isTrusted, here, isHome, isWitness }
+
+    this.#countAbsences(look, vantage)
+    this.#countIsolation(look, vantage)
+    return passedMs
+  }
+
+  #countAbsences({ nowMs, settings, others }: Observation, vantage: Vantage): void {
     const absences = new Map<PeerId, Absence>()
     const sights = new Map<PeerId, Sight>()
+
     for (const member of others) {
-      const { peer, liveness } = member
+      const { peer } = member
       const before = this.absenceOf(peer)
       const was = this.#sights.get(peer)
-      const isSettled = awakeMs >= settleMsFor(member, settings)
-      const sight = isHere(member) ? 'here' : liveness === 'dead' && isWitness && isSettled ? 'gone' : 'unknown'
-      const countedMs = was === 'gone' && sight === 'gone' ? passedMs : 0
+      const sight = sightOf(member, settings, vantage)
+
+      const countedMs = was === 'gone' && sight === 'gone' ? vantage.passedMs : 0
       const watchedMs = sight === 'here' ? 0 : before.watchedMs + countedMs
+
       // Right after a sleep, a dead connection still looks open, so it does not count as having seen the member.
-      const isSeen = was === 'here' ? isTrusted || !this.#hasSlept : sight === 'here'
-      const seenAtMs = isSeen ? nowMs : before.seenAtMs && Math.max(0, Math.min(before.seenAtMs, nowMs - watchedMs))
-      absences.set(peer, { seenAtMs, watchedMs })
+      const isSeen = was === 'here' ? vantage.isTrusted || !this.#hasSlept : sight === 'here'
+      const earlierMs = before.seenAtMs && Math.max(0, Math.min(before.seenAtMs, nowMs - watchedMs))
+
+      absences.set(peer, { seenAtMs: isSeen ? nowMs : earlierMs, watchedMs })
       sights.set(peer, sight)
     }
-    const isAlone = others.length > 0 && here.length === 0
-    const isIsolated = isAlone && !isWitness
-    if (here.length > 0 || others.length === 0) this.isolatedMs = 0
-    else if (isIsolated && this.#wasIsolated) this.isolatedMs += passedMs
-    const lacksFixed = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
-    const hasMoved = !isHome && !isTrusted && this.#hasSlept
-    this.isOffline =
-      isIsolated || hasMoved || (isAlone && settings.presence === 'sometimes') || (!isWitness && lacksFixed)
-    this.#wasIsolated = isIsolated
+
     this.#absences = absences
     this.#sights = sights
-    return passedMs
+  }
+
+  #countIsolation({ settings, others }: Observation, { passedMs, isTrusted, here, isHome, isWitness }: Vantage): void {
+    const isAlone = others.length > 0 && here.length === 0
+    const isIsolated = isAlone && !isWitness
+    if (!isAlone) this.isolatedMs = 0
+    else if (isIsolated && this.#wasIsolated) this.isolatedMs += passedMs
+    this.#wasIsolated = isIsolated
+
+    const hasMoved = !isHome && !isTrusted && this.#hasSlept
+    const isLoneSleeper = isAlone && settings.presence === 'sometimes'
+    const lacksFixed = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
+    this.isOffline = isIsolated || hasMoved || isLoneSleeper || (!isWitness && lacksFixed)
   }
 
   /** True while the absence of a machine that should be on is being counted. */
@@ -132,36 +170,47 @@ export class AbsenceTracker {
   /** The time from the last observation until the next one is needed, if no event comes first. */
   get dueInMs(): number {
     if (!this.#last) return Number.POSITIVE_INFINITY
+
     const { monotonicMs, settings, others } = this.#last
     const awakeMs = monotonicMs - this.#awakeAtMs
-    const marks =
-      others.length > 0 ? [...others.map((one) => settleMsFor(one, settings)), problemLimits.assumedAliveMs] : []
-    return Math.min(
-      ...marks.map((markMs) => markMs - awakeMs).filter((ms) => ms > 0),
-      ...this.#counting().map(({ leftMs }) => leftMs),
-      this.isWatching ? problemLimits.watchMs : Number.POSITIVE_INFINITY,
-    )
+    const marks = others.map((member) => settleMsFor(member, settings))
+    if (others.length > 0) marks.push(problemLimits.assumedAliveMs)
+
+    const untilMarks = marks.map((markMs) => markMs - awakeMs).filter((ms) => ms > 0)
+    const untilOverdue = this.#counting().map(({ leftMs }) => leftMs)
+    const intervalMs = this.isWatching ? problemLimits.watchMs : Number.POSITIVE_INFINITY
+    return Math.min(...untilMarks, ...untilOverdue, intervalMs)
   }
 
+  /** The members that are gone but not overdue yet, with the time that they have left. */
   #counting(): (Pick<Member, 'presence'> & { leftMs: number })[] {
-    return (this.#last?.others ?? []).flatMap(({ peer, presence }) => {
-      const leftMs = allowedMs(presence, this.#last!.settings) - this.absenceOf(peer).watchedMs
-      return this.#sights.get(peer) === 'gone' && leftMs > 0 ? [{ presence, leftMs }] : []
-    })
+    if (!this.#last) return []
+
+    const { others, settings } = this.#last
+    return others
+      .filter(({ peer }) => this.#sights.get(peer) === 'gone')
+      .map(({ peer, presence }) => ({
+        presence,
+        leftMs: allowedMs(presence, settings) - this.absenceOf(peer).watchedMs,
+      }))
+      .filter(({ leftMs }) => leftMs > 0)
   }
 
   #advance(look: Observation): number {
     const { monotonicMs, dueMs, settings } = look
     const last = this.#last
     this.#last = look
-    const passedMs = last ? monotonicMs - last.monotonicMs : 0
+
     const patienceMs = Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
     const { jumpMs, lateMs } = gapBetween(last, look, dueMs)
     const isLate = settings.presence !== 'always' && lateMs > patienceMs
     const hasJumped = jumpMs >= times.sleptMs
-    this.#hasSlept ||= last !== undefined && (isLate || hasJumped)
-    if (!last || isLate || hasJumped) this.#awakeAtMs = monotonicMs
-    return isLate ? 0 : passedMs
+    const hasGap = isLate || hasJumped
+
+    if (last && hasGap) this.#hasSlept = true
+    if (!last || hasGap) this.#awakeAtMs = monotonicMs
+
+    return last && !isLate ? monotonicMs - last.monotonicMs : 0
   }
 
   /**
@@ -173,8 +222,11 @@ export class AbsenceTracker {
     const anchors = here.filter(({ presence, isProven }) => isProven && (!hasFixed || presence !== 'sometimes'))
     const shared = sharedNetworks(networks, anchors[0]?.addresses ?? [])
     const hasMet = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')
-    if (hasMet) this.#networks = shared.length > 0 ? shared : lasting(networks)
-    else if (shared.length > 0 && isInNetworks(this.#networks, networks))
+
+    if (hasMet) {
+      this.#networks = shared.length > 0 ? shared : lasting(networks)
+    } else if (shared.length > 0 && isInNetworks(this.#networks, networks)) {
       this.#networks = withRouters(shared, this.#networks)
+    }
   }
 }

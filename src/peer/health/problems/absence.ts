@@ -25,8 +25,11 @@ export interface ReportedAbsence {
  */
 export function allowedMs(presence: Presence | undefined, settings: AbsenceSettings): number {
   const { 'alerts.after': afterMs, 'repair.grace': graceMs, 'repair.sleep': sleepMs } = settings
+  if (presence === 'sometimes') return Math.max(1, sleepMs)
+
   const isImpatient = presence === 'always' || afterMs < alertKeys['alerts.after'].fallback
-  return Math.max(1, presence === 'sometimes' ? sleepMs : isImpatient ? Math.min(afterMs, graceMs) : graceMs)
+  const waitMs = isImpatient ? Math.min(afterMs, graceMs) : graceMs
+  return Math.max(1, waitMs)
 }
 
 /** The time since the member was last seen. It is never less than `watchedMs`, even if the clock was changed. */
@@ -41,15 +44,17 @@ const sameMomentMs = 60_000
  * Merges another member's report of an absence into ours. The observer that saw the member most recently wins. If both
  * saw it leave, their observation periods overlap, so the longer one is used instead of the sum.
  */
-export function mergeAbsence(own: Absence, told: ReportedAbsence, nowMs: number): Absence {
-  const [ownMs, toldMs] = [seenAgoMs(own, nowMs), told.seenAgoMs].map((ms) => ms ?? Number.MAX_SAFE_INTEGER) as Two
-  if (toldMs > ownMs + sameMomentMs) return own
-  const seenAtMs = toldMs < ownMs ? Math.max(0, nowMs - toldMs) : own.seenAtMs
-  const watchedMs = toldMs < ownMs - sameMomentMs ? told.watchedMs : Math.max(own.watchedMs, told.watchedMs)
-  return { seenAtMs, watchedMs: Math.min(watchedMs, ownMs, toldMs) }
-}
+export function mergeAbsence(own: Absence, reported: ReportedAbsence, nowMs: number): Absence {
+  const ownAgoMs = seenAgoMs(own, nowMs) ?? Number.MAX_SAFE_INTEGER
+  const reportedAgoMs = reported.seenAgoMs ?? Number.MAX_SAFE_INTEGER
+  if (reportedAgoMs > ownAgoMs + sameMomentMs) return own
 
-type Two = [number, number]
+  const seenAtMs = reportedAgoMs < ownAgoMs ? Math.max(0, nowMs - reportedAgoMs) : own.seenAtMs
+  const wasSeenLater = reportedAgoMs < ownAgoMs - sameMomentMs
+  const watchedMs = wasSeenLater ? reported.watchedMs : Math.max(own.watchedMs, reported.watchedMs)
+
+  return { seenAtMs, watchedMs: Math.min(watchedMs, ownAgoMs, reportedAgoMs) }
+}
 
 function contains(cidr: string, address: string): boolean {
   const [base = '', bits] = cidr.split('/')
@@ -68,8 +73,11 @@ const routerOf = (network: string): string | undefined => network.split('/')[2]
  */
 export function sharedNetworks(networks: readonly string[], multiaddrs: readonly string[]): string[] {
   const own = new Set(networks.map(addressOf))
-  const hosts = multiaddrs.flatMap((one) => /^\/ip[46]\/([^/]+)/.exec(one)?.[1] ?? []).filter((host) => !own.has(host))
-  return lasting(networks.filter((cidr) => hosts.some((host) => contains(cidr, host))))
+  const ips = multiaddrs.flatMap((multiaddr) => /^\/ip[46]\/([^/]+)/.exec(multiaddr)?.[1] ?? [])
+  const hosts = ips.filter((ip) => !own.has(ip))
+
+  const shared = networks.filter((cidr) => hosts.some((host) => contains(cidr, host)))
+  return lasting(shared)
 }
 
 /** Keeps only the IPv4 networks if there are any, because IPv6 prefixes often change. */
@@ -80,12 +88,23 @@ export function lasting(networks: readonly string[]): string[] {
 
 /** True if this machine is in all the networks from which it last reached other members. */
 export function isInNetworks(usual: readonly string[], networks: readonly string[]): boolean {
-  const isSame = (a: string, b: string): boolean =>
-    contains(a, addressOf(b)) && (routerOf(a) ?? routerOf(b)) === (routerOf(b) ?? routerOf(a))
-  return usual.every((network) => networks.some((own) => isSame(network, own)))
+  return usual.every((network) => networks.some((own) => isSameNetwork(network, own)))
+}
+
+/** The routers count only if both are known. */
+function isSameNetwork(a: string, b: string): boolean {
+  if (!contains(a, addressOf(b))) return false
+
+  const routerOfA = routerOf(a)
+  const routerOfB = routerOf(b)
+  return routerOfA === undefined || routerOfB === undefined || routerOfA === routerOfB
 }
 
 /** Fills in missing router addresses from `before`, since the system drops them from its ARP cache now and then. */
 export function withRouters(networks: readonly string[], before: readonly string[]): string[] {
-  return networks.map((one) => (routerOf(one) ? one : (before.find((old) => contains(old, addressOf(one))) ?? one)))
+  return networks.map((network) => {
+    if (routerOf(network)) return network
+
+    return before.find((old) => contains(old, addressOf(network))) ?? network
+  })
 }

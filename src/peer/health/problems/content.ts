@@ -34,7 +34,8 @@ export const isDue = ({ lastedMs, allowedMs }: Lack): boolean => lastedMs >= all
 
 /** The time until the next confirmed lack becomes a problem. */
 export function dueInMs(lacks: readonly Lack[]): number {
-  return Math.min(...lacks.flatMap((lack) => (lack.isConfirmed && !isDue(lack) ? lack.allowedMs - lack.lastedMs : [])))
+  const running = lacks.filter((lack) => lack.isConfirmed && !isDue(lack))
+  return Math.min(...running.map(({ allowedMs, lastedMs }) => allowedMs - lastedMs))
 }
 
 /** Adds elapsed time to each confirmed lack, but at most one check interval: the lack may have ended unnoticed. */
@@ -45,36 +46,56 @@ export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
 
 /** Updates the lacks from new facts. Incomplete evidence neither ends a lack nor prolongs it. */
 export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience: Patience): Lack[] {
-  const { waiting, folders, isOffline, hasMetNobody } = facts
-  const found = isOffline || hasMetNobody ? [] : foundIn(facts, patience)
-  const isComplete = !isOffline && !waiting?.doubt && !waiting?.isPartial && !folders.some(({ is }) => is === 'unknown')
-  const isOver = ({ problem }: Lack): boolean =>
-    isComplete ||
-    (problem.id.startsWith('content/') && folders.some(({ name, is }) => name === problem.folder && is === 'safe'))
+  const found = facts.isOffline || facts.hasMetNobody ? [] : foundIn(facts, patience)
   const earlier = new Map(before.map((lack) => [lack.problem.id, lack]))
-  const confirmed = found.map(({ problem, allowedMs }): Lack => {
+  const lacks: Lack[] = []
+
+  for (const { problem, allowedMs } of found) {
     const old = earlier.get(problem.id)
     earlier.delete(problem.id)
-    return { problem, allowedMs: old && isDue(old) ? 0 : allowedMs, lastedMs: old?.lastedMs ?? 0, isConfirmed: true }
-  })
-  const open = [...earlier.values()].flatMap((lack) => (isOver(lack) ? [] : { ...lack, isConfirmed: false }))
-  return [...confirmed, ...open].slice(0, problemLimits.problemsMax)
+
+    const wasDue = old !== undefined && isDue(old)
+    lacks.push({ problem, allowedMs: wasDue ? 0 : allowedMs, lastedMs: old?.lastedMs ?? 0, isConfirmed: true })
+  }
+
+  for (const lack of earlier.values()) {
+    if (!isOver(lack, facts)) lacks.push({ ...lack, isConfirmed: false })
+  }
+
+  return lacks.slice(0, problemLimits.problemsMax)
+}
+
+/** Whether the facts prove that a lack which was not found again has ended. */
+function isOver({ problem }: Lack, { waiting, folders, isOffline }: SafetyFacts): boolean {
+  const isIncomplete = isOffline || waiting?.doubt || waiting?.isPartial || folders.some(({ is }) => is === 'unknown')
+  if (!isIncomplete) return true
+
+  return problem.id.startsWith('content/') && folders.some(({ name, is }) => name === problem.folder && is === 'safe')
 }
 
 function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
   const findings = findingsOf(facts)
-  const short = findings.flatMap((one) => lacking(one, facts) ?? [])
+  const short = findings.flatMap((finding) => lacking(finding, facts) ?? [])
+
   // One problem for all missing off-site copies, since the cause is usually the same. It skips folders that are already
   // reported for too few copies.
-  const offSite = findings.find((one) => 'lack' in one && !short.some(({ folder }) => folder === one.folder))
+  const offSite = findings.find(
+    (finding) => 'lack' in finding && !short.some(({ folder }) => folder === finding.folder),
+  )
   if (offSite) short.push(offSiteProblem(troubleOf(offSite, facts)))
-  const all = [
-    ...short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs })),
-    ...findings.flatMap((one) => ('lost' in one && one.lost.files > 0 ? unreadable(one, facts, patience) : [])),
-    ...findings.flatMap((one) => ended(one, facts) ?? []).map((problem) => ({ problem, allowedMs: 0 })),
-    ...keyless(findings, facts).map((problem) => ({ problem, allowedMs: patience.keylessMs })),
-  ]
-  return [...new Map(all.map((one) => [one.problem.id, one])).values()]
+
+  const all: Found[] = short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs }))
+  for (const finding of findings) {
+    if ('lost' in finding && finding.lost.files > 0) all.push(unreadable(finding, facts, patience))
+  }
+  for (const finding of findings) {
+    const problem = ended(finding, facts)
+    if (problem) all.push({ problem, allowedMs: 0 })
+  }
+  for (const problem of keyless(findings, facts)) all.push({ problem, allowedMs: patience.keylessMs })
+
+  const byId = new Map(all.map((found) => [found.problem.id, found]))
+  return [...byId.values()]
 }
 
 function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
@@ -84,18 +105,19 @@ function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
 
 function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFacts, patience: Patience): Found {
   const { folder, lost, copies } = finding
-  const summary = (it: string): string => `some files in ${it} cannot be read from any machine that is online`
+  const summary = (label: string): string => `some files in ${label} cannot be read from any machine that is online`
   const details = troubleOf({ ...finding, cause: 'unreadable' }, facts)
   const text = copies
     ? inFolder(copies, details, summary)
     : { ...details, outside: { what: summary(folder), mend: seeStatus } }
+
   const waitMs = isOnSleepers(lost, facts) ? problemLimits.lackingMs : Math.max(...lost.away.map(patience.allowedMs))
   const allowedMs = Math.min(problemLimits.lackingMs, Math.max(patience.lostMs, waitMs))
+
   return { problem: { id: `content/${folder}`, kind: 'lost', ...text, finding }, allowedMs }
 }
 
 function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
-  const summary = (it: string): string => `${it} has had too few copies for more than a day`
   if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
     // The details quote other members and may contain private names, so alerts get only the summary and the remedy.
     const details = troubleOf(finding, facts)
@@ -108,12 +130,18 @@ function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
       outside: { ...details, what },
     }
   }
+
   if (!('copies' in finding) || 'lost' in finding) return undefined
   const { name, is, copies, why } = finding.copies
+
   // Absent machines are reported separately, so copies that cannot be counted without them add no problem.
   if (is === 'unknown' && facts.isStorerAway) return undefined
-  if (is === 'safe' || is === 'lost' || (is === 'copying' && copies > 1)) return undefined
-  const what = summary(`the folder ${name}`) + (why === undefined ? '' : ` (${why})`)
+  if (is === 'safe' || is === 'lost') return undefined
+  if (is === 'copying' && copies > 1) return undefined
+
+  const summary = (label: string): string => `${label} has had too few copies for more than a day`
+  const reason = why === undefined ? '' : ` (${why})`
+  const what = summary(`the folder ${name}`) + reason
   return {
     id: `content/${name}`,
     kind: 'copies',
@@ -130,6 +158,7 @@ function offSiteProblem({ what: details, mend }: Trouble): Problem {
 function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
   const finding = findings.find(({ cause }) => cause === 'keyUnprinted')
   if (!finding) return []
+
   const what = sentenceOfFinding(finding, { facts, findings })
   const { mend } = troubleOf(finding, facts)
   const outside = { what: 'a private folder has no printed recovery kit or key', mend }
@@ -142,6 +171,7 @@ function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
   if (finding.cause === 'offSiteEnded')
     return { id: lapseId(finding.lapse.peer), kind: 'copies', ...trouble(), finding }
   if (finding.cause === 'keyEnded') return { id: `key/${finding.key.id}`, kind: 'key', ...trouble() }
+
   if (finding.cause !== 'kitOutdated') return undefined
   const what = 'no recovery kit has the current address of a machine that would still have a copy after a loss'
   return { id: 'kit-addresses', kind: 'kit', ...trouble(), outside: { ...trouble(), what }, finding }

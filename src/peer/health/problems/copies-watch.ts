@@ -49,16 +49,22 @@ export class CopiesWatch extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, check } = this.#deps
     const { copiesMostMs: mostMs } = problemLimits
+
     if (clock.monotonicMs() >= this.#dueMs) {
       this.#dueMs = Number.POSITIVE_INFINITY
       // A check can fail when members connect or disconnect during it. It is then simply repeated.
       const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
       this.#isCalm = isCalm && this.#dueMs === Number.POSITIVE_INFINITY
-      const delayMs = isCalm ? mostMs : backOffMs(++this.#checks, { firstMs: this.#firstMs, mostMs })
-      const lastMs = Math.max(this.#firstMs, this.#deps.dueInMs() - this.#firstMs)
-      this.#dueMs = Math.min(this.#dueMs, clock.monotonicMs() + Math.min(delayMs, lastMs))
+
+      if (!isCalm) this.#checks++
+      const delayMs = isCalm ? mostMs : backOffMs(this.#checks, { firstMs: this.#firstMs, mostMs })
+      const beforeProblemMs = Math.max(this.#firstMs, this.#deps.dueInMs() - this.#firstMs)
+      const nextMs = clock.monotonicMs() + Math.min(delayMs, beforeProblemMs)
+      this.#dueMs = Math.min(this.#dueMs, nextMs)
     }
-    return whileActive(Math.min(this.#dueMs - clock.monotonicMs(), mostMs), { unless: !this.#isCalm })
+
+    const waitMs = Math.min(this.#dueMs - clock.monotonicMs(), mostMs)
+    return whileActive(waitMs, { unless: !this.#isCalm })
   }
 
   get #firstMs(): number {

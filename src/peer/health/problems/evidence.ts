@@ -25,7 +25,7 @@ import { outdatedSecret } from '../doctor/doctor.ts'
 import { diskFindings } from '../findings/unshared.ts'
 import { kitProblems } from './kits.ts'
 import { problemLimits } from './limits.ts'
-import type { Evidence, FolderEvidence } from './list.ts'
+import type { DiskEvidence, Evidence, FolderEvidence } from './list.ts'
 import { fullInMs } from './trend.ts'
 
 export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock' | 'activity' | 'activities'> {
@@ -43,14 +43,22 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
   const { home, store, clock } = deps
   const online = deps.online()
   const settings = deps.config()
+
   // Without a measurement there is no warning about space. A missing home directory stops the peer.
   const space = await home.space().catch(() => undefined)
   const added = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
   const filling = added ?? space
   const trend = filling && fullInMs(deps.spaceSamples(), { ...filling, atMs: clock.nowMs() })
+
+  // The trend is that of the space for blocks, which is on the added disks if there are any.
+  const disks: DiskEvidence[] = []
+  if (space) disks.push({ path: home.path, ...space, fullInMs: added ? undefined : trend })
+  if (added?.totalBytes) disks.push({ path: undefined, ...added, fullInMs: trend })
+
   const pins = online?.components.members.standing === 'member' ? online.components.pins : undefined
   const open = online?.folders?.all() ?? []
   const outdatedFor = online ? outdatedMembers(online) : () => []
+
   return {
     settings,
     self: online?.components.members.self,
@@ -60,13 +68,10 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     folders: await Promise.all(
       open.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
     ),
-    unopened: online?.folders?.unopened().map((one) => ({ ...one, isPrivate: isPrivateId(one.id) })),
+    unopened: online?.folders?.unopened().map((folder) => ({ ...folder, isPrivate: isPrivateId(folder.id) })),
     hasIncompleteLocks: online && lockedHere(online.components).some(({ incomplete }) => incomplete),
     orphans: online && orphansHere(online.components),
-    disks: [
-      ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
-      ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),
-    ],
+    disks,
     mounts: deps
       .mounts()
       .all()
@@ -87,6 +92,7 @@ export function exclusionOf({ components, host }: Online): Trouble | undefined {
   const refusal = members.standing === 'none' ? outdatedSecret(host.status().refusing) : undefined
   const trouble = missingAdmission(components) ?? members.trouble ?? refusal
   if (trouble || members.standing !== 'forgotten') return trouble
+
   const { what, mend } = members.forgetting()
   return { what: `${what}, so no other machine keeps copies for it`, mend }
 }
@@ -97,15 +103,18 @@ export function exclusionOf({ components, host }: Online): Trouble | undefined {
  */
 function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId[] {
   const { upgrades } = components.pins.pool
-  const formOf = ({ state }: OpenFolder): number => state.state.form
   const withoutGroups = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
   const withoutForm3 = upgrades.knownWithoutForm3()
   const withoutForm4 = upgrades.knownWithoutForm4()
-  return (folder) => [
-    ...(formOf(folder) >= 2 ? withoutGroups : []),
-    ...(formOf(folder) >= 3 ? withoutForm3 : []),
-    ...(formOf(folder) >= 4 ? withoutForm4 : []),
-  ]
+
+  return (folder) => {
+    const { form } = folder.state.state
+    const outdated: PeerId[] = []
+    if (form >= 2) outdated.push(...withoutGroups)
+    if (form >= 3) outdated.push(...withoutForm3)
+    if (form >= 4) outdated.push(...withoutForm4)
+    return outdated
+  }
 }
 
 type Measured = Pick<FolderEvidence, 'massChanges' | 'shortage'>
@@ -121,15 +130,20 @@ async function measure(folder: OpenFolder, { clock, signal }: Abortable & { cloc
     const { shortage } = await spaceOf(folder, { signal })
     const changes = await massChangesOf(folder, { signal })
     measured.set(folder, {
-      massChanges: changes.map((one) => ({ snapshot: one.snapshot, ...massChangeText(folder.options.name, one) })),
+      massChanges: changes.map((change) => ({
+        snapshot: change.snapshot,
+        ...massChangeText(folder.options.name, change),
+      })),
       shortage: shortage && { what: shortage.why, mend: shortage.mend },
     })
   }
   const reading = (signal: AbortSignal): Promise<void> => abortable(read(signal), signal)
-  // The last measurement is used instead.
+
+  // If this fails, the last measurement is used instead.
   await withDeadline(clock, problemLimits.measureMs, 'measuring', reading, { signal }).catch(() =>
     signal?.throwIfAborted(),
   )
+
   return measured.get(folder) ?? { massChanges: [] }
 }
 
@@ -141,13 +155,15 @@ async function folderEvidence(
   const { id, name, isPaused } = folder.options
   const disk = folder.disk.status()
   const { state, why, failure, held } = disk
-  const stranded = diskFindings(name, disk).find((one) => 'paths' in one && one.isStranded)
+  const stranded = diskFindings(name, disk).find((finding) => 'paths' in finding && finding.isStranded)
+  const hasPausedItself = state === 'paused' && !isPaused && folder.access !== 'none'
+
   return {
     id,
     name,
     failure,
     isPrivate: folder.isPrivate,
-    pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,
+    pause: hasPausedItself ? why : undefined,
     suspects: held?.reasons.find(({ reason }) => reason === 'suspect')?.files ?? 0,
     ...(await measure(folder, options)),
     stranded: stranded && (stranded.cause === 'held' ? 'held' : 'unshareable'),

@@ -47,7 +47,10 @@ export class ReportExchange extends WakeableWorker {
 
   membersChanged(): void {
     const partners = new Set(this.#partners())
-    for (const peer of this.#sent.keys()) if (!partners.has(peer)) this.#sent.delete(peer)
+    for (const peer of this.#sent.keys()) {
+      if (!partners.has(peer)) this.#sent.delete(peer)
+    }
+
     this.#recheckMs = this.#deps.clock.monotonicMs() + times.proofMs
     this.wake()
   }
@@ -55,36 +58,46 @@ export class ReportExchange extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const dueMs = (peer: PeerId): number => {
-      const told = this.#sent.get(peer)
-      return told?.version === this.#version ? Number.POSITIVE_INFINITY : (told?.dueMs ?? 0)
+      const sent = this.#sent.get(peer)
+      if (sent?.version === this.#version) return Number.POSITIVE_INFINITY
+      return sent?.dueMs ?? 0
     }
+
     const due = this.#partners().filter((peer) => dueMs(peer) <= clock.monotonicMs())
     await Promise.all(due.map((peer) => this.#exchange(peer, signal)))
-    const recheckMs = this.#recheckMs > clock.monotonicMs() ? [this.#recheckMs] : []
-    const delayMs = Math.min(...recheckMs, ...this.#partners().map(dueMs)) - clock.monotonicMs()
+
+    const recheckMs = this.#recheckMs > clock.monotonicMs() ? this.#recheckMs : Number.POSITIVE_INFINITY
+    const nextMs = Math.min(recheckMs, ...this.#partners().map(dueMs))
+    const delayMs = nextMs - clock.monotonicMs()
     return { next: 'later', delayMs: Math.min(delayMs, problemLimits.askAgain.mostMs) }
   }
 
   #partners(): PeerId[] {
     const membership = this.#deps.online()?.components.circles.readable.membership
-    return (membership?.members() ?? []).flatMap(({ peer, state, liveness }) =>
-      peer !== membership!.self && state !== 'left' && liveness === 'alive' && membership!.proven(peer) ? [peer] : [],
-    )
+    if (!membership) return []
+
+    const others = membership.members().filter(({ peer, state }) => peer !== membership.self && state !== 'left')
+    const reachable = others.filter(({ peer, liveness }) => liveness === 'alive' && membership.proven(peer))
+    return reachable.map(({ peer }) => peer)
   }
 
   async #exchange(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { clock, online, report, onReport } = this.#deps
     const version = this.#version
     const failures = (this.#sent.get(peer)?.failures ?? 0) + 1
+
     try {
-      onReport(peer, reports.decode(await online()!.problemCalls.call(peer, reports.encode(report()), { signal })))
+      const answer = await online()!.problemCalls.call(peer, reports.encode(report()), { signal })
+      onReport(peer, reports.decode(answer))
       this.#sent.set(peer, { version, failures: 0, dueMs: 0 })
     } catch (error) {
       signal.throwIfAborted()
       const dueMs = clock.monotonicMs() + backOffMs(failures, problemLimits.askAgain)
+
       // If the member does not support the protocol, do not retry until this machine's problems change. It begins the
       // exchange itself once it has finished starting or has been upgraded.
-      this.#sent.set(peer, { failures, dueMs, ...(codeOf(error) === 'PROTOCOL_UNSUPPORTED' && { version }) })
+      const isUnsupported = codeOf(error) === 'PROTOCOL_UNSUPPORTED'
+      this.#sent.set(peer, { failures, dueMs, ...(isUnsupported && { version }) })
     }
   }
 }

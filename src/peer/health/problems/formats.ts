@@ -35,8 +35,8 @@ export const kind = text<ProblemKind>('kind', 40)
 export const isKnownKind = (problem: { kind: ProblemKind }): boolean => problemKinds.includes(problem.kind)
 
 const trouble = { what: words, mend: words }
-const told = { id: words, kind, folder: maybe(words), ...trouble }
-const problems = list('problems', row('problem', told), problemLimits.problemsMax)
+const problemFields = { id: words, kind, folder: maybe(words), ...trouble }
+const problems = list('problems', row('problem', problemFields), problemLimits.problemsMax)
 const ofMembers = <T>(what: string, item: Shape<T>): Shape<readonly T[]> => list(what, item, limits.membersMax)
 
 const report = row('report', {
@@ -56,7 +56,7 @@ export const reports = message(report, {
 })
 
 const lack = row('lack', {
-  problem: row('problem', { ...told, isPrivate: flag, outside: maybe(row('summary', trouble)) }),
+  problem: row('problem', { ...problemFields, isPrivate: flag, outside: maybe(row('summary', trouble)) }),
   allowedMs: milliseconds,
   lastedMs: milliseconds,
 })

@@ -1,6 +1,7 @@
 // What status and alerts say about recovery kits. A kit that waits for a confirmation is a problem; making, confirming or revoking
 // one is an event, since a thief may have done it. The texts name no folder.
 import * as commands from '../../../advice/commands.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import { may } from '../../../core/rights.ts'
 import { kitIdOf } from '../../../network/rights/kits.ts'
 import { awaitedHere, goneFrom } from '../../node/kits.ts'
@@ -10,9 +11,11 @@ import type { Problem } from './problem.ts'
 /** One problem for each kit that awaits this machine's confirmation. */
 export function kitProblems({ components, machines }: Online): Problem[] {
   const waiting = [...components.ledger.state.kits].filter(([, kit]) => awaitedHere(components, kit).length > 0)
+
   return waiting.map(([statement, { sponsors }]) => {
     const id = kitIdOf(statement)
     const last = sponsors.at(-1)!
+
     return {
       id: `kit/${id}`,
       kind: 'kit',
@@ -22,6 +25,17 @@ export function kitProblems({ components, machines }: Online): Problem[] {
   })
 }
 
+interface KitEvent {
+  /** The ID of the ledger statement. */
+  id: string
+  author: PeerId
+  kind: keyof typeof verbs
+  /** The ID of the statement that created the kit. */
+  kit: string
+}
+
+const verbs = { kit: 'made', confirm: 'confirmed', revoke: 'revoked' }
+
 /**
  * One event for each time that a kit was made, confirmed or revoked, the oldest first.
  * `isLast`: the event is the latest for its kit, and is not the creation of a kit on this machine. `status` shows only
@@ -30,28 +44,40 @@ export function kitProblems({ components, machines }: Online): Problem[] {
 export function kitEvents({ components, machines }: Online): (Problem & { isLast: boolean })[] {
   const { ledger, members } = components
   if (ledger.state.kits.size === 0) return []
-  const events = ledger.all().flatMap(({ id, author, content }) => {
-    if (content.kind !== 'kit' && content.kind !== 'confirm' && content.kind !== 'revoke') return []
-    return [{ id, author, kind: content.kind, kit: content.kind === 'kit' ? id : content.kit }]
-  })
-  return events.map(({ id, author, kind, kit }, at) => {
-    const verb = { kit: 'made', confirm: 'confirmed', revoke: 'revoked' }[kind]
-    const isOther = author !== members.self && ledger.roleOf(author) !== undefined && !goneFrom(components)(author)
-    const run = ledger.state.kits.get(kit)?.isRevoked ? commands.kitCreate() : commands.kitRevoke(kitIdOf(kit))
+
+  const events: KitEvent[] = []
+  for (const { id, author, content } of ledger.all()) {
+    if (content.kind === 'kit') events.push({ id, author, kind: 'kit', kit: id })
+    if (content.kind === 'confirm' || content.kind === 'revoke')
+      events.push({ id, author, kind: content.kind, kit: content.kit })
+  }
+
+  return events.map((event, at) => {
+    const { id, author, kind, kit } = event
     const isOwnKit = author === members.self && kind === 'kit'
-    const remedy = isOwnKit
-      ? `see '${commands.kitLs()}'`
-      : `run '${run}'${isOther ? ', and treat that machine as stolen' : ''}`
+
     return {
       id: `kit/${id}`,
       kind: 'kit',
       peer: author,
-      what: `the recovery kit ${kitIdOf(kit)} was ${verb} on ${machines.names.get(author) ?? author}`,
-      mend:
-        author !== members.self && !may(ledger, members.self, 'replaceSecret')
-          ? 'if that is unexpected, tell an admin of the cluster'
-          : `no action is needed if you expected that; otherwise ${remedy}`,
+      what: `the recovery kit ${kitIdOf(kit)} was ${verbs[kind]} on ${machines.names.get(author) ?? author}`,
+      mend: adviceFor(event, components),
       isLast: !isOwnKit && events.findLastIndex((other) => other.kit === kit) === at,
     }
   })
+}
+
+function adviceFor({ author, kind, kit }: KitEvent, components: Online['components']): string {
+  const { ledger, members } = components
+  const isOwn = author === members.self
+  if (!isOwn && !may(ledger, members.self, 'replaceSecret'))
+    return 'if that is unexpected, tell an admin of the cluster'
+
+  const otherwise = 'no action is needed if you expected that; otherwise'
+  if (isOwn && kind === 'kit') return `${otherwise} see '${commands.kitLs()}'`
+
+  const command = ledger.state.kits.get(kit)?.isRevoked ? commands.kitCreate() : commands.kitRevoke(kitIdOf(kit))
+  const isOtherMember = !isOwn && ledger.roleOf(author) !== undefined && !goneFrom(components)(author)
+  const warning = isOtherMember ? ', and treat that machine as stolen' : ''
+  return `${otherwise} run '${command}'${warning}`
 }

@@ -23,8 +23,8 @@ export type LapsesDeps = ConstructorParameters<typeof StoredRow>[0] & {
   endedKeys: (options: Abortable) => Promise<EndedKey[]>
 }
 
-const keeper = row('keeper', { peer: peerId, name: words, site: words, incarnation: count('incarnation') })
-const keepers = message(list('keepers', keeper, limits.membersMax), { refuse: refuseStored })
+const keeperShape = row('keeper', { peer: peerId, name: words, site: words, incarnation: count('incarnation') })
+const keepers = message(list('keepers', keeperShape, limits.membersMax), { refuse: refuseStored })
 /**
  * The value of a dismissal record: an incarnation, the counter in a member's claim. The dismissal applies only if the
  * machine last offered space with a lower incarnation, so a machine that returns and stops again is reported again.
@@ -47,18 +47,19 @@ export class Lapses {
   /** Called when the members change. True if the off-site copy has ended or returned as a result. */
   observe({ components: { members, ledger, circles }, machines }: Online): boolean {
     if (members.standing !== 'member' || ledger.roleOf(members.self) === 'storage') return false
-    const { keepers, hasEnded } = keepersAfter(this.#keepers, {
-      members: circles.vault.membership.view().members.map((one) => ({
-        ...one,
-        name: machines.names.get(one.peer) ?? one.peer,
-        incarnation: members.member(one.peer)?.incarnation ?? 0,
-      })),
-      isGuest: (peer) =>
-        peer !== members.self &&
-        !members.isForgotten(peer) &&
-        ['member', 'storage', 'left'].includes(ledger.standingOf(peer) ?? ''),
-      hasPrivateFolders: ledger.state.folders.size > 0,
-    })
+
+    const named = circles.vault.membership.view().members.map((member) => ({
+      ...member,
+      name: machines.names.get(member.peer) ?? member.peer,
+      incarnation: members.member(member.peer)?.incarnation ?? 0,
+    }))
+    const isGuest = (peer: PeerId): boolean => {
+      if (peer === members.self || members.isForgotten(peer)) return false
+      return ['member', 'storage', 'left'].includes(ledger.standingOf(peer) ?? '')
+    }
+    const hasPrivateFolders = ledger.state.folders.size > 0
+    const { keepers, hasEnded } = keepersAfter(this.#keepers, { members: named, isGuest, hasPrivateFolders })
+
     const isChanged = hasEnded !== this.#hasEnded
     this.#hasEnded = hasEnded
     void this.#remember(keepers)
@@ -67,17 +68,27 @@ export class Lapses {
 
   async find(online: Online, options: Abortable): Promise<Finding[]> {
     const { members, ledger } = online.components
-    if (members.standing !== 'member' || (ledger.roleOf(members.self) ?? 'storage') === 'storage') return []
+    if (members.standing !== 'member') return []
+    const role = ledger.roleOf(members.self) ?? 'storage'
+    if (role === 'storage') return []
+
     this.observe(online)
-    for (const one of this.#hasEnded ? this.#keepers : [])
-      if (await isDismissed(online, one, options)) await this.#forget(one.peer)
-    return [
-      ...(this.#hasEnded ? this.#keepers : []).map(
-        (one): Finding => ({ cause: 'offSiteEnded', lapse: lapseOf(online, one) }),
-      ),
-      ...(await this.#deps.endedKeys(options)).map((key): Finding => ({ cause: 'keyEnded', key })),
-      ...(await paperFindings(online, options)),
-    ]
+    for (const keeper of this.#formerKeepers) {
+      if (await isDismissed(online, keeper, options)) await this.#forget(keeper.peer)
+    }
+
+    const lapses = this.#formerKeepers.map(
+      (keeper): Finding => ({ cause: 'offSiteEnded', lapse: lapseOf(online, keeper) }),
+    )
+    const endedKeys = await this.#deps.endedKeys(options)
+    const ofKeys = endedKeys.map((key): Finding => ({ cause: 'keyEnded', key }))
+    const ofPapers = await paperFindings(online, options)
+    return [...lapses, ...ofKeys, ...ofPapers]
+  }
+
+  /** The machines whose off-site copy has ended. */
+  get #formerKeepers(): readonly Keeper[] {
+    return this.#hasEnded ? this.#keepers : []
   }
 
   /**
@@ -87,12 +98,14 @@ export class Lapses {
   async dismiss(online: Online, id: string, options: Abortable): Promise<void> {
     const { members, records } = online.components
     this.observe(online)
-    const found = this.#hasEnded && this.#keepers.find(({ peer }) => lapseId(peer) === id)
+
+    const found = this.#formerKeepers.find(({ peer }) => lapseId(peer) === id)
     if (!found)
       throw new NodeError(
         'REQUEST_INVALID',
         `only an alert about a lost off-site copy can be dismissed, and there is none with this ID; '${commands.status()}' says how to fix each problem`,
       )
+
     const incarnation = Math.max(found.incarnation + 1, members.member(found.peer)?.incarnation ?? 0)
     await records.put(dismissalKey(found.peer), incarnations.encode(incarnation), options)
     await this.#forget(found.peer)
@@ -115,12 +128,17 @@ async function isDismissed(
   options: Abortable,
 ): Promise<boolean> {
   const found = await components.records.get(dismissalKey(peer), options).catch(() => options.signal?.throwIfAborted())
-  const byAdmins =
-    acceptPartial(found)?.siblings.filter(({ author, atMs }) => components.ledger.wasAdmin(author, atMs)) ?? []
-  return byAdmins.some(({ value }) => value && decoded(incarnations, value).some((one) => one > incarnation))
+  const siblings = acceptPartial(found)?.siblings ?? []
+  const byAdmins = siblings.filter(({ author, atMs }) => components.ledger.wasAdmin(author, atMs))
+
+  return byAdmins.some(
+    ({ value }) => value && decoded(incarnations, value).some((dismissed) => dismissed > incarnation),
+  )
 }
 
 function lapseOf({ components }: Online, { peer, name, site }: Keeper): Lapse {
   const member = components.members.member(peer)
-  return { peer, name, site, how: member?.state !== 'joined' ? 'left' : member.capacity === 0 ? 'noSpace' : 'moved' }
+  if (member?.state !== 'joined') return { peer, name, site, how: 'left' }
+
+  return { peer, name, site, how: member.capacity === 0 ? 'noSpace' : 'moved' }
 }

@@ -90,7 +90,7 @@ export interface DiskEvidence extends DiskSpace {
 /** The most urgent first. */
 const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   exclusions,
-  ({ withholds }) => (withholds ? [{ id: 'membership/open', kind: 'membership', ...withheldContent }] : []),
+  openNetwork,
   absences,
   majority,
   isolation,
@@ -113,44 +113,63 @@ export function problemsOf(evidence: Evidence): Problem[] {
 }
 
 function exclusions({ exclusion, machines }: Evidence): Problem[] {
-  const all = [{ peer: undefined, trouble: exclusion }, ...machines].flatMap(({ peer, trouble }): Problem[] =>
-    trouble
-      ? [
-          {
-            id: `membership/${peer ?? 'self'}`,
-            kind: 'membership',
-            peer,
-            ...trouble,
-            finding: peer ? undefined : { cause: 'excluded' },
-          },
-        ]
-      : [],
-  )
+  const all: Problem[] = []
+  if (exclusion) {
+    all.push({
+      id: 'membership/self',
+      kind: 'membership',
+      peer: undefined,
+      ...exclusion,
+      finding: { cause: 'excluded' },
+    })
+  }
+  for (const { peer, trouble } of machines) {
+    if (trouble) all.push({ id: `membership/${peer}`, kind: 'membership', peer, ...trouble, finding: undefined })
+  }
+
   // An excluded machine gets the same message for every other member, so list each message once.
-  return Array.from(Map.groupBy(all, ({ what }) => what).values(), ([first]) => first!)
+  const byMessage = Map.groupBy(all, ({ what }) => what)
+  return Array.from(byMessage.values(), ([first]) => first!)
+}
+
+function openNetwork({ withholds }: Evidence): Problem[] {
+  return withholds ? [{ id: 'membership/open', kind: 'membership', ...withheldContent }] : []
 }
 
 function absences({ machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
-  const gone = machines.filter((one) => !one.trouble && one.watchedMs >= allowedMs(one.presence, settings))
-  return (exclusion ? [] : gone).map(({ peer, name, presence, watchedMs, seenAgoMs }) => {
-    const span = spanText(seenAgoMs ?? watchedMs)
-    const forget = `if it is lost for good, run '${commands.forget(name)}'${mayForget ? '' : ' on an admin'}`
-    const texts = {
-      always: {
-        what: `${name} should be always on, but has been offline for ${span}`,
-        mend: `check its power and network, and that potluck runs there; ${forget}`,
-      },
-      sometimes: {
-        what: `${name} has been offline for ${span}, longer than the setting 'repair.sleep' allows`,
-        mend: `start it; ${forget}`,
-      },
-      unset: {
-        what: `${name} has been offline for ${span}, and its presence is not set (to always on or often off)`,
-        mend: `start it; if it is often off, run '${commands.configPresence('sometimes')}' there; ${forget}`,
-      },
-    }
-    return { id: `absent/${peer}`, kind: 'absent', peer, ...texts[presence ?? 'unset'] }
-  })
+  if (exclusion) return []
+
+  const gone = machines.filter(
+    ({ trouble, watchedMs, presence }) => !trouble && watchedMs >= allowedMs(presence, settings),
+  )
+  return gone.map((machine) => ({
+    id: `absent/${machine.peer}`,
+    kind: 'absent',
+    peer: machine.peer,
+    ...absenceText(machine, mayForget),
+  }))
+}
+
+function absenceText({ name, presence, watchedMs, seenAgoMs }: MachineEvidence, mayForget: boolean): Trouble {
+  const span = spanText(seenAgoMs ?? watchedMs)
+  const where = mayForget ? '' : ' on an admin'
+  const forget = `if it is lost for good, run '${commands.forget(name)}'${where}`
+
+  const texts = {
+    always: {
+      what: `${name} should be always on, but has been offline for ${span}`,
+      mend: `check its power and network, and that potluck runs there; ${forget}`,
+    },
+    sometimes: {
+      what: `${name} has been offline for ${span}, longer than the setting 'repair.sleep' allows`,
+      mend: `start it; ${forget}`,
+    },
+    unset: {
+      what: `${name} has been offline for ${span}, and its presence is not set (to always on or often off)`,
+      mend: `start it; if it is often off, run '${commands.configPresence('sometimes')}' there; ${forget}`,
+    },
+  }
+  return texts[presence ?? 'unset']
 }
 
 /**
@@ -159,135 +178,142 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
  */
 function majority({ voting, machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
   if (exclusion || !voting?.advice || !voting.isInUse) return []
+
   const absent = machines.filter(({ peer }) => voting.absent.includes(peer))
   const isOverdue = ({ watchedMs, presence }: MachineEvidence): boolean =>
     watchedMs >= Math.max(settings['repair.grace'], allowedMs(presence, settings))
-  if (voting.state === 'waiting' && !(absent.length > 0 && absent.every(isOverdue))) return []
+  const areAllOverdue = absent.length > 0 && absent.every(isOverdue)
+  if (voting.state === 'waiting' && !areAllOverdue) return []
+
   const what =
     voting.state === 'lost'
       ? 'strict operations and S3 writes fail, because too many of the machines that must confirm them were forgotten or lost their data'
       : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
   const advice = `${voting.advice}. Access keys that a forgotten machine made stop working until you run '${commands.keyKeep('NAME')}'`
   const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or run a recovery`
+
   return [{ id: 'majority', kind: 'majority', what, mend }]
 }
 
 function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
   const isUnset = settings.presence === ''
-  if (exclusion || isolatedMs < Math.max(1, settings[isUnset ? 'repair.grace' : 'repair.sleep'])) return []
+  const toleratedMs = isUnset ? settings['repair.grace'] : settings['repair.sleep']
+  if (exclusion || isolatedMs < Math.max(1, toleratedMs)) return []
+
   const what = `this machine has not reached any other machine for ${spanText(isolatedMs)}, so its changes have no copies`
   const setting = isUnset ? `; if it is often offline, run '${commands.configPresence('sometimes')}'` : ''
-  return [
-    {
-      id: 'isolated',
-      kind: 'isolated',
-      what,
-      mend: `connect this machine to the network of your other machines${setting}`,
-    },
-  ]
+  const mend = `connect this machine to the network of your other machines${setting}`
+
+  return [{ id: 'isolated', kind: 'isolated', what, mend }]
 }
 
 function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
-  return failedDisks.map(({ path, state, why }) => {
-    const text =
-      state === 'readonly'
-        ? {
-            what: `the disk ${path} cannot be written to (${why})`,
-            mend: `check it and mount it for writing, or move its blocks away with '${commands.diskRemove(path)}'`,
-          }
-        : {
-            what: `the disk ${path} ${state === 'missing' ? 'is missing' : 'has failed'} (${why})`,
-            mend: `${state === 'missing' ? 'mount' : 'repair'} it, or remove it as lost with '${commands.diskRemoveLost(path)}'; content that other machines have is fetched again`,
-          }
-    return { id: `disk/${path}`, kind: 'disk', peer, ...text }
-  })
+  return failedDisks.map((disk) => ({ id: `disk/${disk.path}`, kind: 'disk', peer, ...diskFailureText(disk) }))
+}
+
+function diskFailureText({ path, state, why }: Pick<DiskStatus, 'path' | 'state' | 'why'>): Trouble {
+  if (state === 'readonly')
+    return {
+      what: `the disk ${path} cannot be written to (${why})`,
+      mend: `check it and mount it for writing, or move its blocks away with '${commands.diskRemove(path)}'`,
+    }
+
+  const remove = `remove it as lost with '${commands.diskRemoveLost(path)}'; content that other machines have is fetched again`
+  if (state === 'missing') return { what: `the disk ${path} is missing (${why})`, mend: `mount it, or ${remove}` }
+
+  return { what: `the disk ${path} has failed (${why})`, mend: `repair it, or ${remove}` }
 }
 
 function unopenedFolders({ unopened = [], self: peer }: Evidence): Problem[] {
-  return unopened.map((folder) => ({
-    id: `paused/${folder.id}`,
-    kind: 'paused',
-    peer,
-    finding: { cause: 'unopened', folder: folder.name },
-    ...inFolder(
-      folder,
-      {
-        what: `the folder ${folder.name} cannot be opened: ${folder.why}`,
-        mend: 'the folder opens automatically once the cause is fixed',
-      },
-      (it) => `${it} cannot be opened`,
-    ),
-  }))
+  return unopened.map((folder) => {
+    const details = {
+      what: `the folder ${folder.name} cannot be opened: ${folder.why}`,
+      mend: 'the folder opens automatically once the cause is fixed',
+    }
+
+    return {
+      id: `paused/${folder.id}`,
+      kind: 'paused',
+      peer,
+      finding: { cause: 'unopened', folder: folder.name },
+      ...inFolder(folder, details, (label) => `${label} cannot be opened`),
+    }
+  })
 }
 
 function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evidence): Problem[] {
-  const locks = { what: incompleteLockText, mend: findLockedBlocks.text }
-  const rot = {
-    what: `${rotten} ${rotten === 1 ? 'block was' : 'blocks were'} found damaged or missing`,
-    mend: `such blocks are fetched again if another machine has them; '${commands.verify()}' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs`,
+  const problems: Problem[] = []
+
+  if (hasLostCatalog) {
+    const text = { what: lostCatalogText, mend: restoreHome.text }
+    problems.push({ id: 'catalog', kind: 'catalog', peer, ...text, finding: { cause: 'catalog' } })
   }
-  return [
-    ...(hasLostCatalog
-      ? [
-          {
-            id: 'catalog',
-            kind: 'catalog',
-            peer,
-            what: lostCatalogText,
-            mend: restoreHome.text,
-            finding: { cause: 'catalog' },
-          } as const,
-        ]
-      : []),
-    ...(hasIncompleteLocks ? [{ id: 'locks', kind: 'lost', peer, ...locks, finding: { cause: 'lock' } } as const] : []),
-    ...(rotten > 0 ? [{ id: 'rot', kind: 'rot', peer, ...rot } as const] : []),
-  ]
+
+  if (hasIncompleteLocks) {
+    const text = { what: incompleteLockText, mend: findLockedBlocks.text }
+    problems.push({ id: 'locks', kind: 'lost', peer, ...text, finding: { cause: 'lock' } })
+  }
+
+  if (rotten > 0) {
+    const blocks = rotten === 1 ? '1 block was' : `${rotten} blocks were`
+    const mend = `such blocks are fetched again if another machine has them; '${commands.verify()}' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs`
+    problems.push({ id: 'rot', kind: 'rot', peer, what: `${blocks} found damaged or missing`, mend })
+  }
+
+  return problems
 }
 
 function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
-  const { name, pause, failure, suspects, massChanges, shortage, outdated } = folder
+  const { id, name, pause, failure, suspects, massChanges, shortage, outdated } = folder
   const problems: Problem[] = []
-  const add = (kind: Problem['kind'], text: ReturnType<typeof inFolder>, suffix = ''): void =>
-    void problems.push({ id: `${kind}/${folder.id}${suffix}`, kind, peer, ...text })
-  const mend = 'synchronization resumes automatically once the cause is fixed'
-  const stop = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
-  if (pause !== undefined || (failure !== undefined && !shortage))
-    add('paused', {
-      ...inFolder(folder, { what: stop, mend }, (it) => `${it} has paused itself`),
-      finding: { cause: pause === undefined ? 'failing' : 'paused', folder: name },
-    })
-  const files = suspects === 1 ? '1 file' : `${suspects} files`
-  const rot = {
-    what: `${files} in the folder ${name} changed without an edit, and may be damaged`,
-    mend: heldAdvice(name),
+
+  const hasStopped = pause !== undefined || (failure !== undefined && !shortage)
+  if (hasStopped) {
+    const what = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
+    const mend = 'synchronization resumes automatically once the cause is fixed'
+    const text = inFolder(folder, { what, mend }, (label) => `${label} has paused itself`)
+    const cause = pause === undefined ? 'failing' : 'paused'
+    problems.push({ id: `paused/${id}`, kind: 'paused', peer, ...text, finding: { cause, folder: name } })
   }
-  if (suspects > 0)
-    add(
-      'rot',
-      inFolder(folder, rot, (it) => `${files} in ${it} may be damaged`, { isHarmless: true }),
-    )
+
+  if (suspects > 0) {
+    const files = suspects === 1 ? '1 file' : `${suspects} files`
+    const details = {
+      what: `${files} in the folder ${name} changed without an edit, and may be damaged`,
+      mend: heldAdvice(name),
+    }
+    const text = inFolder(folder, details, (label) => `${files} in ${label} may be damaged`, { isHarmless: true })
+    problems.push({ id: `rot/${id}`, kind: 'rot', peer, ...text })
+  }
+
   for (const { snapshot, ...details } of massChanges) {
-    const text = inFolder(folder, details, (it) => `mass change in ${it}`, { isHarmless: true })
-    add('mass-change', text, `/${snapshot}`)
+    const text = inFolder(folder, details, (label) => `mass change in ${label}`, { isHarmless: true })
+    problems.push({ id: `mass-change/${id}/${snapshot}`, kind: 'mass-change', peer, ...text })
   }
-  if (shortage)
-    add(
-      'space',
-      inFolder(folder, shortage, (it) => `the disk has no room for ${it}`),
-    )
+
+  if (shortage) {
+    const text = inFolder(folder, shortage, (label) => `the disk has no room for ${label}`)
+    problems.push({ id: `space/${id}`, kind: 'space', peer, ...text })
+  }
+
   if (outdated) {
-    const text = inFolder(folder, outdated, (it) => `some members need an upgrade to open ${it}`, { isHarmless: true })
-    add('upgrade', { ...text, peer: undefined })
+    const summary = (label: string): string => `some members need an upgrade to open ${label}`
+    const text = inFolder(folder, outdated, summary, { isHarmless: true })
+    problems.push({ id: `upgrade/${id}`, kind: 'upgrade', peer: undefined, ...text })
   }
+
   return problems
 }
 
 function strandedFiles(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
   if (!folder.stranded) return []
-  const [why, advice] =
-    folder.stranded === 'held' ? ['wait for a decision', heldAdvice] : ['cannot be shared', unshareableAdvice]
-  const summary = (it: string): string => `some files in ${it} have no copy, because they ${why}`
-  const details = { what: summary(`the folder ${folder.name}`), mend: advice(folder.name) }
+
+  const isHeld = folder.stranded === 'held'
+  const why = isHeld ? 'wait for a decision' : 'cannot be shared'
+  const mend = isHeld ? heldAdvice(folder.name) : unshareableAdvice(folder.name)
+  const summary = (label: string): string => `some files in ${label} have no copy, because they ${why}`
+  const details = { what: summary(`the folder ${folder.name}`), mend }
+
   return [
     {
       id: `stranded/${folder.id}`,
@@ -306,23 +332,31 @@ function badCertificate({ certificate, self: peer }: Evidence): Problem[] {
 
 function orphanedCopies({ orphans = [], self: peer }: Evidence): Problem[] {
   if (orphans.length === 0) return []
+
   const size = formatSize(orphans.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
   const what = `after a long absence, the cluster has no record of ${counted(orphans.length, 'pin or folder', 'pins or folders')} kept here (${size}); these may be the last copies, or were removed on purpose`
   const mend = `'${commands.pinOrphans()}' on an admin lists them, and can restore or release each`
+
   return [{ id: 'orphans', kind: 'orphans', peer, what, mend }]
 }
 
 export function freeText({ path, freeBytes, totalBytes }: DiskEvidence): string {
-  return `${formatSize(freeBytes)} of ${formatSize(totalBytes)} are free on ${path === undefined ? 'the added disks' : `the disk of ${path}`}`
+  const place = path === undefined ? 'the added disks' : `the disk of ${path}`
+  return `${formatSize(freeBytes)} of ${formatSize(totalBytes)} are free on ${place}`
 }
+
+/** Factors that move the threshold of a problem once it is listed, so that it does not flap. */
+const listedMargins = { disk: 1.2, capacity: 0.98 }
 
 function fullDisks({ disks, listed, self: peer }: Evidence): Problem[] {
   return disks.flatMap((disk): Problem[] => {
     const { path, freeBytes, totalBytes, fullInMs = Number.POSITIVE_INFINITY } = disk
     const id = `space/${path ?? 'disks'}`
-    const margin = listed.has(id) ? 1.2 : 1
+
+    const margin = listed.has(id) ? listedMargins.disk : 1
     const isLow = freeBytes < totalBytes * limits.diskFreePart * margin
     if (!isLow && fullInMs >= problemLimits.fullSoonMs * margin) return []
+
     const what = isLow ? `only ${freeText(disk)}` : `${freeText(disk)}, enough for about ${spanText(fullInMs)}`
     const mend = `'${commands.gc()}' deletes data that is no longer needed, and '${commands.folderStatusDisk()}' shows how much space folders and their versions use; or add a disk with '${commands.diskAdd('PATH')}'`
     return [{ id, kind: 'space', peer, what, mend }]
@@ -331,7 +365,9 @@ function fullDisks({ disks, listed, self: peer }: Evidence): Problem[] {
 
 function fullCapacity({ capacity, listed, self: peer }: Evidence): Problem[] {
   const { heldBytes = 0, bytes = 0 } = capacity ?? {}
-  if (bytes === 0 || heldBytes <= bytes * limits.highWaterPart * (listed.has('capacity') ? 0.98 : 1)) return []
+  const margin = listed.has('capacity') ? listedMargins.capacity : 1
+  if (bytes === 0 || heldBytes <= bytes * limits.highWaterPart * margin) return []
+
   const what = `${formatSize(heldBytes)} of the ${givenSize(bytes)} that this machine offers are used`
   const mend = `offer more with '${commands.configCapacity('SIZE')}', or add a machine with '${commands.invite()}'`
   return [{ id: 'capacity', kind: 'capacity', peer, what, mend }]
@@ -339,12 +375,19 @@ function fullCapacity({ capacity, listed, self: peer }: Evidence): Problem[] {
 
 /** The problems that other members have reported. A mass change is listed once, although several machines see it. */
 function reported({ machines, folders }: Evidence): Problem[] {
-  const all = machines.flatMap(({ peer, name, reported }) =>
-    reported.flatMap((problem): Problem[] => {
+  const isKnownHere = (problem: Problem): boolean =>
+    folders.some(({ id }) => problem.id.startsWith(`mass-change/${id}/`))
+  const byId = new Map<string, Problem>()
+
+  for (const { peer, name, reported } of machines) {
+    for (const problem of reported) {
       const isShared = problem.kind === 'mass-change'
-      if (isShared && folders.some(({ id }) => problem.id.startsWith(`mass-change/${id}/`))) return []
-      return [{ ...problem, id: isShared ? problem.id : `${peer}/${problem.id}`, peer, ...onMachine(problem, name) }]
-    }),
-  )
-  return [...new Map(all.map((problem) => [problem.id, problem])).values()]
+      if (isShared && isKnownHere(problem)) continue
+
+      const id = isShared ? problem.id : `${peer}/${problem.id}`
+      byId.set(id, { ...problem, id, peer, ...onMachine(problem, name) })
+    }
+  }
+
+  return [...byId.values()]
 }

@@ -59,6 +59,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #steppedMs = Number.NEGATIVE_INFINITY
   /** The monotonic time at which the next step is due. */
   #dueMs = Number.POSITIVE_INFINITY
+  /** How long after the last step an event may trigger the next. */
   #restMs = 0
   #saved: { signature: string; atMs: number }
   #cancelStep: (() => void) | undefined
@@ -71,22 +72,29 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#tracker = new AbsenceTracker(state)
     this.#notices = new Notices(deps)
     this.#lapses = new Lapses(deps)
+
     this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
     this.#rot = state.rot
     this.#listed = new Set(state.listed)
     this.#reported = new Map(state.reported.map(({ peer, problems }) => [peer, problems]))
     this.#saved = { signature: this.#signature, atMs: deps.clock.monotonicMs() }
+
     this.alerts = new Alerts({ ...deps, names: () => deps.online()?.machines.names ?? new Map() })
-    const members = (): number => this.#others().length
     this.#copies = new CopiesWatch({
-      ...deps,
-      members,
+      clock: deps.clock,
+      config: deps.config,
+      members: () => this.#others().length,
       dueInMs: () => dueInMs(this.#lacks),
       check: (signal) => this.#checkCopies(signal),
     })
-    const onReport = (from: PeerId, report: Report): void => this.#onReport(from, report)
-    this.#exchange = new ReportExchange({ ...deps, report: () => this.#report(), onReport })
+    this.#exchange = new ReportExchange({
+      clock: deps.clock,
+      online: deps.online,
+      report: () => this.#report(),
+      onReport: (from, report) => this.#onReport(from, report),
+    })
     this.workers = [this, this.#copies, this.#exchange, ...this.alerts.workers]
+
     deps.activity?.onResume(() => this.#stepSoon())
     deps.store.disks.changes.add(() => this.#stepSoon())
     deps.store.onDamage = (blocks) => {
@@ -152,45 +160,62 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
     const { store, config } = this.#deps
     const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
-    const mounts = this.#deps
-      .mounts()
-      .all()
-      .map(({ info }) => info)
-    const found = { ...(await safetyFacts(online, own, options)), hasLooseBlocks: !store.loose.isEmpty }
+    const mounts = this.#deps.mounts().all()
+    const mountInfos = mounts.map(({ info }) => info)
+
+    const copies = await safetyFacts(online, own, options)
+    const hasLooseBlocks = !store.loose.isEmpty
+
     const protections = await this.#lapses.find(online, options)
     if (lockedHere(online.components).some(({ incomplete }) => incomplete)) protections.push({ cause: 'lock' })
+
     this.#observe()
-    const mayBeGoneMs = (peer: PeerId): number => allowedMs(online.components.members.member(peer)?.presence, config())
+    const facts = { ...copies, hasLooseBlocks, mounts: mountInfos, protections, ...this.#absenceFacts(online) }
+    this.#updateLacks(online, facts)
+
+    return facts
+  }
+
+  #absenceFacts(
+    online: Online,
+  ): Pick<SafetyFacts, 'isOffline' | 'hasNoPresence' | 'isAlone' | 'areOnlySleepersAway' | 'sleepers'> {
     const others = this.#others()
-    const isAsleep = ({ peer, presence }: Member): boolean =>
-      presence === 'sometimes' && this.#tracker.absenceOf(peer).watchedMs < mayBeGoneMs(peer)
     const away = others.filter(({ liveness }) => liveness === 'dead')
-    const facts = {
-      ...found,
-      mounts,
-      protections,
+    const isAsleep = ({ peer, presence }: Member): boolean =>
+      presence === 'sometimes' && this.#tracker.absenceOf(peer).watchedMs < this.#allowedAbsenceMs(online, peer)
+
+    return {
       isOffline: this.#tracker.isOffline,
-      hasNoPresence: config().presence === '',
+      hasNoPresence: this.#deps.config().presence === '',
       isAlone: away.length > 0 && away.length === others.length,
       areOnlySleepersAway: away.length > 0 && away.every(isAsleep),
       sleepers: others.filter(isAsleep).map(({ peer }) => peer),
     }
-    const confirmed = (): string => this.#lacks.map((lack) => lack.isConfirmed && lack.problem.id).join()
-    const before = confirmed()
+  }
+
+  #updateLacks(online: Online, facts: SafetyFacts): void {
+    const settings = this.#deps.config()
     const patience = {
-      allowedMs: mayBeGoneMs,
-      lostMs: soon(problemLimits.lostMs, config()),
-      keylessMs: config()['alerts.after'],
+      allowedMs: (peer: PeerId) => this.#allowedAbsenceMs(online, peer),
+      lostMs: soon(problemLimits.lostMs, settings),
+      keylessMs: settings['alerts.after'],
     }
+
+    const confirmedIds = (): string => this.#lacks.map((lack) => lack.isConfirmed && lack.problem.id).join()
+    const before = confirmedIds()
     this.#lacks = lacksWith(this.#lacks, facts, patience)
-    if (confirmed() !== before) this.wake()
-    return facts
+    if (confirmedIds() !== before) this.wake()
+  }
+
+  #allowedAbsenceMs({ components }: Online, peer: PeerId): number {
+    return allowedMs(components.members.member(peer)?.presence, this.#deps.config())
   }
 
   /** Lists the current problems without querying members. Those about content date from the last call of `safety`. */
   async list(options: Abortable): Promise<Problem[]> {
     const local = await localEvidence(this.#deps, options)
     this.#observe()
+
     const problems = problemsOf({
       ...local,
       machines: this.#machines(),
@@ -199,13 +224,16 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       rotten: this.#rot.blocks,
       listed: this.#listed,
     })
+
     const listed = new Set(problems.map(({ id }) => id))
-    if (local.self !== undefined && listed.symmetricDifference(this.#listed).size > 0) {
+    const isChanged = listed.symmetricDifference(this.#listed).size > 0
+    if (local.self !== undefined && isChanged) {
       this.#listed = listed
       this.#wake()
       // A new problem, such as damaged blocks or a failed disk, may have destroyed copies.
       this.#copies.checkSoon()
     }
+
     return problems
   }
 
@@ -216,37 +244,52 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, config } = this.#deps
+    const { clock } = this.#deps
     const online = this.#deps.online()
+
     if (!this.#started || this.#started.online !== online) {
       this.#started = { online, atMs: clock.monotonicMs() }
       this.#copies.checkSoon()
     }
     if (online && this.#lapses.observe(online)) this.#copies.checkSoon()
+
     const beganMs = clock.monotonicMs()
     const problems = await this.list({ signal })
     this.#steppedMs = clock.monotonicMs()
-    this.#restMs = Math.max(problemLimits.folderLookMs, (this.#steppedMs - beganMs) * problemLimits.folderLookFactor)
+    const tookMs = this.#steppedMs - beganMs
+    this.#restMs = Math.max(problemLimits.folderLookMs, tookMs * problemLimits.folderLookFactor)
+
     const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#steppedMs
     const isComplete = online !== undefined && startLeftMs <= 0
     this.#share(problems, isComplete)
     if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
-    const savedMs = this.#tracker.isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
-    const mayWait = this.#deps.activity?.isIdle && !this.#tracker.isWatching && this.#lacks.length === 0
-    const isSaveDue = !mayWait && this.#steppedMs - this.#saved.atMs >= savedMs
-    if (this.#signature !== this.#saved.signature || isSaveDue) await this.#save()
-    const delayMs = Math.min(
-      await this.alerts.update(problems, { isComplete, self: online?.components.members.self }),
-      startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY,
-      soon(
-        this.#own?.some(({ kind }) => kind === 'paused') ? problemLimits.pausedLookMs : problemLimits.lookMs,
-        config(),
-      ),
-      this.#tracker.dueInMs,
-      dueInMs(this.#lacks),
-    )
+    if (this.#isSaveDue()) await this.#save()
+
+    const alertsDueMs = await this.alerts.update(problems, { isComplete, self: online?.components.members.self })
+    const startDueMs = startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY
+    const delayMs = Math.min(alertsDueMs, startDueMs, this.#intervalMs(), this.#tracker.dueInMs, dueInMs(this.#lacks))
+
     this.#dueMs = clock.monotonicMs() + delayMs
     return { next: 'later', delayMs }
+  }
+
+  #isSaveDue(): boolean {
+    if (this.#signature !== this.#saved.signature) return true
+
+    const { activity, config } = this.#deps
+    const { isWatching } = this.#tracker
+    const mayWait = activity?.isIdle && !isWatching && this.#lacks.length === 0
+    if (mayWait) return false
+
+    const intervalMs = isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
+    return this.#steppedMs - this.#saved.atMs >= intervalMs
+  }
+
+  /** The longest time between two steps. */
+  #intervalMs(): number {
+    const hasPausedFolder = this.#own?.some(({ kind }) => kind === 'paused')
+    const usualMs = hasPausedFolder ? problemLimits.pausedLookMs : problemLimits.lookMs
+    return soon(usualMs, this.#deps.config())
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -254,6 +297,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#wake = () => {}
     if (this.#started) this.#observe()
     const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
+
     // Folders and the store close later and may still trigger `#stepSoon`. This keeps it from starting a timer.
     this.#started = undefined
     if (isChanged) await this.#save()
@@ -263,6 +307,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const { clock } = this.#deps
     const delayMs = this.#steppedMs + this.#restMs - clock.monotonicMs()
     if (!this.#started) return
+
     this.#cancelStep ??= clock.timer(delayMs, () => {
       this.#cancelStep = undefined
       this.#wake()
@@ -272,6 +317,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #others(): Member[] {
     const members = this.#deps.online()?.components.members
     if (members?.standing !== 'member') return []
+
     return members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
   }
 
@@ -280,17 +326,25 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const { clock, config, environment } = this.#deps
     const members = this.#deps.online()?.components.members
     if (!members) return
+
     const before = this.#tracker.signature
     const monotonicMs = clock.monotonicMs()
     const others = this.#others().map((member) => ({ ...member, isProven: members.proven(member.peer) }))
     const networks = others.length > 0 ? environment.alerts.networks() : []
     const times = { monotonicMs, nowMs: clock.nowMs(), dueMs: this.#dueMs }
     const passedMs = this.#tracker.observe({ ...times, settings: config(), others, networks })
+
     this.#dueMs = Math.max(this.#dueMs, monotonicMs)
     this.#lacks = lacksAfter(this.#lacks, passedMs)
+
     const quietMs = this.#rot.quietMs + passedMs
-    this.#rot = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs ? { ...this.#rot, quietMs } : emptyState.rot
-    for (const peer of this.#reported.keys()) if (!others.some((one) => one.peer === peer)) this.#reported.delete(peer)
+    const isRotRecent = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs
+    this.#rot = isRotRecent ? { ...this.#rot, quietMs } : emptyState.rot
+
+    for (const peer of this.#reported.keys()) {
+      if (!others.some((member) => member.peer === peer)) this.#reported.delete(peer)
+    }
+
     if (this.#tracker.signature === before) return
     this.#copies.checkSoon()
     this.#wake()
@@ -299,13 +353,17 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #machines(): MachineEvidence[] {
     const names = this.#deps.online()?.machines.names ?? new Map<PeerId, string>()
     const uses = Map.groupBy(names.values(), (name) => name)
+
     return this.#others().map(({ peer, presence, trouble }) => {
-      const [name = peer, absence] = [names.get(peer), this.#tracker.absenceOf(peer)]
+      const name = names.get(peer) ?? peer
+      const isUnique = uses.get(name)?.length === 1
+      const absence = this.#tracker.absenceOf(peer)
+
       return {
         peer,
         presence,
         trouble,
-        name: uses.get(name)?.length === 1 ? name : peer,
+        name: isUnique ? name : peer,
         watchedMs: absence.watchedMs,
         seenAgoMs: seenAgoMs(absence, this.#deps.clock.nowMs()),
         reported: this.#reported.get(peer) ?? [],
@@ -316,6 +374,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   async #checkCopies(signal: AbortSignal): Promise<boolean> {
     const online = this.#deps.online()
     if (online?.components.members.standing !== 'member') return true
+
     const { isOffline, waiting, folders } = await this.safety(online, { signal })
     // Keep checking while copies are being made, since the copying may still fail.
     const isUnsettled = waiting?.doubt || waiting?.isCopying || folders.some(({ is }) => is === 'copying')
@@ -323,49 +382,59 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   #share(problems: readonly Problem[], isComplete: boolean): void {
-    const self = this.#deps.online()?.components.members.self
-    const own = problems.filter(({ peer }) => peer !== undefined && peer === self).slice(0, problemLimits.problemsMax)
-    const ids = (some: readonly Pick<Problem, 'id'>[] | undefined): string | undefined =>
-      some?.map(({ id }) => id).join()
     // Share nothing right after a start. The list is still incomplete, and other members would take the missing
     // problems as resolved.
     if (!isComplete) return
-    if (ids(own) !== ids(this.#own)) this.#exchange.problemsChanged()
+
+    const self = this.#deps.online()?.components.members.self
+    const own = problems.filter(({ peer }) => peer !== undefined && peer === self).slice(0, problemLimits.problemsMax)
+    const idsOf = (list: readonly Pick<Problem, 'id'>[] | undefined): string | undefined =>
+      list?.map(({ id }) => id).join()
+    if (idsOf(own) !== idsOf(this.#own)) this.#exchange.problemsChanged()
+
     this.#own = own.map(forOutside).map(({ id, kind, folder, what, mend }) => ({ id, kind, folder, what, mend }))
   }
 
   #report(): Report {
     this.#observe()
-    const away = new Set(this.#others().flatMap(({ peer, liveness }) => (liveness === 'dead' ? [peer] : [])))
+
+    const dead = this.#others().filter(({ liveness }) => liveness === 'dead')
+    const away = new Set(dead.map(({ peer }) => peer))
     return { problems: this.#own, absences: this.#machines().filter(({ peer }) => away.has(peer)) }
   }
 
   #onReport(from: PeerId, { problems, absences }: Report): void {
     this.#observe()
+
     if (problems?.length) this.#reported.set(from, problems.filter(isKnownKind))
     else if (problems) this.#reported.delete(from)
-    for (const { peer, ...told } of absences) this.#tracker.mergeReport(peer, told, this.#deps.clock.nowMs())
+
+    for (const { peer, ...absence } of absences) this.#tracker.mergeReport(peer, absence, this.#deps.clock.nowMs())
     this.#wake()
   }
 
   /** Changes when the state must be saved at once. */
   get #signature(): string {
     // Short-lived findings do not force a save, since every new file has too few copies for a moment.
-    const lacks = this.#lacks.flatMap(({ problem, lastedMs }) => (lastedMs > problemLimits.saveMs ? problem.id : []))
-    return JSON.stringify([this.#tracker.signature, lacks, this.#rot.blocks > 0, [...this.#listed]])
+    const lasting = this.#lacks.filter(({ lastedMs }) => lastedMs > problemLimits.saveMs)
+    const lackIds = lasting.map(({ problem }) => problem.id)
+
+    return JSON.stringify([this.#tracker.signature, lackIds, this.#rot.blocks > 0, [...this.#listed]])
   }
 
   async #save(): Promise<void> {
     this.#saved = { signature: this.#signature, atMs: this.#deps.clock.monotonicMs() }
     await this.#row.write({
       ...this.#tracker.state,
-      lacks: this.#lacks.map(({ problem: { folder, outside, isPrivate = false, finding: _, ...rest }, ...times }) => ({
-        ...times,
-        problem: { ...rest, folder, outside, isPrivate },
-      })),
+      lacks: this.#lacks.map(toStoredLack),
       rot: this.#rot,
       reported: Array.from(this.#reported, ([peer, problems]) => ({ peer, problems })),
       listed: [...this.#listed],
     })
   }
+}
+
+function toStoredLack({ problem, ...times }: Lack): MonitorState['lacks'][number] {
+  const { folder, outside, isPrivate = false, finding: _, ...rest } = problem
+  return { ...times, problem: { ...rest, folder, outside, isPrivate } }
 }

@@ -28,6 +28,7 @@ export class Notices {
   async update(events: readonly Problem[], nowMs: number, announce: (news: Problem[]) => Promise<void>): Promise<void> {
     const news = events.filter(({ id }) => !this.#seen.has(id))
     if (news.length === 0) return
+
     await announce(news)
     for (const { id } of news) this.#seen.set(id, nowMs)
     await this.#row.write(Array.from(this.#seen, ([id, seenAtMs]) => ({ id, seenAtMs })))

@@ -34,10 +34,12 @@ export function keepersAfter(
     const keepers = before.filter(({ peer, site }) => isGuest(peer) && !sites.has(site))
     return { keepers, hasEnded: keepers.length > 0 }
   }
-  const keepers = givers.flatMap((one) => {
-    const { peer, name, incarnation } = one
-    const site = siteOf(one)
-    return site !== undefined && isGuest(peer) ? { peer, name, site, incarnation } : []
-  })
+
+  const keepers: Keeper[] = []
+  for (const member of givers) {
+    const { peer, name, incarnation } = member
+    const site = siteOf(member)
+    if (site !== undefined && isGuest(peer)) keepers.push({ peer, name, site, incarnation })
+  }
   return { keepers, hasEnded: false }
 }

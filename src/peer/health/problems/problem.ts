@@ -36,8 +36,11 @@ export function inFolder(
   summary: (folder: string) => string,
   { isHarmless = false } = {},
 ): Omit<Problem, 'id' | 'kind'> {
-  const outside = { what: summary(isPrivate ? 'a private folder' : `the folder ${name}`), mend: seeStatus }
-  return { ...details, folder: name, isPrivate, ...((isPrivate || !isHarmless) && { outside }) }
+  const text = { ...details, folder: name, isPrivate }
+  if (isHarmless && !isPrivate) return text
+
+  const label = isPrivate ? 'a private folder' : `the folder ${name}`
+  return { ...text, outside: { what: summary(label), mend: seeStatus } }
 }
 
 export const seeStatus = `'${commands.status()}' has the details and says what to do`
@@ -61,10 +64,12 @@ export function infoOf({ id, kind, what, mend, peer, folder }: Problem): Problem
 
 /** Formats a duration, such as `1 h 5 min`. From two days on it shows only whole days, such as `3 days`. */
 export function spanText(ms: number): string {
-  const [seconds, minutes, hours] = [1_000, 60_000, 3_600_000].map((unit) => Math.floor(ms / unit)) as Three
+  const seconds = Math.floor(ms / 1_000)
+  const minutes = Math.floor(ms / 60_000)
+  const hours = Math.floor(ms / 3_600_000)
+
   if (hours >= 48) return `${Math.floor(hours / 24)} days`
-  if (hours > 0) return minutes % 60 === 0 || hours >= 10 ? `${hours} h` : `${hours} h ${minutes % 60} min`
+  if (hours >= 10) return `${hours} h`
+  if (hours > 0) return minutes % 60 === 0 ? `${hours} h` : `${hours} h ${minutes % 60} min`
   return minutes > 0 ? `${minutes} min` : `${seconds} s`
 }
-
-type Three = [number, number, number]

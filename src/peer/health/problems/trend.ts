@@ -14,6 +14,7 @@ export function fullInMs(earlier: readonly Reading[], now: Reading): number | un
   const middle = earlier.findLast(({ atMs }) => atMs <= now.atMs - halfMs)
   const first = middle && earlier.findLast(({ atMs }) => atMs <= middle.atMs - halfMs)
   if (!first) return undefined
+
   const rate = (from: Reading, to: Reading): number => (from.freeBytes - to.freeBytes) / (to.atMs - from.atMs)
   const bytesPerMs = Math.min(rate(first, middle), rate(middle, now))
   return bytesPerMs > 0 ? now.freeBytes / bytesPerMs : undefined

@@ -13,9 +13,9 @@ import { riskLimits } from './limits.ts'
  */
 export function exposureOfRecord(copies: readonly RecordCopy[], { targets, silent }: Scenario): Exposure {
   if (copies.some(({ peer, isCurrent }) => isCurrent && !targets.has(peer))) return proven
-  const obstacles = [...silent].flatMap((peerId): Obstacle[] =>
-    targets.has(peerId) ? [] : [{ reason: 'offline', peerId }],
-  )
+
+  const silentSurvivors = [...silent].filter((peer) => !targets.has(peer))
+  const obstacles = silentSurvivors.map((peerId): Obstacle => ({ reason: 'offline', peerId }))
   return { level: obstacles.length > 0 ? levels.unknown : levels.loss, obstacles }
 }
 
@@ -35,8 +35,10 @@ export function repeats(
   folders: readonly RiskFolder[],
 ): boolean {
   const reported = new Set(content.map(({ folder }) => folder))
-  if (folders.some((folder) => folder.complete && !folder.private && !reported.has(folder.name))) return false
-  const named = new Set(content.flatMap((one) => one.obstacles.map(({ peerId }) => peerId)))
+  const seemsSafe = (folder: RiskFolder): boolean => folder.complete && !folder.private && !reported.has(folder.name)
+  if (folders.some(seemsSafe)) return false
+
+  const named = new Set(content.flatMap((finding) => finding.obstacles.map(({ peerId }) => peerId)))
   const isNamed = obstacles.length > 0 && obstacles.every(({ peerId }) => named.has(peerId))
   return isNamed || content.some(({ severity }) => severity === 'loss')
 }
@@ -72,10 +74,14 @@ export class RiskTally {
 
   add({ level, obstacles }: Exposure, item: string | undefined, bytes = 0): void {
     if (level === levels.proven) return
-    const finding = this.#found.get(level) ?? findingOf(this.#kind, level === levels.loss ? 'loss' : 'unknown')
+
+    const severity = level === levels.loss ? 'loss' : 'unknown'
+    const finding = this.#found.get(level) ?? findingOf(this.#kind, severity)
     this.#found.set(level, finding)
+
     finding.count++
     finding.bytes += bytes
+
     const { items } = finding
     if (item !== undefined && items.length < riskLimits.itemsMax && !items.includes(item)) items.push(item)
     if (obstacles.length > 0) finding.obstacles = distinct([...finding.obstacles, ...obstacles])
@@ -89,6 +95,6 @@ export class RiskTally {
 const severities = ['loss', 'unknown', 'access'] as const
 
 export function conclude(found: readonly RiskFinding[]): Pick<RiskReport, 'verdict' | 'findings'> {
-  const findings = severities.flatMap((severity) => found.filter((one) => one.severity === severity))
+  const findings = severities.flatMap((severity) => found.filter((finding) => finding.severity === severity))
   return { verdict: findings[0]?.severity ?? 'nothing', findings }
 }

@@ -91,11 +91,11 @@ export function exposureOfState(
 ): Exposure {
   const { group, label, holders = [], pinRequests = [] }: Partial<Pin> = pin ?? {}
   if (group?.blocks === 0) return { level: levels.proven, obstacles: [] }
+
   const { preferred = [], excluded = [] } = group?.placement ?? {}
-  const writers = [
-    ...pinRequests.flatMap(({ by, offload }) => (offload ? [] : [by])),
-    ...(group && label ? [label.by] : []),
-  ]
+  const writers = pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
+  if (group && label) writers.push(label.by)
+
   const evidence = {
     holders: report?.holders.filter(({ peer }) => check.isMember(peer)),
     isBehind,

@@ -58,18 +58,24 @@ export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, offl
     return { level: offline.length > 0 ? levels.unknown : levels.loss, obstacles }
   }
   if (!holders) return { level: levels.unknown, obstacles: [{ reason: isBehind ? 'copying' : 'untracked' }] }
-  const others = holders.filter(({ peer }) => !targets.has(peer))
-  if (others.some(({ peer, state }) => state === 'held' && !silent.has(peer))) return proven
-  const assigned = holders.flatMap(({ peer, state }) => (state === 'full' ? [] : [peer]))
-  if (![...assigned, ...keepers, ...involved].some((peer) => targets.has(peer))) return proven
+
+  const survivors = holders.filter(({ peer }) => !targets.has(peer))
+  const hasProvenCopy = survivors.some(({ peer, state }) => state === 'held' && !silent.has(peer))
+  if (hasProvenCopy) return proven
+
+  const assigned = holders.filter(({ state }) => state !== 'full').map(({ peer }) => peer)
+  const isOnLostMachine = [...assigned, ...keepers, ...involved].some((peer) => targets.has(peer))
+  if (!isOnLostMachine) return proven
+
+  const obstacles = survivors.map(({ peer, state }): Obstacle => {
+    const isOffline = silent.has(peer) && state !== 'full'
+    return { reason: isOffline ? 'offline' : reasons[state], peerId: peer }
+  })
   const unaudited = keepers.filter((peer) => !targets.has(peer) && !assigned.includes(peer))
-  const obstacles = [
-    ...others.map(({ peer, state }): Obstacle => {
-      return { reason: silent.has(peer) && state !== 'full' ? 'offline' : reasons[state], peerId: peer }
-    }),
-    ...unaudited.map((peerId): Obstacle => ({ reason: 'unproven', peerId })),
-  ]
-  return { level: obstacles.some(({ reason }) => reason !== 'full') ? levels.unknown : levels.loss, obstacles }
+  for (const peerId of unaudited) obstacles.push({ reason: 'unproven', peerId })
+
+  const mayHaveCopy = obstacles.some(({ reason }) => reason !== 'full')
+  return { level: mayHaveCopy ? levels.unknown : levels.loss, obstacles }
 }
 
 /** Combines the exposures of content that needs all of its parts: the highest level, and all obstacles. */
@@ -87,5 +93,6 @@ export function levelOfWrite(level: Level, { atMs, lastSeenMs }: { atMs: number;
 }
 
 export function distinct(obstacles: readonly Obstacle[]): Obstacle[] {
-  return [...new Map(obstacles.map((one) => [`${one.reason} ${one.peerId}`, one])).values()]
+  const byKey = new Map(obstacles.map((obstacle) => [`${obstacle.reason} ${obstacle.peerId}`, obstacle]))
+  return [...byKey.values()]
 }

@@ -37,8 +37,10 @@ type Judged = GroupState & Exposure
 /** Reports a directory whose scan failed or has not finished. Files that a scan skips have their own findings. */
 export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFinding[] {
   const { state } = folder.disk.status()
-  const failed = unscanned.find((one) => one.folder === folder)
-  if (folder.options.path === undefined || state === 'paused' || (!failed && state !== 'scanning')) return []
+  const failed = unscanned.find((scan) => scan.folder === folder)
+  if (folder.options.path === undefined || state === 'paused') return []
+  if (!failed && state !== 'scanning') return []
+
   const why = failed && codeOf(failed.error) !== 'TIMED_OUT' ? sentenceOf(failed.error) : undefined
   return [findingOf('unscanned', 'unknown', { folder: folder.options.name, why })]
 }
@@ -47,36 +49,47 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   // Read the state before the groups, so that the groups cover at least this state.
   const { cid, state } = folder.state
   if (folder.replication.pushes.awaitsCheckpoint) await folder.replication.requestCheckpoint(check)
+
   const { states, isComplete } =
     cid && check.patience
       ? await surveyPatiently(folder, state, check, check.patience)
       : await folder.replication.set.survey(check)
+
   const involved = folder.options.isView ? [] : [check.self]
-  const groups = states.map((one): Judged => ({ ...one, ...exposureOfState(one, check, { involved }) }))
+  const groups = states.map((group): Judged => ({ ...group, ...exposureOfState(group, check, { involved }) }))
   const all = worstOf(groups)
-  if (!cid) return all.level === levels.proven ? [] : [findingOf('changes', 'unknown', { obstacles: all.obstacles })]
+
+  if (!cid) {
+    if (all.level === levels.proven) return []
+    return [findingOf('changes', 'unknown', { obstacles: all.obstacles })]
+  }
   if (groups.length === 0 && check.hasOutdatedMembers)
     return [findingOf('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
   if (isComplete && all.level === levels.proven) return []
 
   const levelOf = await blockLevels(folder, groups, check)
-  const index = groups.filter(({ pin }) => pin?.group.kind === 'index')
+  const indexLevels = groups.filter(({ pin }) => pin?.group.kind === 'index').map(({ level }) => level)
   // A file is no safer than the safest index group: if all of the file list is lost, no file can be found.
-  const floor = (index.length > 0 ? Math.min(...index.map(({ level }) => level)) : levelOf(cid)) as Level
+  const floor = indexLevels.length > 0 ? (Math.min(...indexLevels) as Level) : levelOf(cid)
   const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
   const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
+
   const files = new RiskTally('files')
   const versions = new RiskTally('versions')
   for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
     const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
     const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
-    ;(entry.isCurrent ? files : versions).add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
+    const tally = entry.isCurrent ? files : versions
+    tally.add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
   }
   const found = [...files.findings, ...versions.findings].map((finding) => ({ ...finding, obstacles }))
+
   // Even if no file is at risk, report missing proof as unknown changes. An unproven group may hold renames and
   // deletions, or files of a state that has not been merged here.
   const isProven = all.level === levels.proven && levelOf(cid) === levels.proven
-  return isProven || found.length > 0 ? found : [findingOf('changes', 'unknown', { obstacles })]
+  if (isProven || found.length > 0) return found
+
+  return [findingOf('changes', 'unknown', { obstacles })]
 }
 
 /** Waits until the groups have a state or a later one, and until each of them has been proven once since then. */
@@ -90,18 +103,22 @@ async function surveyPatiently(
   await set.load(check)
 
   const isGrouped = await patience(async () => {
-    for (const root of await set.groupedStates(check))
-      if (includes(await readState(folder.state.reader, root, check), state)) return true
+    for (const root of await set.groupedStates(check)) {
+      const grouped = await readState(folder.state.reader, root, check)
+      if (includes(grouped, state)) return true
+    }
     return false
   })
 
   const survey = await set.survey(check)
-  const states = new Map(survey.states.map((one) => [one.key, one]))
-  const isAwaited = (one: GroupState | undefined): boolean =>
-    one !== undefined && one.pin?.group.blocks !== 0 && isAwaitingCopy(one, check.self)
+  const states = new Map(survey.states.map((group) => [group.key, group]))
+  const isAwaited = (group: GroupState | undefined): boolean =>
+    group !== undefined && group.pin?.group.blocks !== 0 && isAwaitingCopy(group, check.self)
 
   await patience(async () => {
-    for (const fresh of await set.states(check)) if (isAwaited(states.get(fresh.key))) states.set(fresh.key, fresh)
+    for (const fresh of await set.states(check)) {
+      if (isAwaited(states.get(fresh.key))) states.set(fresh.key, fresh)
+    }
     return !states.values().some(isAwaited)
   })
 
@@ -113,10 +130,13 @@ async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): 
   const listed = await folder.replication.set.levels(groups, check)
   const isSelf = isOnlyThisMachine(check)
   const ungrouped = isSelf && listed.isComplete ? levels.loss : levels.unknown
+
   return (cid) => {
     if (impliedBytes(cid)) return levels.proven
+
     const level = (listed.levelOf(cid) as Level | undefined) ?? ungrouped
     if (level === levels.proven || !isSelf) return level
+
     // A block that is not here is not lost with this machine.
     return listed.isHere(cid) ? level : levels.proven
   }
@@ -131,22 +151,26 @@ async function levelOfContent(
   const waiting = [root]
   const seen = new Seen()
   let worst: number = levels.proven
+
   for (let cid = waiting.pop(); cid && worst < levels.loss; cid = waiting.pop()) {
     worst = Math.max(worst, levelOf(cid))
     if (cid.code === codecs.raw || !seen.add(cid)) continue
+
     // Probe first, because fetching a block that no member has would wait until the timeout.
     const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0
     const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(() => signal.throwIfAborted())
     if (block) waiting.push(...linksOf(block))
     else worst = Math.max(worst, levels.unknown)
   }
+
   return worst as Level
 }
 
 function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): Obstacle[] {
-  return [...others, { peer: self, keeps: state.roots.keeps }].flatMap(({ peer, keeps }): Obstacle[] =>
-    keeps === 'files' && !targets.has(peer) ? [{ reason: 'lean', peerId: peer }] : [],
-  )
+  const machines = [...others, { peer: self, keeps: state.roots.keeps }]
+  const lean = machines.filter(({ peer, keeps }) => keeps === 'files' && !targets.has(peer))
+
+  return lean.map(({ peer }) => ({ reason: 'lean', peerId: peer }))
 }
 
 /**
@@ -155,7 +179,11 @@ function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): 
  */
 function lastSeenOf({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
   if (!isOnlyThisMachine(check) || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
-  const assigned = obstacles.flatMap(({ reason, peerId }) => (reason === 'full' ? [] : [peerId!]))
-  const awayMs = Math.min(...[...assigned, ...others.map(({ peer }) => peer)].map(check.awayMs))
-  return awayMs > 0 && Number.isFinite(awayMs) ? check.clock.nowMs() - awayMs : Number.POSITIVE_INFINITY
+
+  const assigned = obstacles.filter(({ reason }) => reason !== 'full').map(({ peerId }) => peerId!)
+  const candidates = [...assigned, ...others.map(({ peer }) => peer)]
+  const awayMs = Math.min(...candidates.map(check.awayMs))
+
+  const areAllAway = awayMs > 0 && Number.isFinite(awayMs)
+  return areAllAway ? check.clock.nowMs() - awayMs : Number.POSITIVE_INFINITY
 }

@@ -14,24 +14,33 @@ interface Loss {
 }
 
 export function withListed(detailed: readonly RiskFinding[], listed: readonly Finding[], loss: Loss): RiskFinding[] {
-  const quitters = listed.flatMap((one): Obstacle[] =>
-    one.cause === 'offSiteEnded' && one.lapse.how === 'noSpace' && !loss.targets.has(one.lapse.peer)
-      ? [{ reason: 'full', peerId: one.lapse.peer }]
-      : [],
-  )
-  const all = detailed.map((one) =>
-    one.kind === 'files' || one.kind === 'versions'
-      ? { ...one, obstacles: distinct([...one.obstacles, ...quitters]) }
-      : one,
-  )
-  for (const one of risksOf(listed, loss))
-    if (
-      one.unreadable
-        ? !loss.isOwnPart && !detailed.some((other) => covers(other, one))
-        : !all.some((other) => repeatsScan(other, one))
-    )
-      all.push(one)
+  const withoutSpace = survivorsWithoutSpace(listed, loss)
+  const all = detailed.map((finding) => {
+    if (finding.kind !== 'files' && finding.kind !== 'versions') return finding
+    return { ...finding, obstacles: distinct([...finding.obstacles, ...withoutSpace]) }
+  })
+
+  const isCovered = (risk: RiskFinding): boolean => {
+    if (risk.unreadable) return loss.isOwnPart || detailed.some((other) => covers(other, risk))
+    return all.some((other) => repeatsScan(other, risk))
+  }
+  for (const risk of risksOf(listed, loss)) {
+    if (!isCovered(risk)) all.push(risk)
+  }
+
   return all
+}
+
+/** An obstacle for each surviving machine whose off-site copy has ended because it offers no space. */
+function survivorsWithoutSpace(listed: readonly Finding[], { targets }: Loss): Obstacle[] {
+  const obstacles: Obstacle[] = []
+  for (const finding of listed) {
+    if (finding.cause !== 'offSiteEnded') continue
+
+    const { how, peer } = finding.lapse
+    if (how === 'noSpace' && !targets.has(peer)) obstacles.push({ reason: 'full', peerId: peer })
+  }
+  return obstacles
 }
 
 /** Whether a per-file finding already includes the unreadable files, as is usual if only an absent machine has them. */

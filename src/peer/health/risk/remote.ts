@@ -15,11 +15,16 @@ export async function remoteRisk(
 ): Promise<RiskFinding[]> {
   if (remote.length === 0) return []
   if (zone === undefined || ledger.roleOf(members.self) === 'storage') return [findingOf('remote', 'unknown')]
+
   const ask = async (peerId: PeerId): Promise<Obstacle[]> => {
     if (pins.pool.groups.isAway(peerId)) return [{ reason: 'offline', peerId }]
+
     const isExposed = await isExposedAt(zoneRisks, peerId, zone, { signal, timeoutMs: riskLimits.remoteMs })
-    return isExposed === false ? [] : [{ reason: isExposed ? 'exposed' : 'silent', peerId }]
+    if (isExposed === false) return []
+
+    return [{ reason: isExposed ? 'exposed' : 'silent', peerId }]
   }
+
   const obstacles = (await Promise.all(remote.map(ask))).flat()
   return obstacles.length > 0 ? [findingOf('remote', 'unknown', { obstacles })] : []
 }

@@ -59,6 +59,13 @@ interface Section {
   findings: RiskFinding[]
 }
 
+interface KnownFolder {
+  name: string
+  ids: readonly string[]
+  /** Set if the folder is open on this machine. */
+  open?: OpenFolder
+}
+
 const none: Section = { checked: 0, findings: [] }
 
 export interface RiskQuestion {
@@ -80,83 +87,122 @@ export interface RiskQuestion {
 }
 
 /** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
-export async function riskReport(
-  online: Online,
-  { machine, zone: asked, mounts, safety, copies, store, isOwnPart = false, patience, clock, signal }: RiskQuestion,
-): Promise<RiskReport> {
+export async function riskReport(online: Online, question: RiskQuestion): Promise<RiskReport> {
+  const { mounts, safety, copies, store, isOwnPart = false, clock, signal } = question
   const components = requireMember(online.components)
-  const { members, ledger, pins } = components
+  const { members, ledger } = components
   const { self } = members
   const { names } = online.machines
-  const { peers, zone } = subjectOf(online, { machine, zone: asked })
-  const target = peers[0]!
-  const targets = new Set(peers)
+
+  const { peers, zone } = subjectOf(online, question)
   const at = new Date(clock.nowMs()).toISOString()
-  const others = members.members().filter(({ peer, state }) => !targets.has(peer) && state !== 'left')
-  const isCutOff = !hasMetNobody(components) && others.every(({ liveness }) => liveness === 'dead')
-  const check: FolderCheck = {
-    targets,
-    self,
-    clock,
-    signal,
-    silent: new Set<PeerId>(),
-    isZone: zone !== undefined,
-    patience,
-    offline: isCutOff ? others.map(({ peer }) => peer) : undefined,
-    isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
-    // Ask the vault about a storage machine. `pins` covers only plain content, and would report that machine as having
-    // left.
-    awayMs: (peer) => ((ledger.roleOf(peer) === 'storage' && components.vault()?.pins) || pins).awayMs(peer),
-    hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
-  }
+  const check = newCheck(components, { peers, zone }, question)
+  const { targets } = check
+  const isSelfLost = targets.has(self)
   const isStorage = ledger.roleOf(self) === 'storage'
-  const own = (targets.has(self) && online.folders?.all()) || []
-  const scope = { folders: own, mounts: targets.has(self) ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
+
+  const own = isSelfLost ? (online.folders?.all() ?? []) : []
+  const scope = { folders: own, mounts: isSelfLost ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
   const left = await commitPending({ mounts: () => mounts, clock }, scope)
-  const scans = [...(await localRisks(left.mounts)), ...own.flatMap((one) => scanRisk(one, left))]
+  const scans = [...(await localRisks(left.mounts)), ...own.flatMap((folder) => scanRisk(folder, left))]
+
   // Run this concurrently with the checks below, since both wait for members that do not answer.
   const facts = safety(check)
   facts.catch(handledElsewhere)
+
   const records = new RiskTally('records')
-  const replaced = (!isStorage && (await online.folders?.conversions.replaced(check))) || []
+  const replaced = isStorage ? [] : ((await online.folders?.conversions.replaced(check)) ?? [])
   const named = isStorage ? none : await nameRisk(components, records, check, replaced)
   const pinned = isStorage ? none : await pinRisk(components, records, check)
-  // Each record is on `copies` members, so a record can be missed only if at least that many did not answer.
-  const hidden = check.silent.size >= copies ? [...check.silent] : []
+  const unchecked = uncheckedRecords(check, copies)
+
   const vault = components.vault()
-  const plain = isStorage ? [] : await folderSets(components, check, { records, replaced })
-  const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
-  const folders = await folderRisk(online, sets, check)
-  const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
+  const plainSets = isStorage ? [] : await folderSets(components, check, { records, replaced })
+  const privateSets = vault ? await folderSets(vault, check) : []
+  const folders = await folderRisk(online, new Map([...plainSets, ...privateSets]), check)
+
   const listed = findingsOf({ ...(await facts), mounts: left.mounts, exclusion: exclusionOf(online) })
   // Always report a lost catalog: other members cannot know about content that only this machine's catalog listed.
   if (store.hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
+
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
   const detailed = [...folders.findings, ...scans, ...pinned.findings, ...named.findings]
-  const content = withListed(detailed, listed, { isSelfLost: targets.has(self), targets, isOwnPart })
+  const content = withListed(detailed, listed, { isSelfLost, targets, isOwnPart })
   const { verdict, findings } = conclude([
     ...content,
     ...records.findings.filter((finding) => !repeats(finding, content, folders.sources)),
-    ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
+    ...unchecked,
     ...(await remoteRisk(online, { remote, zone, signal })),
     ...(await blockstoreRisk(store, components, check)),
     ...adminRisk(components, check),
   ])
-  for (const finding of findings)
-    finding.obstacles = finding.obstacles.map((one) => ({ ...one, machine: one.peerId && names.get(one.peerId) }))
+  addMachineNames(findings, names)
+
+  const target = peers[0]!
+  const subject =
+    zone === undefined
+      ? { machine: names.get(target) }
+      : { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }
   return {
     peerId: target,
     self: target === self,
     at,
     verdict,
     findings,
-    ...(zone === undefined
-      ? { machine: names.get(target) }
-      : { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }),
+    ...subject,
     folders: folders.sources,
     checked: { folders: folders.checked, pins: pinned.checked, names: named.checked },
     itemsMax: riskLimits.itemsMax,
     proofAgeMs: times.proofCountsMs,
+  }
+}
+
+function newCheck(
+  components: Components,
+  { peers, zone }: { peers: readonly PeerId[]; zone: string | undefined },
+  { patience, clock, signal }: RiskQuestion,
+): FolderCheck {
+  const { members, ledger, pins } = components
+  const targets = new Set(peers)
+  const survivors = members.members().filter(({ peer, state }) => !targets.has(peer) && state !== 'left')
+  const isCutOff = !hasMetNobody(components) && survivors.every(({ liveness }) => liveness === 'dead')
+
+  // Ask the vault about a storage machine. `pins` covers only plain content, and would report that machine as having
+  // left.
+  const awayMs = (peer: PeerId): number => {
+    const vault = ledger.roleOf(peer) === 'storage' ? components.vault() : undefined
+    return (vault?.pins ?? pins).awayMs(peer)
+  }
+
+  return {
+    targets,
+    self: members.self,
+    clock,
+    signal,
+    silent: new Set<PeerId>(),
+    isZone: zone !== undefined,
+    patience,
+    offline: isCutOff ? survivors.map(({ peer }) => peer) : undefined,
+    isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
+    awayMs,
+    hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
+  }
+}
+
+/** Each record is on `copies` members, so a listing can have missed one only if at least that many did not answer. */
+function uncheckedRecords({ silent }: Check, copies: number): RiskFinding[] {
+  if (silent.size === 0 || silent.size < copies) return []
+
+  const obstacles = Array.from(silent, (peerId): Obstacle => ({ reason: 'offline', peerId }))
+  return [findingOf('unchecked', 'unknown', { obstacles })]
+}
+
+function addMachineNames(findings: readonly RiskFinding[], names: Online['machines']['names']): void {
+  for (const finding of findings) {
+    finding.obstacles = finding.obstacles.map((obstacle) => ({
+      ...obstacle,
+      machine: obstacle.peerId && names.get(obstacle.peerId),
+    }))
   }
 }
 
@@ -177,23 +223,29 @@ async function nameRisk(
     checked++
     names.add(exposureOfRecord(copies, check), key.slice('name/'.length))
   }
+
   // A survivor finds a folder that was made private only through the record of the plain one.
   const hasSurvivor = circle.circles.readable.membership
     .members()
     .some(({ peer, state }) => state === 'joined' && !check.targets.has(peer))
   for await (const found of recordsBelow(circle.records, folderPrefix, check)) {
     const { isEnded, converted = [] } = definitionOf(found) ?? {}
-    if (!isEnded || (hasSurvivor && converted.length > 0))
-      records.add(untracked(exposureOfRecord(found.copies, check)), found.key.slice(folderPrefix.length))
+    const isNeeded = !isEnded || (hasSurvivor && converted.length > 0)
+    if (isNeeded) records.add(untracked(exposureOfRecord(found.copies, check)), found.key.slice(folderPrefix.length))
   }
-  for await (const { key, copies } of recordsBelow(circle.records, 'folder-head/', check))
-    if (!replaced.includes(key.split('/')[1]!)) records.add(untracked(exposureOfRecord(copies, check)), undefined)
+
+  for await (const { key, copies } of recordsBelow(circle.records, 'folder-head/', check)) {
+    const folderId = key.split('/')[1]!
+    if (!replaced.includes(folderId)) records.add(untracked(exposureOfRecord(copies, check)), undefined)
+  }
+
   return { checked, findings: names.findings }
 }
 
 async function pinRisk(components: Components, records: RiskTally, check: Check): Promise<Section> {
   // An add that begins during the listing may have its root here before it has a record.
   const rootsBefore = new Set(check.patience && Array.from(components.roots.list(), pinKey))
+
   const known = new Set<string>()
   const wanted: { pin: Pin; keys: string[]; record: Exposure }[] = []
   for await (const found of recordsBelow(components.records, pinPrefix, check)) {
@@ -201,27 +253,33 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
     const pin = wantedPin(found)
     // `folderRisk` checks the states of folders.
     if (!pin || isFolderState(pin)) continue
+
     const keys = pin.set ? keysOfSet(pin.set) : [found.key]
     wanted.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
   }
+
   const asked = wanted.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
-  const states = new Map((await statesOf(components.pins.pool.groups, asked, check)).map((one) => [one.key, one]))
+  const reports = await statesOf(components.pins.pool.groups, asked, check)
+  const states = new Map(reports.map((state) => [state.key, state]))
+
   const pins = new RiskTally('pins')
   for (const { pin, keys, record } of wanted) {
-    const keepers = pin.pinRequests.flatMap(({ by, offload }) => (offload ? [] : [by]))
+    const keepers = pin.pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
     const exposure = worstOf(keys.map((key) => exposureOfState(states.get(key)!, check, { keepers })))
+
     const label = pin.label?.name === undefined ? pin.cid : `${pin.label.name} (${pin.cid})`
     pins.add(exposure, label, pin.sizeBytes)
     if (exposure.level === levels.proven) records.add(untracked(record), label)
   }
-  const local = check.targets.has(check.self)
-    ? [...components.roots.list()].filter((cid) => !known.has(pinKey(cid)))
-    : []
-  for (const cid of local) {
+
+  const ownRoots = check.targets.has(check.self) ? [...components.roots.list()] : []
+  const unrecorded = ownRoots.filter((cid) => !known.has(pinKey(cid)))
+  for (const cid of unrecorded) {
     const isNew = check.patience !== undefined && !rootsBefore.has(pinKey(cid))
     if (!isNew) pins.add(exposureOfRecord([], check), cid.toString())
   }
-  return { checked: wanted.length + local.length, findings: pins.findings }
+
+  return { checked: wanted.length + unrecorded.length, findings: pins.findings }
 }
 
 async function blockstoreRisk(
@@ -243,15 +301,20 @@ async function folderSets(
 ): Promise<Map<string, GroupSet>> {
   const known = new Map<string, Pin>()
   for await (const found of recordsBelow(circle.records, groupPrefix, check)) {
-    const pin = replaced.includes(setOfKey(found.key)) ? undefined : wantedPin(found)
-    if (pin) records?.add(untracked(exposureOfRecord(found.copies, check)), pin.label?.name)
-    if (pin && !isOfPin(found.key)) known.set(found.key, pin)
+    if (replaced.includes(setOfKey(found.key))) continue
+    const pin = wantedPin(found)
+    if (!pin) continue
+
+    records?.add(untracked(exposureOfRecord(found.copies, check)), pin.label?.name)
+    if (!isOfPin(found.key)) known.set(found.key, pin)
   }
+
   const states = await statesOf(circle.pins.pool.groups, known, check)
   const sets = new Map<string, GroupSet>()
   for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) {
     const judged = groups.map((state) => ({ ...exposureOfState(state, check), bytes: state.pin?.sizeBytes ?? 0 }))
-    const exposedBytes = judged.reduce((sum, { level, bytes }) => sum + (level === levels.proven ? 0 : bytes), 0)
+    const exposed = judged.filter(({ level }) => level !== levels.proven)
+    const exposedBytes = exposed.reduce((sum, { bytes }) => sum + bytes, 0)
     const survivors = groups.filter(({ pin }) => pin?.group.blocks !== 0).map((state) => survivorsOf(state, check))
     sets.set(id, { ...worstOf(judged), exposedBytes, survivors })
   }
@@ -267,47 +330,77 @@ async function folderRisk(
   const { ledger } = components
   const all = await foldersOf(online, check)
   const soleReads = ledger.soleReaderOf(...check.targets)
+  const isPrivate = (id: string): boolean => ledger.state.folders.has(id)
+
   const readerRisk = async (id: string): Promise<RiskFinding[]> => {
     if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await recoverabilityOf(online, id, check))]
-    const readers = readersOf(components, id)
-    const heirs = readers.flatMap(({ peer }) => (check.targets.has(peer) ? [] : [peer]))
-    return heirs.length < readers.length ? absentHeirs('soleReader', heirs, isAbsent(components.members, check)) : []
+
+    const readers = readersOf(components, id).map(({ peer }) => peer)
+    const heirs = readers.filter((peer) => !check.targets.has(peer))
+    if (heirs.length === readers.length) return []
+
+    return absentHeirs('soleReader', heirs, isAbsent(components.members, check))
   }
+
   const findings: RiskFinding[] = []
-  for (const { name, ids, open } of all) {
-    const isExposed = ids.some((id) => (sets.get(id)?.level ?? levels.proven) !== levels.proven)
-    const work = async (signal: AbortSignal): Promise<RiskFinding[]> => {
-      if (open) return open.access === 'none' ? [] : await contentRisk(open, { ...check, signal })
-      using view = await online.folders!.read(ids.find((id) => ledger.state.folders.has(id)) ?? name, signal)
-      return await contentRisk(view.folder, { ...check, signal })
-    }
-    const checking = open || isExposed ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check) : []
-    const content = await Promise.resolve(checking).catch((error: unknown) => {
-      check.signal.throwIfAborted()
-      return [findingOf('unchecked', 'unknown', { why: sentenceOf(error) })]
-    })
-    const isPlain = !ids.some((id) => ledger.state.folders.has(id))
-    for (const one of isPlain && check.isZone ? content : [])
-      if (one.kind === 'files' || one.kind === 'versions')
-        one.obstacles = [...one.obstacles, ...onlyStorage(components, check)]
+  for (const folder of all) {
+    const { name, ids } = folder
+    const content = await checkContent(online, folder, sets, check)
+    if (check.isZone && !ids.some(isPrivate)) addStorageObstacles(content, components, check)
+
     const ofReaders = (await Promise.all(ids.map(readerRisk))).flat()
-    findings.push(...[...content, ...ofReaders].map((one) => ({ ...one, folder: name })))
+    for (const finding of [...content, ...ofReaders]) findings.push({ ...finding, folder: name })
   }
-  const readable = new Set(all.flatMap(({ ids, open }) => (open?.access === 'none' ? [] : ids)))
+
+  const readable = all.filter(({ open }) => open?.access !== 'none')
+  const readableIds = new Set(readable.flatMap(({ ids }) => ids))
+  const sealed = [...sets].filter(([id]) => !readableIds.has(id) && isPrivate(id))
   const encrypted = new RiskTally('encrypted')
-  const sealed = [...sets].filter(([id]) => !readable.has(id) && ledger.state.folders.has(id))
   for (const [id, set] of sealed) {
     encrypted.add(set, undefined, set.exposedBytes)
     findings.push(...(await readerRisk(id)))
   }
+
   const sources = all.filter(({ open }) => open?.access !== 'none').map((folder) => sourcesOf(online, folder, sets))
   return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings], sources }
+}
+
+/** The risk to a folder's content. One that is not open here is read only if some of its groups are exposed. */
+function checkContent(
+  online: Online,
+  { name, ids, open }: KnownFolder,
+  sets: Map<string, GroupSet>,
+  check: FolderCheck,
+): Promise<RiskFinding[]> {
+  const work = async (signal: AbortSignal): Promise<RiskFinding[]> => {
+    if (open?.access === 'none') return []
+    if (open) return await contentRisk(open, { ...check, signal })
+
+    const privateId = ids.find((id) => online.components.ledger.state.folders.has(id))
+    using view = await online.folders!.read(privateId ?? name, signal)
+    return await contentRisk(view.folder, { ...check, signal })
+  }
+
+  const isExposed = ids.some((id) => (sets.get(id)?.level ?? levels.proven) !== levels.proven)
+  const checking = open || isExposed ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check) : []
+
+  return Promise.resolve(checking).catch((error: unknown) => {
+    check.signal.throwIfAborted()
+    return [findingOf('unchecked', 'unknown', { why: sentenceOf(error) })]
+  })
+}
+
+function addStorageObstacles(findings: readonly RiskFinding[], components: Components, check: Check): void {
+  for (const finding of findings) {
+    if (finding.kind === 'files' || finding.kind === 'versions')
+      finding.obstacles = [...finding.obstacles, ...onlyStorage(components, check)]
+  }
 }
 
 /** The machines from which a folder could be restored. */
 function sourcesOf(
   { components: { ledger }, machines }: Online,
-  { name, ids }: { name: string; ids: readonly string[] },
+  { name, ids }: KnownFolder,
   sets: Map<string, GroupSet>,
 ): RiskFolder {
   const groups = ids.flatMap((id) => sets.get(id)?.survivors ?? [])
@@ -320,20 +413,23 @@ function sourcesOf(
 }
 
 /** If only storage machines would survive, one obstacle for each: they keep no plain folders. */
-function onlyStorage({ members, ledger }: Components, { targets }: Check): Obstacle[] {
-  const others = members.members().filter(({ peer, state }) => !targets.has(peer) && state === 'joined')
-  return others.every(({ peer }) => ledger.roleOf(peer) === 'storage')
-    ? others.map(({ peer }) => ({ reason: 'plain', peerId: peer }))
-    : []
+function onlyStorage({ members, ledger }: Components, check: Check): Obstacle[] {
+  const survivors = joinedSurvivors(members, check)
+  if (survivors.some((peer) => ledger.roleOf(peer) !== 'storage')) return []
+
+  return survivors.map((peerId) => ({ reason: 'plain', peerId }))
+}
+
+function joinedSurvivors(members: Components['members'], { targets }: Check): PeerId[] {
+  const survivors = members.members().filter(({ peer, state }) => !targets.has(peer) && state === 'joined')
+  return survivors.map(({ peer }) => peer)
 }
 
 /** The folders that are open here, and the others that this machine can read. */
-async function foldersOf(
-  { folders, components: { ledger } }: Online,
-  { self, signal }: Check,
-): Promise<{ name: string; ids: readonly string[]; open?: OpenFolder }[]> {
+async function foldersOf({ folders, components: { ledger } }: Online, { self, signal }: Check): Promise<KnownFolder[]> {
   const here = (folders?.all() ?? []).map((open) => ({ name: open.options.name, ids: open.ids, open }))
   if (!folders || ledger.roleOf(self) === 'storage') return here
+
   const openIds = new Set(here.flatMap(({ ids }) => ids))
   // The listings of pins and groups report the silent members.
   const known = acceptPartial(await folders.known({ signal }))
@@ -341,15 +437,16 @@ async function foldersOf(
 }
 
 function adminRisk({ members, ledger }: Components, check: Check): RiskFinding[] {
-  const others = members
-    .members()
-    .flatMap(({ peer, state }) => (!check.targets.has(peer) && state === 'joined' ? [peer] : []))
-  const admins = others.filter((peer) => ledger.roleOf(peer) === 'admin')
-  // There is no risk if no admin would be lost, or if all survivors are admins.
-  if (![...check.targets].some((peer) => ledger.roleOf(peer) === 'admin') || admins.length === others.length) return []
-  return admins.length === 0
-    ? [findingOf('soleAdmin', 'access')]
-    : absentHeirs('soleAdmin', admins, isAbsent(members, check))
+  const isAdmin = (peer: PeerId): boolean => ledger.roleOf(peer) === 'admin'
+  const survivors = joinedSurvivors(members, check)
+  const admins = survivors.filter(isAdmin)
+
+  const losesAdmin = [...check.targets].some(isAdmin)
+  const areAllAdmins = admins.length === survivors.length
+  if (!losesAdmin || areAllAdmins) return []
+
+  if (admins.length === 0) return [findingOf('soleAdmin', 'access')]
+  return absentHeirs('soleAdmin', admins, isAbsent(members, check))
 }
 
 /**

@@ -20,19 +20,24 @@ export function subjectOf(
   { machine, zone }: { machine: string | undefined; zone: string | undefined },
 ): Subject {
   const { members } = online.components
+
   if (zone !== undefined) {
     if (machine !== undefined) throw new NodeError('REQUEST_INVALID', 'name a machine or a zone, not both')
+
     const found = zoneNamed(online, zone)
     if (!found)
       throw new NodeError('REF_NOT_FOUND', `no machine is in zone '${zone}'; '${commands.members()}' shows the zones`)
     return found
   }
+
   if (machine === undefined) return { peers: [members.self] }
+
   try {
     return { peers: [memberNamed(members, online.machines.names, machine).peer] }
   } catch (error) {
     const found = codeOf(error) === 'REF_NOT_FOUND' && zoneNamed(online, machine)
     if (found) return found
+
     if (error instanceof NodeError && error.code === 'REF_NOT_FOUND') error.message += ', and their zones'
     throw error
   }
@@ -44,9 +49,13 @@ export function zoneNamed({ components }: Pick<Online, 'components'>, name: stri
   const present = members.members().filter(({ state }) => state !== 'left')
   const named = present.find(({ zone }) => siteOfZone(zone) === siteOfZone(name))
   if (!named) return undefined
-  const peers = present.flatMap(({ peer, zone }) => {
+
+  const isInZone = ({ peer, zone }: (typeof present)[number]): boolean => {
     const site = siteOf({ zone, ...(ledger.roleOf(peer) === 'storage' && { isStorage: true }) })
-    return site === undefined || site === siteOfZone(name) ? [peer] : []
-  })
-  return { peers: peers.sort((a, b) => Number(b === members.self) - Number(a === members.self)), zone: named.zone }
+    return site === undefined || site === siteOfZone(name)
+  }
+  const peers = present.filter(isInZone).map(({ peer }) => peer)
+  peers.sort((a, b) => Number(b === members.self) - Number(a === members.self))
+
+  return { peers, zone: named.zone }
 }
