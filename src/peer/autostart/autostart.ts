@@ -50,6 +50,7 @@ export class Autostart {
   async need(): Promise<Placed> {
     const service = await this.#find()
     if (service) return service
+
     const why = `neither systemd nor launchd runs here: add '${commands.start()}' to the startup programs of this machine yourself`
     throw new NodeError('SERVICE_FAILED', why)
   }
@@ -57,11 +58,14 @@ export class Autostart {
   async status(): Promise<ServiceStatus> {
     const service = await this.#find()
     if (!service) return { available: false, installed: false, enabled: false, running: false }
+
     const { name, file, log, status } = service
     const installed = existsSync(file) && (await this.#otherHome(service)) === undefined
-    const running = installed && (await (status ? this.#succeeds(status) : isTaken(this.#home)))
+    let running = false
+    if (installed) running = status ? await this.#succeeds(status) : await isTaken(this.#home)
     const enabled = installed && (await this.#isEnabled(service))
     const starts = installed && { starts: await this.#starts(service) }
+
     return { available: true, installed, enabled, running, name, file, log, ...starts }
   }
 
@@ -75,14 +79,18 @@ export class Autostart {
   async otherSystemHome(): Promise<string | undefined> {
     const machine = await this.#system.machine({ assumesSystemd: true })
     const [service] = await Promise.try(() => this.#systemServices(machine)).catch(() => [])
-    const home = service?.runsAsRoot && service.homeIn(await readFile(service.file, 'utf8').catch(() => ''))
-    return home === undefined || (await this.#isOwnHome(home)) ? undefined : home
+    if (!service?.runsAsRoot) return undefined
+
+    const home = service.homeIn(await textOf(service.file))
+    if (home === undefined || (await this.#isOwnHome(home))) return undefined
+    return home
   }
 
   /** Throws REQUEST_INVALID and SERVICE_FAILED. */
   async needInstalled(): Promise<Service> {
     const service = await this.#needOwn()
     if (existsSync(service.file)) return service
+
     throw new NodeError(
       'REQUEST_INVALID',
       `there is no service ${service.name} (${service.file}); '${this.#installCommand}' installs it`,
@@ -91,13 +99,17 @@ export class Autostart {
 
   /** For `doctor`. Undefined without a service. */
   async check(): Promise<CheckResult | undefined> {
-    const status = (await this.installed()) && (await this.status())
-    if (!status?.installed) return undefined
+    if (!(await this.installed())) return undefined
+    const status = await this.status()
+    if (!status.installed) return undefined
+
     const { name, enabled, starts } = status
     if (!enabled) return failedCheck('service', `${name} is disabled`, `'${this.#installCommand}' enables it`)
-    return starts === 'session'
-      ? failedCheck('service', `${name} stops when you log out, and does not start at boot`, `run ${lingerAdvice}`)
-      : passedCheck('service', `${name} starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`)
+    if (starts === 'session')
+      return failedCheck('service', `${name} stops when you log out, and does not start at boot`, `run ${lingerAdvice}`)
+
+    const when = starts === 'boot' ? 'with this machine' : 'when you log in'
+    return passedCheck('service', `${name} starts ${when}`)
   }
 
   /**
@@ -105,11 +117,15 @@ export class Autostart {
    * because the home directory then has root's files and the service must keep running as root.
    */
   async otherOwner(): Promise<Owner | undefined> {
-    if ((await this.#system.machine({ assumesSystemd: true })).uid !== 0) return undefined
+    const machine = await this.#system.machine({ assumesSystemd: true })
+    if (machine.uid !== 0) return undefined
+
     const service = await this.installed()
     const { path } = this.#home
     const wasRoot = service?.runsAsRoot?.(await readFile(service.file, 'utf8'))
-    const isRunByRoot = (await runningPeerProcess(this.#home))?.pid === process.pid
+    const running = await runningPeerProcess(this.#home)
+    const isRunByRoot = running?.pid === process.pid
+
     return wasRoot || isRunByRoot ? undefined : ownerOf(path)
   }
 
@@ -126,20 +142,25 @@ export class Autostart {
     const service = await this.#needOwn()
     const { name, file, text, enable, linger, log, owner, lowPriority = '' } = service
     const ports = await this.#prepareHome(owner)
+
     const isNew = !existsSync(file)
     const isNewServer = isNew && service.runsAsRoot !== undefined
     try {
       const priority = await asOwner(owner, () => this.#choosePriority({ isNewServer }))
       await makeFolders(dirname(file))
-      await writeFile(file, priority === 'normal' ? text.replace(lowPriority, '') : text)
+      const content = priority === 'normal' ? text.replace(lowPriority, '') : text
+      await writeFile(file, content)
       await this.run(enable)
     } catch (error) {
       // Remove a newly written service file, or `status` would report the service as installed.
       if (isNew) await rm(file, { force: true }).catch(keepFirstError)
       throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
     }
-    const starts = await this.#starts(service, { isRefused: linger && !(await this.#succeeds(linger)) })
+
+    const isRefused = linger && !(await this.#succeeds(linger))
+    const starts = await this.#starts(service, { isRefused })
     const { versionedPath } = this.#system.command()
+
     return {
       name,
       file,
@@ -173,19 +194,25 @@ export class Autostart {
         `the service would run as ${owner.name}, but potluck's home directory has files owned by root; ${advice}`,
       )
     }
+
     const isRunning = await isTaken(home)
     const { command } = this.#system.command()
+    const neededPaths = owner ? command.filter(isAbsolute) : []
+
     return await asOwner(owner, async () => {
-      for (const path of owner ? command.filter(isAbsolute) : [])
+      for (const path of neededPaths) {
         await stat(path).catch(() => {
           throw new NodeError(
             'SERVICE_FAILED',
             `the service would run as ${owner?.name}, who cannot reach ${path}; install potluck where that user can`,
           )
         })
+      }
+
       // Make sure that config.json exists. The service waits for it, as the sign that the home directory's disk is
       // mounted.
       if ((await home.readFile('config.json')) === undefined) await writeSettings(home, {})
+
       return isRunning ? {} : await chooseFreePorts(home)
     })
   }
@@ -199,9 +226,12 @@ export class Autostart {
     { isRefused }: { isRefused?: boolean | undefined } = {},
   ): Promise<InstalledService['starts']> {
     if (!lingers) return needsLogin ? 'login' : 'boot'
+
     // The query fails for a user who is not logged in and has lingering disabled.
-    const answer = /Linger=(yes|no)/.exec(await this.#system.run(lingers).catch(() => 'Linger=no'))?.[1]
-    return answer === 'no' || (answer === undefined && isRefused) ? 'session' : 'boot'
+    const output = await this.#system.run(lingers).catch(() => 'Linger=no')
+    const answer = /Linger=(yes|no)/.exec(output)?.[1]
+    const endsAtLogout = answer === undefined ? isRefused : answer === 'no'
+    return endsAtLogout ? 'session' : 'boot'
   }
 
   /**
@@ -227,8 +257,10 @@ export class Autostart {
         'SERVICE_FAILED',
         `${service.name} is a system service: control it with 'sudo ${commands.inHome(this.#home.path, commands.service())} …'`,
       )
+
     const other = await this.#otherHome(service)
     if (other === undefined) return service
+
     const advice = `give this home directory another name, or run '${commands.inHome(other, commands.serviceRemove())}'`
     throw new NodeError(
       'SERVICE_FAILED',
@@ -241,8 +273,9 @@ export class Autostart {
    * so two home directories can collide. One that no longer exists is ignored.
    */
   async #otherHome({ file, homeIn }: Service): Promise<string | undefined> {
-    const other = homeIn(await readFile(file, 'utf8').catch(() => ''))
+    const other = homeIn(await textOf(file))
     if (other === undefined || !existsSync(join(other, 'config.json'))) return undefined
+
     return (await this.#isOwnHome(other)) ? undefined : other
   }
 
@@ -253,7 +286,11 @@ export class Autostart {
 
   async #isEnabled({ isEnabled, switchedOff }: Service): Promise<boolean> {
     if (isEnabled && !(await this.#succeeds(isEnabled))) return false
-    return !switchedOff?.output.test(await this.#system.run(switchedOff.command).catch(() => ''))
+
+    if (!switchedOff) return true
+
+    const output = await this.#system.run(switchedOff.command).catch(() => '')
+    return !switchedOff.output.test(output)
   }
 
   #succeeds(command: string[]): Promise<boolean> {
@@ -267,21 +304,29 @@ export class Autostart {
   async #find(): Promise<Placed | undefined> {
     const machine = await this.#system.machine()
     if (!this.#serviceOn(machine)) return undefined
+
     const owner = await this.otherOwner()
     const usual = this.#serviceOn(machine, { owner })!
     const installed = await this.#firstInstalled(() => [usual, ...this.#systemServices(machine, owner)])
-    if (!installed && owner && (await this.#firstInstalled(() => [this.#serviceOn({ ...machine, ...owner })])))
-      throw new NodeError(
-        'SERVICE_FAILED',
-        `${this.#home.path} has a service of the user ${owner.name}: run this as that user, without sudo`,
-      )
+
+    if (!installed && owner) {
+      const ofOwner = await this.#firstInstalled(() => [this.#serviceOn({ ...machine, ...owner })])
+      if (ofOwner)
+        throw new NodeError(
+          'SERVICE_FAILED',
+          `${this.#home.path} has a service of the user ${owner.name}: run this as that user, without sudo`,
+        )
+    }
+
     return { ...(installed ?? usual), owner }
   }
 
   async #firstInstalled(services: () => (Service | undefined)[]): Promise<Service | undefined> {
     // `services` throws for a path that a service file cannot express. No service can be installed for such a path.
-    for (const service of await Promise.try(services).catch(() => [])) {
-      const home = service?.homeIn(await readFile(service.file, 'utf8').catch(() => ''))
+    const candidates = await Promise.try(services).catch(() => [])
+
+    for (const service of candidates) {
+      const home = service?.homeIn(await textOf(service.file))
       if (home !== undefined && (await this.#isOwnHome(home))) return service
     }
     return undefined
@@ -300,14 +345,21 @@ export class Autostart {
     { owner, isDefaultHome }: { owner?: Owner | undefined; isDefaultHome?: boolean } = {},
   ): Service | undefined {
     const { path } = this.#home
+    const defaultHome = join((owner ?? machine).userHome, '.potluck')
+
     return serviceFor(machine, {
       home: path,
-      isDefaultHome: isDefaultHome ?? path === join((owner ?? machine).userHome, '.potluck'),
+      isDefaultHome: isDefaultHome ?? path === defaultHome,
       command: this.#system.command().command,
       installId: Buffer.from(this.#random.bytes(8)).toString('hex'),
       owner,
     })
   }
+}
+
+/** Empty if the file cannot be read. */
+function textOf(file: string): Promise<string> {
+  return readFile(file, 'utf8').catch(() => '')
 }
 
 export function peerService(deps: AutostartDeps & { operations: Operations }): Peer['service'] {

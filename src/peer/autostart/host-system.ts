@@ -30,10 +30,12 @@ export const hostSystem: HostSystem = {
     userHome: homedir(),
     hasSystemd: platform.name === 'linux' && (options?.assumesSystemd || (await runsSystemd())),
   }),
+
   command() {
     // Prefer the script path as typed, which may be a symbolic link that survives upgrades. Ignore it if it is not the
     // launcher, as in a program that uses the library.
     const [, typed = ''] = process.argv
+
     return serviceCommand({
       execPath: process.execPath,
       script: realPath(typed) === realPath(launcher) ? typed : launcher,
@@ -43,14 +45,17 @@ export const hostSystem: HostSystem = {
       realPath,
     })
   },
+
   run: ([command = '', ...words]) =>
     new Promise((resolve, reject) => {
       execFile(command, words, (error, stdout, stderr) => {
         if (!error) return resolve(stdout)
+
         const why = stderr.trim() || sentenceOf(error)
         reject(new NodeError('SERVICE_FAILED', `'${[command, ...words].join(' ')}' failed: ${why}`, { cause: error }))
       })
     }),
+
   async launch([program = '', ...args]) {
     // Run it in the user's home, because Windows cannot delete a directory while it is a process's working directory.
     const child = spawn(program, args, { cwd: homedir(), detached: true, stdio: 'ignore' })
@@ -65,6 +70,9 @@ export const hostSystem: HostSystem = {
 function runsSystemd(): Promise<boolean> {
   return new Promise((resolve) => {
     // Use the output, not the exit code, which is nonzero as soon as any service has failed.
-    execFile('systemctl', ['is-system-running'], (_error, said) => resolve(!/^(offline|unknown)?$/.test(said.trim())))
+    execFile('systemctl', ['is-system-running'], (_error, output) => {
+      const isAbsent = /^(offline|unknown)?$/.test(output.trim())
+      resolve(!isAbsent)
+    })
   })
 }

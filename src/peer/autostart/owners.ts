@@ -15,6 +15,7 @@ export interface Owner {
 /** Undefined if root owns the path. A path that does not exist yet takes the owner of its nearest existing parent. */
 export function ownerOf(path: string): Owner | undefined {
   if (!existsSync(path)) return ownerOf(dirname(path))
+
   const { uid } = statSync(path)
   return uid === 0 ? undefined : accountOf(uid)
 }
@@ -41,13 +42,8 @@ function accountOf(uid: number): Owner {
     const { username: name, gid, homedir: userHome } = userInfo()
     return { name, uid, gid, userHome }
   } catch (cause) {
-    throw new NodeError(
-      'SERVICE_FAILED',
-      `potluck's home directory belongs to the user ID ${uid}, which has no account here`,
-      {
-        cause,
-      },
-    )
+    const why = `potluck's home directory belongs to the user ID ${uid}, which has no account here`
+    throw new NodeError('SERVICE_FAILED', why, { cause })
   } finally {
     process.seteuid?.(0)
   }
@@ -56,9 +52,11 @@ function accountOf(uid: number): Owner {
 /** Runs `work` as `owner`. This changes the effective user of the whole process, so no peer may be running in it. */
 export async function asOwner<T>(owner: Owner | undefined, work: () => Promise<T>): Promise<T> {
   if (!owner) return await work()
+
   const gid = process.getegid?.() ?? 0
   process.setegid?.(owner.gid)
   process.seteuid?.(owner.uid)
+
   try {
     return await work()
   } finally {

@@ -27,18 +27,21 @@ export function serviceCommand(invocation: Invocation): ServiceCommand {
   const { execPath, script, isSingleExecutable } = invocation
   // The single executable already contains the script and its flags.
   if (isSingleExecutable) return { command: [execPath], versionedPath: undefined }
+
   const node = stablePath(execPath, invocation)
   const program = stablePath(script, invocation)
-  return { command: [node, ...heapFlags, program], versionedPath: [node, program].find((path) => versioned.test(path)) }
+  const versionedPath = [node, program].find((path) => versioned.test(path))
+  return { command: [node, ...heapFlags, program], versionedPath }
 }
 
 function stablePath(path: string, { searchPath, realPath }: Invocation): string {
   const real = realPath(path) ?? path
-  const candidates = [
-    path,
-    real.replace(/\/Cellar\/([^/]+)\/[^/]+\//, '/opt/$1/').replace(/^(\/snap\/[^/]+)\/\d+\//, '$1/current/'),
-    ...searchPath.split(delimiter).map((directory) => join(directory, basename(path))),
-  ]
+  const inPackageManager = real
+    .replace(/\/Cellar\/([^/]+)\/[^/]+\//, '/opt/$1/')
+    .replace(/^(\/snap\/[^/]+)\/\d+\//, '$1/current/')
+  const inSearchPath = searchPath.split(delimiter).map((directory) => join(directory, basename(path)))
+  const candidates = [path, inPackageManager, ...inSearchPath]
+
   const isStable = (each: string): boolean => isAbsolute(each) && !versioned.test(each) && !temporary.test(each)
   return candidates.find((each) => isStable(each) && realPath(each) === real) ?? real
 }

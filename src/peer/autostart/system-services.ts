@@ -66,116 +66,115 @@ export interface Service {
 
 /** Undefined unless the machine runs Windows, macOS, or Linux with systemd. */
 export function serviceFor(machine: Machine, options: ServiceOptions): Service | undefined {
-  const suffix = options.isDefaultHome ? '' : `-${basename(options.home).replace(/[^\w]/g, '') || 'peer'}`
+  const homeName = basename(options.home).replace(/[^\w]/g, '') || 'peer'
+  const suffix = options.isDefaultHome ? '' : `-${homeName}`
+
   if (machine.platform === 'win32') {
     const name = `potluck${suffix}`
     const { install, ...item } = windowsLoginItem({ ...machine, ...options, name })
     return { name, needsLogin: true, ...item, enable: install, start: [], stop: [], disable: item.remove }
   }
+
   if (machine.platform === 'darwin') return launchd(machine, options, `org.potluck${suffix}`)
-  return machine.platform === 'linux' && machine.hasSystemd ? systemd(machine, options, `potluck${suffix}`) : undefined
+  if (machine.platform === 'linux' && machine.hasSystemd) return systemd(machine, options, `potluck${suffix}`)
+  return undefined
 }
 
-function systemd({ uid, userHome }: Machine, { home, command, owner }: ServiceOptions, name: string): Service {
+const systemdLowPriority =
+  '# The peer lowers its own priority, but that counts only within its control group.\nCPUWeight=30\n'
+
+function systemd({ uid, userHome }: Machine, options: ServiceOptions, name: string): Service {
   const forSystem = uid === 0
   const scope = forSystem ? [] : ['--user']
   const control = (...words: string[]) => ['systemctl', ...scope, ...words]
   const folder = forSystem ? '/etc/systemd/system' : `${userHome}/.config/systemd/user`
+
+  const service: Service = {
+    name,
+    lowPriority: systemdLowPriority,
+    file: `${folder}/${name}.service`,
+    text: unitText(options, { name, target: forSystem ? 'multi-user' : 'default' }),
+    homeIn: homeInUnit,
+    enable: [control('daemon-reload'), control('enable', name)],
+    isEnabled: control('is-enabled', name),
+    start: [control('restart', name)],
+    stop: [control('stop', name)],
+    disable: [control('disable', name)],
+    remove: [control('disable', '--now', name)],
+    status: control('is-active', name),
+    log: ['journalctl', ...scope, '-u', name].join(' '),
+  }
+  if (forSystem) return { ...service, runsAsRoot: (text) => !/^User=/m.test(text) }
+
+  return {
+    ...service,
+    linger: ['loginctl', 'enable-linger'],
+    lingers: ['loginctl', 'show-user', String(uid), '--property=Linger'],
+  }
+}
+
+function unitText(
+  { home, command, owner }: ServiceOptions,
+  { name, target }: { name: string; target: string },
+): string {
   // systemd refuses quotes and backslashes in a program's path, and does not unescape `$` there. Start such a program
   // through a shell, which makes its path an ordinary argument.
-  const shell = /['"\\$\p{Cc}]/u.test(command[0] ?? '') ? ['/bin/sh', '-c', 'exec "$@"', 'potluck'] : []
-  const lowPriority =
-    '# The peer lowers its own priority, but that counts only within its control group.\nCPUWeight=30\n'
-  return {
-    name,
-    lowPriority,
-    file: `${folder}/${name}.service`,
-    text: `[Unit]
+  const needsShell = /['"\\$\p{Cc}]/u.test(command[0] ?? '')
+  const shell = needsShell ? ['/bin/sh', '-c', 'exec "$@"', 'potluck'] : []
+  const words = [...shell, ...command, '--home', home, 'start', '--no-create']
+  const userLine = owner ? `User=${owner.name}\n` : ''
+
+  return `[Unit]
 Description=potluck, which keeps files together with other machines
 Wants=network-online.target
 After=network-online.target
 StartLimitIntervalSec=0
 
 [Service]
-${owner ? `User=${owner.name}\n` : ''}SyslogIdentifier=${name}
+${userLine}SyslogIdentifier=${name}
 # Until the disk of the home is mounted, this fails and is retried. A failed RequiresMountsFor= would not be.
 ExecStartPre=/usr/bin/test -f ${quoted(`${home}/config.json`)}
-ExecStart=${[...shell, ...command, '--home', home, 'start', '--no-create'].map(quoted).join(' ')}
+ExecStart=${words.map(quoted).join(' ')}
 Restart=on-failure
 RestartSec=10
 TimeoutStopSec=15
-${lowPriority}
+${systemdLowPriority}
 [Install]
-WantedBy=${forSystem ? 'multi-user' : 'default'}.target
-`,
-    homeIn(text) {
-      const [, path] = /^ExecStartPre=\S+ -f ("(?:[^"\\\p{Cc}]|\\["\\nrt])*\/config\.json")$/mu.exec(text) ?? []
-      return (
-        path &&
-        JSON.parse(path)
-          .slice(0, -'/config.json'.length)
-          .replace(/([%$])\1/g, '$1')
-      )
-    },
-    enable: [control('daemon-reload'), control('enable', name)],
-    isEnabled: control('is-enabled', name),
-    start: [control('restart', name)],
-    stop: [control('stop', name)],
-    disable: [control('disable', name)],
-    ...(forSystem
-      ? { runsAsRoot: (text) => !/^User=/m.test(text) }
-      : {
-          linger: ['loginctl', 'enable-linger'],
-          lingers: ['loginctl', 'show-user', String(uid), '--property=Linger'],
-        }),
-    remove: [control('disable', '--now', name)],
-    status: control('is-active', name),
-    log: ['journalctl', ...scope, '-u', name].join(' '),
-  }
+WantedBy=${target}.target
+`
 }
 
-function launchd({ uid, userHome }: Machine, { home, command, owner }: ServiceOptions, name: string): Service {
+function homeInUnit(text: string): string | undefined {
+  const [, literal] = /^ExecStartPre=\S+ -f ("(?:[^"\\\p{Cc}]|\\["\\nrt])*\/config\.json")$/mu.exec(text) ?? []
+  if (!literal) return undefined
+
+  const escapedHome = (JSON.parse(literal) as string).slice(0, -'/config.json'.length)
+  return escapedHome.replace(/([%$])\1/g, '$1')
+}
+
+function launchd({ uid, userHome }: Machine, options: ServiceOptions, name: string): Service {
   const forSystem = uid === 0
   const domain = forSystem ? 'system' : `gui/${uid}`
-  const file = `${forSystem ? '' : userHome}/Library/${forSystem ? 'LaunchDaemons' : 'LaunchAgents'}/${name}.plist`
-  const log = `${home}/service.log`
+  const folder = forSystem ? '/Library/LaunchDaemons' : `${userHome}/Library/LaunchAgents`
+  const file = `${folder}/${name}.plist`
+
   // launchd starts no job whose log it cannot open, as on an external disk. So launchd gets `launchLog`, and the shell
   // opens `log`.
-  const launchLog = `${forSystem ? (owner?.userHome ?? '') : userHome}/Library/Logs/${name}.log`
-  const start = 'test -f "$1/config.json" && exec 2>>"$1/service.log" && shift && exec "$@"'
+  const log = `${options.home}/service.log`
+  const logHome = forSystem ? (options.owner?.userHome ?? '') : userHome
+  const launchLog = `${logHome}/Library/Logs/${name}.log`
+
   const isLoaded = `launchctl print ${domain}/${name} >/dev/null 2>&1`
   // `bootout` returns before the job is gone, and until then `bootstrap` fails. launchd kills a job after 20 seconds.
   const unload = `launchctl bootout ${domain}/${name}; for _ in $(seq 30); do ${isLoaded} || break; sleep 1; done`
-  const peer = [...command, '--home', home, 'start', '--no-create', '--log', 'text']
-  const words = ['/bin/sh', '-c', start, 'potluck', home, ...peer]
   // Ignore a failure of `bootout`: a job that was enabled but never started is not loaded until the next login.
   const stop = [['/bin/sh', '-c', `${unload}; ! ${isLoaded}`]]
+
   return {
     name,
     file,
-    text: `<?xml version="1.0" encoding="UTF-8"?>
-<!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
-<plist version="1.0">
-<dict>
-  <key>Label</key><string>${name}</string>${owner ? `\n  <key>UserName</key><string>${markup(owner.name)}</string>` : ''}
-  <key>ProgramArguments</key>
-  <array>
-${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
-  </array>
-  <key>RunAtLoad</key><true/>
-  <key>MaterializeDatalessFiles</key><true/>
-  <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
-  <key>ThrottleInterval</key><integer>10</integer>
-  <key>StandardErrorPath</key><string>${markup(launchLog)}</string>
-</dict>
-</plist>
-`,
-    homeIn: (text) =>
-      /<string>--home<\/string>\s*<string>([^<]*)</
-        .exec(text)?.[1]
-        ?.replace(/&lt;/g, '<')
-        .replace(/&gt;/g, '>')
-        .replace(/&amp;/g, '&'),
+    text: plistText(options, { name, launchLog }),
+    homeIn: homeInPlist,
     // launchd loads the files in LaunchAgents and LaunchDaemons at login or boot, unless they are disabled. Ignore a
     // failure to enable the job, because over SSH the launchd domain may not exist.
     enable: [['/bin/sh', '-c', `launchctl enable ${domain}/${name} || true`]],
@@ -196,13 +195,47 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
   }
 }
 
+function plistText(
+  { home, command, owner }: ServiceOptions,
+  { name, launchLog }: { name: string; launchLog: string },
+): string {
+  const script = 'test -f "$1/config.json" && exec 2>>"$1/service.log" && shift && exec "$@"'
+  const peer = [...command, '--home', home, 'start', '--no-create', '--log', 'text']
+  const words = ['/bin/sh', '-c', script, 'potluck', home, ...peer]
+  const argumentLines = words.map((word) => `    <string>${markup(word)}</string>`)
+  const userLine = owner ? `\n  <key>UserName</key><string>${markup(owner.name)}</string>` : ''
+
+  return `<?xml version="1.0" encoding="UTF-8"?>
+<!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
+<plist version="1.0">
+<dict>
+  <key>Label</key><string>${name}</string>${userLine}
+  <key>ProgramArguments</key>
+  <array>
+${argumentLines.join('\n')}
+  </array>
+  <key>RunAtLoad</key><true/>
+  <key>MaterializeDatalessFiles</key><true/>
+  <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
+  <key>ThrottleInterval</key><integer>10</integer>
+  <key>StandardErrorPath</key><string>${markup(launchLog)}</string>
+</dict>
+</plist>
+`
+}
+
+function homeInPlist(text: string): string | undefined {
+  const escaped = /<string>--home<\/string>\s*<string>([^<]*)</.exec(text)?.[1]
+  return escaped?.replace(/&lt;/g, '<').replace(/&gt;/g, '>').replace(/&amp;/g, '&')
+}
+
 /** Quotes an argument for a systemd command line, where `$` must be escaped too. */
 function quoted(text: string): string {
-  return word(text).replace(/\$/g, '$$$$')
+  return quotedValue(text).replace(/\$/g, '$$$$')
 }
 
 /** Quotes a value for a unit file. systemd expands `%` everywhere, and uses C-style escapes. */
-function word(text: string): string {
+function quotedValue(text: string): string {
   return JSON.stringify(text).replace(/%/g, '%%')
 }
 

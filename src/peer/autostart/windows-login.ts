@@ -35,18 +35,42 @@ interface LoginItem {
 export function windowsLoginItem({ name, userHome, home, command, installId }: LoginOptions): LoginItem {
   const file = win32.join(userHome, 'AppData', 'Local', 'potluck', `${name}.js`)
   const log = win32.join(home, 'service.log')
-  // Set the size of the thread pool here, because on Windows the launcher cannot replace its own process to do so.
-  const start = `set UV_THREADPOOL_SIZE=16&& ${[...command, '--home', home].map(quoted).join(' ')} start --no-create --log text >>${quoted(log)} 2>&1`
+  const text = scriptText({ home, command, installId }, log)
+
   const host = windowsProgram('wscript')
   const flags = ['//B', '//E:JScript']
   const atLogin = [quoted(host), ...flags, quoted(file)].join(' ')
-  const register = [windowsProgram('reg'), 'add', runKey, '/v', name, '/t', 'REG_SZ', '/d', atLogin, '/f']
-  const approval = (verb: string): string[] => [windowsProgram('reg'), verb, approvedKey, '/v', name]
+
+  const reg = windowsProgram('reg')
+  const register = [reg, 'add', runKey, '/v', name, '/t', 'REG_SZ', '/d', atLogin, '/f']
+  const unregister = [reg, 'delete', runKey, '/v', name, '/f']
+  const approval = (verb: string): string[] => [reg, verb, approvedKey, '/v', name]
   const approve = [...approval('add'), '/t', 'REG_BINARY', '/d', '02'.padEnd(24, '0'), '/f']
+
   return {
     file,
     log,
-    text: `// Written by 'potluck service install'. Ends when the peer stops cleanly, or this file is replaced or removed.
+    text,
+    homeIn: homeInScript,
+    install: [approve, register],
+    isEnabled: [reg, 'query', runKey, '/v', name],
+    switchedOff: { command: approval('query'), output: /REG_BINARY\s+\w[13579BDF]/i },
+    // Add each value before deleting it, because deleting fails if the user has already removed it.
+    remove: [register, unregister, approve, [...approval('delete'), '/f']],
+    launch: [host, ...flags, file],
+  }
+}
+
+function scriptText(
+  { home, command, installId }: Pick<LoginOptions, 'home' | 'command' | 'installId'>,
+  log: string,
+): string {
+  const program = [...command, '--home', home].map(quoted).join(' ')
+  // Set the size of the thread pool here, because on Windows the launcher cannot replace its own process to do so.
+  const start = `set UV_THREADPOOL_SIZE=16&& ${program} start --no-create --log text >>${quoted(log)} 2>&1`
+  const inShell = `${quoted(windowsProgram('cmd'))} /d /v:off /s /c "${start}"`
+
+  return `// Written by 'potluck service install'. Ends when the peer stops cleanly, or this file is replaced or removed.
 var files = new ActiveXObject("Scripting.FileSystemObject");
 var shell = new ActiveXObject("WScript.Shell");
 function isCurrent() {
@@ -56,29 +80,18 @@ function isCurrent() {
   file.Close();
   return text.indexOf(${literal(installId)}) >= 0;
 }
-var command = ${literal(`${quoted(windowsProgram('cmd'))} /d /v:off /s /c "${start}"`)};
+var command = ${literal(inShell)};
 while (isCurrent()) {
   // The disk of the home may be connected later.
   if (files.FileExists(${literal(win32.join(home, 'config.json'))}) && shell.Run(command, 0, true) === 0) break;
   WScript.Sleep(10000);
 }
-`,
-    homeIn(text) {
-      const [, path] = /FileExists\(("(?:[^"\\\p{Cc}]|\\\\|\\u[\da-f]{4})*")\)/u.exec(text) ?? []
-      return path && win32.dirname(JSON.parse(path))
-    },
-    install: [approve, register],
-    isEnabled: [windowsProgram('reg'), 'query', runKey, '/v', name],
-    switchedOff: { command: approval('query'), output: /REG_BINARY\s+\w[13579BDF]/i },
-    // Add each value before deleting it, because deleting fails if the user has already removed it.
-    remove: [
-      register,
-      [windowsProgram('reg'), 'delete', runKey, '/v', name, '/f'],
-      approve,
-      [...approval('delete'), '/f'],
-    ],
-    launch: [host, ...flags, file],
-  }
+`
+}
+
+function homeInScript(text: string): string | undefined {
+  const [, path] = /FileExists\(("(?:[^"\\\p{Cc}]|\\\\|\\u[\da-f]{4})*")\)/u.exec(text) ?? []
+  return path && win32.dirname(JSON.parse(path))
 }
 
 /** Quotes an argument. Refuses `%`, which Windows expands even in quotes, and `"`. Doubles trailing backslashes. */

@@ -9,11 +9,14 @@ let userSid: string | undefined
 
 /** Returns false if the list could not be set, as on FAT. New entries in a directory inherit its list. */
 export async function restrictToUser(path: string, kind: 'file' | 'directory'): Promise<boolean> {
-  userSid ??= (await programOutput(windowsProgram('whoami'), ['/user', '/fo', 'csv', '/nh']))
-    ?.match(/S-1-\d+(-\d+)+/g)
-    ?.at(-1)
+  if (userSid === undefined) {
+    const account = await programOutput(windowsProgram('whoami'), ['/user', '/fo', 'csv', '/nh'])
+    userSid = account?.match(/S-1-\d+(-\d+)+/g)?.at(-1)
+  }
   if (userSid === undefined) return false
+
   const rights = kind === 'directory' ? '(OI)(CI)F' : 'F'
   const grants = [userSid, systemSid].flatMap((sid) => ['/grant:r', `*${sid}:${rights}`])
-  return (await programOutput(windowsProgram('icacls'), [path, '/inheritance:r', ...grants])) !== undefined
+  const output = await programOutput(windowsProgram('icacls'), [path, '/inheritance:r', ...grants])
+  return output !== undefined
 }

@@ -15,6 +15,7 @@ export interface Certificate {
 /** Returns undefined if no certificate is configured. Throws CONFIG_INVALID. */
 export async function readCertificate(settings: TlsSettings): Promise<Certificate | undefined> {
   if (!settings['tls.cert'] && !settings['tls.key']) return undefined
+
   const read = async (name: keyof TlsSettings): Promise<Buffer> => {
     if (!settings[name])
       throw new NodeError('CONFIG_INVALID', `TLS needs both tls.cert and tls.key, and ${name} is not set`)
@@ -22,10 +23,13 @@ export async function readCertificate(settings: TlsSettings): Promise<Certificat
       throw new NodeError('CONFIG_INVALID', `${name} cannot be read: ${sentenceOf(error)}`)
     })
   }
+
   const pem = { cert: await read('tls.cert'), key: await read('tls.key') }
   const x509 = await parseCertificate(pem)
-  if (typeof x509 !== 'string') return { pem, x509 }
-  throw new NodeError('CONFIG_INVALID', `tls.cert and tls.key must be a certificate and its key in PEM: ${x509}`)
+  if (typeof x509 === 'string')
+    throw new NodeError('CONFIG_INVALID', `tls.cert and tls.key must be a certificate and its key in PEM: ${x509}`)
+
+  return { pem, x509 }
 }
 
 /** The certificate, or what is wrong with the pair. */
@@ -34,6 +38,7 @@ export async function parseCertificate({ cert, key }: Certificate['pem']): Promi
   try {
     const x509 = new X509Certificate(cert)
     if (!x509.checkPrivateKey(createPrivateKey(key))) return 'the key belongs to another certificate'
+
     // TLS also reads the rest of the chain, and refuses weak keys.
     createSecureContext({ cert, key })
     return x509

@@ -35,21 +35,24 @@ export async function journalChange(home: Home, change: Change): Promise<void> {
 export async function finishChange({ home, store }: ChangeDeps): Promise<void> {
   const text = await home.readChange()
   if (text === undefined) return
+
   const { files, tables } = JSON.parse(text) as Change
   for (const [name, rows] of Object.entries(tables)) await fill(store.table(name), rows)
   for (const [name, content] of Object.entries(files)) await home.replace(name as HomeFile, content)
+
   await home.removeChange()
 }
 
 /** Builds the change that undoes the given one. It must be called before the given change is applied. */
 export async function inverseChange({ home, store }: ChangeDeps, { files, tables }: Change): Promise<Change> {
   const back: Change = { files: {}, tables: {} }
+
   for (const name of Object.keys(files) as HomeFile[]) back.files[name] = (await home.readFile(name)) ?? null
-  for (const name of Object.keys(tables))
-    back.tables[name] = Array.from(store.table(name).range({}), ([key, value]) => [
-      key,
-      Buffer.from(value).toString('base64'),
-    ])
+  for (const name of Object.keys(tables)) {
+    const rows = store.table(name).range({})
+    back.tables[name] = Array.from(rows, ([key, value]) => [key, Buffer.from(value).toString('base64')])
+  }
+
   return back
 }
 
@@ -65,6 +68,8 @@ export async function clearTable(table: Table): Promise<void> {
 async function fill(table: Table, rows: readonly Row[]): Promise<void> {
   await clearTable(table)
 
-  for (const some of chunksOf(rows, limits.tableBatchMax))
-    await table.write(some.map(([put, base64]) => ({ put, value: new Uint8Array(Buffer.from(base64, 'base64')) })))
+  for (const batch of chunksOf(rows, limits.tableBatchMax)) {
+    const puts = batch.map(([put, base64]) => ({ put, value: new Uint8Array(Buffer.from(base64, 'base64')) }))
+    await table.write(puts)
+  }
 }

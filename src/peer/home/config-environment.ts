@@ -17,9 +17,9 @@ export function settingsIn(env: Readonly<Record<string, string | undefined>>): P
   for (const [variable, value] of Object.entries(env)) {
     if (!variable.startsWith(prefix) || value === undefined) continue
 
-    const key = keys.find((one) => variableOf(one) === variable)
+    const key = keys.find((name) => variableOf(name) === variable)
     if (!key) {
-      const known = keys.map((one) => variableOf(one).slice(prefix.length)).join(', ')
+      const known = keys.map((name) => variableOf(name).slice(prefix.length)).join(', ')
       throw new NodeError('CONFIG_INVALID', `${variable} names no setting; ${prefix} can be followed by ${known}`)
     }
 

@@ -45,5 +45,8 @@ export const hubKeys = {
 
 function isNetwork(text: string): boolean {
   const [, ip = '', bits = 1] = /^([^/%]+)(?:\/([1-9]\d*))?$/.exec(text) ?? []
-  return isIP(ip) !== 0 && Number(bits) <= (isIP(ip) === 4 ? 32 : 128)
+  const family = isIP(ip)
+  const bitsMax = family === 4 ? 32 : 128
+
+  return family !== 0 && Number(bits) <= bitsMax
 }

@@ -28,17 +28,22 @@ export function listener(port: number): (value: unknown) => string {
 }
 
 export function httpsOrigin(value: unknown): string {
+  if (value === '') return ''
+
   const url = typeof value === 'string' ? URL.parse(value) : null
-  if (value === '' || (url?.protocol === 'https:' && url.href === `${url.origin}/`)) return url?.origin ?? ''
+  if (url?.protocol === 'https:' && url.href === `${url.origin}/`) return url.origin
   throw invalid('an https URL without a path, such as https://nas.lan:8443')
 }
 
 /** Parses a host name, and converts it to lowercase and Punycode, as clients send it. */
 export function domainName(value: unknown): string {
   if (value === '') return value
-  const url = typeof value === 'string' && !/[/:?#@\\]/.test(value) ? URL.parse(`http://${value}`) : null
+
+  const isBareHost = typeof value === 'string' && !/[/:?#@\\]/.test(value)
+  const url = isBareHost ? URL.parse(`http://${value}`) : null
   const name = url?.hostname.replace(/\.$/, '') ?? ''
   if (name.length <= 253 && /^([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/.test(name)) return name
+
   throw invalid('a host name without a scheme, port or wildcard, such as s3.example.org')
 }
 
@@ -49,25 +54,30 @@ export function absolutePath(value: unknown): string {
 }
 
 export const loopbackPort = (value: unknown): string => {
-  const read = hostPort('127.0.0.1:5101')(value)
-  if (!['127.0.0.1', 'localhost', '[::1]'].includes(read.replace(/:\d+$/, '')))
+  const address = hostPort('127.0.0.1:5101')(value)
+  const host = address.replace(/:\d+$/, '')
+  if (!['127.0.0.1', 'localhost', '[::1]'].includes(host))
     throw invalid('a loopback address (127.0.0.1, localhost or [::1]): the API gives full control of the peer')
-  return read
+
+  return address
 }
 
 export const webUrls = (expected: string) => (value: unknown) =>
   textList(value).map((text) => {
-    const url = URL.canParse(text) ? new URL(text) : undefined
-    const isPlain = url && /^https?:$/.test(url.protocol) && !url.username && !url.password && !url.search && !url.hash
-    if (!isPlain) throw invalid(expected)
+    const url = URL.parse(text)
+    if (!url || !/^https?:$/.test(url.protocol)) throw invalid(expected)
+
+    const hasExtras = url.username || url.password || url.search || url.hash
+    if (hasExtras) throw invalid(expected)
+
     return url.href.replace(/\/$/, '')
   })
 
 /** Parses base URLs of hubs, and strips a trailing `/routing/v1`. */
-export const hubUrls = (value: unknown): string[] =>
-  webUrls('a list of URLs such as https://hub.example or http://192.168.1.20:8102')(value).map((url) =>
-    url.replace(/\/routing\/v1$/, ''),
-  )
+export function hubUrls(value: unknown): string[] {
+  const urls = webUrls('a list of URLs such as https://hub.example or http://192.168.1.20:8102')(value)
+  return urls.map((url) => url.replace(/\/routing\/v1$/, ''))
+}
 
 export const flag = (value: unknown): boolean => {
   const word = typeof value === 'object' ? '' : normalizeValue(String(value))
@@ -78,15 +88,19 @@ export const flag = (value: unknown): boolean => {
 
 export const countTo = (most: number) => (value: unknown) => {
   const count = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value
-  if (typeof count === 'number' && Number.isInteger(count) && count >= 1 && count <= most) return count
+  if (isIntegerBetween(count, 1, most)) return count
   throw invalid(`a number from 1 to ${most}`)
 }
 
 /** A parser for an integer from 0 to `most`. Numbers are used as they are; text with a unit goes through `parse`. */
 export const amount = (parse: (text: string) => number, most: number, expected: string) => (value: unknown) => {
   const read = typeof value === 'string' ? readOr(parse, value, expected) : value
-  if (typeof read === 'number' && Number.isSafeInteger(read) && read >= 0 && read <= most) return read
+  if (isIntegerBetween(read, 0, most)) return read
   throw invalid(expected)
+}
+
+function isIntegerBetween(value: unknown, least: number, most: number): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= least && value <= most
 }
 
 /** The `choices` and `parse` fields for a setting whose value is one of a few words. */

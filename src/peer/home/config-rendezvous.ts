@@ -14,8 +14,12 @@ export const rendezvousKeys = {
     fallback: 'off',
     explain: `connect to members on other networks without an open port: \`off\`, \`public\`, or bootstrap nodes of your choice as HOST:PORT,HOST:PORT. With \`public\`, ${disclosureOf('public')}`,
     parse: (value: unknown): string => {
-      const text = Array.isArray(value) && value.every((node) => typeof node === 'string') ? value.join() : value
-      const setting = typeof text !== 'string' ? undefined : text.toLowerCase() === 'off' ? 'off' : parseNodes(text)
+      const isList = Array.isArray(value) && value.every((node) => typeof node === 'string')
+      const text = isList ? value.join() : value
+      if (typeof text !== 'string') throw invalid(rendezvousForms)
+      if (text.toLowerCase() === 'off') return 'off'
+
+      const setting = parseNodes(text)
       if (setting === undefined) throw invalid(rendezvousForms)
       return setting
     },

@@ -5,7 +5,9 @@ import { type ConfigKey, configKeys } from './config.ts'
 
 /** A warning for a valid value that is probably a mistake, such as a capacity of 500 bytes. */
 export function settingWarning(key: string, value: unknown): string | undefined {
-  const warning = Object.hasOwn(configKeys, key) && amountWarning(key as ConfigKey, value)
+  if (!Object.hasOwn(configKeys, key)) return undefined
+
+  const warning = amountWarning(key as ConfigKey, value)
   return warning ? `${key} ${warning}` : undefined
 }
 
@@ -14,5 +16,7 @@ function amountWarning(key: ConfigKey, value: unknown): string | undefined {
   if (show === exactSize) return sizeWarning(String(value), key === 'capacity' ? 'GB' : 'MB')
   if (show !== exactTime) return undefined
   if (typeof value !== 'number') return durationWarning(String(value))
-  return value > 0 && value < 1_000 ? `${value} means ${value} milliseconds; for hours write "${value}h"` : undefined
+
+  const isUnderSecond = value > 0 && value < 1_000
+  return isUnderSecond ? `${value} means ${value} milliseconds; for hours write "${value}h"` : undefined
 }

@@ -30,12 +30,10 @@ export const zoneKeys = {
     // Split only at commas, because folder names may contain spaces.
     parse: (value: unknown): string[] => {
       const names = typeof value === 'string' ? value.split(',') : value
-      if (
-        !Array.isArray(names) ||
-        names.length > limits.oneSiteListed ||
-        names.some((name) => typeof name !== 'string')
-      )
+      const isList = Array.isArray(names) && names.every((name) => typeof name === 'string')
+      if (!isList || names.length > limits.oneSiteListed)
         throw invalid(`at most ${limits.oneSiteListed} names of folders, separated by commas`)
+
       return names.map((name: string) => name.trim().normalize('NFC')).filter((name) => name !== '')
     },
   },

@@ -353,7 +353,17 @@ const fileVersion = 1
 export async function readSettings(home: Home): Promise<Partial<Config>> {
   const text = await home.readConfig()
   if (text === undefined) return {}
+
   const where = home.at('config.json')
+  const { version, ...settings } = parseObject(text, where)
+  if (typeof version === 'number' && version > fileVersion)
+    throw new NodeError('HOME_INVALID', `${where} was written by a newer potluck; update potluck on this machine`)
+
+  const parsed = Object.entries(settings).map(([key, value]) => [key, parseSetting(key, value, where)])
+  return Object.fromEntries(parsed) as Partial<Config>
+}
+
+function parseObject(text: string, where: string): Record<string, unknown> {
   let file: unknown
   try {
     file = parseEditedJson(text)
@@ -364,13 +374,10 @@ export async function readSettings(home: Home): Promise<Partial<Config>> {
       `${where} is not JSON: ${reason}; correct it, or move it away to use the defaults`,
     )
   }
+
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new NodeError('CONFIG_INVALID', `${where} must hold a JSON object`)
-  const { version, ...settings } = file as Record<string, unknown>
-  if (typeof version === 'number' && version > fileVersion)
-    throw new NodeError('HOME_INVALID', `${where} was written by a newer potluck; update potluck on this machine`)
-  const parsed = Object.entries(settings).map(([key, value]) => [key, parseSetting(key, value, where)])
-  return Object.fromEntries(parsed) as Partial<Config>
+  return file as Record<string, unknown>
 }
 
 export async function writeSettings(home: Home, settings: Partial<Config>): Promise<void> {
@@ -389,11 +396,14 @@ export function settingsText(settings: Partial<Config>): string {
  */
 export async function keepFlags(home: Home, flags: Partial<Config>): Promise<ConfigKey[]> {
   const settings = await readSettings(home)
+
   // If the network is open for this start only, saving `bootstrap: public` would make the next start fail.
   const { bootstrap: _, ...withoutBootstrap } = flags
   const kept = isBootstrapAllowed(mergeConfig(settings, flags)) ? flags : withoutBootstrap
+
   const isNew = (key: string) => Object.hasOwn(kept, key) && !Object.hasOwn(settings, key)
   if (Object.keys(flags).some(isNew)) await writeSettings(home, { ...kept, ...settings })
+
   const keys = Object.keys(flags) as ConfigKey[]
   return keys.filter((key) => !isNew(key) && JSON.stringify(flags[key]) !== JSON.stringify(settings[key]))
 }
@@ -402,34 +412,43 @@ export async function keepFlags(home: Home, flags: Partial<Config>): Promise<Con
 export function showSetting<K extends ConfigKey>(key: K, value: Config[K]): string {
   const { show } = configKeys[key]
   if (show) return show(value)
-  return Array.isArray(value) ? value.join(' ') || '(none)' : String(value)
+  if (!Array.isArray(value)) return String(value)
+
+  return value.join(' ') || '(none)'
 }
 
 /** Returns all settings, or only `key`. With `value`, it first saves that setting. Throws CONFIG_INVALID. */
 export async function configure(home: Home, key?: string, value?: string): Promise<Partial<Config>> {
   const settings = await readSettings(home)
   if (key === undefined) return mergeConfig({}, settings)
-  // `parseSetting` throws the error for an unknown key.
-  if (!Object.hasOwn(configKeys, key)) parseSetting(key, value)
-  const parsed = value === undefined ? settings[key as ConfigKey] : parseSetting(key, value)
-  if (value !== undefined) {
-    const changed = { ...settings, [key]: parsed }
-    if (key === 'bootstrap' || key === 'network') requireBootstrapAllowed(mergeConfig({}, changed))
-    if (Object.hasOwn(webKeys, key)) requireSeparateOrigins(mergeConfig({}, changed))
-    await writeSettings(home, changed)
-  }
-  return { [key]: parsed ?? configKeys[key as ConfigKey].fallback }
+
+  requireKnownKey(key, 'config')
+  const { fallback } = configKeys[key]
+  if (value === undefined) return { [key]: settings[key] ?? fallback }
+
+  const parsed = parseSetting(key, value)
+  const changed = { ...settings, [key]: parsed }
+  if (key === 'bootstrap' || key === 'network') requireBootstrapAllowed(mergeConfig({}, changed))
+  if (Object.hasOwn(webKeys, key)) requireSeparateOrigins(mergeConfig({}, changed))
+
+  await writeSettings(home, changed)
+  return { [key]: parsed }
+}
+
+function requireKnownKey(key: string, where: string): asserts key is ConfigKey {
+  if (Object.hasOwn(configKeys, key)) return
+
+  const known = Object.keys(configKeys).join(', ')
+  throw new NodeError('CONFIG_INVALID', `${where}: there is no key '${key}'; the keys are ${known}`)
 }
 
 /** Parses one setting from text or JSON. Throws CONFIG_INVALID. */
 export function parseSetting(key: string, value: unknown, where = 'config'): Config[ConfigKey] {
-  if (!Object.hasOwn(configKeys, key))
-    throw new NodeError(
-      'CONFIG_INVALID',
-      `${where}: there is no key '${key}'; the keys are ${Object.keys(configKeys).join(', ')}`,
-    )
+  requireKnownKey(key, where)
+
+  const trimmed = typeof value === 'string' ? value.replace(/\p{Zs}/gu, ' ').trim() : value
   try {
-    return configKeys[key as ConfigKey].parse(typeof value === 'string' ? value.replace(/\p{Zs}/gu, ' ').trim() : value)
+    return configKeys[key].parse(trimmed)
   } catch (error) {
     throw new NodeError('CONFIG_INVALID', `${where}: '${key}' must be ${(error as Error).message}`)
   }

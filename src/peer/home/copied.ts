@@ -38,20 +38,28 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
   const place = await placeOf(home, await catalogOf(home))
   const noted = places.get(placeRow)
   if (noted && place.equals(noted)) return
+
   if (noted) {
     log.warn(
       'this home directory seems to be a copy, was restored from a backup, or has a new identity; it now uses a new writer ID, so that its edits are not mistaken for old ones',
     )
-    await renewStore(store.table('records'))
-    await disownGroups(store.table(clusterTables.pins))
-    const members = store.table(clusterTables.members)
-    const folders = store.table('folders')
-    await renewStore(prefixed(members, `${vaultPrefix}records/`))
-    await disownGroups(prefixed(members, `${vaultPrefix}pins/`))
-    for (const table of [folders, ...privateTables(folders)]) await renewAuthors(table, random)
+    await renewWriterIds({ store, random })
   }
+
   // Written last, so that the duplicate is detected again after a crash in the steps above.
   await places.write([{ put: placeRow, value: place }])
+}
+
+async function renewWriterIds({ store, random }: Pick<CopyDeps, 'store' | 'random'>): Promise<void> {
+  await renewStore(store.table('records'))
+  await disownGroups(store.table(clusterTables.pins))
+
+  const members = store.table(clusterTables.members)
+  const folders = store.table('folders')
+  await renewStore(prefixed(members, `${vaultPrefix}records/`))
+  await disownGroups(prefixed(members, `${vaultPrefix}pins/`))
+
+  for (const table of [folders, ...privateTables(folders)]) await renewAuthors(table, random)
 }
 
 /** Call when potluck itself has replaced the catalog's file `old`. A duplicate is still detected afterwards. */

@@ -11,6 +11,8 @@ export function dnslinksIn(texts: readonly string[]): ReadonlyMap<string, string
   for (const text of texts) {
     const [, name = '', path = ''] = /^([^=]+)=(\/ip[fn]s\/.+)$/.exec(text) ?? []
     if (!dnsName.test(name.toLowerCase())) return undefined
+
+    // `parseRef` throws for an invalid path.
     if (!parseIpnsRef(path)) parseRef(path)
     links.set(name.toLowerCase(), path.replace(/\/+$/, ''))
   }

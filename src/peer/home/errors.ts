@@ -136,6 +136,7 @@ export class RelayedError extends Error {
 /** The code, message, exit code and HTTP status of anything thrown. Errors without a potluck code become INTERNAL. */
 export function describeError(error: unknown): ShownError & { http: number } {
   if (error instanceof RelayedError) return { ...error.shown, http: 502 }
+
   if (error instanceof CodedError) {
     const [exit, http] = meanings[error.code as AnyErrorCode]
     return {
@@ -146,6 +147,7 @@ export function describeError(error: unknown): ShownError & { http: number } {
       ...(error instanceof UnsettledError && { reasons: error.reasons }),
     }
   }
+
   const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
   return {
     code: 'INTERNAL',

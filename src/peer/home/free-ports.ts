@@ -22,17 +22,24 @@ const portsIn = (value: string | readonly string[]): number[] =>
 export async function chooseFreePorts(home: Home, beside: readonly Config[] = []): Promise<Ports> {
   // An existing peer in the default home directory keeps its ports, because others already know them.
   if (home.path === homePath(undefined, {}) && (await home.readFile('identity.key'))) return {}
+
   const settings = await readSettings(home)
   const taken = new Set(beside.flatMap((config) => keys.flatMap((key) => portsIn(config[key]))))
   const chosen: Record<string, string | string[]> = {}
-  for (const key of keys.filter((key) => settings[key] === undefined)) {
-    const usual = beside[0]?.[key] ?? configKeys[key].fallback
-    const [first = 0] = portsIn(configKeys[key].fallback)
-    let port = first
+
+  for (const key of keys) {
+    if (settings[key] !== undefined) continue
+
+    const [defaultPort = 0] = portsIn(configKeys[key].fallback)
+    let port = defaultPort
     while (taken.has(port) || (await isInUse(port))) port += step
+    if (port === defaultPort && beside.length === 0) continue
+
+    const usual = beside[0]?.[key] ?? configKeys[key].fallback
     const moved = (address: string): string => address.replace(portPattern, String(port))
-    if (port !== first || beside.length > 0) chosen[key] = typeof usual === 'string' ? moved(usual) : usual.map(moved)
+    chosen[key] = typeof usual === 'string' ? moved(usual) : usual.map(moved)
   }
+
   if (Object.keys(chosen).length > 0) await writeSettings(home, { ...settings, ...chosen })
   return chosen
 }
@@ -45,5 +52,6 @@ async function isInUse(port: number): Promise<boolean> {
       server.on('error', (error) => resolve(codeOf(error) === 'EADDRINUSE'))
       server.listen(port, host, () => server.close(() => resolve(false)))
     })
+
   return (await isTakenAt('127.0.0.1')) || (await isTakenAt('0.0.0.0'))
 }

@@ -92,17 +92,26 @@ export class Home {
   /** True if other users may be able to read the keys, as on FAT. On Windows this is known only after a write. */
   async exposesKeys(): Promise<boolean> {
     if (!platform.hasModes) return this.#lacksAccessList
-    const modeOf = async (name: string): Promise<number> =>
+
+    const modeOf = async (name: string): Promise<number> => {
       // A key that does not exist exposes nothing.
-      (await stat(this.at(name)).catch(() => undefined))?.mode ?? 0
-    const keys = (await modeOf('identity.key')) | (await modeOf('cluster.key'))
-    return (keys & 0o044) !== 0 && ((await modeOf('.')) & 0o011) !== 0
+      const stats = await stat(this.at(name)).catch(() => undefined)
+      return stats?.mode ?? 0
+    }
+
+    const keyModes = (await modeOf('identity.key')) | (await modeOf('cluster.key'))
+    const mayOthersRead = (keyModes & 0o044) !== 0
+    if (!mayOthersRead) return false
+
+    const mayOthersEnter = ((await modeOf('.')) & 0o011) !== 0
+    return mayOthersEnter
   }
 
   /** The decoded content of a key file, or undefined if the file does not exist. */
   async readSecret(name: KeyFile): Promise<Uint8Array | undefined> {
     const text = await this.#read(name)
     if (text === undefined) return undefined
+
     const bytes = Buffer.from(text.trim(), 'base64url')
     if (bytes.byteLength === 0)
       throw new NodeError('HOME_INVALID', `${this.at(name)} is empty or damaged; restore it from a backup`)
@@ -123,6 +132,7 @@ export class Home {
   async replace(name: HomeFile, text: string | null): Promise<void> {
     const old = await this.#read(name)
     if (old === (text ?? undefined)) return
+
     if (old !== undefined && name !== 'config.json') await this.#write(`${name}.previous`, old)
     if (text === null) await this.#remove(name)
     else await this.#write(name, text)
@@ -144,6 +154,7 @@ export class Home {
   async readApi(): Promise<ApiFile | undefined> {
     const text = await this.#read('api.json')
     if (text === undefined) return undefined
+
     try {
       return JSON.parse(text) as ApiFile
     } catch {
@@ -185,6 +196,7 @@ export class Home {
       return name === 'config.json' ? decodeText(bytes) : bytes.toString()
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return undefined
+
       const code = error instanceof SyntaxError ? 'CONFIG_INVALID' : 'HOME_INVALID'
       const hint = codeOf(error) === 'EACCES' ? '; if its peer runs as root or another user, use sudo with --home' : ''
       throw new NodeError(code, `${this.at(name)} cannot be read: ${sentenceOf(error)}${hint}`, { cause: error })
@@ -202,13 +214,16 @@ export class Home {
     this.#requireSame?.()
     const path = this.at(name)
     const temporary = `${path}.new`
+
     try {
       const write = (content: string, flag: string): Promise<void> =>
         retry(() => whenFree(() => writeFile(temporary, content, { flag, mode: 0o600, flush: true })))
+
       if (!platform.hasModes) {
         await write('', 'w')
         this.#lacksAccessList = !(await restrictToUser(temporary, 'file'))
       }
+
       await write(text, platform.hasModes ? 'w' : 'r+')
       await retry(() => rename(temporary, path))
       await syncDirectory(this.path)
@@ -216,6 +231,7 @@ export class Home {
       await rm(temporary, { force: true }).catch(keepFirstError)
       throw new NodeError('HOME_INVALID', `${path} cannot be written: ${sentenceOf(error)}`, { cause: error })
     }
+
     this.#requireSame?.()
   }
 }

@@ -51,9 +51,13 @@ export async function siteOf(home: Home): Promise<string | undefined> {
     const hardware = await programOutput('/usr/sbin/ioreg', ['-rd1', '-c', 'IOPlatformExpertDevice'])
     return hardware?.match(/"IOPlatformUUID" = "([\w-]+)"/)?.[1]
   }
-  // A real path with a drive letter is local, because a mapped network drive resolves to a UNC path.
-  if (platform.name === 'win32')
-    return /^[a-z]:/i.test(await fs.realpath(home.path).catch(() => '')) ? 'local drive' : undefined
+
+  if (platform.name === 'win32') {
+    // A real path with a drive letter is local, because a mapped network drive resolves to a UNC path.
+    const realPath = await fs.realpath(home.path).catch(() => '')
+    return /^[a-z]:/i.test(realPath) ? 'local drive' : undefined
+  }
+
   const { type, remote } = await fileSystemAt(home.path)
   return type === 'unknown' || remote ? undefined : 'local disk'
 }
@@ -61,19 +65,27 @@ export async function siteOf(home: Home): Promise<string | undefined> {
 export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
   const own = await thisProcess()
   const byPulse = async (): Promise<boolean> => holder.pulse === undefined || (await hasPulse(home.at(holder.pulse)))
+
   const isSameBoot = own.boot !== undefined && holder.boot === own.boot
   // Containers on one machine have separate process IDs, but can connect to each other's liveness socket.
   if (isSameBoot && holder.namespace !== own.namespace) return await byPulse()
+
   const isRenamed = !isSameBoot && holder.host !== own.host
-  if (isRenamed && (holder.site === undefined || holder.site !== (await siteOf(home)))) return true
+  const mayBeElsewhere = isRenamed && (holder.site === undefined || holder.site !== (await siteOf(home)))
+  if (mayBeElsewhere) return true
+
   const hasStartTimes = holder.started !== '' && own.started !== ''
   if (!hasStartTimes && (holder.pulse !== undefined || isRenamed)) return await byPulse()
+
   // Some containers have their own boot ID, so the holder may be running here with a PID that we cannot see.
   if (isRenamed && holder.pulse !== undefined) return await byPulse()
+
   if (!exists(holder.pid)) return false
   const started = hasStartTimes ? await startOf(holder.pid) : undefined
-  if (started !== undefined && started !== holder.started) return false
-  return started === undefined || holder.isThread ? await byPulse() : true
+  if (started === undefined) return await byPulse()
+  if (started !== holder.started) return false
+
+  return holder.isThread ? await byPulse() : true
 }
 
 function exists(pid: number): boolean {
@@ -89,8 +101,10 @@ async function bootId(): Promise<string | undefined> {
 }
 
 async function readProc(path: string): Promise<string | undefined> {
+  if (!platform.hasLinuxCalls) return undefined
+
   // The process has ended, or is hidden from this user.
-  return platform.hasLinuxCalls ? await fs.readFile(`/proc/${path}`, 'utf8').catch(() => undefined) : undefined
+  return await fs.readFile(`/proc/${path}`, 'utf8').catch(() => undefined)
 }
 
 /** A process's start time. Undefined if the system does not report it; empty for a zombie. */
@@ -101,14 +115,17 @@ export async function startOf(pid: number): Promise<string | undefined> {
     if (!state) return undefined
     return state.startsWith('Z') ? '' : time.join(' ')
   }
+
   const [stat, boot] = await Promise.all([readProc(`${pid}/stat`), bootId()])
   if (stat === undefined || boot === undefined) return undefined
+
   // Split only after the command name, which may contain spaces and parentheses. The start time is in ticks since boot,
   // so the boot ID is appended to it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const state = fields[0]
   const threads = Number(fields[17])
   const started = fields[19]
+
   // A zombie counts as ended only once its other threads are gone, since they may still be writing.
   return state === 'Z' && threads <= 1 ? '' : `${started}@${boot}`
 }

@@ -42,6 +42,7 @@ export async function lockHome(
   const draft = `lock.${process.pid}.${Buffer.from(random.bytes(6)).toString('hex')}`
   const pulse = `${draft}.pulse`
   const stopPulse = await startPulse(home.at(pulse))
+
   try {
     const own: Holder = {
       ...(await thisProcess()),
@@ -52,6 +53,7 @@ export async function lockHome(
     }
     await writeFile(home.at(draft), JSON.stringify(own), { mode: 0o600 })
     await take(deps, home.at(draft), options)
+
     return async () => {
       // Remove only our own lock. If the directory was replaced or the lock deleted, another process may hold it now.
       const text = await readFile(home.at('lock'), 'utf8').catch(() => '')
@@ -61,8 +63,9 @@ export async function lockHome(
   } catch (error) {
     await stopPulse?.()
     if (error instanceof NodeError || options.signal?.aborted) throw error
-    const full = ['ENOSPC', 'EDQUOT'].includes(codeOf(error) ?? '')
-    const why = full ? 'the disk is full; free some space and try again' : sentenceOf(error)
+
+    const isFull = ['ENOSPC', 'EDQUOT'].includes(codeOf(error) ?? '')
+    const why = isFull ? 'the disk is full; free some space and try again' : sentenceOf(error)
     throw new NodeError('HOME_INVALID', `${home.at('lock')} cannot be written: ${why}`, { cause: error })
   } finally {
     await remove(home.at(draft))
@@ -78,8 +81,10 @@ export async function isTaken(home: Home): Promise<boolean> {
 export async function runningPeerProcess(home: Home): Promise<{ pid: number; isLocal: boolean } | undefined> {
   const holder = parseHolder(await readFile(home.at('lock'), 'utf8').catch(() => ''))
   if (holder?.doing !== 'start' || !(await isAlive(home, holder))) return undefined
+
   const own = await thisProcess()
-  return { pid: holder.pid, isLocal: holder.host === own.host && (holder.namespace ?? own.namespace) === own.namespace }
+  const isSameNamespace = holder.namespace === undefined || holder.namespace === own.namespace
+  return { pid: holder.pid, isLocal: holder.host === own.host && isSameNamespace }
 }
 
 async function take(
@@ -88,24 +93,29 @@ async function take(
   { waitMs, signal }: LockOptions,
 ): Promise<void> {
   const path = home.at('lock')
-  const until = clock.monotonicMs() + waitMs
+  const untilMs = clock.monotonicMs() + waitMs
+
   for (;;) {
     if (await tryLink(draft, path)) return
+
     const text = await readComplete(path, clock)
     const holder = parseHolder(text)
     if (!holder || !(await isAlive(home, holder))) {
-      if (!(await removeStale({ home, clock }, text, draft))) await sleep(clock, recoveryMs, signal)
-    } else if (holder.doing === 'start') {
-      throw new NodeError(
-        'ALREADY_RUNNING',
-        `a peer is already running in ${home.path} (${describeHolder(holder, path)})`,
-      )
-    } else if (clock.monotonicMs() >= until) {
+      const mayRetryNow = await removeStale({ home, clock }, text, draft)
+      if (!mayRetryNow) await sleep(clock, recoveryMs, signal)
+      continue
+    }
+
+    if (holder.doing === 'start') {
+      const why = `a peer is already running in ${home.path} (${describeHolder(holder, path)})`
+      throw new NodeError('ALREADY_RUNNING', why)
+    }
+    if (clock.monotonicMs() >= untilMs) {
       const why = `'${commands.program()} ${holder.doing}' (${describeHolder(holder, path)}) is using ${home.path}; try again when it is done`
       throw new NodeError('HOME_BUSY', why, { retryable: true })
-    } else {
-      await abortable(sleep(clock, retryMs, signal), signal)
     }
+
+    await abortable(sleep(clock, retryMs, signal), signal)
   }
 }
 
@@ -114,7 +124,9 @@ async function tryLink(draft: string, path: string): Promise<boolean> {
     await fs.link(draft, path)
     return true
   } catch (error) {
-    return codeOf(error) !== 'EEXIST' && (await tryCreate(path, await readFile(draft, 'utf8')))
+    if (codeOf(error) === 'EEXIST') return false
+
+    return await tryCreate(path, await readFile(draft, 'utf8'))
   }
 }
 
@@ -135,8 +147,10 @@ async function readIfPresent(path: string): Promise<string | undefined> {
     return await retry(() => readFile(path, 'utf8'))
   } catch (error) {
     if (codeOf(error) !== 'ENOENT') throw error
+
     // A dangling symbolic link also blocks the name. Treat it as an empty file, so that it is removed as stale.
-    return (await fs.lstat(path).catch(() => undefined))?.isSymbolicLink() ? '' : undefined
+    const stats = await fs.lstat(path).catch(() => undefined)
+    return stats?.isSymbolicLink() ? '' : undefined
   }
 }
 
@@ -157,17 +171,22 @@ async function removeStale(
   draft: string,
 ): Promise<boolean> {
   if (stale === undefined) return false
+
   const path = home.at('lock')
   const guard = `${path}.recovery`
+
   if (!(await tryLink(draft, guard))) {
     // The guard can itself be stale, if a process was killed during its recovery.
     const text = await readComplete(guard, clock)
     const holder = parseHolder(text)
-    if (text !== undefined && !(holder && (await isAlive(home, holder)))) await remove(guard)
+    const isHeld = holder && (await isAlive(home, holder))
+    if (text !== undefined && !isHeld) await remove(guard)
     return false
   }
+
   try {
     if ((await readComplete(path, clock)) !== stale) return true
+
     const { pulse } = parseHolder(stale) ?? {}
     if (pulse !== undefined) await remove(home.at(pulse))
     await remove(path)
@@ -182,6 +201,7 @@ function parseHolder(text = ''): Holder | undefined {
     const holder = JSON.parse(text) as Holder
     if (!Number.isInteger(holder.pid)) return undefined
     if (holder.pulse === undefined || /^lock\.\d+\.[0-9a-f]+\.pulse$/.test(holder.pulse)) return holder
+
     const { pulse: _unknown, ...rest } = holder
     return rest
   } catch {

@@ -5,7 +5,7 @@ import { NodeError } from './errors.ts'
 
 /** Ignores case. Throws REQUEST_INVALID. */
 export function parseRole(given: unknown): Role {
-  const role = roles.find((one) => one === String(given).toLowerCase())
+  const role = roles.find((name) => name === String(given).toLowerCase())
   if (role) return role
   throw new NodeError('REQUEST_INVALID', `'${String(given).slice(0, 40)}' is not a role; use admin, member or storage`)
 }

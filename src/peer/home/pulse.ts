@@ -13,7 +13,8 @@ import { platform } from '../../base/platform.ts'
 /** Listens at `path` until the returned function is called. Undefined if no socket can be created there. */
 export async function startPulse(path: string): Promise<(() => Promise<void>) | undefined> {
   if (platform.pulse === 'none') return undefined
-  const server = createServer((asking) => asking.destroy())
+
+  const server = createServer((socket) => socket.destroy())
   try {
     await withShortPath(path, async (short) => {
       await new Promise<void>((resolve, reject) => {
@@ -25,6 +26,7 @@ export async function startPulse(path: string): Promise<(() => Promise<void>) | 
     await rm(path, { force: true }).catch(() => {})
     return undefined
   }
+
   server.on('error', () => {}).unref()
   return async () => {
     server.close()
@@ -37,9 +39,10 @@ export async function hasPulse(path: string): Promise<boolean> {
   try {
     return await withShortPath(path, async (short) => {
       const answer = await new Promise<string>((resolve) => {
-        const asked = connect(short, () => resolve('connected'))
-        asked.once('error', (error) => resolve(codeOf(error) ?? '')).once('close', () => resolve(''))
-        asked.unref()
+        const socket = connect(short, () => resolve('connected'))
+        socket.once('error', (error) => resolve(codeOf(error) ?? ''))
+        socket.once('close', () => resolve(''))
+        socket.unref()
       })
       return answer !== 'ECONNREFUSED' && answer !== 'ENOENT'
     })
@@ -52,7 +55,8 @@ export async function hasPulse(path: string): Promise<boolean> {
 // an open directory a short path. Elsewhere a temporary symbolic link does.
 async function withShortPath<T>(path: string, use: (short: string) => Promise<T>): Promise<T> {
   if (platform.pulse === 'named pipe') return await use(`\\\\.\\pipe\\potluck-${basename(path)}`)
-  if (!existsSync('/proc/self/fd')) return await (fitsAddress(path) ? use(path) : throughLink(path, use))
+  if (!existsSync('/proc/self/fd')) return fitsAddress(path) ? await use(path) : await throughLink(path, use)
+
   const directory = await open(dirname(path), 'r')
   try {
     return await use(join('/proc/self/fd', String(directory.fd), basename(path)))
@@ -68,6 +72,7 @@ function fitsAddress(path: string): boolean {
 async function throughLink<T>(path: string, use: (short: string) => Promise<T>): Promise<T> {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-'))
   const link = join(directory, 'home')
+
   try {
     const short = join(link, basename(path))
     if (!fitsAddress(short)) throw new RangeError(`${short} is too long for a socket`)

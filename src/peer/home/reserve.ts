@@ -34,7 +34,10 @@ export async function makeReserve({ home, random }: { home: Home; random: Random
     // The reserve is usually just missing, and is created below.
     const present = await stat(path).catch(() => undefined)
     if (present?.size === reserves.homeFileBytes) return
-    if ((await home.space()).freeBytes < 2 * reserves.homeFileBytes) return
+
+    const { freeBytes } = await home.space()
+    if (freeBytes < 2 * reserves.homeFileBytes) return
+
     await using file = await open(path, 'w', 0o600)
     // Random bytes, so that the file takes up space on a compressing file system too.
     for (let at = 0; at < reserves.homeFileBytes; at += pieceBytes) await file.write(random.bytes(pieceBytes))

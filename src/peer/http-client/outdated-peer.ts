@@ -22,11 +22,14 @@ export function needsNewerPeer(
   { args = {}, body }: { args?: Record<string, unknown>; body?: unknown },
 ): boolean {
   const route = paths[`/api/v1/${operation.path}`]?.post
-  const content = route?.requestBody.content[body ? 'application/octet-stream' : 'application/json']
+  const contentType = body ? 'application/octet-stream' : 'application/json'
+  const content = route?.requestBody.content[contentType]
   if (!route || !content) return true
+
   const ours = { ...operation.positional.fields, ...(operation.options as Record<string, Schema>) }
   const query = Object.fromEntries((route.parameters ?? []).map(({ name, schema }) => [name, schema]))
   const theirs = body ? query : (content.schema.properties ?? {})
+
   return Object.entries(args).some(([name, value]) => accepts(ours[name], value) && !accepts(theirs[name], value))
 }
 

@@ -46,26 +46,34 @@ export function remotePeer(api: ApiFile): RemotePeer {
     version: async (options: Abortable) => (await client.description(options)).info.version,
     [Symbol.asyncDispose]: async () => {},
   }
+
   for (const { name, operation } of listOperations(operations)) {
     let group = methods
     for (const key of name.slice(0, -1)) {
       group[key] ??= {}
       group = group[key] as Args
     }
+
     group[name.at(-1)!] = (...given: unknown[]) => client.perform(operation, callOf(operation, given))
   }
+
   return methods as unknown as RemotePeer
 }
 
 /** Converts a method's arguments to named ones. The options object may come early if optional arguments are omitted. */
 function callOf({ positional, body }: Operation, given: unknown[]): Call {
   const names = Object.keys(positional.fields)
-  const at = given.findIndex((value, index) => index >= names.length || isOptions(value))
-  const { signal, onProgress, ...options } = (at < 0 ? {} : given[at]) as LongOptions & Args
-  const first = names.map((name, index) => [name, at < 0 || index < at ? given[index] : undefined] as const)
-  const args: Args = { ...options, ...Object.fromEntries(first) }
+  const optionsAt = given.findIndex((value, index) => index >= names.length || isOptions(value))
+  const hasOptions = optionsAt >= 0
+  const values = hasOptions ? given.slice(0, optionsAt) : given
+  const { signal, onProgress, ...options } = (hasOptions ? given[optionsAt] : {}) as LongOptions & Args
+
+  const args: Args = { ...options }
+  for (const [index, name] of names.entries()) args[name] = values[index]
+
   const call: Call = { args, signal, onProgress }
   if (body === undefined || typeof args[body] === 'string') return call
+
   call.body = args[body] as AsyncIterable<Uint8Array>
   delete args[body]
   return call
@@ -91,6 +99,7 @@ class Client {
     } catch (error) {
       signal?.throwIfAborted()
       if (codeOf(error) !== 'TIMED_OUT' || !isAlive(this.#api.pid)) return false
+
       const limit = formatTime(times.apiAnswerMs)
       const what = `the running peer (process ${this.#api.pid}) did not answer within ${limit}; this machine may be busy: try again`
       throw new BaseError('TIMED_OUT', what, { retryable: true, cause: error })
@@ -98,8 +107,10 @@ class Client {
   }
 
   description({ signal }: Abortable): Promise<ApiDescription> {
-    const ask = async (signal: AbortSignal) =>
-      (await json(await this.#send('GET', '/api/v1/openapi.json', { signal }))) as ApiDescription
+    const ask = async (signal: AbortSignal): Promise<ApiDescription> => {
+      const response = await this.#send('GET', '/api/v1/openapi.json', { signal })
+      return (await json(response)) as ApiDescription
+    }
     return withDeadline(systemClock, times.apiAnswerMs, 'the running peer', ask, { signal })
   }
 
@@ -117,10 +128,12 @@ class Client {
   async *#many(operation: Operation, call: Call): AsyncGenerator<unknown> {
     const response = await this.#post(operation, call)
     const lines = createInterface({ input: response, crlfDelay: Number.POSITIVE_INFINITY })
+
     let ended = false
     response.once('end', () => {
       ended = true
     })
+
     try {
       for await (const text of lines) {
         const line = JSON.parse(text) as Line
@@ -128,6 +141,7 @@ class Client {
         if ('progress' in line) call.onProgress?.(line.progress)
         else yield line.result
       }
+
       call.signal?.throwIfAborted()
       if (!ended) throw brokenOff()
     } catch (error) {
@@ -147,31 +161,35 @@ class Client {
       call.signal?.throwIfAborted()
       throw brokenOff(error)
     }
+
     const trailer = response.trailers['x-potluck-error']
     if (trailer) throw new RelayedError(JSON.parse(decodeURIComponent(trailer)) as ShownError)
   }
 
   async #post(operation: Operation, call: Call): Promise<IncomingMessage> {
     // When the body carries content, the other arguments go into the query string.
-    const set = call.body ? Object.entries(call.args ?? {}).filter(([, value]) => value !== undefined) : []
-    const query = new URLSearchParams(set.map(([name, value]) => [name, String(value)]))
-    const response = await this.#send('POST', `/api/v1/${operation.path}${set.length > 0 ? `?${query}` : ''}`, call)
+    const query = call.body ? queryOf(call.args) : ''
+    const response = await this.#send('POST', `/api/v1/${operation.path}${query}`, call)
     if (response.statusCode === 200) return response
+
     const { error } = (await json(response)) as { error: ShownError }
     throw await this.#explain(operation, call, error)
   }
 
   async #explain(operation: Operation, call: Call, error: ShownError): Promise<Error> {
     // If the diagnosis fails, the peer's own error is still the best answer.
-    return (await this.#outdatedError(operation, call, error).catch(() => undefined)) ?? new RelayedError(error)
+    const outdated = await this.#outdatedError(operation, call, error).catch(() => undefined)
+    return outdated ?? new RelayedError(error)
   }
 
   /** PEER_OUTDATED if the peer rejected the request because it runs an older release. */
   async #outdatedError(operation: Operation, call: Call, { code }: ShownError): Promise<NodeError | undefined> {
     const isNewSetting = code === 'CONFIG_INVALID' && operation.path === 'config' && (await this.#lacksSetting(call))
     if (code !== 'REQUEST_INVALID' && !isNewSetting) return undefined
+
     const described = await this.description(call)
     if (!isNewSetting && !needsNewerPeer(described, operation, call)) return undefined
+
     return new NodeError(
       'PEER_OUTDATED',
       `the running peer (potluck ${described.info.version}, process ${this.#api.pid}) is older than this command (${version}) and does not support this request: restart the peer`,
@@ -181,26 +199,32 @@ class Client {
   async #lacksSetting({ args, signal }: Call): Promise<boolean> {
     const key = args?.key
     if (typeof key !== 'string' || !Object.hasOwn(configKeys, key)) return false
-    return !Object.hasOwn((await this.#one(operations.config, { args: {}, signal })) as object, key)
+
+    const settings = await this.#one(operations.config, { args: {}, signal })
+    return !Object.hasOwn(settings as object, key)
   }
 
   #send(method: string, path: string, call: Call): Promise<IncomingMessage> {
+    const contentType = call.body ? 'application/octet-stream' : 'application/json'
     const headers = {
       authorization: `Bearer ${this.#api.token}`,
       te: 'trailers',
-      ...(method === 'POST' && { 'content-type': call.body ? 'application/octet-stream' : 'application/json' }),
+      ...(method === 'POST' && { 'content-type': contentType }),
     }
+
     return new Promise((resolve, reject) => {
       const { signal } = call
       const url = new URL(path, this.#api.address)
       // Only the remote API uses TLS, and loading it would slow down every command.
       const send = url.protocol === 'https:' ? process.getBuiltinModule('node:https').request : request
       const outgoing = send(url, { method, headers, ...(signal && { signal }) }, resolve)
+
       outgoing.on('error', (error) => {
         if (signal?.aborted) reject(signal.reason)
         else if (codeOf(error) === 'ECONNREFUSED') reject(new NodeError('NO_PEER', noPeer))
         else reject(brokenOff(error))
       })
+
       if (call.body) {
         const body = Readable.from(call.body)
         // Reject with the local read error, not with the connection error that follows from it.
@@ -209,9 +233,19 @@ class Client {
           outgoing.destroy()
         })
         body.pipe(outgoing)
-      } else outgoing.end(call.args ? JSON.stringify(call.args) : undefined)
+      } else {
+        outgoing.end(call.args ? JSON.stringify(call.args) : undefined)
+      }
     })
   }
+}
+
+/** The query string with its `?`, or nothing if no argument is set. */
+function queryOf(args: Args = {}): string {
+  const given = Object.entries(args).filter(([, value]) => value !== undefined)
+  if (given.length === 0) return ''
+
+  return `?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}`
 }
 
 function isAlive(pid: number): boolean {
