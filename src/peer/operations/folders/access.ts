@@ -43,21 +43,25 @@ export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFo
 
 export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'revoke' | 'key' | 'recover'> {
   const { operations, needOnline } = deps
+
   const change = (name: string, machine: string, level: 'write' | 'read' | 'none', options: Abortable) =>
     operations.run(options, async (signal) => {
       const { components } = needOnline()
       const folder = await needPrivate(deps, name, { signal })
       await learnMachines(needOnline(), [machine], { clock: deps.clock, signal })
       const peer = machineNamed(needOnline(), folder, machine, { isFormerAllowed: level === 'none' })
+
       if (level !== 'none' && components.ledger.roleOf(peer) === 'storage')
         throw new CoreError(
           'ROLE_REFUSED',
           `${machine} is a storage machine, which holds private folders without a grant and cannot read them; '${commands.role('MACHINE', 'member')}' makes it a member`,
         )
       if (level !== 'none') await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
+
       const changed = await setAccess(components, folder, { peer, level, signal })
       return { name: folder.name, peerId: peer, changed, readers: shownReaders(needOnline(), folder.id) }
     })
+
   return {
     grant: async (name, machine, { readOnly, ...options } = {}) => {
       requireFlag('readOnly', readOnly)
@@ -73,6 +77,7 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
             'ROLE_REFUSED',
             `this machine can no longer read '${folder.name}', so its recovery key would not work; print the key on a machine that has access`,
           )
+
         return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id, { isShown: !preview }) }
       }),
     recover: (key, path, { from, name, ...options } = { from: '' }) =>
@@ -86,6 +91,7 @@ export async function sharePrivate(
   request: ShareOptions,
 ): Promise<OpenFolder> {
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', request)
+
   return await needFolders().createPrivate(request, async ({ folders, id, name }) => {
     await ownRecoveryKey(needOnline(), id, { isShown: false })
     return await folders.share({ ...request, id, name })
@@ -107,9 +113,15 @@ export async function ownRecoveryKey(online: Online, id: string, { isShown }: { 
   const { host, components } = online
   const key = recoveryKeyOf(host.signer, id)
   const identity = recoveryIdentityOf(key)
-  if (!isShown && !components.ledger.state.folders.get(id)?.recovery.has(identity)) await noteKey(online, id, false)
+
+  if (!isShown) {
+    const isRegistered = components.ledger.state.folders.get(id)?.recovery.has(identity)
+    if (!isRegistered) await noteKey(online, id, false)
+  }
+
   await addRecoveryKey(components, id, identity)
   if (isShown) await noteKey(online, id, true)
+
   return formatRecoveryKey(key)
 }
 
@@ -117,6 +129,7 @@ async function needPrivate({ needFolders }: AccessDeps, name: string, options: A
   const folders = needFolders()
   const folder = await folders.privateOf(name, options)
   if (folder) return folder
+
   if (!(await folders.isPlain(name, options))) folders.plain.need(name)
   throw new NodeError(
     'REQUEST_INVALID',
@@ -131,6 +144,7 @@ function machineNamed(
   { isFormerAllowed }: { isFormerAllowed: boolean },
 ): PeerId {
   if (typeof given !== 'string') throw new NodeError('REQUEST_INVALID', 'specify a machine')
+
   try {
     return memberNamed(components.members, machines.names, given).peer
   } catch (error) {
@@ -149,11 +163,13 @@ async function recover(
 ): ReturnType<PeerFolders['recover']> {
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   const { needFolders, needOnline, environment, clock } = deps
+
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)
     throw new NodeError('REQUEST_INVALID', 'give --from with the address of a machine that stores the folder')
   const address = typedAddress(String(given.from))
   const path = await deps.placeOf(given.path)
+
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
   const visitor = environment.visitor(deps, seedOf(key))
   const channel = await visitor.knock(address, recoveryService, options).catch((error: unknown) => {
@@ -163,23 +179,28 @@ async function recover(
       'that machine holds no private folder; try the address of another machine',
     )
   })
+
   const download = async (): Promise<Recovered> => {
     const ring = new KeyRing(visitor.identity, visitor.envelopes)
     const source = await sourceOf(framesOf(channel, { ...options, clock }), key, ring)
+
     // Create the directory first, so that a failure wastes no download and leaves no folder that occupies the name.
     await environment.makeDirectory(path)
     return await recoverFolder(needFolders(), { ...options, ...source }, { name: given.name ?? source.name, path })
   }
   const recovered = await download().finally(() => channel.abort(new Error('the recovery has ended')))
+
   const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
   const got = await writtenOut(recovered, { ...options, clock })
   const reasons = outdatedReasons(recovered)
   if (reasons.length === 0) return { ...got, key: recoveryKey }
+
   const advice = recovered.isLocked
     ? 'The machine that printed this key was removed; use a recovery kit or a recovery key from a machine that had access later'
     : 'Try another machine that stores the folder'
+  const problems = [...reasons, ...lossReasons(got), ...leftOutTexts(got)].join('; ')
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${[...reasons, ...lossReasons(got), ...leftOutTexts(got)].join('; ')}. ${advice}. Recovering into the same directory again adds what is missing`,
+    `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${problems}. ${advice}. Recovering into the same directory again adds what is missing`,
   )
 }

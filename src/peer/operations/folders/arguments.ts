@@ -15,20 +15,27 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => All
   const wrapped = { ...methods } as unknown as Record<string, Method>
   for (const [key, { positional }] of Object.entries(folderOperations)) {
     if (Object.keys(positional.fields)[0] !== 'name') continue
+
     const method = wrapped[key]!
     wrapped[key] = (typed, ...rest) => {
       if (typeof typed !== 'string') return method(typed, ...rest)
+
       const open = openFolders(needFolders)
       const name = typedFolderName(typed, needFolders)
       const root = open.find((folder) => folder.name === name)?.path
+
       // Let these methods identify a file by its full path on disk. `put`, `delete`, `move` and `purge` do not accept
       // one, because a misinterpreted path would make them change the wrong file.
       if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
-      if (key === 'restore' && rest[1])
-        rest[1] = { ...rest[1], file: relativeFile((rest[1] as { file?: string }).file, root) }
+      if (key === 'restore' && rest[1]) {
+        const options = rest[1] as { file?: string }
+        rest[1] = { ...options, file: relativeFile(options.file, root) }
+      }
+
       return method(name, ...rest)
     }
   }
+
   return wrapped as unknown as PeerFolders
 }
 
@@ -51,6 +58,7 @@ function openFolders(needFolders: () => AllFolders): { name: string; path: strin
 /** Makes a full path on disk relative to the folder's directory, unless it could also be a path within the folder. */
 export function relativeFile(file: unknown, root: string | undefined): unknown {
   if (typeof file !== 'string') return file
+
   // A folder separates names by `/` on every system.
   const path = file.replaceAll(sep, '/')
   const isOnDisk = root && path.startsWith(`${root.replaceAll(sep, '/')}/`) && !existsSync(join(root, root))

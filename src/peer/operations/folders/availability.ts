@@ -25,6 +25,7 @@ export class Availability {
     const looking = withDeadline(this.#clock, fileLimits.availabilityMs, 'looking for a file', look, { signal })
     const isFound = await looking.catch(() => false)
     signal.throwIfAborted()
+
     this.#foundMs.set(keyOf(folder, cid), isFound ? this.#clock.monotonicMs() : Number.NEGATIVE_INFINITY)
     return isFound
   }
@@ -32,7 +33,9 @@ export class Availability {
   /** Like `check`, but reuses a recent success, so that a batch does not block other writes while it checks again. */
   async confirm(folder: OpenFolder, cid: string, signal: AbortSignal): Promise<boolean> {
     const foundMs = this.#foundMs.get(keyOf(folder, cid)) ?? Number.NEGATIVE_INFINITY
-    return this.#clock.monotonicMs() - foundMs < fileLimits.availableForMs || (await this.check(folder, cid, signal))
+    const isRecent = this.#clock.monotonicMs() - foundMs < fileLimits.availableForMs
+
+    return isRecent || (await this.check(folder, cid, signal))
   }
 }
 
@@ -45,17 +48,20 @@ async function isReadable({ state, store, replication }: OpenFolder, root: CID, 
   const isHolder = state.roots.keeps === 'all'
   const hasAll = async (blocks: CID[]): Promise<boolean> =>
     isHolder ? blocks.every((cid) => store.has(cid)) : (await set.probe(blocks, { signal })).absent.length === 0
+
   if (!(await hasAll([root]))) return false
-  const leaves =
-    root.code === codecs.raw
-      ? [root]
-      : await Array.fromAsync(
-          leavesOf(isHolder ? store : state.reader, root, { skipRaw: true, signal }),
-          ({ cid }) => cid,
-        )
+
+  const isSingleBlock = root.code === codecs.raw
+  let leaves = [root]
+  if (!isSingleBlock) {
+    const reader = isHolder ? store : state.reader
+    leaves = await Array.fromAsync(leavesOf(reader, root, { skipRaw: true, signal }), ({ cid }) => cid)
+  }
+
   // Read one of the leaves that are stored only as a reference into a user's file, if there are any. Only a read
   // detects that the file was changed or deleted.
   const referenced = leaves.find((cid) => store.isReference?.(cid))
   if (referenced) await set.readable.get(referenced, { signal })
-  return root.code === codecs.raw || (await hasAll(leaves))
+
+  return isSingleBlock || (await hasAll(leaves))
 }

@@ -24,6 +24,7 @@ type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeD
 export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Methods {
   const { clock } = deps
   const change = changerOf(deps)
+
   return {
     deleteMany: (name, files, options = {}) =>
       change(name, options, async (folder, how) => {
@@ -31,19 +32,24 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
 
         const { nodes, state } = folder.state
         const atMs = Math.max(0, Math.floor(clock.nowMs()))
-        return { atMs, ...(await applyAll(folder, files, how, (names) => planDelete(nodes, state.top, names))) }
+        const result = await applyAll(folder, files, how, (names) => planDelete(nodes, state.top, names))
+
+        return { atMs, ...result }
       }),
     undelete: (name, files, { sinceMs, ...options } = {}) =>
       change(name, options, async (folder, how) => {
         await commitPendingDeletions(clock, folder, how.signal)
+
         const { nodes, state } = folder.state
         requireTime('sinceMs', sinceMs ?? 0)
+
         const remaining: { file: string; files: number }[] = []
         const result = await applyAll(folder, files, how, async (names) => {
           const plan = await planUndelete(nodes, state.top, names, sinceMs)
           if (plan.remaining > 0) remaining.push({ file: names.join('/'), files: plan.remaining })
           return plan.puts
         })
+
         return { ...result, remaining }
       }),
     moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
@@ -54,20 +60,24 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
         const target = pathOf(to).length === 0 ? [] : newPath(to)
         const targets = new Targets(folder, listings)
         const renamed: { file: string; storedAs: string }[] = []
+
         const result = await applyAll(folder, files, how, async (from) => {
           const own = from.at(-1)!
           const { above, contents } = await targets.directory(target)
           const wanted = [...above, own].join('/')
           if (wanted === from.join('/'))
             throw new FilesError('OPTION_CONFLICT', `'${wanted}' is already in that directory`)
+
           const taken = contents.find(own)
           if (taken && !keepBoth) throw existsAlready([...above, taken.name])
           const free = taken ? numberedName(own, contents) : own
           const { puts } = await planMove(nodes, state.top, { from, to: [...above, free] })
+
           contents.add(free, { type: 'file', cid: null })
           if (free !== own) renamed.push({ file: from.join('/'), storedAs: [...above, free].join('/') })
           return puts
         })
+
         return { ...result, renamed }
       }),
     makeDirectory: (name, file, options = {}) =>
@@ -76,6 +86,7 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
         const { above, contents } = await new Targets(folder, listings).directory(given.slice(0, -1))
         const taken = contents.find(given.at(-1)!)
         if (taken) throw existsAlready([...above, taken.name])
+
         const names = [...above, given.at(-1)!]
         await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], how)
         return { name, file: names.join('/') }
@@ -108,8 +119,11 @@ async function applyAll(
   plan: (names: string[]) => Promise<Put[]>,
 ): Promise<{ done: string[]; failed: FileFailure[] }> {
   requirePaths(files)
+
   const plans: Put[][] = []
-  const [done, failed]: [string[], FileFailure[]] = [[], []]
+  const done: string[] = []
+  const failed: FileFailure[] = []
+
   for (const file of outermost(files)) {
     how.signal?.throwIfAborted()
     try {
@@ -122,6 +136,7 @@ async function applyAll(
       failed.push(failureOf(file, error))
     }
   }
+
   const puts = plans.flat()
   if (puts.length > 0) await state.put(puts, how)
   return { done, failed }
@@ -130,7 +145,10 @@ async function applyAll(
 /** Normalizes the paths, and drops duplicates and paths that are inside another one in the list. */
 export function outermost(files: readonly string[]): string[] {
   const paths = new Set(files.map((file) => pathOf(file).join('/')))
-  return [...paths].filter((path) => ![...path.matchAll(/\//g)].some(({ index }) => paths.has(path.slice(0, index))))
+  const hasListedParent = (path: string): boolean =>
+    [...path.matchAll(/\//g)].some(({ index }) => paths.has(path.slice(0, index)))
+
+  return [...paths].filter((path) => !hasListedParent(path))
 }
 
 /** Throws REQUEST_INVALID. */
@@ -140,13 +158,20 @@ export function requireBatch(files: readonly unknown[]): void {
 }
 
 const errorsOfOneFile = [
-  ...['FOLDER_PATH_UNKNOWN', 'TARGET_EXISTS', 'OPTION_CONFLICT', 'NAME_INVALID', 'REQUEST_INVALID'],
-  ...['UPLOAD_UNKNOWN', 'MISMATCH', 'RULES_PROTECTED'],
+  'FOLDER_PATH_UNKNOWN',
+  'TARGET_EXISTS',
+  'OPTION_CONFLICT',
+  'NAME_INVALID',
+  'REQUEST_INVALID',
+  'UPLOAD_UNKNOWN',
+  'MISMATCH',
+  'RULES_PROTECTED',
 ]
 
 /** Converts an error into the failure of one file. Rethrows one that concerns the whole batch, such as a full disk. */
 export function failureOf(file: string, error: unknown): FileFailure {
   const code = codeOf(error) ?? ''
   if (!errorsOfOneFile.includes(code)) throw error
+
   return { file, code, message: (error as Error).message }
 }

@@ -5,7 +5,7 @@ import { FoldersError } from '../../../folders/errors.ts'
 import { compareTexts } from '../../../folders/map/entries.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { requireChoice, requireCount } from './arguments.ts'
-import { type FolderFilesDeps, pathOf, unknownPath, writable } from './files.ts'
+import { type FolderFilesDeps, notADirectory, pathOf, unknownPath, writable } from './files.ts'
 import { fileLimits } from './limits.ts'
 import type { Entries, ListingCache } from './listings.ts'
 
@@ -15,13 +15,22 @@ let collator: Intl.Collator | undefined
 export function sortEntries(entries: Iterable<FolderEntry>, sort: SortKey, descending: boolean): FolderEntry[] {
   collator ??= new Intl.Collator('en', { numeric: true, sensitivity: 'base' })
   const { compare } = collator
-  const byKey = (a: FolderEntry, b: FolderEntry): number =>
-    (sort === 'date' ? a.changedMs - b.changedMs : sort === 'size' ? a.size - b.size : 0) ||
-    compare(a.name, b.name) ||
-    compareTexts(a.name, b.name)
-  return [...entries].sort(
-    (a, b) => Number(b.type === 'folder') - Number(a.type === 'folder') || (descending ? byKey(b, a) : byKey(a, b)),
-  )
+
+  const ascending = (a: FolderEntry, b: FolderEntry): number =>
+    compareBy(sort, a, b) || compare(a.name, b.name) || compareTexts(a.name, b.name)
+  const inOrder = descending ? (a: FolderEntry, b: FolderEntry) => ascending(b, a) : ascending
+
+  return [...entries].sort((a, b) => directoriesFirst(a, b) || inOrder(a, b))
+}
+
+function directoriesFirst(a: FolderEntry, b: FolderEntry): number {
+  return Number(b.type === 'folder') - Number(a.type === 'folder')
+}
+
+function compareBy(sort: SortKey, a: FolderEntry, b: FolderEntry): number {
+  if (sort === 'date') return a.changedMs - b.changedMs
+  if (sort === 'size') return a.size - b.size
+  return 0
 }
 
 export function folderBrowse(
@@ -29,29 +38,36 @@ export function folderBrowse(
   listings: ListingCache,
 ): PeerFolders['browse'] {
   const lastSorted = new WeakMap<Entries, { order: string; sorted: FolderEntry[] }>()
+
   return (name, file, options = {}) =>
     operations.run(options, async (signal) => {
       const { sort = 'name', descending = false, offset = 0, limit = fileLimits.browsedByDefault } = options
       requireChoice('sort', sort, sortKeys)
       requireCount('offset', offset)
       requireCount('limit', limit)
+
       using handle = await needFolders().read(name, signal)
       const { folder } = handle
       const names = pathOf(file)
       const incomplete = await folder.completeness.why(signal)
+
       const at = names.length > 0 ? await folder.state.nodes.shownAt(folder.state.state.top, names) : undefined
       if (names.length > 0 && !at)
         throw incomplete ? new FoldersError('FOLDER_INCOMPLETE', incomplete, { retryable: true }) : unknownPath(file)
-      if (at && at.item.type !== 'folder')
-        throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`)
+      if (at && at.item.type !== 'folder') throw notADirectory(file)
+
       const { entries, version: content } = await listings.at(folder, names)
       const order = `${sort}${descending ? '-' : '+'}`
       const last = lastSorted.get(entries)
       const sorted = last?.order === order ? last.sorted : sortEntries(entries.values(), sort, descending)
       lastSorted.set(entries, { order, sorted })
+
+      // If the listing has changed since the client's last page, start again from the first entry.
       const version = order + content
-      const start = (options.version ?? version) === version ? offset : 0
+      const isSameVersion = (options.version ?? version) === version
+      const start = isSameVersion ? offset : 0
       const readOnly = whyReadOnly(folder)
+
       return {
         version,
         offset: start,

@@ -33,8 +33,10 @@ export function folderChecks(
         folder.requireRunning()
         if (folder.options.mode === 'receive')
           throw new NodeError('REQUEST_INVALID', `'${name}' is receive-only here, and shares no local files`)
+
         const files = await folder.disk.accept!({ paths: chosenPaths(folder, paths), signal })
         requireMatch(files, paths)
+
         await folder.publish()
         return { name: folder.options.name, files }
       }),
@@ -44,11 +46,13 @@ export function folderChecks(
         const { disk, options: opened } = folder
         const { held, state } = disk.status()
         const isOneWay = opened.mode === 'receive' || folder.access === 'read'
-        if (!(isOneWay || held || state === 'paused') || !disk.revert)
+        const isRevertible = isOneWay || held || state === 'paused'
+        if (!isRevertible || !disk.revert)
           throw new NodeError(
             'REQUEST_INVALID',
             `'${name}' is not receive-only here, and has no held files; '${commands.folderRestore()}' undoes changes that were shared`,
           )
+
         const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
         requireMatch(reverted.files + reverted.skipped.length, paths)
         return { name: opened.name, ...reverted }
@@ -61,6 +65,7 @@ function chosenPaths({ options }: OpenFolder, paths: readonly string[] | undefin
   if (paths === undefined) return undefined
   if (!Array.isArray(paths) || paths.length === 0)
     throw new NodeError('REQUEST_INVALID', 'paths must list at least one path')
+
   return readSelection(paths.map((path) => relativeFile(path, options.path) as string))
 }
 
@@ -79,21 +84,25 @@ export async function comparisonOf(
   { signal }: Abortable,
 ): Promise<ExistingFiles> {
   const untilMs = clock.monotonicMs() + folderLimits.comparisonMs
+
   for (;;) {
     const { held, comparison, state } = current()?.disk.status() ?? {}
     const { isPending = false, conflictCopies = 0 } = comparison ?? {}
-    if (!isPending || state === 'paused' || clock.monotonicMs() >= untilMs)
+    const isDone = !isPending || state === 'paused' || clock.monotonicMs() >= untilMs
+    if (isDone) {
       return {
         ...(held && { held: shownHeld(held) }),
         ...(conflictCopies > 0 && { conflictCopies }),
         ...(isPending && { comparing: true }),
       }
+    }
+
     await sleep(clock, times.folderDiskPollMs, signal)
   }
 }
 
 function shownHeld({ reasons, ...held }: Held): HeldInfo {
-  return { ...held, reasons: reasons.map((one) => ({ ...one, why: holdExplanations[one.reason] })) }
+  return { ...held, reasons: reasons.map((entry) => ({ ...entry, why: holdExplanations[entry.reason] })) }
 }
 
 const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before', string> = {
@@ -117,6 +126,11 @@ const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' 
   journal: `database journals are not written, so the database on this disk may lack commits; '${commands.get()}' fetches both files`,
 }
 
+type ShownChecks = Pick<
+  FolderInfo,
+  'warnings' | 'systemFiles' | 'localChanges' | 'held' | 'fileSystems' | 'lastScan' | 'lastRehash'
+>
+
 export function shownChecks({
   warnings = [],
   systemFiles,
@@ -125,11 +139,9 @@ export function shownChecks({
   volumes = [],
   scannedAtMs,
   rehashedAtMs,
-}: DiskStatus): Pick<
-  FolderInfo,
-  'warnings' | 'systemFiles' | 'localChanges' | 'held' | 'fileSystems' | 'lastScan' | 'lastRehash'
-> {
+}: DiskStatus): ShownChecks {
   const iso = (atMs: number | undefined): string | null => (atMs === undefined ? null : new Date(atMs).toISOString())
+
   return {
     warnings: warnings.map(({ path, losses }) => ({
       path,

@@ -14,6 +14,7 @@ import { NodeError } from '../../home/errors.ts'
 export async function requireReachable(folder: OpenFolder, count: number, options: Abortable): Promise<void> {
   if (!Number.isSafeInteger(count) || count < 1)
     throw new NodeError('REQUEST_INVALID', 'wait must be a whole number, 1 or more')
+
   const { wanted } = await folder.replication.status(options)
   if (count > wanted)
     throw new NodeError('REQUEST_INVALID', `cannot wait for ${count} copies: the 'copies' setting asks for ${wanted}`)
@@ -30,15 +31,20 @@ export async function waitForCopies(
 ): Promise<number> {
   let hopefulAtMs = clock.monotonicMs()
   let most = 0
+
   for (;;) {
     const folder = folders.need(name)
     folder.requireRunning()
+
     const { copies, state, why } = await folder.replication.status({ signal })
     if (copies >= count) return copies
-    const note = `${copies} of ${count} copies${why ? `; ${why}` : ''}`
+
+    const reason = why ? `; ${why}` : ''
+    const note = `${copies} of ${count} copies${reason}`
     if (state === 'copying') hopefulAtMs = clock.monotonicMs()
     else if (clock.monotonicMs() - hopefulAtMs >= folderLimits.copiesStalledMs)
       throw new PinsError('COPIES_UNAVAILABLE', `the file is written, but the folder has only ${note}`)
+
     most = Math.max(most, copies)
     onProgress?.({ phase: 'copying', done: most, unit: 'peers', note })
     await sleep(clock, folderLimits.copiesPollMs, signal)
@@ -55,17 +61,22 @@ export async function requireReplicated(
   { signal }: Abortable,
 ): Promise<void> {
   const sinceMs = clock.monotonicMs()
+
   for (;;) {
     const folder = folders.need(name)
     const { state, copiesWithAway } = await folder.replication.status({ signal })
+    const isEmpty = !folder.state.cid
+    const hasCopy = state === 'safe' || copiesWithAway > 0
     // Do not wait if the state is 'unavailable': waiting does not bring lost files back.
-    if (!folder.state.cid || state === 'safe' || state === 'unavailable' || copiesWithAway > 0) return
+    if (isEmpty || hasCopy || state === 'unavailable') return
+
     folder.requireRunning()
     if (clock.monotonicMs() - sinceMs >= folderLimits.copiesStalledMs)
       throw new PinsError(
         'COPIES_UNAVAILABLE',
         `the latest changes in '${name}' have no copies yet, so it stays open; see '${commands.folderStatus()}'`,
       )
+
     await sleep(clock, folderLimits.copiesPollMs, signal)
   }
 }

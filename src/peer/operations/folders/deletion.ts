@@ -6,7 +6,7 @@ import { FoldersError } from '../../../folders/errors.ts'
 import { isSameContent, keyOfDot } from '../../../folders/map/entries.ts'
 import type { Nodes } from '../../../folders/map/nodes.ts'
 import type { Put } from '../../../folders/map/put.ts'
-import { isShown, type Shown, shownIn } from '../../../folders/map/shown.ts'
+import { isShown, shownIn } from '../../../folders/map/shown.ts'
 import { tagOf } from '../../../folders/map/tags.ts'
 import type { Directory, Entry, Row, Version } from '../../../folders/map/types.ts'
 import { requireParents } from '../../../folders/state/move.ts'
@@ -21,14 +21,18 @@ type Names = readonly string[]
 export async function planDelete(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Put[]> {
   const first = await nodes.shownAt(top, path)
   if (!first) throw unknownPath(path.join('/'))
+
   const puts: Put[] = []
-  const waiting: [Names, Shown][] = [[path, first]]
+  const waiting = [{ names: path, shown: first }]
   for (let next = waiting.pop(); next; next = waiting.pop()) {
-    const [names, shown] = next
+    const { names, shown } = next
     puts.push({ names, item: undefined, before: tagOf(shown) })
-    for (const child of shown.below ? shownIn(await nodes.rows(shown.below.names)) : [])
-      waiting.push([[...names, child.name], child])
+    if (!shown.below) continue
+
+    const children = shownIn(await nodes.rows(shown.below.names))
+    for (const child of children) waiting.push({ names: [...names, child.name], shown: child })
   }
+
   return puts
 }
 
@@ -55,23 +59,33 @@ export async function planUndelete(
   sinceMs: number | undefined,
 ): Promise<{ puts: Put[]; remaining: number }> {
   await requireParents(nodes, top, path)
+
   const all = await deletedAt(nodes, top, path)
   const absent = all.filter(({ isAbsent }) => isAbsent)
-  const lastMs = (absent.length > 0 ? absent : all).reduce((last, { atMs }) => Math.max(last, atMs), 0)
+  const candidates = absent.length > 0 ? absent : all
+  const lastMs = candidates.reduce((last, { atMs }) => Math.max(last, atMs), 0)
   const isChosen = ({ atMs }: Deleted) => (sinceMs === undefined ? atMs === lastMs : atMs >= sinceMs)
-  const puts = all.filter(isChosen).flatMap(({ names, versions, obstacle }) => {
-    if (obstacle)
-      throw new FilesError('TARGET_EXISTS', `'${obstacle.join('/')}' exists again; rename or delete it first`)
-    return versions.map(({ item, isCopy, atMs }) => ({
-      names,
-      item,
-      before: null,
-      copyOfMs: isCopy ? atMs : undefined,
-    }))
-  })
+
+  const puts = all.filter(isChosen).flatMap(restoringPuts)
   if (puts.length === 0)
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `no deleted version of '${path.join('/')}' is kept`)
-  return { puts, remaining: absent.filter((one) => !isChosen(one) && hasFile(one.versions)).length }
+
+  const stillDeleted = absent.filter((deleted) => !isChosen(deleted) && hasFile(deleted.versions))
+  return { puts, remaining: stillDeleted.length }
+}
+
+/** Throws TARGET_EXISTS. */
+function restoringPuts({ names, versions, obstacle }: Deleted): Put[] {
+  if (obstacle) throw new FilesError('TARGET_EXISTS', `'${obstacle.join('/')}' exists again; rename or delete it first`)
+
+  return versions.map(({ item, isCopy, atMs }) => ({ names, item, before: null, copyOfMs: isCopy ? atMs : undefined }))
+}
+
+interface Visit {
+  names: Names
+  row: Row
+  /** The path of a file that has replaced one of the parent directories. */
+  fileAbove: Names | undefined
 }
 
 /**
@@ -79,24 +93,41 @@ export async function planUndelete(
  */
 async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deleted[]> {
   let first: Row | undefined
-  for (const [level, name] of path.entries()) first = await nodes.row((level === 0 ? top : first?.below)?.names, name)
+  let directory = top
+  for (const name of path) {
+    first = await nodes.row(directory?.names, name)
+    directory = first?.below
+  }
+  if (!first) return []
+
   const found: Deleted[] = []
-  const waiting: [Names, Row, fileAbove?: Names | undefined][] = first ? [[path, first]] : []
+  const waiting: Visit[] = [{ names: path, row: first, fileAbove: undefined }]
   for (let next = waiting.pop(); next; next = waiting.pop()) {
-    const [names, row, fileAbove] = next
+    const { names, row } = next
     const versions = lastDeleted(row)
     const isRestored = versions.every(({ item }) => row.live.some((entry) => isSameContent(entry.item, item)))
-    if (versions.length > 0 && (names === path || !isRestored)) {
-      const isTaken = hasFile(versions) ? isShown(row) : hasFile(row.live)
-      const obstacle = fileAbove ?? (isTaken ? names : undefined)
-      found.push({ names, versions, atMs: versions[0]!.untilMs, isAbsent: !fileAbove && !isShown(row), obstacle })
-    }
+    const isRequested = names === path
+    if (versions.length > 0 && (isRequested || !isRestored)) found.push(deletionOf(next, versions))
+
     if (row.below?.oldestMs === undefined) continue
-    const file = fileAbove ?? (hasFile(row.live) ? names : undefined)
-    for await (const rows of nodes.groupsWhere(row.below.names, ({ oldestMs }) => oldestMs !== undefined))
-      for (const [name, child] of rows) waiting.push([[...names, name], child, file])
+
+    const fileHere = hasFile(row.live) ? names : undefined
+    const fileAbove = next.fileAbove ?? fileHere
+    for await (const rows of nodes.groupsWhere(row.below.names, ({ oldestMs }) => oldestMs !== undefined)) {
+      for (const [name, child] of rows) waiting.push({ names: [...names, name], row: child, fileAbove })
+    }
   }
+
   return found
+}
+
+function deletionOf({ names, row, fileAbove }: Visit, versions: Version[]): Deleted {
+  // A deleted directory can be restored into an existing one, but a deleted file needs a free name.
+  const isTaken = hasFile(versions) ? isShown(row) : hasFile(row.live)
+  const obstacle = fileAbove ?? (isTaken ? names : undefined)
+  const isAbsent = !fileAbove && !isShown(row)
+
+  return { names, versions, atMs: versions[0]!.untilMs, isAbsent, obstacle }
 }
 
 function hasFile(entries: readonly Entry[]): boolean {
@@ -106,6 +137,8 @@ function hasFile(entries: readonly Entry[]): boolean {
 /** The versions that the most recent deletion of this name removed: several if they were in conflict. */
 function lastDeleted({ live, past }: Row): Version[] {
   const writes = new Set([...live, ...past].map(({ dot }) => keyOfDot(dot)))
-  const deleted = past.filter(({ by }) => !(by && writes.has(keyOfDot(by))))
+  const isOverwritten = ({ by }: Version) => by && writes.has(keyOfDot(by))
+  const deleted = past.filter((version) => !isOverwritten(version))
+
   return deleted.filter(({ untilMs }) => untilMs === deleted[0]!.untilMs)
 }

@@ -18,16 +18,20 @@ export async function checkDownloads(
 ): Promise<string[]> {
   const count = await environment.countEvicted?.(path, { signal })
   if (!count) return []
+
   const { files, bytes, stubs, isPartial } = count
   const least = isPartial ? 'at least ' : ''
   const amount = `${least}${counted(files, 'file')} (${formatSize(bytes)})`
-  const notes =
-    stubs > 0
-      ? [`iCloud has evicted ${least}${counted(stubs, 'file')}, which cannot be shared until downloaded in Finder`]
-      : []
+  const notes: string[] = []
+  if (stubs > 0)
+    notes.push(
+      `iCloud has evicted ${least}${counted(stubs, 'file')}, which cannot be shared until downloaded in Finder`,
+    )
   if (files === 0 || download) return notes
-  if (!platform.hasPlaceholders || download === undefined)
-    return [`${amount} may be stored only in a cloud, and will be downloaded`, ...notes]
+
+  const mayRefuse = platform.hasPlaceholders && download !== undefined
+  if (!mayRefuse) return [`${amount} may be stored only in a cloud, and will be downloaded`, ...notes]
+
   throw new NodeError('DOWNLOAD_NEEDED', `synchronizing '${path}' downloads ${amount} stored only in a cloud`)
 }
 
@@ -40,10 +44,12 @@ export async function withDownloadConsent<T>(
   agrees: (sentence: string) => Promise<boolean | undefined>,
 ): Promise<T> {
   if (!platform.hasPlaceholders) return await attempt()
+
   try {
     return await attempt(false)
   } catch (error) {
     if (describeError(error).code !== 'DOWNLOAD_NEEDED') throw error
+
     const answer = await agrees(sentenceOf(error))
     if (answer === false) throw new NodeError('DOWNLOAD_NEEDED', 'nothing was downloaded')
     return await attempt(answer)

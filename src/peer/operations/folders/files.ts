@@ -53,27 +53,33 @@ export interface FolderFilesDeps {
 export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Methods {
   const { operations, needFolders } = deps
   const change = changerOf(deps)
+
   return {
     files: (name, file, options = {}) =>
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
         const doubt = options.partial ? undefined : await handle.folder.completeness.doubt(signal, pathOf(file))
+
         const { nodes, state } = handle.folder.state
         const names = pathOf(file)
         const at = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
-        // An empty directory has no `below`, just like a file, so the type distinguishes them.
-        const found =
-          at && !at.below ? (at.item.type === 'folder' ? [] : undefined) : await listShown(nodes, state.top, names)
-        if (!found)
-          throw at
-            ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`)
-            : (doubt ?? unknownPath(file))
+        const isFile = at && !at.below && at.item.type !== 'folder'
+        if (isFile) throw notADirectory(file)
+
+        // An empty directory has no `below`, just like a file.
+        const isEmpty = at && !at.below
+        const found = isEmpty ? [] : await listShown(nodes, state.top, names)
+        if (!found && at) throw notADirectory(file)
+        if (!found) throw doubt ?? unknownPath(file)
+
         // Convert the entries one at a time: converting 100,000 at once would block the event loop.
-        for (const shown of found) if (!isMarkerIn(names, shown)) yield entryOf(shown)
+        for (const shown of found) {
+          if (!isMarkerIn(names, shown)) yield entryOf(shown)
+        }
         if (doubt) throw doubt
       }),
     put: (name, file, content, options = {}) =>
-      operations.run(options, (signal) => putFile(deps, [name, file, content, { ...options, signal }])),
+      operations.run(options, (signal) => putFile(deps, { name, file, content }, { ...options, signal })),
     delete: (name, file, options = {}) =>
       change(name, options, async ({ state, completeness }, how) => {
         const names = pathOf(file)
@@ -81,8 +87,11 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
 
         const shown = await state.nodes.shownAt(state.state.top, names)
         if (!shown) throw unknownPath(file)
-        if (shown.item.type !== 'folder') await state.put([{ names, item: undefined }], how)
-        const files = shown.item.type === 'folder' ? await state.restore(names, undefined, how) : 1
+
+        let files = 1
+        if (shown.item.type === 'folder') files = await state.restore(names, undefined, how)
+        else await state.put([{ names, item: undefined }], how)
+
         return { name, file: names.join('/'), files }
       }),
     move: (name, from, to, options = {}) =>
@@ -90,18 +99,17 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
         const { state, completeness } = folder
         await completeness.require(how.signal, pathOf(from))
 
-        const paths = await pathsOfMove(
-          new Targets(folder, listings),
-          pathOf(from),
-          newPath(to, fileLimits.diskDepthMax),
-        )
+        const targets = new Targets(folder, listings)
+        const paths = await pathsOfMove(targets, pathOf(from), newPath(to, fileLimits.diskDepthMax))
         const { puts, files } = await planMove(state.nodes, state.state.top, paths)
+
         await state.put(puts, how)
         return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
       }),
     settle: (name, file, keep, options = {}) =>
       change(name, options, async (folder, how) => {
         requireChoice('keep', keep, ['copy', 'file', 'both'])
+
         const original = originalOf(pathOf(file).join('/'))
         const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
         if (original === undefined || !copy || copy.item.type === 'folder')
@@ -109,9 +117,12 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
             'FOLDER_PATH_UNKNOWN',
             `'${file}' is not a conflict copy; '${commands.folderStatus()}' lists the conflicts`,
           )
+
         const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
-        const gone = { names: pathOf(file), item: undefined }
-        await folder.state.put(keep === 'file' ? [gone] : [{ names, item: copy.item }, gone], how)
+        const deletion = { names: pathOf(file), item: undefined }
+        const puts = keep === 'file' ? [deletion] : [{ names, item: copy.item }, deletion]
+        await folder.state.put(puts, how)
+
         return { name, file: names.join('/') }
       }),
     places: (path = homedir()) => placesIn(path, needFolders()),
@@ -140,11 +151,15 @@ async function pathsOfMove(
   given: string[],
 ): Promise<{ from: string[]; to: string[] }> {
   if (from.length === 0) throw new NodeError('REQUEST_INVALID', 'the top of a folder cannot be moved')
+
   const name = given.at(-1)!
   const { above, contents } = await targets.directory(given.slice(0, -1))
   const taken = contents.find(name)
-  const isRespelled = above.join('/') === from.slice(0, -1).join('/') && foldedName(name) === foldedName(from.at(-1)!)
+
+  const isSameDirectory = above.join('/') === from.slice(0, -1).join('/')
+  const isRespelled = isSameDirectory && foldedName(name) === foldedName(from.at(-1)!)
   if (taken && taken.name !== name && !isRespelled) throw existsAlready([...above, taken.name])
+
   return { from, to: [...above, name] }
 }
 
@@ -152,20 +167,18 @@ type PutOptions = OptionsOf<typeof folderOperations.put> & { signal: AbortSignal
 
 async function putFile(
   { clock, needFolders, collectSoon }: FolderFilesDeps,
-  [name, file, content, { modifiedMs, wait, signal, onProgress }]: [
-    string,
-    string,
-    AsyncIterable<Uint8Array>,
-    PutOptions,
-  ],
+  { name, file, content }: { name: string; file: string; content: AsyncIterable<Uint8Array> },
+  { modifiedMs, wait, signal, onProgress }: PutOptions,
 ): ReturnType<Methods['put']> {
   const folders = needFolders()
   requireTime('modifiedMs', modifiedMs ?? 0, Number.MAX_SAFE_INTEGER)
   const names = newPath(file, fileLimits.diskDepthMax)
+
   const before = writable(await folders.attach(name, signal))
   before.requireRunning()
   if (wait !== undefined) await requireReachable(before, wait, { signal })
   await requireFile(before, names)
+
   const { store } = before
   using lease = store.lease('put into a folder')
   await using writer = store.writer(lease)
@@ -177,25 +190,31 @@ async function putFile(
     throw error
   })
   await writer.flush({ signal })
+
   const mtimeMs = fileTimeOf(modifiedMs ?? clock.nowMs())
   await folders.write(name, signal, async (folder) => {
     // Check again: a directory may have been created at this path during the upload.
     const mode = modeAfter(await requireFile(writable(folder), names))
     await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
   })
+
   const put = { name, file: names.join('/'), cid: cid.toString(), size: sizeBytes }
   if (wait === undefined) return put
-  return { ...put, copies: await waitForCopies({ clock, folders }, { name, count: wait }, { signal, onProgress }) }
+
+  const copies = await waitForCopies({ clock, folders }, { name, count: wait }, { signal, onProgress })
+  return { ...put, copies }
 }
 
 /** Lists the subdirectories of a local directory, with the folder name of each one that is shared. */
 async function placesIn(path: string, known: AllFolders): ReturnType<Methods['places']> {
   const real = await realPath(path)
   const { entries } = await readFolder(real)
+
   const shared = new Map(known.all().map(({ options }) => [options.path, options.name]))
   const folders = entries.filter((entry) => entry.isDirectory() && !entry.name.startsWith('.'))
   const shown = folders.map(({ name }) => ({ name, path: join(real, name), folder: shared.get(join(real, name)) }))
   shown.sort((a, b) => a.name.localeCompare(b.name))
+
   const above = dirname(real)
   return { path: real, above: above === real ? null : above, folders: shown.slice(0, fileLimits.placesListed) }
 }
@@ -203,6 +222,7 @@ async function placesIn(path: string, known: AllFolders): ReturnType<Methods['pl
 export function writable(folder: OpenFolder): OpenFolder {
   const { name, mode } = folder.options
   if (mode === 'both') return folder
+
   const why = mode === 'send' ? 'send-only' : 'receive-only'
   throw new NodeError(
     'REQUEST_INVALID',
@@ -225,6 +245,7 @@ export function newPath(file: string, levelsMax?: number): string[] {
       'NAME_INVALID',
       `a path in a folder starts at its top and cannot contain '..': ${JSON.stringify(file)}`,
     )
+
   for (const name of names) requireEntryName(name, platform.name)
   return names
 }
@@ -245,6 +266,10 @@ async function freeName({ state }: OpenFolder, path: string): Promise<string[]> 
     const names = `${stem} ${number}${extname(path)}`.split('/')
     if (!(await state.nodes.shownAt(state.state.top, names))) return names
   }
+}
+
+export function notADirectory(file: string | undefined): FoldersError {
+  return new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`)
 }
 
 export function unknownPath(file: string | undefined): FoldersError {

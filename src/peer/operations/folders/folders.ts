@@ -54,11 +54,8 @@ import { type MakePrivateDeps, makePrivate, requireConversionOptions } from './m
 import { folderMerge } from './merge.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
 import { relocateIfAsked } from './relocate.ts'
-
 import { folderSnapshots, requireSchedule, scheduleIfAsked, snapshotsStatusOf } from './snapshots.ts'
-
 import { requireBudget, spaceOf } from './space.ts'
-
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
 type Deps = FolderUploadsDeps &
@@ -82,56 +79,64 @@ export async function checkedPlace(deps: PlaceDeps, path: string): Promise<strin
 
 const modes = ['both', 'send', 'receive']
 
-/** Making a folder, opening it, and changing its settings. */
-function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | 'set'> {
-  const { environment, operations, needFolders } = deps
-  const share = async (request: ShareOptions, isPrivate: boolean | undefined): Promise<string> => {
-    requireFlag('private', isPrivate)
-    return (await (isPrivate ? sharePrivate(deps, request) : needFolders().share(request))).options.name
-  }
-  return {
-    create: (name, { keepMs = times.folderKeepMs, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        const request = { name, path: undefined, keepMs: validKeepMs(keepMs) }
-        const warning = await checkNewName(deps, name, { isEmptyDirectory: false, yes: options.yes, signal })
-        return { name: await share({ ...request, mode: 'both', signal }, options.private), ...warning }
-      }),
-    share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', lean, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        requireChoice('mode', mode, modes)
-        requireFlag('lean', lean)
-        const real = await environment.realPath(path)
-        if (!(await environment.isDirectory(real)))
-          throw new FilesError(
-            'NOT_DIRECTORY',
-            `'${path}' is not a directory; move it into a directory, and share that directory`,
-          )
-        await requireOutside(deps, real)
-        const request = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
-        const hasEntries = await environment.hasEntries?.(real)
-        const check = { isEmptyDirectory: hasEntries === false, yes: options.yes, signal }
-        const { note } = await checkNewName(deps, request.name, check)
-        const warning = await withDownloads(deps, real, { note, download: options.download, signal })
-        return {
-          name: await share({ ...request, hasEntries: hasEntries ?? false, signal }, options.private),
-          path: real,
-          ...warning,
-        }
-      }),
-    open: opening(deps),
-    set: settings(deps),
-  }
+/** Returns the name of the new folder. */
+async function shareAs(deps: Deps, request: ShareOptions, isPrivate: boolean | undefined): Promise<string> {
+  requireFlag('private', isPrivate)
+
+  const sharing = isPrivate ? sharePrivate(deps, request) : deps.needFolders().share(request)
+  return (await sharing).options.name
 }
 
-function opening(deps: Deps): PeerFolders['open'] {
+function folderCreate(deps: Deps): PeerFolders['create'] {
+  return (name, { keepMs = times.folderKeepMs, ...options } = {}) =>
+    deps.operations.run(options, async (signal) => {
+      const request = { name, path: undefined, keepMs: validKeepMs(keepMs) }
+      const warning = await checkNewName(deps, name, { isEmptyDirectory: false, yes: options.yes, signal })
+
+      const created = await shareAs(deps, { ...request, mode: 'both', signal }, options.private)
+      return { name: created, ...warning }
+    })
+}
+
+function folderShare(deps: Deps): PeerFolders['share'] {
+  const { environment, operations } = deps
+
+  return (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', lean, ...options } = {}) =>
+    operations.run(options, async (signal) => {
+      requireChoice('mode', mode, modes)
+      requireFlag('lean', lean)
+
+      const real = await environment.realPath(path)
+      if (!(await environment.isDirectory(real)))
+        throw new FilesError(
+          'NOT_DIRECTORY',
+          `'${path}' is not a directory; move it into a directory, and share that directory`,
+        )
+      await requireOutside(deps, real)
+
+      const request = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
+      const hasEntries = await environment.hasEntries?.(real)
+      const check = { isEmptyDirectory: hasEntries === false, yes: options.yes, signal }
+      const { note } = await checkNewName(deps, request.name, check)
+      const warning = await withDownloads(deps, real, { note, download: options.download, signal })
+
+      const shared = await shareAs(deps, { ...request, hasEntries: hasEntries ?? false, signal }, options.private)
+      return { name: shared, path: real, ...warning }
+    })
+}
+
+function folderOpen(deps: Deps): PeerFolders['open'] {
   const { operations, needFolders } = deps
+
   return (name, path, { mode = 'both', only, lean, ...options } = {}) =>
     operations.run(options, async (signal) => {
       requireChoice('mode', mode, modes)
       requireFlag('lean', lean)
+
       const typed = only === undefined ? undefined : readSelection(only)
       const real = await deps.placeOf(path)
       const warning = await withDownloads(deps, real, { download: options.download, signal })
+
       // If the folder's file list cannot be read, use the selected paths as typed. Opening it reports the real error.
       using handle =
         typed &&
@@ -139,14 +144,17 @@ function opening(deps: Deps): PeerFolders['open'] {
           .read(name, signal)
           .catch(() => void signal.throwIfAborted()))
       const selection = handle && (await selectionIn(handle.folder, typed))
+
       const join = (): Promise<OpenFolder> =>
         needFolders().join({ name, path: real, mode, only: selection?.only ?? typed, lean, signal })
       const folder = await join().catch(async (error: unknown) => {
         if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+
         // Catch up with the members and retry, since access to a private folder may have been granted a moment ago.
         await catchUp(deps.needOnline(), deps.clock, signal)
         return await join()
       })
+
       const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
       return {
         name: folder.options.name,
@@ -165,41 +173,56 @@ async function withDownloads(
   { note, ...options }: Abortable & { note?: string | undefined; download: boolean | undefined },
 ): Promise<{ note?: string }> {
   requireFlag('download', options.download)
-  const notes = [...(await checkDownloads(environment, path, options)), ...(note ? [note] : [])]
+
+  const notes = await checkDownloads(environment, path, options)
+  if (note) notes.push(note)
+
   return notes.length > 0 ? { note: notes.join('; ') } : {}
 }
 
-function settings(deps: Deps): PeerFolders['set'] {
+function folderSet(deps: Deps): PeerFolders['set'] {
   const { operations, needFolders } = deps
-  return (name, { keepMs: given, historyMax, lean, path, keepMonthly, keepYearly, reads, ...options } = {}) =>
+
+  return (name, { keepMs, historyMax, lean, path, keepMonthly, keepYearly, reads, ...options } = {}) =>
     operations.run(options, async (signal) => {
       const folders = needFolders()
+
       requireFlag('lean', lean)
       requireSchedule({ keepMonthly, keepYearly })
       requireBudget(historyMax)
       if (reads !== undefined) requireChoice('reads', reads, readPolicies)
-      const hasOthers = (historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads) !== undefined
-      if (!(hasOthers || options.private !== undefined) || given !== undefined) validKeepMs(given)
-      requireConversionOptions(options, { isAlone: !hasOthers && given === undefined })
+
+      const changesSettings =
+        keepMs !== undefined || (historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads) !== undefined
+      // A request that changes nothing is refused as one that lacks `keepMs`.
+      const isEmpty = !changesSettings && options.private === undefined
+      if (isEmpty || keepMs !== undefined) validKeepMs(keepMs)
+      requireConversionOptions(options, { isAlone: !changesSettings })
+
       const conversion = options.private && (await makePrivate(deps, name, { ...options, signal }))
-      if (conversion && !hasOthers && given === undefined) {
+      if (conversion && !changesSettings) {
         using handle = await folders.read(name, signal, { isKnown: async () => true })
         return { name, ...retentionOf(handle.folder), private: handle.folder.isPrivate, conversion }
       }
+
       const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
       const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
       if (lean !== undefined) {
         withDirectory(folders.need(name))
         await folders.configure(name, { lean, isShort: false }, { signal })
       }
-      const change = { keepMs: given, historyMaxBytes: historyMax }
-      const setting =
-        (given ?? historyMax) === undefined ? undefined : await folders.setRetention(name, change, { signal })
+
+      const changesRetention = (keepMs ?? historyMax) !== undefined
+      const change = { keepMs, historyMaxBytes: historyMax }
+      const setting = changesRetention ? await folders.setRetention(name, change, { signal }) : undefined
       if (reads) await setReadPolicy(await folders.attach(name, signal), reads, { signal })
+
       const folder = folders.get(name)
+      const retention = folder ? retentionOf(folder) : period(validKeepMs(setting?.keepMs))
+
       return {
         name,
-        ...(folder ? retentionOf(folder) : period(validKeepMs(setting?.keepMs))),
+        ...retention,
         ...(setting?.historyMaxBytes && { historyMax: setting.historyMaxBytes }),
         ...schedule,
         ...(lean !== undefined && { lean }),
@@ -215,8 +238,12 @@ function folderMethods(deps: Deps): PeerFolders {
   const listings = new ListingCache()
   const statusOf = (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> =>
     fullStatusOf(deps, folder, { signal, measures })
+
   return {
-    ...openings(deps),
+    create: folderCreate(deps),
+    share: folderShare(deps),
+    open: folderOpen(deps),
+    set: folderSet(deps),
     list: (options = {}) => operations.stream(options, (signal) => listFolders(needFolders(), { ...options, signal })),
     hidden: folderHidden(deps),
     status: (name, { disk = false, ...options } = {}) =>
@@ -224,8 +251,10 @@ function folderMethods(deps: Deps): PeerFolders {
         const folders = needFolders()
         // Fail for a closed folder, because scripts use its status to check that it is still synchronized here.
         if (name !== undefined) await folders.requireNotClosed(name, { signal })
+
         using handle = name === undefined ? undefined : await folders.read(name, signal)
-        for (const folder of handle ? [handle.folder] : folders.all()) {
+        const chosen = handle ? [handle.folder] : folders.all()
+        for (const folder of chosen) {
           const reads = handle && (await readPolicyOf(folder, { signal }))
           const status = { ...(await statusOf(folder, signal, disk)), ...(reads === 'available' && { reads }) }
           yield disk ? { ...status, disk: await onDisk(folder, status.extra, signal) } : status
@@ -248,6 +277,7 @@ function folderMethods(deps: Deps): PeerFolders {
         await needFolders().requireUnambiguous(name, { signal })
         const open = needFolders().get(name)
         if (open) deps.mounts().requireNone(open)
+
         await needFolders().end(name, { signal })
         return { name }
       }),
@@ -255,8 +285,10 @@ function folderMethods(deps: Deps): PeerFolders {
       operations.run(options, async (signal) => {
         const folders = needFolders()
         deps.mounts().requireNone(folders.need(name))
-        if (folders.need(name).options.path === undefined)
-          await requireReplicated({ clock: deps.clock, folders }, name, { signal })
+
+        const hasDirectory = folders.need(name).options.path !== undefined
+        if (!hasDirectory) await requireReplicated({ clock: deps.clock, folders }, name, { signal })
+
         await commitPendingDeletions(deps.clock, folders.get(name), signal)
         const closed = folders.need(name).options
         await folders.close(name)
@@ -287,7 +319,11 @@ export async function attributesOfRef(
 async function requireOutside({ home, store, environment }: PlaceDeps, path: string): Promise<void> {
   requireNoDisk(store, path)
   await requireNoMount({ store, environment }, path)
-  if (!`${path}${sep}`.startsWith(`${await environment.realPath(home.path)}${sep}`)) return
+
+  const realHome = await environment.realPath(home.path)
+  const isInHome = `${path}${sep}`.startsWith(`${realHome}${sep}`)
+  if (!isInHome) return
+
   throw new FilesError(
     'SPECIAL_FILE',
     `'${path}' cannot be shared: it is in potluck's home directory, which holds secret keys`,
@@ -324,21 +360,27 @@ async function* listFolders(
     all.push({ name, ids, folder })
   }
   for (const folder of open) all.push({ name: folder.options.name, ids: folder.ids, folder })
+
   const byName = Map.groupBy(all, ({ name }) => name)
   for (const { name, ids, folder } of all) {
     const top = folder?.state.state.top
     const id = privateIdIn(ids)
     const incomplete = await folder?.completeness.why(signal)
+    const hasNamesake = byName.get(name)!.length > 1
+    const isReadOnly = folders.private.all().some((other) => other.id === id && other.access !== 'write')
+
     yield {
       name,
       path: folder?.options.path ?? null,
       files: folder ? (top?.files ?? 0) : null,
       size: folder ? (top?.bytes ?? 0) : null,
       ...(incomplete && { incomplete }),
-      ...(id === undefined ? byName.get(name)!.length > 1 && { id: typedIdOf(ids[0]!) } : { private: true, id }),
-      ...(folders.private.all().some((one) => one.id === id && one.access !== 'write') && { readOnly: true }),
+      ...(id === undefined && hasNamesake && { id: typedIdOf(ids[0]!) }),
+      ...(id !== undefined && { private: true, id }),
+      ...(isReadOnly && { readOnly: true }),
     }
   }
+
   if (!partial) requireConclusive(known)
 }
 
@@ -349,10 +391,12 @@ async function fullStatusOf(
 ): Promise<FolderInfo> {
   const { id } = folder.options
   const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
+
   // Read the mounts before the folder. In the other order, a change that a mount commits between the two reads would
   // appear in neither.
   const mounts = await deps.mounts().infos(folder)
   const { replication, ...status } = await commonStatusOf(folder, signal)
+
   const converting = deps.needFolders().conversions.obstacleOf(id)
   // Omit `replication` once access is revoked: the copies on other machines no longer match this directory.
   const info: FolderInfo = {
@@ -372,10 +416,12 @@ async function commonStatusOf(folder: OpenFolder, signal: AbortSignal): Promise<
   const { only, lean = false, isPaused: paused = false } = folder.options
   const local = { ...(only && { only: [...only] }), lean, paused }
   const snapshots = await snapshotsStatusOf(folder, { signal })
-  return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder), ...snapshots, ...local }
+  const status = shownStatus(await statusOfFolder(folder, { signal }))
+
+  return { ...status, ...retentionOf(folder), ...snapshots, ...local }
 }
 
-function shown({
+function shownStatus({
   checks,
   why,
   bytes,
@@ -389,6 +435,7 @@ function shown({
   ...status
 }: FolderStatus): Omit<FolderInfo, 'keepMs' | 'keep'> {
   const { files, cause, why: reason } = checks.missing
+
   return {
     ...status,
     ...(cause && files > 0 && { unwritten: { files, cause, ...(reason && { why: reason }) } }),
@@ -397,8 +444,8 @@ function shown({
     ...(why !== undefined && { why }),
     size: bytes,
     extra: extraBytes,
-    behind: behind.map(({ peer, files = null, bytes = null, ...one }) => ({
-      ...one,
+    behind: behind.map(({ peer, files = null, bytes = null, ...machine }) => ({
+      ...machine,
       ...(peer !== undefined && { peerId: peer }),
       files,
       bytes,
@@ -425,6 +472,7 @@ async function onDisk(
   const { sharedBytes, copiedBytes, versionsBytes } = await state.cost({ signal })
   const tops = (await kept.snapshots.list()).map(({ snapshot }) => snapshot.top)
   const snapshots = await snapshotBytes({ nodes: state.nodes, store }, tops, state.state.top, { signal })
+
   const besides = copiedBytes + versionsBytes + extraBytes + snapshots
   return { shared: sharedBytes, besides, versions: versionsBytes, ...(tops.length > 0 && { snapshots }) }
 }

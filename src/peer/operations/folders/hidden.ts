@@ -34,31 +34,43 @@ async function hiddenFolders(
   options: Abortable,
 ): Promise<HiddenFolder[]> {
   const { ledger, keys, members } = components
+  const unknownUnlessAborted = (): undefined => {
+    options.signal?.throwIfAborted()
+    return undefined
+  }
+
   const hidden: HiddenFolder[] = []
   let converted: Map<string, string> | undefined
+
   for (const [id, { readers }] of ledger.state.folders) {
     if (name !== undefined && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
+
     const granted = levelIn(ledger.state, id, members.self) !== 'none'
     const [creator] = readers.keys()
     if (granted && creator === members.self) continue
+
     const { records } = await components.openVault()
-    const found = await records
-      .get(folderPrefix + id, options)
-      .then(acceptPartial, () => void options.signal?.throwIfAborted())
+    const found = await records.get(folderPrefix + id, options).then(acceptPartial, unknownUnlessAborted)
     const isRemoved = found && found.siblings.length > 0 && !found.winner
-    if (isRemoved || (granted && found?.winner && keys.nameOf(id))) continue
+    const isReadable = granted && found?.winner && keys.nameOf(id)
+    if (isRemoved || isReadable) continue
+
     // An interrupted `folder share` leaves keys without a folder. A check of one name stays cautious about those.
-    const isUndefined = found?.siblings.length === 0 && !found.stale
-    if (isUndefined && !granted && name === undefined) continue
+    const lacksDefinition = found?.siblings.length === 0 && !found.stale
+    if (lacksDefinition && !granted && name === undefined) continue
+
     const writers = readersIn(ledger.state, id)
       .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
       .filter((peer) => !members.isForgotten(peer))
     // When listing all folders, skip one that no other machine can write to. Such a folder stays in the ledger even
     // after a kit has restored it as a new folder, so it would be listed forever.
     if (name === undefined && writers.length === 0) continue
-    converted ??= await folders?.convertedNames(options).catch(() => void options.signal?.throwIfAborted())
+
+    converted ??= await folders?.convertedNames(options).catch(unknownUnlessAborted)
     const known = keys.nameOf(id) ?? converted?.get(id)
-    if (known && name !== undefined && known !== name.normalize('NFC')) continue
+    const hasOtherName = known && name !== undefined && known !== name.normalize('NFC')
+    if (hasOtherName) continue
+
     hidden.push({
       id,
       ...(known && { name: known }),
@@ -66,6 +78,7 @@ async function hiddenFolders(
       writers: writers.map((peer) => machines.names.get(peer) ?? peer),
     })
   }
+
   return hidden
 }
 
@@ -81,10 +94,12 @@ export async function checkNewName(
 ): Promise<{ note?: string }> {
   requireFlag('yes', yes)
   if (yes) return {}
+
   // If members cannot be reached, the check uses the folders that are known here.
   if (isEmptyDirectory) await catchUp(needOnline(), clock, signal).catch(() => signal?.throwIfAborted())
   const hidden = await hiddenFolders(needOnline(), name, { signal })
   if (hidden.length === 0) return {}
+
   if (isEmptyDirectory)
     throw new NodeError('CONFIRMATION_NEEDED', `${possibleNamesake(name, hidden)}. --yes shares a separate folder`)
   return {

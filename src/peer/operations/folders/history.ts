@@ -15,83 +15,112 @@ import { requireNoMount } from '../../mounts/places.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { commitPendingDeletions } from '../barrier.ts'
 import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
-import type { FolderFilesDeps } from './files.ts'
-import { pathOf } from './files.ts'
+import { type FolderFilesDeps, pathOf } from './files.ts'
 import { fileLimits } from './limits.ts'
 import { type LockedDeps, restoreCopy } from './locked.ts'
 import { restoreInPlace } from './restore.ts'
 
-export function folderHistory(
-  deps: Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> &
-    LockedDeps &
-    Pick<OnlineDeps, 'store' | 'environment'>,
-): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
-  const { clock, operations, needFolders } = deps
+type Deps = Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> &
+  LockedDeps &
+  Pick<OnlineDeps, 'store' | 'environment'>
+
+export function folderHistory(deps: Deps): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
   return {
-    versions: (name, file, { most = fileLimits.folderVersionsShown, ...options } = {}) =>
-      operations.stream(options, async function* (signal) {
-        await commitPendingDeletions(clock, needFolders().get(name), signal)
-        using handle = await needFolders().read(name, signal)
-        const doubt = await handle.folder.completeness.doubt(signal, pathOf(file))
+    versions: folderVersions(deps),
+    diff: folderDiff(deps),
+    restore: folderRestore(deps),
+    purge: folderPurge(deps),
+  }
+}
 
-        const { nodes, state } = handle.folder.state
-        const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
-        yield* found.map(changeOf)
-        if (doubt) throw doubt
-      }),
-    diff: (name, sinceMs, { snapshot, ...options } = {}) =>
-      operations.stream(options, async function* (signal) {
-        await commitPendingDeletions(clock, needFolders().get(name), signal)
-        using handle = await needFolders().read(name, signal)
-        requireTimeOrSnapshot('sinceMs', sinceMs, snapshot)
-        const doubt = await handle.folder.completeness.doubt(signal)
+function folderVersions({ clock, operations, needFolders }: Deps): PeerFolders['versions'] {
+  return (name, file, { most = fileLimits.folderVersionsShown, ...options } = {}) =>
+    operations.stream(options, async function* (signal) {
+      await commitPendingDeletions(clock, needFolders().get(name), signal)
+      using handle = await needFolders().read(name, signal)
+      const doubt = await handle.folder.completeness.doubt(signal, pathOf(file))
 
-        const { nodes, state } = handle.folder.state
-        const kept = snapshot === undefined ? undefined : await handle.folder.kept.snapshots.open(snapshot, { signal })
-        const changes = kept
-          ? await changedSinceSnapshot(nodes, kept, state.top)
-          : changedSince(nodes, state.top, sinceMs)
-        for await (const change of changes) yield changeOf(change)
-        if (doubt) throw doubt
-      }),
-    restore: (name, atMs, { file, output, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        requireTimeOrSnapshot('atMs', atMs, options.snapshot)
-        const request = { ...options, names: pathOf(file), atMs: atMs ?? 0, signal }
-        requireFlag('locked', options.locked)
-        requireFlag('affectedOnly', options.affectedOnly)
-        if (options.affectedOnly && (options.snapshot === undefined || output !== undefined))
-          throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
-        if (options.locked && output === undefined)
-          throw new NodeError('REQUEST_INVALID', '--locked writes a copy; give its destination with -o')
-        // When writing to `output`, ignore most errors here: locked states must stay readable without the cluster.
-        try {
-          await needFolders().requireUnambiguous(name, { signal })
-          await commitPendingDeletions(clock, needFolders().get(name), signal)
-        } catch (error) {
-          if (output === undefined || codeOf(error) === 'FOLDER_EXISTS') throw error
-        }
-        if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
-        if (request.dryRun || request.skipUnavailable)
-          throw new NodeError(
-            'REQUEST_INVALID',
-            '--dry-run and --skip-unavailable are for restoring in place, without -o',
-          )
-        await requireNoMount(deps, output)
-        return await restoreCopy(deps, name, { ...request, output })
-      }),
-    purge: (name, file, options = {}) =>
-      operations.run(options, async (signal) => {
+      const { nodes, state } = handle.folder.state
+      const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
+      yield* found.map(changeOf)
+      if (doubt) throw doubt
+    })
+}
+
+function folderDiff({ clock, operations, needFolders }: Deps): PeerFolders['diff'] {
+  return (name, sinceMs, { snapshot, ...options } = {}) =>
+    operations.stream(options, async function* (signal) {
+      await commitPendingDeletions(clock, needFolders().get(name), signal)
+      using handle = await needFolders().read(name, signal)
+      requireTimeOrSnapshot('sinceMs', sinceMs, snapshot)
+      const doubt = await handle.folder.completeness.doubt(signal)
+
+      const { nodes, state } = handle.folder.state
+      const kept = snapshot === undefined ? undefined : await handle.folder.kept.snapshots.open(snapshot, { signal })
+      const changes = kept
+        ? await changedSinceSnapshot(nodes, kept, state.top)
+        : changedSince(nodes, state.top, sinceMs)
+      for await (const change of changes) yield changeOf(change)
+      if (doubt) throw doubt
+    })
+}
+
+function folderRestore(deps: Deps): PeerFolders['restore'] {
+  const { clock, operations, needFolders } = deps
+
+  return (name, atMs, { file, output, ...options } = {}) =>
+    operations.run(options, async (signal) => {
+      requireTimeOrSnapshot('atMs', atMs, options.snapshot)
+      const request = { ...options, names: pathOf(file), atMs: atMs ?? 0, signal }
+      requireFlag('locked', options.locked)
+      requireFlag('affectedOnly', options.affectedOnly)
+      if (options.affectedOnly && (options.snapshot === undefined || output !== undefined))
+        throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
+      if (options.locked && output === undefined)
+        throw new NodeError('REQUEST_INVALID', '--locked writes a copy; give its destination with -o')
+
+      // When writing to `output`, ignore most errors here: locked states must stay readable without the cluster.
+      try {
         await needFolders().requireUnambiguous(name, { signal })
         await commitPendingDeletions(clock, needFolders().get(name), signal)
-        const versions = await needFolders().history.purge(name, pathOf(file), signal)
-        const snapshots = await snapshotsAfterPurge(needFolders(), name, pathOf(file), signal)
-        const folder = needFolders().get(name)
-        const isLocked = folder?.replication.set.hasNotices
-        const left = { ...(isLocked && { locked: true }), ...(folder?.state.state.bucket && { objectVersions: true }) }
-        return { name, file, versions, ...snapshots, ...left }
-      }),
-  }
+      } catch (error) {
+        if (output === undefined || codeOf(error) === 'FOLDER_EXISTS') throw error
+      }
+
+      if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
+
+      if (request.dryRun || request.skipUnavailable)
+        throw new NodeError(
+          'REQUEST_INVALID',
+          '--dry-run and --skip-unavailable are for restoring in place, without -o',
+        )
+
+      await requireNoMount(deps, output)
+      return await restoreCopy(deps, name, { ...request, output })
+    })
+}
+
+function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['purge'] {
+  return (name, file, options = {}) =>
+    operations.run(options, async (signal) => {
+      await needFolders().requireUnambiguous(name, { signal })
+      await commitPendingDeletions(clock, needFolders().get(name), signal)
+
+      const versions = await needFolders().history.purge(name, pathOf(file), signal)
+      const snapshots = await snapshotsAfterPurge(needFolders(), name, pathOf(file), signal)
+
+      const folder = needFolders().get(name)
+      const isLocked = folder?.replication.set.hasNotices
+      const hasObjectVersions = folder?.state.state.bucket
+      return {
+        name,
+        file,
+        versions,
+        ...snapshots,
+        ...(isLocked && { locked: true }),
+        ...(hasObjectVersions && { objectVersions: true }),
+      }
+    })
 }
 
 /** Returns the snapshots that still have earlier content of the path. */
@@ -101,13 +130,17 @@ async function snapshotsAfterPurge(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<{ snapshots?: string[]; lockedSnapshots?: string[] }> {
-  if (folders.get(name)?.kept.snapshots.isEmpty !== false) return {}
+  const folder = folders.get(name)
+  if (!folder || folder.kept.snapshots.isEmpty) return {}
+
   return await folders.write(name, signal, async ({ kept }) => {
     await kept.reports.dismissWithin(names, { signal })
     const snapshots = await kept.snapshots.holding(names, { signal })
+
     const lockedSnapshots = (await kept.snapshots.list())
-      .filter((one) => snapshots.includes(one.name) && kept.snapshots.isLocked(one.snapshot))
-      .map((one) => one.name)
+      .filter((entry) => snapshots.includes(entry.name) && kept.snapshots.isLocked(entry.snapshot))
+      .map((entry) => entry.name)
+
     return { ...(snapshots.length > 0 && { snapshots }), ...(lockedSnapshots.length > 0 && { lockedSnapshots }) }
   })
 }

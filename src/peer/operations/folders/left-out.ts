@@ -9,6 +9,8 @@ import type { Directory } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { fileLimits } from './limits.ts'
 
+const lostText = 'part of its content could not be fetched from the machines that store the folder'
+
 interface Counting extends Abortable {
   clock: Clock
   /** The top directory of an earlier state of the folder. If set, only files that differ from it are counted. */
@@ -24,18 +26,22 @@ export async function countWritten(
   const breaks = new Breaks(clock)
   const written = { files: 0, size: 0 }
   const leftOut: LeftOutFiles = { files: 0, listed: [] }
+
   for await (const { path, item } of wantedBetween(state.nodes, since, state.state.top)) {
     await breaks.due({ signal })
     if (!item || item.type === 'folder') continue
+
     const why = disk.whyUnwritten?.(path)
     if (why === undefined) {
       written.files++
       written.size += item.sizeBytes
-    } else if (++leftOut.files <= fileLimits.folderRestoredListed)
-      leftOut.listed.push({
-        path,
-        why: lost?.has(path) ? 'part of its content could not be fetched from the machines that store the folder' : why,
-      })
+      continue
+    }
+
+    leftOut.files++
+    if (leftOut.files <= fileLimits.folderRestoredListed)
+      leftOut.listed.push({ path, why: lost?.has(path) ? lostText : why })
   }
+
   return { ...written, ...(leftOut.files > 0 && { leftOut }) }
 }

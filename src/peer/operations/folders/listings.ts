@@ -28,20 +28,25 @@ export class ListingCache {
     const { nodes } = state
     const directory = names.length === 0 ? state.state.top : (await nodes.shownAt(state.state.top, names))?.below
     if (!directory) return { entries: new Map(), version: '' }
+
     const key = [options.id, ...names].join('/')
     const before = this.#cached.get(key)
     // If the update fails, read the whole directory. The earlier state's blocks may have been garbage collected.
     const updated = before && (await update(nodes, before, directory, names).catch(() => undefined))
-    const entries =
-      updated ??
-      new Map(
-        shownIn(await nodes.rows(directory.names))
-          .filter((shown) => !isMarkerIn(names, shown))
-          .map((shown) => [shown.name, entryOf(shown)]),
-      )
+    const entries = updated ?? entriesOf(shownIn(await nodes.rows(directory.names)), names)
+
     this.#cached.set(key, { directory, entries })
     return { entries, version: directory.names.toString() }
   }
+}
+
+function entriesOf(children: readonly Shown[], names: readonly string[]): Entries {
+  const entries = new Map<string, FolderEntry>()
+  for (const shown of children) {
+    if (!isMarkerIn(names, shown)) entries.set(shown.name, entryOf(shown))
+  }
+
+  return entries
 }
 
 /** Brings a cached listing up to date. Undefined if there are conflict copies, whose names depend on other entries. */
@@ -53,26 +58,31 @@ async function update(
 ): Promise<Entries | undefined> {
   if (before.directory.names.equals(directory.names)) return before.entries
   if (before.directory.odd + directory.odd > 0) return undefined
+
   const entries = new Map(before.entries)
-  for await (const differences of nodes.differences(before.directory.names, directory.names))
+  for await (const differences of nodes.differences(before.directory.names, directory.names)) {
     for (const [name, , row] of differences) {
       const [shown] = row ? shownIn([[name, row]]) : []
       if (shown && !isMarkerIn(names, shown)) entries.set(name, entryOf(shown))
       else entries.delete(name)
     }
+  }
+
   return entries
 }
 
-export function entryOf({ name, item, below, entries, isCopy }: Shown): FolderEntry {
-  const changedMs =
-    below?.latestMs ?? (item.type === 'file' ? item.mtimeMs : Math.max(0, ...entries.map(({ atMs }) => atMs)))
-  return {
-    name,
-    type: item.type,
-    cid: item.type === 'folder' ? (below?.unixfsRoot.toString() ?? null) : item.cid.toString(),
-    size: item.type === 'folder' ? (below?.bytes ?? 0) : item.sizeBytes,
-    files: item.type === 'folder' ? (below?.files ?? 0) : 1,
-    changedMs,
-    conflict: isCopy,
-  }
+export function entryOf(shown: Shown): FolderEntry {
+  const { name, item, below, isCopy } = shown
+  const content =
+    item.type === 'folder'
+      ? { cid: below?.unixfsRoot.toString() ?? null, size: below?.bytes ?? 0, files: below?.files ?? 0 }
+      : { cid: item.cid.toString(), size: item.sizeBytes, files: 1 }
+
+  return { name, type: item.type, ...content, changedMs: changedMsOf(shown), conflict: isCopy }
+}
+
+function changedMsOf({ item, below, entries }: Shown): number {
+  if (below?.latestMs !== undefined) return below.latestMs
+  if (item.type === 'file') return item.mtimeMs
+  return Math.max(0, ...entries.map(({ atMs }) => atMs))
 }

@@ -19,19 +19,27 @@ export function localOptions({
         const folder = await needFolders().configure(name, { isPaused }, { signal })
         return { name: folder.options.name, paused: isPaused }
       })
+
   return {
     select: (name, { only, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folder = needFolders().need(name)
         const hasDirectory = folder.options.path !== undefined
         const given = only === undefined ? folder.options.only : only
-        if (!hasDirectory && (given === undefined || (Array.isArray(given) && given.length === 0))) {
+
+        const isNothingSelected = given === undefined || (Array.isArray(given) && given.length === 0)
+        if (!hasDirectory && isNothingSelected) {
           if (only) await needFolders().configure(name, { only: undefined }, { signal })
           return { name: folder.options.name, only: [], missing: [] }
         }
-        const selection = await selectionIn(folder, given === undefined ? undefined : readSelection(given))
-        const stored = selection.only ?? (hasDirectory ? undefined : [wholeFolder])
+
+        const typed = given === undefined ? undefined : readSelection(given)
+        const selection = await selectionIn(folder, typed)
+        // With a directory, no selection means the whole folder. Without one it means nothing, so "all" is stored explicitly.
+        const everything = hasDirectory ? undefined : [wholeFolder]
+        const stored = selection.only ?? everything
         if (only !== undefined) await needFolders().configure(name, { only: stored }, { signal })
+
         return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
       }),
     pause: pausing(true),
@@ -57,6 +65,7 @@ export async function selectionIn(
 export function withDirectory(folder: OpenFolder): OpenFolder {
   const { name, path } = folder.options
   if (path !== undefined) return folder
+
   throw new NodeError(
     'REQUEST_INVALID',
     `the folder '${name}' has no directory here; '${commands.folderOpen()}' gives it one`,

@@ -19,6 +19,7 @@ export function folderLocks({
       const { components } = needOnline()
       const all = lockedHere(components)
       if (name === undefined) return yield* all
+
       for (const folder of lockedFolders(components, store, name, { signal }))
         yield { ...all.find(({ id }) => id === folder.id)!, ...(await detailsOf(folder)) }
     })
@@ -26,9 +27,12 @@ export function folderLocks({
 
 async function detailsOf(folder: LockedFolder): Promise<Pick<LockedFolderInfo, 'snapshots' | 'states'>> {
   const states: NonNullable<LockedFolderInfo['states']> = []
-  for (const one of folder.states.slice(-folderLimits.lockedStatesListed)) {
-    const top = (await folder.read(one))?.state.top
-    states.push({ label: labelOfState(one), at: timeOf(one.seenMs), ...(top && { files: top.files, size: top.bytes }) })
+  for (const state of folder.states.slice(-folderLimits.lockedStatesListed)) {
+    const top = (await folder.read(state))?.state.top
+    const content = top && { files: top.files, size: top.bytes }
+    states.push({ label: labelOfState(state), at: timeOf(state.seenMs), ...content })
   }
-  return { snapshots: (await folder.snapshots()).map((one) => shownSnapshot({ ...one, isLocal: false })), states }
+
+  const snapshots = (await folder.snapshots()).map((kept) => shownSnapshot({ ...kept, isLocal: false }))
+  return { snapshots, states }
 }

@@ -22,7 +22,7 @@ import { findListed } from '../../../folders/snapshots/labels.ts'
 import { isPrivateId } from '../../../network/rights/statement.ts'
 import type { Components } from '../../node/assemble.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import { gapsOf, type RestoreRequest, restoreTo, writeDirectory } from './restore.ts'
+import { collectingGaps, gapsOf, type RestoreRequest, restoreTo, writeDirectory } from './restore.ts'
 
 export interface LockedDeps extends Pick<OnlineDeps, 'store'> {
   needOnline: () => Online
@@ -33,19 +33,24 @@ export interface LockedDeps extends Pick<OnlineDeps, 'store'> {
 type Request = RestoreRequest & { output: string; locked?: boolean | undefined }
 
 function poolOf({ pins, vault }: Components, id: string): Pool {
-  return ((isPrivateId(id) && vault()?.pins) || pins).pool
+  const vaultPins = isPrivateId(id) ? vault()?.pins : undefined
+  return (vaultPins ?? pins).pool
 }
 
 /** The folders that have locked data on this machine. It reads nothing from disk. */
 export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[] {
-  return [pins, vault()?.pins ?? []].flat().flatMap(({ pool, pool: { locks } }) =>
-    locks.sets().map(({ set: id, name: seen, sizeBytes, remainingMs, hasHold, isCapped }) => {
+  const pools = [pins.pool]
+  const vaultPins = vault()?.pins
+  if (vaultPins) pools.push(vaultPins.pool)
+
+  return pools.flatMap((pool) =>
+    pool.locks.sets().map(({ set: id, name: seen, sizeBytes, remainingMs, hasHold, isCapped }) => {
       const name = keys.nameOf(id) ?? seen
       return {
         id,
         ...(name !== undefined && { name }),
         size: sizeBytes,
-        ...(remainingMs !== undefined && { until: timeOf(locks.now.wallMs + remainingMs) }),
+        ...(remainingMs !== undefined && { until: timeOf(pool.locks.now.wallMs + remainingMs) }),
         ...(hasHold && { hold: true }),
         ...(isCapped && { capped: true }),
         ...(pool.doubtedLocks().get(id) === 'incomplete' && { incomplete: true }),
@@ -55,11 +60,15 @@ export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[
 }
 
 export function lockedOf(components: Components, ids: readonly string[]): { locked?: LockedData } {
-  const some = lockedHere(components).filter(({ id }) => ids.includes(id))
-  if (some.length === 0) return {}
-  const inOrder = some.sort((a, b) => ((a.until ?? '') < (b.until ?? '') ? -1 : 1))
-  const { id: _, name: __, ...locked } = Object.assign({}, ...inOrder) as LockedFolderInfo
-  return { locked: { ...locked, size: some.reduce((sum, { size }) => sum + size, 0) } }
+  const sets = lockedHere(components).filter(({ id }) => ids.includes(id))
+  if (sets.length === 0) return {}
+
+  // Merging in this order keeps the latest `until`, and every flag that one of the sets has.
+  sets.sort((a, b) => ((a.until ?? '') < (b.until ?? '') ? -1 : 1))
+  const { id: _, name: __, ...locked } = Object.assign({}, ...sets) as LockedFolderInfo
+  const size = sets.reduce((sum, set) => sum + set.size, 0)
+
+  return { locked: { ...locked, size } }
 }
 
 /** The folders that had this name when one of their states was locked, or have this ID. */
@@ -71,11 +80,16 @@ export function lockedFolders(
 ): LockedFolder[] {
   const { sealed, exchange: fetcher, keys } = components
   const wanted = String(typed).normalize('NFC')
-  return lockedHere(components).flatMap(({ id, name }) => {
+
+  const folders: LockedFolder[] = []
+  for (const { id, name } of lockedHere(components)) {
     const { readable } = isPrivateId(id) ? sealed : store
     const folder = new LockedFolder({ pool: poolOf(components, id), readable, fetcher, keys }, id, options)
-    return [id, typedIdOf(id), name].includes(wanted) || folder.states.some((one) => one.name === wanted) ? folder : []
-  })
+    const isNamed = [id, typedIdOf(id), name].includes(wanted)
+    if (isNamed || folder.states.some((state) => state.name === wanted)) folders.push(folder)
+  }
+
+  return folders
 }
 
 function nothingLocked(name: string): FoldersError {
@@ -88,8 +102,10 @@ export async function restoreCopy(deps: LockedDeps, name: string, request: Reque
   const kept = lockedFolders(deps.needOnline().components, deps.store, name, request)
   const fromFolder = async (): Promise<RestoredFolder> =>
     await restoreTo({ ...deps, folders: deps.needFolders() }, name, request)
+
   if (request.locked) return await restoreLocked(deps, kept, name, request)
   if (kept.length === 0) return await fromFolder()
+
   let failure: unknown
   try {
     if (!(await isTampered(deps, kept, name, request))) return await fromFolder()
@@ -97,11 +113,15 @@ export async function restoreCopy(deps: LockedDeps, name: string, request: Reque
     if (request.signal.aborted || codeOf(error) === 'TARGET_EXISTS') throw error
     failure = error
   }
+
   return await restoreLocked(deps, kept, name, request).catch((error: unknown) => {
-    throw failure && codeOf(error) === 'SNAPSHOT_UNKNOWN' && codeOf(failure) !== 'FOLDER_UNKNOWN' ? failure : error
+    const isFirstFailureClearer =
+      failure && codeOf(error) === 'SNAPSHOT_UNKNOWN' && codeOf(failure) !== 'FOLDER_UNKNOWN'
+    throw isFirstFailureClearer ? failure : error
   })
 }
 
+/** Whether the live folder has lost the requested snapshot or content although it was locked. */
 async function isTampered(
   deps: LockedDeps,
   kept: readonly LockedFolder[],
@@ -110,15 +130,19 @@ async function isTampered(
 ): Promise<boolean> {
   using handle = await deps.needFolders().read(name, signal)
   const { state, kept: parts } = handle.folder
+
   if (snapshot !== undefined) {
     const present = new Set((await parts.snapshots.list()).flatMap(({ ids }) => ids))
     const all = (await Promise.all(kept.map((folder) => folder.snapshots()))).flat()
-    return all.some(
-      (one) => one.snapshot.label === snapshot && parts.snapshots.isLocked(one.snapshot) && !present.has(one.ids[0]!),
-    )
+    const isMissing = (entry: (typeof all)[number]): boolean =>
+      parts.snapshots.isLocked(entry.snapshot) && !present.has(entry.ids[0]!)
+
+    return all.some((entry) => entry.snapshot.label === snapshot && isMissing(entry))
   }
+
   const found = await stateAt(kept, atMs)
   if (!found) return false
+
   const get: LockedFolder['get'] = (cid) => found.folder.get(cid).catch(() => state.reader.get(cid, { signal }))
   const nodes = new Nodes({ reader: { get }, writer: discardingWriter }, { signal })
   return await hasBrokenLock(nodes, found.state, state.state, deps.needOnline().components.pins.pool.locks.now)
@@ -131,7 +155,8 @@ async function stateAt(
 ): Promise<(Seen & { folder: LockedFolder }) | undefined> {
   const firstMs = ({ states }: LockedFolder): number => states[0]?.seenMs ?? lastDateMs
   const inOrder = kept.toSorted((a, b) => firstMs(a) - firstMs(b))
-  const folder = inOrder.findLast((one) => firstMs(one) <= atMs) ?? inOrder[0]
+  const folder = inOrder.findLast((candidate) => firstMs(candidate) <= atMs) ?? inOrder[0]
+
   const seen = await folder?.at(atMs)
   return folder && seen && { ...seen, folder }
 }
@@ -146,26 +171,32 @@ export async function lockedContent(
   if (label === undefined || kept.length === 0) {
     const found = await stateAt(kept, atMs)
     if (!found) throw nothingLocked(name)
-    const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0
-    return { ...found, top: await found.folder.contentAt(found, names, { atMs, allows }), steps }
+
+    const top = await found.folder.contentAt(found, names, { atMs, allows: collectingGaps(steps) })
+    return { ...found, top, steps }
   }
+
   for (const folder of kept) {
-    const one = folder.states.find((state) => labelOfState(state) === label)
-    const seen = one && (await folder.read(one))
+    const labelled = folder.states.find((state) => labelOfState(state) === label)
+    const seen = labelled && (await folder.read(labelled))
     if (seen) return { folder, top: seen.state.top, seenMs: seen.seenMs, steps }
   }
+
   const lists = await Promise.all(
-    kept.map(async (folder) => (await folder.snapshots()).map((one) => ({ ...one, folder }))),
+    kept.map(async (folder) => (await folder.snapshots()).map((entry) => ({ ...entry, folder }))),
   )
-  const { folder, snapshot, name: shown } = findListed(lists.flat(), label)
-  const rivals = lists
-    .flat()
-    .filter((one) => one.name === shown && !one.snapshot.top.unixfsRoot.equals(snapshot.top.unixfsRoot))
-  if (rivals.length > 0)
+  const all = lists.flat()
+  const { folder, snapshot, name: shown } = findListed(all, label)
+
+  const isAmbiguous = all.some(
+    (other) => other.name === shown && !other.snapshot.top.unixfsRoot.equals(snapshot.top.unixfsRoot),
+  )
+  if (isAmbiguous)
     throw new FoldersError(
       'SNAPSHOT_INVALID',
       `several folders called '${name}' have that snapshot; name one by its ID: ${kept.map(({ id }) => id).join(', ')}`,
     )
+
   return { folder, top: snapshot.top, seenMs: snapshot.atMs, steps }
 }
 
@@ -181,6 +212,7 @@ async function restoreLocked(
       'for deleted files, use --locked --at with a time at which they existed, even one before the first locked state'
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files at the chosen time; ${advice}`)
   }
+
   const { path, files } = await writeDirectory({ reader: folder, nodes: folder.nodes, random }, top, request)
   return { name, path, files, lockedAt: timeOf(seenMs), ...gapsOf(steps) }
 }

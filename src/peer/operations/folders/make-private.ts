@@ -1,6 +1,7 @@
 // `folder set NAME --private`: the checks before a plain folder is made private, and what the user has to confirm.
 // src/folders/conversion does the work.
 
+import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Affected, Converted } from '../../../api/folder-conversion.ts'
 import type { PeerKeys } from '../../../api/operations.ts'
@@ -43,6 +44,7 @@ export function requireConversionOptions(
   { isAlone }: { isAlone: boolean },
 ): void {
   for (const flag of ['private', 'yes', 'dryRun'] as const) requireFlag(flag, options[flag])
+
   if (options.private === false)
     throw new NodeError(
       'REQUEST_INVALID',
@@ -57,15 +59,18 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   const folders = deps.needFolders()
   const online = deps.needOnline()
   const { signal } = options
+
   // Refresh the member list, so that a member that has just joined is granted access too.
   await catchUp(online, deps.clock, signal)
   folders.plain.guard.requireRight('makePrivate')
+
   const readersIn = (id: string): PeerId[] => readersOf(online.components, id).map(({ peer }) => peer)
   const existing = await folders.privateOf(name, { signal })
   if (existing) {
     if (!options.dryRun) await folders.conversions.resume(existing, { signal })
     return { changed: false, readers: readersIn(existing.id), affected: [], unasked: [] }
   }
+
   using handle = await folders.read(name, signal)
   await online.components.pins.pool.upgrades.requireConversion('making a folder private', { signal })
   const { readers } = folders.conversions
@@ -74,16 +79,19 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
     ...((await hasLocks(online.components, handle.folder)) && { locked: true }),
   }
   if (options.dryRun) return { changed: false, readers, ...found }
+
   if (found.affected.length > 0 && !options.yes) {
     const listed = found.affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
     throw new NodeError('CONFIRMATION_NEEDED', `making '${name}' private affects ${listed}; confirm that with --yes`)
   }
+
   const id = await folders.conversions.start(handle.folder.options.name, options).catch((error: unknown) => {
     throw withEnding(error, 'the folder is unchanged')
   })
   await untilMoved(deps, id, options).catch((error: unknown) => {
     throw withEnding(error, `the peer keeps trying, and '${commands.folderStatus()}' shows the progress`)
   })
+
   await ownRecoveryKey(online, id, { isShown: false })
   return { changed: true, readers: readersIn(id), ...found }
 }
@@ -91,8 +99,11 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
 /** Whether a lock is in force. Also checks the folder's state, which shows locks that only other machines enforce. */
 async function hasLocks(components: Components, { ids, state }: OpenFolder): Promise<boolean> {
   if (lockedOf(components, ids).locked) return true
-  for await (const lock of stateLocksSince(state.nodes, undefined, state.state))
+
+  for await (const lock of stateLocksSince(state.nodes, undefined, state.state)) {
     if (isInForce(lock, components.pins.pool.locks.now)) return true
+  }
+
   return false
 }
 
@@ -109,6 +120,7 @@ async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, o
       )
     await sleep(clock, times.folderBusyMs, options.signal)
   }
+
   if (conversions.successorOf(id) === undefined)
     throw new NodeError(
       'REQUEST_INVALID',
@@ -129,9 +141,11 @@ async function affectedBy(
 ): Promise<Pick<Converted, 'affected' | 'unasked'>> {
   const { components, linkLists } = deps.needOnline()
   const { name } = folder.options
+
   const keys = (await Array.fromAsync(deps.keys.list({ signal })))
     .filter(({ folders }) => folders?.includes(name) ?? true)
     .map((key): Affected => ({ kind: key.device ? 'device' : 'key', name: key.name }))
+
   const ask = async (peer: PeerId): Promise<readonly PlainLink[] | undefined> => {
     if (peer === folder.self) return plainLinks(deps)
     return components.pins.pool.groups.isAway(peer) ? undefined : await linksAt(linkLists, peer, { signal })
@@ -144,12 +158,8 @@ async function affectedBy(
 
   const records = acceptPartial(await listRecords(components.records, { signal }))
   const published = records.flatMap((found) => publicationOf(found, components.ledger) ?? [])
-  const exposing = await linksInto(
-    deps,
-    folder,
-    published.map(({ ref, cid }) => ({ ref, shown: cid })),
-    signal,
-  )
+  const publishedLinks = published.map(({ ref, cid }) => ({ ref, shown: cid }))
+  const exposing = await linksInto(deps, folder, publishedLinks, signal)
   const publications = exposing.map(({ shown }): Affected => ({ kind: 'publication', name: shown.toString() }))
 
   return { affected: [...keys, ...links, ...publications], unasked: members.filter((_, at) => !answers[at]) }
@@ -163,10 +173,19 @@ async function linksInto<T extends PlainLink>(
   signal: AbortSignal,
 ): Promise<T[]> {
   const isNamed = ({ ref }: T): boolean => `${ref.normalize('NFC')}/`.startsWith(`${options.name}/`)
-  const outside = new Set(links.flatMap((link) => (link.shown && !isNamed(link) ? [keyOfBlock(link.shown)] : [])))
+
+  // Begin with the content of all other links, and remove what the folder contains.
+  const outside = new Set<string>()
+  for (const link of links) {
+    if (link.shown && !isNamed(link)) outside.add(keyOfBlock(link.shown))
+  }
   if (state.cid && outside.size > 0) {
     const deps = { readable: store.readable, linksOf, clock, random }
-    await walkBlocks(deps, state.cid, (cid) => void outside.delete(keyOfBlock(cid)), { signal })
+    const markInside = (cid: CID): undefined => {
+      outside.delete(keyOfBlock(cid))
+    }
+    await walkBlocks(deps, state.cid, markInside, { signal })
   }
+
   return links.filter((link) => isNamed(link) || (link.shown && !outside.has(keyOfBlock(link.shown))))
 }

@@ -4,14 +4,19 @@ import * as commands from '../../../advice/commands.ts'
 import type { MassChange } from '../../../api/folder-snapshots.ts'
 import type { Trouble } from '../../../core/member.ts'
 
-export function massChangeText(
-  name: string,
-  { files, deleted, rewritten, machine, at, undo, deletedOnly, snapshot }: MassChange,
-): Trouble {
-  const verb = deleted === 0 ? 'rewritten' : deletedOnly && rewritten === 0 ? 'deleted' : 'deleted or replaced'
+export function massChangeText(name: string, change: MassChange): Trouble {
+  const { files, deleted, rewritten, machine, at, undo, snapshot } = change
   const where = machine === '' ? '' : ` on ${machine}`
+  const when = new Date(at).toLocaleString('sv')
+
   return {
-    what: `mass change in ${name}: ${deleted + rewritten} of ${files} files were ${verb}${where}, from ${new Date(at).toLocaleString('sv')}`,
+    what: `mass change in ${name}: ${deleted + rewritten} of ${files} files were ${verbOf(change)}${where}, from ${when}`,
     mend: `'${undo}' undoes it; if it was intended, '${commands.folderDismiss(name, snapshot)}' dismisses this warning`,
   }
+}
+
+function verbOf({ deleted, rewritten, deletedOnly }: MassChange): string {
+  if (deleted === 0) return 'rewritten'
+  if (deletedOnly && rewritten === 0) return 'deleted'
+  return 'deleted or replaced'
 }

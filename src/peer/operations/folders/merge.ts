@@ -13,48 +13,56 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
       const folders = needFolders()
       folders.plain.guard.requireRight('removeFolder')
       for (const typed of [name, folderName(into)]) await folders.requireUnambiguous(typed, { signal })
+
       using source = await folders.read(name, signal)
       using target = await folders.read(folderName(into), signal)
-      const both = [source.folder, target.folder] as const
-      requireMergeable(...both)
+      requireMergeable(source.folder, target.folder)
       await folders.plain.history.requireUnlocked(source.folder.options.name, { signal })
       await target.folder.state.policy.requireUpgraded('merging folders', { signal })
+
       const from = source.folder.options
       const to = target.folder.options
-      const periods = both.map(({ retention }) => retention.keepMs)
-      if (periods[0] !== periods[1])
-        for (const { options } of both)
-          await folders.plain.setRetention(options.name, { keepMs: Math.max(...periods) }, { signal })
+      const sourceKeepMs = source.folder.retention.keepMs
+      const targetKeepMs = target.folder.retention.keepMs
+      if (sourceKeepMs !== targetKeepMs) {
+        const keepMs = Math.max(sourceKeepMs, targetKeepMs)
+        for (const { options } of [source.folder, target.folder])
+          await folders.plain.setRetention(options.name, { keepMs }, { signal })
+      }
+
       await folders.plain.names.merge(from.name, to.name, { signal })
       // Merge the source's state here, in case no machine has the source folder open.
       const root = source.folder.state.cid
       if (root) await folders.plain.write(to.name, signal, (folder) => folder.state.join(root, { signal }))
+
       const closed = from.path !== undefined && to.path !== undefined && { closed: from.path }
       return { name: to.name, path: folders.plain.get(to.name)?.options.path ?? '', ...closed }
     })
 }
 
 function requireMergeable(source: OpenFolder, target: OpenFolder): void {
-  const refuse = (why: string): never => {
-    throw new NodeError('REQUEST_INVALID', why)
-  }
   if (source.options.name === target.options.name)
-    refuse('a folder cannot be merged with itself; give two different folders')
-  for (const [one, other] of [
-    [source, target],
-    [target, source],
-  ] as const) {
-    const { name } = one.options
-    if (one.isPrivate) refuse(`'${name}' is private, and cannot be merged; copy the files instead`)
-    if (one.state.state.bucket?.items)
-      refuse(`'${name}' has S3 versions, tags or rules, and cannot be merged; copy the files instead`)
-    one.requireRunning()
-    if (
-      (one.state.state.top?.oldestMs ?? Number.POSITIVE_INFINITY) <
-      other.state.state.forgottenMs - times.folderForgetEveryMs
+    throw refusal('a folder cannot be merged with itself; give two different folders')
+
+  requireMergeableWith(source, target)
+  requireMergeableWith(target, source)
+}
+
+function requireMergeableWith(folder: OpenFolder, other: OpenFolder): void {
+  const { name } = folder.options
+  if (folder.isPrivate) throw refusal(`'${name}' is private, and cannot be merged; copy the files instead`)
+  if (folder.state.state.bucket?.items)
+    throw refusal(`'${name}' has S3 versions, tags or rules, and cannot be merged; copy the files instead`)
+  folder.requireRunning()
+
+  const oldestVersionMs = folder.state.state.top?.oldestMs ?? Number.POSITIVE_INFINITY
+  const keptSinceMs = other.state.state.forgottenMs - times.folderForgetEveryMs
+  if (oldestVersionMs < keptSinceMs)
+    throw refusal(
+      `'${name}' has older versions than '${other.options.name}' keeps, which a merge would delete; copy the files instead`,
     )
-      refuse(
-        `'${name}' has older versions than '${other.options.name}' keeps, which a merge would delete; copy the files instead`,
-      )
-  }
+}
+
+function refusal(why: string): NodeError {
+  return new NodeError('REQUEST_INVALID', why)
 }

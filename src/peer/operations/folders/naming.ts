@@ -44,7 +44,12 @@ export class Contents {
 
   #spellingOf(folded: string): string | undefined {
     const listed = this.#listed
-    if (!spellings.has(listed)) spellings.set(listed, new Map(listed.keys().map((name) => [foldedName(name), name])))
+
+    if (!spellings.has(listed)) {
+      const byFoldedName = new Map(listed.keys().map((name) => [foldedName(name), name]))
+      spellings.set(listed, byFoldedName)
+    }
+
     return spellings.get(listed)!.get(folded) ?? this.#addedSpellings.get(folded)
   }
 }
@@ -65,16 +70,24 @@ export function placeArrival(
   const equal = contents.namesWith(cid)
   const taken = contents.find(name)
   if (taken && equal.includes(taken.name)) return { name: taken.name, outcome: 'skipped' }
-  if (replace && taken?.type !== 'folder') return { name: taken?.name ?? name, outcome: taken ? 'replaced' : 'added' }
-  const earlier = equal.find((other) => isFormOf(other, name)) ?? (anyName ? equal[0] : undefined)
+
+  if (replace && !taken) return { name, outcome: 'added' }
+  if (replace && taken && taken.type !== 'folder') return { name: taken.name, outcome: 'replaced' }
+
+  const earlier = equal.find((other) => isFormOf(other, name))
   if (earlier !== undefined) return { name: earlier, outcome: 'skipped' }
+  if (anyName && equal.length > 0) return { name: equal[0]!, outcome: 'skipped' }
+
   return taken ? { name: numberedName(name, contents), outcome: 'renamed' } : { name, outcome: 'added' }
 }
 
 /** The files that have this content. */
 export function namesWith(contents: Occupants, cid: string): string[] {
   const names: string[] = []
-  for (const [name, entry] of contents) if (entry.cid === cid && entry.type === 'file') names.push(name)
+  for (const [name, entry] of contents) {
+    if (entry.cid === cid && entry.type === 'file') names.push(name)
+  }
+
   return names
 }
 
@@ -90,5 +103,7 @@ export function numberedName(name: string, contents: Contents): string {
 function isFormOf(candidate: string, name: string): boolean {
   const folded = foldedName(candidate)
   if (folded === foldedName(name)) return true
-  return [...candidate.matchAll(/\((\d+)\)/g)].some(([, number]) => foldedName(nameBeside(name, number!)) === folded)
+
+  const numbers = [...candidate.matchAll(/\((\d+)\)/g)].map(([, number]) => number!)
+  return numbers.some((number) => foldedName(nameBeside(name, number)) === folded)
 }

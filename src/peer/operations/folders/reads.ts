@@ -37,11 +37,13 @@ export interface Located {
 
 export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'> {
   const { clock, operations, reading, thumbnails, needFolders } = deps
+
   return {
     stat: (name, file = '', { cid, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const { item, below, space, name: last } = await locate(needFolders(), { name, file, cid }, signal)
         const about = { name: last, type: item.type, ...(space && { private: true }) }
+
         if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
         return { ...about, cid: below?.unixfsRoot.toString() ?? null, size: below?.bytes ?? 0 }
       }),
@@ -49,6 +51,7 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
       operations.stream(options, async function* (signal) {
         const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
         if (item.type !== 'file') throw notAFile(file, item.type)
+
         const resolved = { root: item.cid, path: [], space }
         yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
           readFile(content, item.cid, { offset, length, signal }),
@@ -65,8 +68,10 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
         const { item, below, space, name: last } = await locate(needFolders(), { name, file }, signal)
         if (item.type !== 'folder') throw new FilesError('NOT_DIRECTORY', `'${file}' is a file, not a directory`)
         if (!below?.items) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there are no files in '${last}'`)
+
         const cid = below.unixfsRoot
-        yield* reading.stream(name, 'cat', { signal, resolved: { root: cid, path: [], space } }, (content, _, signal) =>
+        const resolved = { root: cid, path: [], space }
+        yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
           zipOf(content, { cid }, { name: last, only, atMs: clock.nowMs(), signal }),
         )
       }),
@@ -84,12 +89,14 @@ export async function locate(
   const isKnown = async (folder: OpenFolder) => cid !== undefined && (await versionOf(folder, names, cid)) !== undefined
   using handle = await folders.read(name, signal, { isKnown })
   const { folder } = handle
+
   if (cid === undefined) await folder.completeness.require(signal, names)
   const found = cid === undefined ? await currentOf(folder, names) : await versionOf(folder, names, cid)
   if (!found) {
     const why = cid === undefined ? `there is no '${file}' in the folder now` : `'${file}' has no such version`
     throw new FoldersError('FOLDER_PATH_UNKNOWN', why)
   }
+
   const space = folders.private.all().find(({ id }) => id === folder.options.id)
   return { name: names.at(-1) ?? folder.options.name, item: found.item, below: found.below, space }
 }
@@ -103,15 +110,26 @@ async function currentOf({ state: { nodes, state } }: OpenFolder, names: string[
 
 async function versionOf(folder: OpenFolder, names: string[], cid: string): Promise<Found | undefined> {
   const matches = (other: CID | undefined) => other?.toString() === cid
+
   // Check the current entry first, because the map does not store a conflict copy under its displayed name.
   const current = await currentOf(folder, names)
-  if (current && matches(current.item.type === 'folder' ? current.below?.unixfsRoot : current.item.cid)) return current
+  if (current && matches(cidOf(current))) return current
+
   const { nodes, state } = folder.state
   let row: Row | undefined
-  for (const [level, name] of names.entries())
-    row = await nodes.row((level === 0 ? state.top : row?.below)?.names, name)
-  const entry = row && [...row.live, ...row.past].find(({ item }) => item.type !== 'folder' && matches(item.cid))
+  let directory = state.top
+  for (const name of names) {
+    row = await nodes.row(directory?.names, name)
+    directory = row?.below
+  }
+  if (!row) return undefined
+
+  const entry = [...row.live, ...row.past].find(({ item }) => item.type !== 'folder' && matches(item.cid))
   return entry && { item: entry.item, below: undefined }
+}
+
+function cidOf({ item, below }: Found): CID | undefined {
+  return item.type === 'folder' ? below?.unixfsRoot : item.cid
 }
 
 export function notAFile(file: string, type: 'folder' | 'link'): NodeError {

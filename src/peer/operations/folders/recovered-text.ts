@@ -7,9 +7,10 @@ const pathsNamed = 20
 
 export function namesText(paths: readonly string[], files: number): string {
   const named = paths.slice(0, pathsNamed).map((path) => JSON.stringify(path))
-  return named.length === 0
-    ? ''
-    : ` (${named.join(', ')}${files > named.length ? ` and ${files - named.length} more` : ''})`
+  if (named.length === 0) return ''
+
+  const more = files > named.length ? ` and ${files - named.length} more` : ''
+  return ` (${named.join(', ')}${more})`
 }
 
 export function lossReasons({
@@ -21,12 +22,15 @@ export function lossReasons({
 }: RecoveredFolder): string[] {
   const { files = 0, paths = [] } = earlier ?? {}
   const gone = lostFiles - files
-  return [
-    ...(gone > 0 ? [`${counted(gone, 'file')} could not be recovered${namesText(lostPaths, gone)}`] : []),
-    ...(files > 0 ? [`${counted(files, 'file')} came back only in an earlier version${namesText(paths, files)}`] : []),
-    ...(lostVersions > 0 ? [`${counted(lostVersions, 'earlier version')} could not be recovered`] : []),
-    ...(unwritten === undefined ? [] : [`not all files are written yet (${unwritten}), and the peer keeps trying`]),
-  ]
+
+  const reasons: string[] = []
+  if (gone > 0) reasons.push(`${counted(gone, 'file')} could not be recovered${namesText(lostPaths, gone)}`)
+  if (files > 0)
+    reasons.push(`${counted(files, 'file')} came back only in an earlier version${namesText(paths, files)}`)
+  if (lostVersions > 0) reasons.push(`${counted(lostVersions, 'earlier version')} could not be recovered`)
+  if (unwritten !== undefined) reasons.push(`not all files are written yet (${unwritten}), and the peer keeps trying`)
+
+  return reasons
 }
 
 /** `12 files in /data/photos, last changed 2026-05-01 10:30 UTC`. */
@@ -38,15 +42,17 @@ export function recoveredText({ files, path, changed }: RecoveredFolder): string
 /** One sentence for each reason why files were left out, up to `pathsNamed` reasons. */
 export function leftOutTexts({ leftOut }: Pick<RecoveredFolder, 'leftOut'>): string[] {
   const groups = [...Map.groupBy(leftOut?.listed ?? [], ({ why }) => why)].slice(0, pathsNamed)
-  const rest = groups.reduce((count, [, some]) => count - some.length, leftOut?.files ?? 0)
-  const texts = groups.map(
-    ([why, some]) =>
-      `${counted(some.length, 'file')} left out${namesText(
-        some.map(({ path }) => path),
-        some.length,
-      )}: ${why}`,
-  )
-  return rest > 0 ? [...texts, `${counted(rest, 'more file')} left out`] : texts
+
+  const texts: string[] = []
+  let rest = leftOut?.files ?? 0
+  for (const [why, files] of groups) {
+    const paths = files.map(({ path }) => path)
+    texts.push(`${counted(paths.length, 'file')} left out${namesText(paths, paths.length)}: ${why}`)
+    rest -= paths.length
+  }
+  if (rest > 0) texts.push(`${counted(rest, 'more file')} left out`)
+
+  return texts
 }
 
 const counted = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`

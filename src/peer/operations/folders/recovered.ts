@@ -1,6 +1,7 @@
 // Waits until a recovered folder has been written to its directory, and reports the missing files. This is the last
 // step of a recovery, whether it uses a recovery key or a kit.
 
+import type { CID } from 'multiformats/cid'
 import type { RecoveredFolder } from '../../../api/folder-access.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -8,6 +9,7 @@ import { times } from '../../../core/times.ts'
 import { timeOf } from '../../../core/units.ts'
 import { lockedText, type Recovered } from '../../../folders/private/recovery.ts'
 import { searchLostFiles } from '../../../folders/replication/lost-files.ts'
+import type { DiskStatus } from '../../../folders/types.ts'
 import { countWritten } from './left-out.ts'
 import { fileLimits } from './limits.ts'
 
@@ -16,21 +18,24 @@ export async function writtenOut(
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<RecoveredFolder> {
   const { state, store, disk, options } = folder
-  const absent = async (blocks: Parameters<Parameters<typeof searchLostFiles>[1]['absent']>[0]) =>
-    blocks.filter((cid) => !store.has(cid))
+  const absent = async (blocks: readonly CID[]) => blocks.filter((cid) => !store.has(cid))
   const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, { signal })
+  const lostFiles = lost?.files ?? 0
+
   await disk.untilWritten?.({ signal })
   // If an earlier recovery failed to write some files, their next retry may be minutes away. Scan to retry them now.
-  if (disk.status().missing.files > (lost?.files ?? 0) && disk.status().why === undefined) {
+  if (disk.status().missing.files > lostFiles && disk.status().why === undefined) {
     // The status below reports what is still missing, and why.
     await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
-    const isRetrying = ({ isWriting, why, failure } = disk.status()): boolean => !!isWriting && !(why ?? failure)
-    while (isRetrying()) await sleep(clock, times.folderDiskPollMs, signal)
+    while (isRetrying(disk.status())) await sleep(clock, times.folderDiskPollMs, signal)
   }
+
   const { why, failure, missing } = disk.status()
-  const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
+  const whyMissing = missing.files > lostFiles ? missing.why : undefined
+  const unwritten = why ?? failure ?? whyMissing
   const { latestMs } = state.state.top ?? {}
   const written = await countWritten(folder, { clock, lost: new Set(lost?.paths), signal })
+
   return {
     name: options.name,
     path: options.path!,
@@ -43,15 +48,20 @@ export async function writtenOut(
     }),
     ...(lost?.files && { lostPaths: lost.paths }),
     // A file that was replaced by an earlier version counts as a lost file, not as a lost version.
-    lostFiles: (lost?.files ?? 0) + substituted.length,
+    lostFiles: lostFiles + substituted.length,
     lostVersions: Math.max(0, (lost?.versions ?? 0) - substituted.length),
   }
 }
 
+function isRetrying({ isWriting, why, failure }: DiskStatus): boolean {
+  return !!isWriting && !(why ?? failure)
+}
+
 /** Why the recovered state is not the newest one. */
 export function outdatedReasons({ isLocked, behind }: Recovered): string[] {
-  return [
-    ...(isLocked ? [lockedText] : []),
-    ...(behind.length > 0 ? [`the last changes of ${behind.join(', ')} are not on the machines that answered`] : []),
-  ]
+  const reasons: string[] = []
+  if (isLocked) reasons.push(lockedText)
+  if (behind.length > 0) reasons.push(`the last changes of ${behind.join(', ')} are not on the machines that answered`)
+
+  return reasons
 }

@@ -31,31 +31,38 @@ export async function relocateIfAsked(
 ): Promise<Relocated | undefined> {
   if (path === undefined) return undefined
   if (typeof path !== 'string' || !isAbsolute(path)) throw new NodeError('REQUEST_INVALID', 'path must be absolute')
+
   const to = await deps.placeOf(path)
   const folders = deps.needFolders()
   const folder = withDirectory(folders.need(name))
   const from = folder.options.path!
   if (from === to) return { path: to, from, moved: false }
+
   if (busyPaths.has(from) || busyPaths.has(to))
     throw new NodeError('REQUEST_INVALID', 'a move of this folder, or to this path, is under way already')
-  for (const path of [from, to]) busyPaths.add(path)
+  busyPaths.add(from).add(to)
   try {
     const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))
-    for (const open of folders.all())
+    for (const open of folders.all()) {
       if (open !== folder || isMoving) requireApart({ name: '', path: to, mode: 'both' }, open.options)
+    }
+
     if (from.startsWith(to + sep) && (await describe(from)))
       throw new NodeError(
         'REQUEST_INVALID',
         `'${to}' contains the folder's present directory, and everything else in it would be shared`,
       )
     await requireNoParent(folder, to, join(to, basename(from)))
+
     if (isMoving) await move(deps, name, { from, to }, options)
     else await folders.relocate(name, { from, to, way: 'find' })
-    const isLeft = (await namesIn(from).catch(() => [])).length > 0
+
+    const isLeft = (await namesOrNone(from)).length > 0
     const found = await comparisonOf(deps, () => folders.get(name), options)
     return { path: to, from, moved: isMoving, ...(isLeft && { left: true }), ...found }
   } finally {
-    for (const path of [from, to]) busyPaths.delete(path)
+    busyPaths.delete(from)
+    busyPaths.delete(to)
   }
 }
 
@@ -64,14 +71,24 @@ export async function relocateIfAsked(
  * top-level names. After `mv photos /disk/`, the right path is `/disk/photos`, not `/disk`.
  */
 async function requireNoParent({ state }: OpenFolder, to: string, inner: string): Promise<void> {
-  const knownIn = async (path: string): Promise<number> =>
-    (await state.nodes.rowsOf(state.state.top?.names, await namesIn(path).catch(() => []))).size
+  const knownIn = async (path: string): Promise<number> => {
+    const names = state.state.top?.names
+    const rows = await state.nodes.rowsOf(names, await namesOrNone(path))
+    return rows.size
+  }
+
   if (await state.nodes.shownAt(state.state.top, [basename(inner)])) return
   if ((await knownIn(inner)) <= (await knownIn(to))) return
+
   throw new NodeError(
     'REQUEST_INVALID',
     `the folder's files are in '${inner}', so give that path; with '${to}', everything else in it would be shared`,
   )
+}
+
+/** A directory that is missing or unreadable counts as empty. */
+function namesOrNone(path: string): Promise<string[]> {
+  return namesIn(path).catch(() => [])
 }
 
 async function isVacant(path: string): Promise<boolean> {
@@ -85,10 +102,11 @@ async function isVacant(path: string): Promise<boolean> {
  * files that were just deleted.
  */
 async function hasItsFiles({ disk, options }: OpenFolder, { signal }: LongOptions): Promise<boolean> {
-  if ((await namesIn(options.path!).catch(() => [])).length === 0) return false
-  await disk
-    .scan({ signal })
-    .catch((error: unknown) => (codeOf(error) === 'FOLDER_PAUSED' ? undefined : Promise.reject(error)))
+  if ((await namesOrNone(options.path!)).length === 0) return false
+
+  await disk.scan({ signal }).catch((error: unknown) => {
+    if (codeOf(error) !== 'FOLDER_PAUSED') throw error
+  })
   return await disk.hasRoot!()
 }
 
@@ -104,15 +122,18 @@ async function move(
       'REQUEST_INVALID',
       `'${inside}' in the folder is a mount point or potluck's home directory; pause the folder, move its files yourself, and run this again`,
     )
+
   if (await mayRename(from, to)) {
     await needFolders().relocate(name, { from, to, way: 'rename' })
     return
   }
+
   let bytes = 0
   const copy = new TreeCopy(from, to, (more) => {
     bytes += more
     onProgress?.({ phase: 'writing', done: bytes, unit: 'bytes' })
   })
+
   try {
     await copy.begin({ signal })
     await needFolders().relocate(name, { from, to, way: 'copy' }, () => copy.complete({ signal }))
@@ -129,7 +150,9 @@ async function move(
 async function mayRename(from: string, to: string): Promise<boolean> {
   const mounts = await readMounts()
   const mountOf = (path: string): string => (mounts.has(path) || dirname(path) === path ? path : mountOf(dirname(path)))
-  if (mountOf(from) !== mountOf(to) || mounts.has(from) || (await namesIn(to).catch(() => [])).length > 0) return false
+  if (mountOf(from) !== mountOf(to) || mounts.has(from)) return false
+  if ((await namesOrNone(to)).length > 0) return false
+
   let existing = to
   while (!(await describe(existing))) existing = dirname(existing)
   return (await describe(existing))?.dev === (await describe(from))?.dev

@@ -41,6 +41,9 @@ export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'del
 
 type Report = Omit<RestoredFolder, 'name' | 'path' | 'note'>
 
+/** The options of `FolderState.restore`. `kept` lists the paths that undoing a mass change leaves as they are. */
+type Restoring = RestoreOptions & ChangeOptions & { kept?: string[] }
+
 export async function restoreInPlace(
   { folders, clock }: { folders: AllFolders; clock: Clock },
   typed: string,
@@ -53,46 +56,69 @@ export async function restoreInPlace(
     const { report } = await plan(handle.folder, names, atMs, how)
     return { ...placeOf(handle.folder, names), ...report, ...keptOf(how) }
   }
+
   const { folder, since, report } = await folders.write(typed, signal, async (folder) => {
     const { state } = writable(folder)
     const how = await optionsOf(folders, folder, request)
     const { report, skipped } = await plan(folder, names, atMs, how)
     if (skipped.size > 0 && !skipUnavailable) throw unavailable([...skipped])
+
     const since = state.state.top
     const files = await state.restore(names, atMs, {
       ...how,
       allows: (step) => !skipped.has(step.path) && (how.allows?.(step) ?? true),
     })
+
     await folder.kept.reports.current({ signal, isFresh: true })
     return { folder, since, report: { ...report, ...keptOf(how), changes: undefined, files } }
   })
+
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
-  const untilWritten = async ({ disk }: OpenFolder): Promise<void> => {
-    const written = async (signal: AbortSignal): Promise<void> => await disk.untilWritten?.({ signal })
-    // The restore is committed. Writing goes on in the background, and reports failures in the status.
-    await withDeadline(clock, folderLimits.restoreWrittenMs, 'writing', written, { signal }).catch(() => {})
-  }
   if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
     const { path, mode, only, lean } = folder.options
     // The directory was removed. Reopening the folder resets its index, so the missing files do not count as deleted.
     // No signal is passed, because an abort between the two calls would leave the folder closed.
     await folders.close(typed)
     const reopened = await folders.join({ name: typed, path, mode, only, lean })
-    await untilWritten(reopened)
+    await untilWritten(reopened, { clock, signal })
+
     const { size: _, ...written } = await countWritten(reopened, { clock, signal })
     return { ...restored, ...written }
   }
-  await untilWritten(folder)
+
+  await untilWritten(folder, { clock, signal })
   const { why: paused, failure } = folder.disk.status()
   const why = paused ?? failure
   if (why !== undefined)
     return { ...restored, note: `the restored files cannot be written to this machine's disk yet: ${why}` }
+
   const { leftOut } = await countWritten(folder, { clock, since, signal })
-  return { ...restored, ...(leftOut && { leftOut, files: Math.max(0, restored.files - leftOut.files) }) }
+  if (!leftOut) return restored
+
+  return { ...restored, leftOut, files: Math.max(0, restored.files - leftOut.files) }
+}
+
+/** Waits a limited time until the folder's directory has the restored files. */
+async function untilWritten(
+  { disk }: OpenFolder,
+  { clock, signal }: { clock: Clock; signal: AbortSignal },
+): Promise<void> {
+  const written = async (signal: AbortSignal): Promise<void> => await disk.untilWritten?.({ signal })
+
+  // The restore is committed. Writing goes on in the background, and reports failures in the status.
+  await withDeadline(clock, folderLimits.restoreWrittenMs, 'writing', written, { signal }).catch(() => {})
+}
+
+/** An `allows` function that accepts every step, and adds those with a gap in their history to `gaps`. */
+export function collectingGaps(gaps: RestoreStep[]): (step: RestoreStep) => boolean {
+  return (step) => {
+    if (step.gap) gaps.push(step)
+    return true
+  }
 }
 
 function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
-  return kept.length > 0 ? { kept: { files: kept.length, paths: kept.slice(0, fileLimits.folderRestoredListed) } } : {}
+  return kept.length > 0 ? { kept: { files: kept.length, paths: listed(kept) } } : {}
 }
 
 /** Writes a copy to `output`. A file whose content at that time is unknown is left out and reported. */
@@ -106,8 +132,6 @@ export async function restoreTo(
   if (request.snapshot === undefined) await handle.folder.completeness.require(signal, names)
 
   const { state } = handle.folder
-  const steps: RestoreStep[] = []
-  const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0
   const source = {
     reader: state.reader,
     nodes: state.nodes,
@@ -115,23 +139,31 @@ export async function restoreTo(
     fetchDag: (cid: CID) => state.fetchDag(cid, { signal }),
   }
   const write = (top: Directory): ReturnType<typeof writeDirectory> => writeDirectory(source, top, request)
-  const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
-  const { path, files } = await (how.source ? write(how.source) : state.withTreeAt(names, atMs, write, how))
+
+  const steps: RestoreStep[] = []
+  const options = await optionsOf(folders, handle.folder, request)
+  const how = { ...options, deletedOnly: false, omitsUnknown: true, allows: collectingGaps(steps) }
+  const writing = how.source ? write(how.source) : state.withTreeAt(names, atMs, write, how)
+  const { path, files } = await writing
+
   return { name, path, files, ...gapsOf(steps) }
 }
 
+interface ContentSource {
+  reader: BlockReader
+  nodes: Nodes
+  random: Random
+  fetchDag?: (cid: CID) => Promise<void>
+}
+
 export async function writeDirectory(
-  {
-    reader,
-    nodes,
-    random,
-    fetchDag,
-  }: { reader: BlockReader; nodes: Nodes; random: Random; fetchDag?: (cid: CID) => Promise<void> },
+  { reader, nodes, random, fetchDag }: ContentSource,
   top: Directory,
   { names, output, signal }: Pick<RestoreRequest, 'names' | 'signal'> & { output: string },
 ): Promise<{ path: string; files: number }> {
   const { cid } = await resolvePath(reader, { root: top.unixfsRoot, path: names }, { signal })
   await fetchDag?.(cid)
+
   const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
   return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'TARGET_EXISTS') throw error
@@ -139,34 +171,49 @@ export async function writeDirectory(
   })
 }
 
-async function optionsOf(
+function optionsOf(folders: AllFolders, folder: OpenFolder, request: RestoreRequest): Promise<Restoring> {
+  const { snapshot } = request
+  return snapshot === undefined
+    ? optionsForTime(folders, folder, request)
+    : optionsForSnapshot(folder, snapshot, request)
+}
+
+async function optionsForSnapshot(
+  folder: OpenFolder,
+  label: string,
+  { names, affectedOnly, deletedOnly, protectsRules, signal }: RestoreRequest,
+): Promise<Restoring> {
+  const snapshot = await folder.kept.snapshots.open(label, { signal })
+  const source = snapshot.top
+  if (affectedOnly && snapshot.kind !== 'massChange')
+    throw new FoldersError('SNAPSHOT_INVALID', `the snapshot '${label}' does not belong to a mass change`)
+
+  const all = (await folder.kept.snapshots.list()).map((entry) => entry.snapshot)
+  const { nodes, state } = folder.state
+  const isUndo = affectedOnly && snapshot.kind === 'massChange'
+  const undo = isUndo ? await planUndo({ nodes, top: state.top }, snapshot, all) : undefined
+
+  const path = names.join('/')
+  const hasMoveTarget = undo?.moves.values().some((to) => `${to}/`.startsWith(`${path}/`))
+  if (!hasMoveTarget && undo?.moves.has(path))
+    throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${path}' has been moved; restore '${undo.moves.get(path)}' instead`)
+
+  const mustExist = names.length > 0 && !hasMoveTarget
+  if (mustExist && !(await nodes.shownAt(source, names)))
+    throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${label}' has nothing at '${path}'`)
+
+  return { source, ...undo, deletedOnly, protectsRules, signal }
+}
+
+async function optionsForTime(
   folders: AllFolders,
   folder: OpenFolder,
-  { names, atMs, snapshot, affectedOnly, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
-): Promise<RestoreOptions & ChangeOptions & { kept?: string[] }> {
-  if (snapshot !== undefined) {
-    const kept = await folder.kept.snapshots.open(snapshot, { signal })
-    const source = kept.top
-    if (affectedOnly && kept.kind !== 'massChange')
-      throw new FoldersError('SNAPSHOT_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
-    const all = (await folder.kept.snapshots.list()).map((one) => one.snapshot)
-    const { nodes, state } = folder.state
-    const path = names.join('/')
-    const steps =
-      affectedOnly && kept.kind === 'massChange' ? await planUndo({ nodes, top: state.top }, kept, all) : undefined
-    const isTarget = steps?.moves.values().some((to) => `${to}/`.startsWith(`${path}/`))
-    if (!isTarget && steps?.moves.has(path))
-      throw new FoldersError(
-        'FOLDER_PATH_UNKNOWN',
-        `'${path}' has been moved; restore '${steps.moves.get(path)}' instead`,
-      )
-    if (names.length > 0 && !isTarget && !(await nodes.shownAt(source, names)))
-      throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${snapshot}' has nothing at '${path}'`)
-    return { source, ...steps, deletedOnly, protectsRules, signal }
-  }
+  { names, atMs, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
+): Promise<Restoring> {
   const evidence = await folders.history.evidence(folder, atMs, { signal })
   const how = { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
   if (!deletedOnly) return how
+
   const renamed = await renamedSince(folder, names, atMs, how)
   return { ...how, allows: ({ path }) => !renamed.has(path) }
 }
@@ -180,9 +227,12 @@ async function renamedSince(
 ): Promise<Set<string>> {
   const departures: { path: string; by: Dot; atMs: number }[] = []
   const allows = ({ path, coming }: RestoreStep): boolean => {
-    for (const { by, untilMs } of coming as Version[]) if (by) departures.push({ path, by, atMs: untilMs })
+    for (const { by, untilMs } of coming as Version[]) {
+      if (by) departures.push({ path, by, atMs: untilMs })
+    }
     return true
   }
+
   await state.restore(names, atMs, { ...how, dryRun: true, allows })
   const found = await destinationsOf(state.nodes, state.state.top, departures)
   return new Set(found.keys().map(({ path }) => path))
@@ -196,27 +246,46 @@ async function plan(
   how: RestoreOptions & ChangeOptions,
 ): Promise<{ report: Report; skipped: Set<string> }> {
   const steps: RestoreStep[] = []
-  const allows = (step: RestoreStep): boolean => (how.allows?.(step) ?? true) && steps.push(step) > 0
-  const files = await state.restore(names, atMs, { ...how, dryRun: true, allows })
-  async function* contents(): AsyncGenerator<{ path: string; cid: CID }> {
-    for (const { path, coming } of steps)
-      for (const { item } of coming) if (item.type !== 'folder') yield { path, cid: item.cid }
+  const allows = (step: RestoreStep): boolean => {
+    const isAllowed = how.allows?.(step) ?? true
+    if (isAllowed) steps.push(step)
+    return isAllowed
   }
+  const files = await state.restore(names, atMs, { ...how, dryRun: true, allows })
+
   const absent = async (blocks: readonly CID[]): Promise<CID[]> => (await replication.set.probe(blocks, how)).absent
+  const incomplete = incompleteFiles({ reader: state.reader, absent }, incomingContent(steps), how)
   const skipped = new Set<string>()
-  for await (const { path } of incompleteFiles({ reader: state.reader, absent }, contents(), how)) skipped.add(path)
-  const changes = steps.flatMap(({ path, coming, going }): NonNullable<Report['changes']> => {
-    if (!hasFile(coming) && !hasFile(going)) return []
-    return [{ path, change: !hasFile(coming) ? 'deleted' : hasFile(going) ? 'changed' : 'added' }]
-  })
+  for await (const { path } of incomplete) skipped.add(path)
+
   const lacking = skipped.size > 0 && { unavailable: { files: skipped.size, paths: listed([...skipped].sort()) } }
-  return { report: { files, changes: listed(changes), ...gapsOf(steps), ...lacking }, skipped }
+  return { report: { files, changes: listed(fileChangesOf(steps)), ...gapsOf(steps), ...lacking }, skipped }
+}
+
+async function* incomingContent(steps: readonly RestoreStep[]): AsyncGenerator<{ path: string; cid: CID }> {
+  for (const { path, coming } of steps) {
+    for (const { item } of coming) {
+      if (item.type !== 'folder') yield { path, cid: item.cid }
+    }
+  }
+}
+
+function fileChangesOf(steps: readonly RestoreStep[]): NonNullable<Report['changes']> {
+  const changes: NonNullable<Report['changes']> = []
+  for (const { path, coming, going } of steps) {
+    if (hasFile(coming)) changes.push({ path, change: hasFile(going) ? 'changed' : 'added' })
+    else if (hasFile(going)) changes.push({ path, change: 'deleted' })
+  }
+
+  return changes
 }
 
 export function gapsOf(steps: readonly RestoreStep[]): Pick<Report, 'gaps'> {
-  const gaps = steps.flatMap(({ path, gap, isKnown, isFile }) =>
-    gap && isFile ? [{ path, why: gap, restored: isKnown }] : [],
-  )
+  const gaps = []
+  for (const { path, gap, isKnown, isFile } of steps) {
+    if (gap && isFile) gaps.push({ path, why: gap, restored: isKnown })
+  }
+
   return gaps.length > 0 ? { gaps: { files: gaps.length, listed: listed(gaps) } } : {}
 }
 
@@ -233,6 +302,7 @@ function placeOf({ options: { name, path } }: OpenFolder, names: readonly string
 function unavailable(paths: string[]): FoldersError {
   const named = paths.slice(0, 3).map((path) => JSON.stringify(path))
   const more = paths.length > named.length ? ` and ${paths.length - named.length} more` : ''
+
   return new FoldersError(
     'VERSION_UNAVAILABLE',
     `nothing was restored, because no online machine has that version of ${named.join(', ')}${more}; start the machines that are offline, or restore the other files with --skip-unavailable`,

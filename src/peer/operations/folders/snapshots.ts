@@ -27,32 +27,30 @@ import type { FolderFilesDeps } from './files.ts'
 
 type Schedule = Pick<FolderInfo, 'keepMonthly' | 'keepYearly'>
 
-export function folderSnapshots({
-  operations,
-  needFolders,
-  clock,
-  log,
-}: Pick<FolderFilesDeps, 'clock' | 'log' | 'operations' | 'needFolders'>): Pick<
-  PeerFolders,
-  'snapshot' | 'snapshots' | 'removeSnapshot' | 'dismiss'
-> {
+type Deps = Pick<FolderFilesDeps, 'clock' | 'log' | 'operations' | 'needFolders'>
+type Methods = Pick<PeerFolders, 'snapshot' | 'snapshots' | 'removeSnapshot' | 'dismiss'>
+
+export function folderSnapshots({ operations, needFolders, clock, log }: Deps): Methods {
   const remove = async (name: string, choose: (all: Kept[]) => Kept[], signal: AbortSignal) => {
     const work = async ({ kept: { snapshots }, options }: OpenFolder) => {
       await snapshots.refresh({ signal })
-      const some = choose(await snapshots.list())
-      await snapshots.remove(some, { signal })
-      return { name: options.name, removed: some.map((one) => one.name) }
+      const chosen = choose(await snapshots.list())
+      await snapshots.remove(chosen, { signal })
+      return { name: options.name, removed: chosen.map((kept) => kept.name) }
     }
+
     // A read-only machine can still dismiss its own local reports of mass changes.
     const open = needFolders().get(name)
-    const isLocal = open?.access === 'read' && choose(await open.kept.snapshots.list()).every((one) => one.isLocal)
+    const isLocal = open?.access === 'read' && choose(await open.kept.snapshots.list()).every((kept) => kept.isLocal)
     return isLocal ? await work(open) : await needFolders().write(name, signal, work)
   }
+
   return {
     snapshot: (name, label, { lockMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         parseLabel(label)
         const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
+
         const unshared = await catchUp(needFolders(), name, signal)
         const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
           // The rest of a first scan on this machine is reported in `unshared`.
@@ -67,6 +65,7 @@ export function folderSnapshots({
         const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
         const mayLack = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
         const lostFiles = mayLack ? await lostFilesIn(folder, taken, { clock, signal }) : 0
+
         return {
           ...shownSnapshot(taken),
           ...(unshared.length > 0 && { unshared }),
@@ -77,12 +76,14 @@ export function folderSnapshots({
     snapshots: (name, options = {}) =>
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
-        const { snapshots } = handle.folder.kept
-        if (handle.folder.options.isView) await snapshots.refresh({ signal })
-        const { lost } = handle.folder.options.isView ? {} : await handle.folder.replication.status({ signal })
-        for (const one of await snapshots.list()) {
-          const lostFiles = lost ? await lostFilesIn(handle.folder, one, { clock, signal }) : 0
-          yield { ...shownSnapshot(one), ...(lostFiles > 0 && { lostFiles }) }
+        const { folder } = handle
+        const { snapshots } = folder.kept
+        if (folder.options.isView) await snapshots.refresh({ signal })
+        const { lost } = folder.options.isView ? {} : await folder.replication.status({ signal })
+
+        for (const kept of await snapshots.list()) {
+          const lostFiles = lost ? await lostFilesIn(folder, kept, { clock, signal }) : 0
+          yield { ...shownSnapshot(kept), ...(lostFiles > 0 && { lostFiles }) }
         }
       }),
     removeSnapshot: (name, label, options = {}) =>
@@ -90,10 +91,11 @@ export function folderSnapshots({
     dismiss: (name, { snapshot, ...options } = {}) =>
       operations.run(options, (signal) => {
         const choose = (all: Kept[]): Kept[] => {
-          const some = snapshot === undefined ? all.filter(isMassChange) : [findListed(all, snapshot)]
-          if (some.every(isMassChange)) return some
+          const chosen = snapshot === undefined ? all.filter(isMassChange) : [findListed(all, snapshot)]
+          if (chosen.every(isMassChange)) return chosen
           throw new NodeError('REQUEST_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
         }
+
         return remove(name, choose, signal)
       }),
   }
@@ -124,10 +126,13 @@ async function lostFilesIn(
   const absent = async (blocks: readonly CID[]): Promise<readonly CID[]> =>
     (await replication.set.probe(blocks, { signal })).absent
   if ((await absent([snapshot.top.unixfsRoot])).length > 0) return snapshot.top.files
+
   const files = versionsIn(state.nodes, snapshot.top, new Breaks(clock), { signal })
   let count = 0
-  for await (const { isCurrent } of incompleteFiles({ reader: state.reader, absent }, files, { signal }))
+  for await (const { isCurrent } of incompleteFiles({ reader: state.reader, absent }, files, { signal })) {
     if (isCurrent) count++
+  }
+
   return count
 }
 
@@ -138,21 +143,22 @@ async function lostFilesIn(
 async function catchUp(folders: AllFolders, name: string, signal: AbortSignal): Promise<FindingInfo[]> {
   const folder = await folders.attach(name, signal)
   folder.requireRunning()
+
   if (folder.options.path !== undefined) await folder.mergeHeads(signal)
   return await folder.beforeSnapshot(signal)
 }
 
 /** Throws REQUEST_INVALID. */
 export function requireSchedule({ keepMonthly, keepYearly }: Schedule): void {
-  for (const [period, value, most] of [
-    ['monthly', keepMonthly, snapshotLimits.monthlyMax],
-    ['yearly', keepYearly, snapshotLimits.yearlyMax],
-  ] as const)
-    if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value <= most))
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `the number of ${period} snapshots must be a whole number from 0 to ${most}`,
-      )
+  requireSnapshotCount('monthly', keepMonthly, snapshotLimits.monthlyMax)
+  requireSnapshotCount('yearly', keepYearly, snapshotLimits.yearlyMax)
+}
+
+function requireSnapshotCount(period: string, count: number | undefined, most: number): void {
+  if (count === undefined) return
+  if (Number.isInteger(count) && count >= 0 && count <= most) return
+
+  throw new NodeError('REQUEST_INVALID', `the number of ${period} snapshots must be a whole number from 0 to ${most}`)
 }
 
 /** Throws ROLE_REFUSED and UPGRADE_NEEDED. */
@@ -162,13 +168,16 @@ export async function scheduleIfAsked(
   { keepMonthly, keepYearly, signal }: Schedule & { signal: AbortSignal },
 ): Promise<Schedule> {
   if ((keepMonthly ?? keepYearly) === undefined) return {}
+
   await catchUp(folders, name, signal)
+
   return await folders.write(name, signal, async (folder) => {
     const { snapshots, upkeep } = folder.kept
     await snapshots.setSchedule(
       { monthly: keepMonthly, yearly: keepYearly },
       { signal, publish: () => folder.publish() },
     )
+
     await snapshots.takeDue({ signal })
     await upkeep.expire(signal)
     return { keepMonthly: snapshots.schedule?.monthly ?? 0, keepYearly: snapshots.schedule?.yearly ?? 0 }
@@ -181,9 +190,11 @@ export async function snapshotsStatusOf(
 ): Promise<Schedule & Pick<FolderInfo, 'snapshots' | 'massChanges'>> {
   const { snapshots } = folder.kept
   if (folder.options.isView) await snapshots.refresh(options)
+
   const { length } = await snapshots.list()
   const massChanges = await massChangesOf(folder, options)
   const { schedule } = snapshots
+
   return {
     ...(schedule && { keepMonthly: schedule.monthly, keepYearly: schedule.yearly }),
     ...(length > 0 && { snapshots: length }),
@@ -203,6 +214,7 @@ export async function massChangesOf({ kept, options }: OpenFolder, { signal }: A
     undo: isDeletion ? commands.undoMassDeletion(options.name, name) : commands.undoMassChange(options.name, name),
     ...(isLocal && { local: true }),
   })
+
   return (await kept.reports.current({ signal })).map(shown)
 }
 
@@ -213,6 +225,7 @@ export function shownSnapshot({
 }: Kept): SnapshotInfo {
   const content = { files: top.files, size: top.bytes, cid: top.unixfsRoot.toString() }
   const lock = lockedUntilMs !== undefined && { lockedUntil: timeOf(lockedUntilMs) }
+
   return {
     label: name,
     kind,

@@ -20,6 +20,7 @@ export async function spaceOf(folder: OpenFolder, options: Abortable & { measure
   const budget = historyMaxBytes === undefined ? {} : { historyMax: historyMaxBytes }
   const isLean = folder.options.isShort === true
   if (!isLean && !isWaiting(folder) && !options.measures) return budget
+
   const measured = await historyOfFolder(folder, options).catch(() => void options.signal?.throwIfAborted())
   const largest = (measured?.files ?? []).slice(0, filesNamed).filter(({ bytes }) => bytes > 0)
   const history = {
@@ -27,9 +28,11 @@ export async function spaceOf(folder: OpenFolder, options: Abortable & { measure
     largest: largest.map(({ path, bytes, versions }) => ({ path, size: bytes, versions: versions.length })),
   }
   if (!isLean && !isWaiting(folder)) return { ...budget, ...(measured && { history }) }
+
   const sizes = { currentBytes: folder.state.state.top?.bytes ?? 0, historyBytes: history.size }
   const isHistory = isLean || isHistoryToBlame(sizes, await folder.headroom!.space())
   const trouble = troubleOf(folder.options.name, { isLean, isHistory, ...history })
+
   return { ...budget, history, shortage: { state: isLean ? 'lean' : 'waiting', why: trouble.what, mend: trouble.mend } }
 }
 
@@ -38,6 +41,7 @@ export function requireBudget(historyMax: unknown): void {
   if (historyMax === undefined || historyMax === 0) return
   // Refuse a tiny budget. The user has probably forgotten the unit, and it would delete the whole history.
   if (Number.isSafeInteger(historyMax) && Number(historyMax) >= budgetLeastBytes) return
+
   throw new NodeError(
     'REQUEST_INVALID',
     'the budget for versions must be at least 1 MB, such as 20GB, or 0 for no limit',
@@ -53,22 +57,31 @@ function troubleOf(
   name: string,
   facts: { isLean: boolean; isHistory: boolean } & NonNullable<FolderInfo['history']>,
 ): Trouble {
-  const [first] = facts.largest
+  const { isLean, isHistory, size, largest } = facts
+  const [first] = largest
   const full = "the disk of this machine's store is full"
-  if (!facts.isHistory || !first)
+  const lean = `${full}, so the folder ${name} is lean here (its files have no second copy in the store)`
+
+  if (!isHistory || !first) {
+    if (isLean) return { what: lean, mend: 'free space on that disk; the folder then stores its copy again by itself' }
+
     return {
-      what: facts.isLean
-        ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store)`
-        : `${full}, so the folder ${name} is waiting for space`,
-      mend: facts.isLean
-        ? 'free space on that disk; the folder then stores its copy again by itself'
-        : `free space on that disk, add another with '${commands.diskAdd('PATH')}', or store no second copy of the files with '${commands.folderSetLean(name)}'`,
+      what: `${full}, so the folder ${name} is waiting for space`,
+      mend: `free space on that disk, add another with '${commands.diskAdd('PATH')}', or store no second copy of the files with '${commands.folderSetLean(name)}'`,
     }
-  const history = `${formatSize(facts.size)} of earlier versions, with the largest share from ${JSON.stringify(first.path)}`
+  }
+
+  const history = `${formatSize(size)} of earlier versions, with the largest share from ${JSON.stringify(first.path)}`
+  const deleteVersions = `delete versions on all machines with '${commands.folderSetHistoryMax(name)}' or '${commands.folderPurge(name, first.path)}'`
+  if (isLean) {
+    return {
+      what: `${lean} until there is room: it has ${history}, which are left to other machines with proven copies`,
+      mend: `free space on that disk, or ${deleteVersions}`,
+    }
+  }
+
   return {
-    what: facts.isLean
-      ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store) until there is room: it has ${history}, which are left to other machines with proven copies`
-      : `${full}, and the folder ${name} is waiting for space: no other online machine has a proven copy of its ${history}`,
-    mend: `free space on that disk${facts.isLean ? '' : ', start or add a machine with room'}, or delete versions on all machines with '${commands.folderSetHistoryMax(name)}' or '${commands.folderPurge(name, first.path)}'`,
+    what: `${full}, and the folder ${name} is waiting for space: no other online machine has a proven copy of its ${history}`,
+    mend: `free space on that disk, start or add a machine with room, or ${deleteVersions}`,
   }
 }

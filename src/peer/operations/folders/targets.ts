@@ -23,6 +23,7 @@ export class Targets {
   async directory(path: readonly string[]): Promise<{ above: string[]; contents: Contents }> {
     const above: string[] = []
     let contents = await this.#contentsOf(above)
+
     for (const name of path) {
       const found = contents.find(name)
       above.push(found?.name ?? name)
@@ -30,6 +31,7 @@ export class Targets {
       else if (found.type !== 'folder') throw new FilesError('TARGET_EXISTS', `'${above.join('/')}' is a file already`)
       contents = await this.#contentsOf(above)
     }
+
     return { above, contents }
   }
 

@@ -50,6 +50,7 @@ export class UploadParts {
     const { path } = folder.options
     const isShared = path !== undefined && (await this.#deps.served.isOnStoreDisk(path))
     const directoryBytes = isShared ? size + folder.disk.status().missing.bytes : 0
+
     await this.#deps.uploads.requireRoom(size - offset + directoryBytes)
   }
 
@@ -62,6 +63,7 @@ export class UploadParts {
     const { clock, served, uploads } = this.#deps
     if (start !== this.offset(folder, claim)) return this.offset(folder, claim)
     await this.requireRoom(folder, claim, start)
+
     await using reader = new ChunkReader(clock, content, claim.size - start, signal)
     for (let offset = start; await reader.hasMore(); ) {
       // No signal is passed, so that the received data is stored even if the client has disconnected.
@@ -70,15 +72,18 @@ export class UploadParts {
         // Check the offset again: a request from a broken connection may still be running alongside the client's retry,
         // and only one of them may store this part.
         if (offset !== this.offset(folder, claim)) return false
+
         const upload = await uploads.resumable(folder, identityOf(claim))
         const { cid, sizeBytes } = part
         await uploads.putPart(folder, upload, { number: offset / chunkBytes, cid, sizeBytes, note: new Uint8Array() })
         return true
       })
       if (!isStored) break
+
       offset += part.sizeBytes
       if (offset < claim.size) await uploads.requireRoom(0)
     }
+
     if (reader.failure) throw reader.failure
     return this.offset(folder, claim)
   }
@@ -90,8 +95,10 @@ export class UploadParts {
   async join(folder: OpenFolder, claim: Claim, signal: AbortSignal): Promise<Ingested | undefined> {
     const parts = this.#parts(folder, claim)
     if (bytesIn(parts) !== claim.size) return undefined
+
     const joined = await joinParts(this.#deps.served, folder, parts, { signal })
     if (joined.cid.toString() === claim.cid) return joined
+
     await joined[Symbol.asyncDispose]()
     await this.discard(folder, claim)
     throw new CoreError('MISMATCH', 'the content does not match its CID; the file may have changed during the upload')
@@ -102,7 +109,10 @@ export class UploadParts {
     const { uploads } = this.#deps
     return this.#turns.run(identityOf(claim), async () => {
       const upload = this.#find(folder, claim)
-      if (upload) await (isUsed ? uploads.complete(upload, async () => {}) : uploads.abort(upload))
+      if (!upload) return
+
+      if (isUsed) await uploads.complete(upload, async () => {})
+      else await uploads.abort(upload)
     })
   }
 
@@ -155,15 +165,18 @@ async function* readChunks(content: AsyncIterable<Uint8Array>, sizeBytes: number
   let left = sizeBytes
   let chunk = Buffer.allocUnsafe(Math.min(chunkBytes, left))
   let used = 0
+
   for await (const piece of content) {
     if (used + piece.byteLength > left)
       throw new NodeError('REQUEST_INVALID', 'the content is longer than its declared size')
+
     for (let at = 0; at < piece.byteLength; ) {
       const part = piece.subarray(at, at + chunk.byteLength - used)
       chunk.set(part, used)
       at += part.byteLength
       used += part.byteLength
       if (used < chunk.byteLength) continue
+
       yield chunk
       left -= used
       used = 0
@@ -179,6 +192,7 @@ async function* withoutSilence(
 ): AsyncGenerator<Uint8Array> {
   const pieces = content[Symbol.asyncIterator]()
   const read = (signal: AbortSignal) => abortable(pieces.next(), signal)
+
   try {
     for (;;) {
       const next = await withDeadline(clock, fileLimits.uploadSilenceMs, 'the upload', read, { signal })

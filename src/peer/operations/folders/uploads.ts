@@ -37,21 +37,28 @@ export function folderUploads(deps: FolderUploadsDeps, listings: ListingCache): 
   const { operations, needFolders, clock } = deps
   const availability = new Availability(clock)
   let created: UploadParts | undefined
-  const parts = (): UploadParts => (created ??= new UploadParts({ clock, ...deps.uploading() }))
+  const parts = (): UploadParts => {
+    created ??= new UploadParts({ clock, ...deps.uploading() })
+    return created
+  }
+
   const open = async (name: string, signal: AbortSignal): Promise<OpenFolder> => {
     const folder = accepting(await needFolders().attach(name, signal))
     folder.requireRunning()
     return folder
   }
+
   return {
     uploadCheck: (name, file, cid, size, options = {}) =>
       operations.run(options, async (signal) => {
         const claim = claimOf({ file, cid, size })
         const folder = await open(name, signal)
         await folder.catchUp(signal)
+
         const { contents } = await new Targets(folder, listings).directory(claim.names.slice(0, -1))
-        if (contents.namesWith(claim.cid).length > 0 && (await availability.check(folder, cid, signal)))
-          return { offset: size }
+        const isListed = contents.namesWith(claim.cid).length > 0
+        if (isListed && (await availability.check(folder, cid, signal))) return { offset: size }
+
         const offset = parts().offset(folder, claim)
         if (offset < size) await parts().requireRoom(folder, claim, offset)
         return { offset }
@@ -60,11 +67,14 @@ export function folderUploads(deps: FolderUploadsDeps, listings: ListingCache): 
       operations.run(options, async (signal) => {
         const claim = claimOf({ file, cid, size })
         requireCount('offset', offset)
-        return { offset: await parts().write(await open(name, signal), claim, { offset, content, signal }) }
+
+        const written = await parts().write(await open(name, signal), claim, { offset, content, signal })
+        return { offset: written }
       }),
     uploadFinish: (name, files, { replace, ...options } = {}) =>
       operations.run(options, async (signal) => {
         requireBatch(files)
+
         const results = await needFolders().write(name, signal, async (folder) => {
           await using batch = new UploadBatch(accepting(folder), {
             ...options,
@@ -73,25 +83,28 @@ export function folderUploads(deps: FolderUploadsDeps, listings: ListingCache): 
             availability,
             signal,
           })
+
           const results: Results = []
           for (const file of files) {
             const placing = batch.add({ ...file, modifiedMs: file.modifiedMs ?? clock.nowMs() }, replace)
-            results.push(
-              await placing.then(
-                (placed) => ({ placed }),
-                (error) => ({ failed: failureOf(file.file, error) }),
-              ),
+            const result = await placing.then(
+              (placed) => ({ placed }),
+              (error) => ({ failed: failureOf(file.file, error) }),
             )
+            results.push(result)
           }
+
           await batch.commit()
           return results
         })
+
         return { results }
       }),
     uploadCancel: (name, file, cid, size, options = {}) =>
       operations.run(options, async (signal) => {
         const claim = claimOf({ file, cid, size })
         using handle = await needFolders().read(name, signal)
+
         const bytes = parts().offset(handle.folder, claim)
         await parts().discard(handle.folder, claim)
         return { bytes }
@@ -126,21 +139,29 @@ class UploadBatch implements AsyncDisposable {
   async add(file: UploadedFile & { modifiedMs: number }, replace: boolean | undefined): Promise<PlacedFile> {
     const claim = claimOf(file)
     requireTime('modifiedMs', file.modifiedMs, Number.MAX_SAFE_INTEGER)
+
     const { above, contents } = await this.#targets.directory(claim.names.slice(0, -1))
     const arrival = { name: claim.names.at(-1)!, cid: claim.cid, anyName: file.anyName, replace }
     const { name, outcome } = placeArrival(contents, arrival)
     const names = [...above, name]
-    if (outcome !== 'skipped') {
+
+    if (outcome === 'skipped') {
+      await this.#skip(claim)
+    } else {
       requirePermitted([{ names }], this.#deps)
       const { cid, sizeBytes, dagBytes } = await this.#content(claim, above)
       const mtimeMs = fileTimeOf(file.modifiedMs)
+
       const { nodes, state } = this.#folder.state
-      const mode = modeAfter(outcome === 'replaced' ? (await nodes.shownAt(state.top, names))?.item : undefined)
+      const replaced = outcome === 'replaced' ? await nodes.shownAt(state.top, names) : undefined
+      const mode = modeAfter(replaced?.item)
+
       // If two files of this batch replace the same file, the second becomes a conflict copy.
       const before = outcome === 'replaced' ? undefined : null
       this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } })
       contents.add(name, { type: 'file', cid: claim.cid })
-    } else await this.#skip(claim)
+    }
+
     this.#placed.push(claim)
     return { file: claim.names.join('/'), storedAs: names.join('/'), outcome }
   }
@@ -162,10 +183,14 @@ class UploadBatch implements AsyncDisposable {
     const { parts, listings, signal } = this.#deps
     const joined = await parts.join(this.#folder, claim, signal)
     if (joined) return this.#scope.use(joined)
+
     const { nodes, state } = this.#folder.state
     const [twin] = namesWith((await listings.at(this.#folder, above)).entries, claim.cid)
-    const item = twin === undefined ? undefined : (await nodes.shownAt(state.top, [...above, twin]))?.item
+    if (twin === undefined) throw notSent()
+
+    const item = (await nodes.shownAt(state.top, [...above, twin]))?.item
     if (item?.type !== 'file' || item.cid.toString() !== claim.cid) throw notSent()
+
     await this.#requireAvailable(claim)
     return item
   }
@@ -206,5 +231,6 @@ function claimOf({ file, cid, size }: Pick<UploadedFile, 'file' | 'cid' | 'size'
     throw new NodeError('REQUEST_INVALID', `an upload can have at most ${formatSize(fileLimits.uploadBytesMax)}`)
   if (!/^baf(kre|ybe)i[a-z2-7]{52}$/.test(cid))
     throw new NodeError('REQUEST_INVALID', "cid must be the file's CIDv1 with SHA-256, in base32")
+
   return { names: newPath(file), cid, size }
 }
