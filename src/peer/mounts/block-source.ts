@@ -100,6 +100,7 @@ export class BlockSource implements AsyncDisposable {
   async #stored(cid: CID, { signal }: Request): Promise<Block | undefined> {
     const { readable = this.#folder.store } = this.#folder.store
     if (!readable.has(cid)) return undefined
+
     const reading = readable.get(cid, { signal, isPassing: true }).catch(missingBlock)
     try {
       return await withDeadline(this.#clock, readLimits.diskMs, 'reading a stored block', () => reading, { signal })
@@ -112,12 +113,15 @@ export class BlockSource implements AsyncDisposable {
   async #wait<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
     request.signal.throwIfAborted()
     this.#startTicks()
+
     const { controller, detach } = linkedController(request.signal)
-    const isPatient =
-      this.#waits.values().some((one) => one.isPatient && one.quietTicks > 0) || this.#patience?.hasHolder() === true
+    const joinsPatientWait = this.#waits.values().some((other) => other.isPatient && other.quietTicks > 0)
+    const isPatient = joinsPatientWait || this.#patience?.hasHolder() === true
     const wait = { quietTicks: 0, isPatient, controller }
     if (this.#clock.monotonicMs() < this.#sleepsUntilMs) controller.abort(silence())
-    for (const all of [this.#waits, request.waits]) all.add(wait)
+    this.#waits.add(wait)
+    request.waits.add(wait)
+
     try {
       this.#shared ??= this.#open(cid)
       return await this.#fetch(this.#shared, cid, wait, work)
@@ -128,7 +132,8 @@ export class BlockSource implements AsyncDisposable {
       return await this.#fetchAlone(cid, wait, work)
     } finally {
       detach()
-      for (const all of [this.#waits, request.waits]) all.delete(wait)
+      this.#waits.delete(wait)
+      request.waits.delete(wait)
       if (this.#waits.size === 0) this.#quietTicks = 0
       this.#idleTicks = 0
     }
@@ -140,13 +145,14 @@ export class BlockSource implements AsyncDisposable {
    * holders have answered.
    */
   async #fetchAlone<T>(cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
-    for (;;)
+    for (;;) {
       try {
         return await this.#fetch(this.#open(cid), cid, wait, work)
       } catch (error) {
         if (!wait.isPatient || wait.quietTicks < readLimits.stalledTicks) throw error
         await sleep(this.#clock, readLimits.stalledTicks * readLimits.tickMs, wait.controller.signal)
       }
+    }
   }
 
   /** The caller must have ended its requests. */
@@ -154,6 +160,7 @@ export class BlockSource implements AsyncDisposable {
     this.#isClosed = true
     this.#cancelTick?.()
     this.#rest()
+
     await Promise.all(this.#closing)
     await this.#writer[Symbol.asyncDispose]()
     this.#lease[Symbol.dispose]()
@@ -165,6 +172,7 @@ export class BlockSource implements AsyncDisposable {
       this.#quietTicks = 0
       for (const wait of waits) wait.quietTicks = 0
     }
+
     const ended = new AbortController()
     return { waits, ended, session: this.#folder.session(cid, this.#lease, { onMoving, signal: ended.signal }) }
   }
@@ -175,6 +183,7 @@ export class BlockSource implements AsyncDisposable {
     const keep = async (block: Block): Promise<void> => {
       found = work(block)
     }
+
     active.waits.add(wait)
     try {
       await abortable(active.session.use!(cid, keep, { signal, skipsLacking: active === this.#shared }), signal)
@@ -191,14 +200,26 @@ export class BlockSource implements AsyncDisposable {
 
   #tick(): void {
     this.#cancelTick = undefined
-    if (this.#waits.size > 0) this.#quietTicks++
-    else if (++this.#idleTicks * readLimits.tickMs >= readLimits.idleMs) return void this.#rest()
-    const late = [...this.#waits].filter((wait) => ++wait.quietTicks >= readLimits.failedTicks)
+    if (this.#waits.size > 0) {
+      this.#quietTicks++
+    } else {
+      this.#idleTicks++
+      if (this.#idleTicks * readLimits.tickMs >= readLimits.idleMs) {
+        this.#rest()
+        return
+      }
+    }
+
+    for (const wait of this.#waits) wait.quietTicks++
+    const late = [...this.#waits].filter(({ quietTicks }) => quietTicks >= readLimits.failedTicks)
     const mayWait = late.length > 0 && this.#patience?.isOnline()
-    for (const { isPatient, quietTicks, controller } of late)
-      if (!mayWait || !isPatient || quietTicks >= readLimits.patientTicks) controller.abort(silence())
+    for (const { isPatient, quietTicks, controller } of late) {
+      const keepsWaiting = mayWait && isPatient && quietTicks < readLimits.patientTicks
+      if (!keepsWaiting) controller.abort(silence())
+    }
     if (mayWait && late.some(({ isPatient }) => isPatient))
       this.#stopGuard ??= this.#patience!.beforeSleep(() => this.#giveUp())
+
     this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
@@ -210,9 +231,11 @@ export class BlockSource implements AsyncDisposable {
   #rest(): void {
     this.#stopGuard?.()
     this.#stopGuard = undefined
+
     if (this.#shared?.waits.size === 0) this.#close(this.#shared)
     this.#shared = undefined
     this.#idleTicks = 0
+
     this.#finish(this.#writer.flush())
   }
 

@@ -17,30 +17,40 @@ export class MountChild {
   readonly ended: Promise<void>
   hasEnded = false
   /** The last line of the child's standard error, where libfuse explains failures. */
-  said = ''
+  lastErrorLine = ''
   readonly #socket: Duplex
-  #untold = 0
+  /** The changes of the folder that the child has not been notified of yet. */
+  #unsentChanges = 0
 
   constructor(deps: MountedFolderDeps & { log: Log }, options: MountedFolderOptions) {
     const warn = (line: string): void => deps.log.warn(`the mount at ${options.path}: ${line}`)
+
     const child = spawnMountProcess()
     const exited = Promise.withResolvers<unknown>()
     child.on('exit', exited.resolve).on('error', (error) => {
       warn(sentenceOf(error))
-      if (child.pid === undefined) exited.resolve(this.#socket?.destroy())
+      if (child.pid !== undefined) return
+
+      // The process never started, so there will be no 'exit' event.
+      this.#socket?.destroy()
+      exited.resolve(undefined)
     })
+
     this.pid = child.pid
     this.#socket = child.stdio[3] as Duplex
     child.stderr!.setEncoding('utf8').on('data', (text: string) => {
-      this.said = text.trim().split('\n').at(-1)!
+      this.lastErrorLine = text.trim().split('\n').at(-1)!
       warn(text.trimEnd())
     })
+
     const folder = new MountedFolder(deps, options)
     const channel = new Channel<MountCalls>(this.#socket, folder)
     this.calls = channel.remote
+
     this.ended = Promise.race([channel.closed, exited.promise]).then(async () => {
       this.hasEnded = true
       this.#socket.destroy()
+
       const cancel = deps.clock.timer(mountTimes.exitMs, () => child.kill('SIGKILL'))
       await folder[Symbol.asyncDispose]().catch((error: unknown) => warn(sentenceOf(error)))
       await exited.promise
@@ -53,12 +63,15 @@ export class MountChild {
    * in a single further notification.
    */
   async changed(): Promise<void> {
-    if (this.#untold++ > 0) return
-    while (this.#untold > 0) {
-      const sent = this.#untold
+    const isNotifying = this.#unsentChanges > 0
+    this.#unsentChanges++
+    if (isNotifying) return
+
+    while (this.#unsentChanges > 0) {
+      const sent = this.#unsentChanges
       // This fails only if the process has ended, which `ended` reports.
       await this.calls.changed().catch(() => {})
-      this.#untold -= sent
+      this.#unsentChanges -= sent
     }
   }
 

@@ -18,34 +18,45 @@ export async function commitChanges(
   signal: AbortSignal,
   nowMs = 0,
 ): Promise<(string | null)[]> {
-  const unseen = changes.flatMap(({ path, isBeside: isUnseen }) => (isUnseen ? path : []))
+  const unseen = changes.filter(({ isBeside }) => isBeside).map(({ path }) => path)
   const taken = await state.nodes.shownAtAll(state.state.top, unseen)
-  const puts = changes.map(({ path, before, now, from, isDistinct, isBeside: isUnseen }): Put => {
-    const names = path.split('/')
-    const item = now && itemOf(now)
-    const other = taken.get(path)?.item
-    if (!item || !other || isSameContent(other, item))
-      return { names, item, copyOfMs: now?.copyOfMs, before: isUnseen ? null : before, from, isDistinct }
-    const copyOfMs = Math.round(nowMs)
-    return {
-      names: names.with(-1, conflictName(names.at(-1)!, machineOf(options), copyOfMs)),
-      item,
-      copyOfMs,
-      before: null,
-    }
-  })
+  const puts = changes.map((change) => putOf(change, taken.get(change.path)?.item, { options, nowMs }))
+
   // Delete a removed directory's S3 marker (the object `dir/`) too. A mount does not show the marker, and leaving it
   // would keep the directory in the folder.
   const ended = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
   const markers = ended.map(({ path }) => `${path}/${markerName}`)
-  for (const [path, { item }] of await state.nodes.shownAtAll(state.state.top, markers))
+  for (const [path, { item }] of await state.nodes.shownAtAll(state.state.top, markers)) {
     if (isMarker(path, item)) puts.push({ names: path.split('/'), item: undefined })
+  }
+
   const tags = await state.put(puts, { signal, isExact: true })
-  return changes.map(({ path }, at) => (puts[at]!.names.join('/') === path && tags[at]) || null)
+
+  return changes.map(({ path }, at) => {
+    const isConflictCopy = puts[at]!.names.join('/') !== path
+    return isConflictCopy ? null : tags[at] || null
+  })
+}
+
+/** `unseen` is an item at the same path that the mount has not seen. The change must not replace it. */
+function putOf(
+  { path, before, now, from, isDistinct, isBeside }: Change,
+  unseen: Item | undefined,
+  { options, nowMs }: { options: OpenFolder['options']; nowMs: number },
+): Put {
+  const names = path.split('/')
+  const item = now && itemOf(now)
+  const isConflict = item && unseen && !isSameContent(unseen, item)
+  if (!isConflict) return { names, item, copyOfMs: now?.copyOfMs, before: isBeside ? null : before, from, isDistinct }
+
+  const copyOfMs = Math.round(nowMs)
+  const copyName = conflictName(names.at(-1)!, machineOf(options), copyOfMs)
+  return { names: names.with(-1, copyName), item, copyOfMs, before: null }
 }
 
 function itemOf({ type, mode, mtimeMs, stored }: NonNullable<Change['now']>): Item {
   if (type === 'folder') return { type, mode: mode & 0o777 }
+
   const content = { ...stored!, cid: CID.parse(stored!.cid) }
   return type === 'link' ? { type, ...content } : { type, ...content, mode: mode & 0o777, mtimeMs: fileTimeOf(mtimeMs) }
 }

@@ -39,7 +39,8 @@ export class MountContent implements AsyncDisposable {
   readonly #opened = new Map<OpenFolder['store'], Opened>()
   readonly #reads = new Map<string, Read>()
   #makingRoom: Promise<void> | undefined
-  #collectedAt: number | undefined
+  /** The store's count of replaced roots and removed pins at the last collection. */
+  #releasesCollected: number | undefined
 
   constructor(deps: MountContentDeps) {
     this.#deps = deps
@@ -85,6 +86,7 @@ export class MountContent implements AsyncDisposable {
     const results = Array.from(this.#reads.values(), ({ result }) => result)
     for (const [key, read] of this.#reads) this.#abandon(key, read)
     await Promise.allSettled(results)
+
     for (const { source } of this.#opened.values()) await source[Symbol.asyncDispose]()
     this.#opened.clear()
   }
@@ -93,10 +95,13 @@ export class MountContent implements AsyncDisposable {
     const { store } = this.#deps
     const { recent } = store.cache
     const { rootsReplaced, pinsRemoved, bytes } = store.garbage()
-    const mayHaveGarbage = bytes > 0 || this.#collectedAt !== rootsReplaced + pinsRemoved
+    const releases = rootsReplaced + pinsRemoved
+
+    const mayHaveGarbage = bytes > 0 || this.#releasesCollected !== releases
     const freedBytes = mayHaveGarbage ? (await store.gc({ signal })).bytes : 0
-    this.#collectedAt = rootsReplaced + pinsRemoved
+    this.#releasesCollected = releases
     if (freedBytes >= readLimits.chunkBytes || recent.bytes === 0) return
+
     recent.shrinkTo(recent.bytes - readLimits.roomBytes)
     await store.gc({ signal })
   }
@@ -104,7 +109,11 @@ export class MountContent implements AsyncDisposable {
   #open(folder: OpenFolder): Opened {
     const { store } = folder
     const known = this.#opened.get(store)
-    if (known) return Object.assign(known, { folder })
+    if (known) {
+      known.folder = folder
+      return known
+    }
+
     const source = new BlockSource(
       { store, session: (...all) => opened.folder.session(...all) },
       this.#deps.clock,
@@ -112,6 +121,7 @@ export class MountContent implements AsyncDisposable {
     )
     const opened: Opened = { folder, source, ranges: new FileRanges(source) }
     this.#opened.set(store, opened)
+
     return opened
   }
 
@@ -123,10 +133,12 @@ export class MountContent implements AsyncDisposable {
   ): Promise<Uint8Array> {
     signal.throwIfAborted()
     const { clock } = this.#deps
+
     const known = this.#reads.get(key)
     const read = known ?? begin(work)
     this.#reads.set(key, read)
     read.cancelExpiry?.()
+
     const late = Promise.withResolvers<undefined>()
     const waitMs = !known && source.isStalled() ? readLimits.stalledInterimMs : readLimits.interimMs
     const cancel = clock.timer(waitMs, () => late.resolve(undefined))
@@ -136,12 +148,14 @@ export class MountContent implements AsyncDisposable {
         this.#abandon(key, read)
         throw error
       })
+
     // A concurrent call has taken or abandoned this read. Only one caller may own the bytes, so this one must retry.
     if (this.#reads.get(key) !== read) throw errno(interim.moving)
     if (bytes) {
       this.#reads.delete(key)
       return bytes
     }
+
     read.cancelExpiry?.()
     read.cancelExpiry = clock.timer(readLimits.idleMs, () => this.#abandon(key, read))
     throw errno(source.isStalled(read.request) ? interim.stalled : interim.moving)

@@ -31,28 +31,37 @@ export class FileRanges {
     let bytes: Uint8Array | undefined
     let filled = 0
     const waiting: Piece[] = [{ cid: root, offset: 0, depth: 0 }]
+
     const expand = (piece: Piece, { data, links, linkSizes, sizeBytes }: FileNode): void => {
-      if ((piece.sizeBytes ?? sizeBytes) !== sizeBytes || piece.depth > limits.fileDepthMax)
+      const hasStatedSize = (piece.sizeBytes ?? sizeBytes) === sizeBytes
+      if (!hasStatedSize || piece.depth > limits.fileDepthMax)
         throw new FilesError(
           'DAG_INVALID',
           `block ${piece.cid} has a different size than its parent block states, or is nested too deeply`,
         )
+
       const own = data.subarray(Math.max(0, from - piece.offset), to - piece.offset)
       if (own.byteLength > 0) {
         bytes ??= Buffer.allocUnsafeSlow(to - from)
         bytes.set(own, Math.max(0, piece.offset - from))
         filled += own.byteLength
       }
+
       let offset = piece.offset + data.byteLength
       for (let at = 0; at < links.length && offset < to; at++) {
         const sizeBytes = linkSizes[at]!
-        if (sizeBytes > 0 && offset + sizeBytes > from)
-          waiting.push({ cid: links[at]!.cid, offset, sizeBytes, depth: piece.depth + 1 })
+        const reachesRange = sizeBytes > 0 && offset + sizeBytes > from
+        if (reachesRange) waiting.push({ cid: links[at]!.cid, offset, sizeBytes, depth: piece.depth + 1 })
         offset += sizeBytes
       }
     }
+
     const visit = (piece: Piece): Promise<void> => this.#use(piece.cid, request, (node) => expand(piece, node))
-    while (waiting.length > 0) await Promise.all(waiting.splice(-limits.readAheadBlocks).map(visit))
+    while (waiting.length > 0) {
+      const batch = waiting.splice(-limits.readAheadBlocks)
+      await Promise.all(batch.map(visit))
+    }
+
     if (filled !== to - from)
       throw new FilesError('DAG_INVALID', `${root} ends before the file size that the folder lists`)
     return bytes ?? new Uint8Array()
@@ -64,6 +73,7 @@ export class FileRanges {
       this.#source.touch(cid)
       return work(known)
     }
+
     await this.#source.use(cid, request, (block) => {
       const node = fileOf(block)
       if (node.links.length > 0 && node.data.byteLength === 0) this.#nodes.set(keyOfBlock(cid), node)

@@ -31,6 +31,7 @@ export async function awaitFolder(deps: FindFolderDeps, row: MountRow, signal: A
     if (folder) return folder
     await sleep(deps.clock, mountTimes.handOverPollMs, signal)
   }
+
   throw gone(row)
 }
 
@@ -38,12 +39,16 @@ export async function awaitFolder(deps: FindFolderDeps, row: MountRow, signal: A
 export async function attachFolder(deps: FindFolderDeps, row: MountRow, signal: AbortSignal): Promise<OpenFolder> {
   const folders = deps.needFolders()
   await folders.private.current()
+
   // When a folder is made private, the plain one closes before the private one takes over. If neither is open, let that
   // hand-over finish first.
   if (!openFolderOf(deps, row)) await folders.conversions.move(row.folderId, signal)
+
   const known = openFolderOf(deps, row) ? [] : await folders.known({ signal })
-  for (const { ids } of acceptPartial(known))
+  for (const { ids } of acceptPartial(known)) {
     if (ids.includes(row.folderId)) await folders.attach(typedIdOf(row.folderId), signal)
+  }
+
   const folder = openFolderOf(deps, row)
   if (!folder) throw known instanceof Inconclusive ? known.error : gone(row)
   return folder

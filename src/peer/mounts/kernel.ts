@@ -16,9 +16,11 @@ export async function systemMounts(): Promise<{ path: string; isPotluck: boolean
   if (platform.name === 'darwin') {
     const table = await programOutput('/sbin/mount', [])
     if (table === undefined) throw new NodeError('MOUNT_FAILED', 'cannot list the mounts, because /sbin/mount failed')
+
     const lines = table.matchAll(/^(.+?) on (\/.*) \(.*\)$/gm)
     return Array.from(lines, ([, source, path]) => ({ path: path!, isPotluck: source === 'potluck' }))
   }
+
   const lines = platform.hasLinuxCalls ? (await readFile('/proc/self/mountinfo', 'utf8')).split('\n') : []
   return lines.flatMap((line) =>
     Array.from(parseMounts(line).keys(), (path) => ({ path, isPotluck: line.includes(' - fuse.potluck ') })),
@@ -26,19 +28,22 @@ export async function systemMounts(): Promise<{ path: string; isPotluck: boolean
 }
 
 export async function isPotluckMount(path: string): Promise<boolean> {
-  return (await systemMounts()).findLast((one) => one.path === path)?.isPotluck === true
+  return (await systemMounts()).findLast((mount) => mount.path === path)?.isPotluck === true
 }
 
 /** Unmounts `path`. Does nothing unless it is a potluck mount. Throws MOUNT_BUSY and MOUNT_FAILED. */
 export async function unmount(path: string, { force }: { force: boolean }): Promise<void> {
   if (!(await isPotluckMount(path))) return
-  const [program, ...flags] =
-    platform.name === 'darwin' ? ['/sbin/umount', ...(force ? ['-f'] : [])] : ['fusermount3', force ? '-uz' : '-u']
+
+  const { program, flags } = unmountCommand({ force })
   const options = { env: { ...process.env, LC_ALL: 'C' }, timeout: mountTimes.flushMs }
   const failure = await new Promise<string | null>((resolve) => {
-    execFile(program!, [...flags, path], options, (error, _, said) => resolve(error && (said.trim() || error.message)))
+    execFile(program, [...flags, path], options, (error, _, stderr) =>
+      resolve(error && (stderr.trim() || error.message)),
+    )
   })
   if (failure === null || !(await isPotluckMount(path))) return
+
   // `umount` and `fusermount3` exit with 1 for every failure, so only the message shows that the mount is busy.
   if (!/resource busy/i.test(failure)) throw new NodeError('MOUNT_FAILED', `cannot unmount ${path}: ${failure}`)
   throw new NodeError(
@@ -47,9 +52,15 @@ export async function unmount(path: string, { force }: { force: boolean }): Prom
   )
 }
 
+function unmountCommand({ force }: { force: boolean }): { program: string; flags: string[] } {
+  if (platform.name === 'darwin') return { program: '/sbin/umount', flags: force ? ['-f'] : [] }
+  return { program: 'fusermount3', flags: force ? ['-uz'] : ['-u'] }
+}
+
 /** Removes a mount whose process has ended. It probes with `statfs`, because the kernel caches `stat`. */
 export async function clearDeadMount(path: string): Promise<void> {
   if (!(await isPotluckMount(path))) return
+
   const code = await statfs(path).then(() => undefined, codeOf)
   if (code === 'ENOTCONN' || code === 'ECONNABORTED' || code === 'ENXIO') await unmount(path, { force: true })
 }

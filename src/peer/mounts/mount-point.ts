@@ -23,6 +23,7 @@ export async function whileUnsealed(
   const own = mode ?? (await directory.stat()).mode & 0o7777
   // The directory may belong to another user, or be on a disk without modes.
   const setMode = (to: number): Promise<void> => directory.chmod(to).catch(() => {})
+
   if (mode !== undefined) await setMode(own)
   try {
     await mount()
@@ -56,9 +57,10 @@ export async function* filesBelow(directory: string, above = ''): AsyncGenerator
     if (!isAbsent(error)) yield above || './'
   }
 
-  for (const entry of entries)
+  for (const entry of entries) {
     if (entry.isDirectory()) yield* filesBelow(join(directory, entry.name), `${above}${entry.name}/`)
     else yield above + entry.name
+  }
 }
 
 interface Arrival {
@@ -74,43 +76,80 @@ export async function takeIn(from: string, to: string, copy: Arrival): Promise<v
   const paths = await Array.fromAsync(filesBelow(from))
   const [open] = await filesInUse(paths.map((path) => join(from, path)))
   if (open) throw refused(`a program is writing '${open}', which was saved while the folder was not mounted`)
-  const move = async (source: string, target: string): Promise<void> => {
-    if (!(await describe(target))) await fs.mkdir(target, { mode: source === from ? 0o700 : 0o755 })
-    await syncPath(dirname(target))
-    for (const bytes of await fs.readdir(source, 'buffer')) {
-      const name = bytes.equals(Buffer.from(`${bytes}`)) ? `${bytes}` : await renameToUtf8(source, bytes)
-      const one = join(source, name)
-      const stats = await fs.lstat(join(source, name))
-      if (stats.isDirectory() && stats.dev !== device) throw refused(`another disk is mounted at '${one}'`)
-      let place = join(target, name)
-      const fits = async (): Promise<boolean> =>
-        !(stats.isDirectory() && (await copy.hasFile(relative(to, place)))) &&
-        (await describe(place).then((other) => !other || (other.isDirectory() && stats.isDirectory())))
-      for (let count = 0; !(await fits()); count++)
-        place = join(target, conflictName(name, copy.machine, copy.atMs, count > 0 ? `${count}` : undefined))
-      if (stats.isDirectory()) await move(one, place).then(() => fs.rmdir(one))
-      else
-        await fs
-          .rename(one, place)
-          .catch((error: unknown) =>
-            codeOf(error) === 'EXDEV' ? moveAcross(one, place, `${to}.new`) : Promise.reject(error),
-          )
+
+  await moveEntries(from, to, { from, to, device, arrival: copy })
+}
+
+/** One call of `takeIn`. */
+interface Intake {
+  from: string
+  to: string
+  /** The device of `from`. */
+  device: number
+  arrival: Arrival
+}
+
+async function moveEntries(source: string, target: string, intake: Intake): Promise<void> {
+  if (!(await describe(target))) await fs.mkdir(target, { mode: source === intake.from ? 0o700 : 0o755 })
+  await syncPath(dirname(target))
+
+  for (const bytes of await fs.readdir(source, 'buffer')) {
+    const isUtf8 = bytes.equals(Buffer.from(`${bytes}`))
+    const name = isUtf8 ? `${bytes}` : await renameToUtf8(source, bytes)
+    const entry = join(source, name)
+    const stats = await fs.lstat(entry)
+    const isDirectory = stats.isDirectory()
+    if (isDirectory && stats.dev !== intake.device) throw refused(`another disk is mounted at '${entry}'`)
+
+    const place = await freePlace(target, { name, isDirectory }, intake)
+    if (isDirectory) {
+      await moveEntries(entry, place, intake)
+      await fs.rmdir(entry)
+    } else {
+      await fs.rename(entry, place).catch((error: unknown) => {
+        if (codeOf(error) !== 'EXDEV') throw error
+        return moveAcross(entry, place, `${intake.to}.new`)
+      })
     }
-    await syncPath(target)
   }
-  await move(from, to)
+
+  await syncPath(target)
+}
+
+/** The entry's path in `target`, under the name of a conflict copy if its own is taken. Two directories are merged. */
+async function freePlace(
+  target: string,
+  { name, isDirectory }: { name: string; isDirectory: boolean },
+  { to, arrival }: Intake,
+): Promise<string> {
+  const fits = async (place: string): Promise<boolean> => {
+    if (isDirectory && (await arrival.hasFile(relative(to, place)))) return false
+
+    const other = await describe(place)
+    return !other || (other.isDirectory() && isDirectory)
+  }
+
+  let place = join(target, name)
+  for (let count = 0; !(await fits(place)); count++) {
+    const number = count > 0 ? `${count}` : undefined
+    place = join(target, conflictName(name, arrival.machine, arrival.atMs, number))
+  }
+
+  return place
 }
 
 /** Renames an entry whose name is not UTF-8, which folders require. Assumes Latin-1, the most common alternative. */
 async function renameToUtf8(directory: string, bytes: Buffer): Promise<string> {
   let name = bytes.toString('latin1')
   while (await describe(join(directory, name))) name = `_${name}`
+
   await fs.rename(Buffer.concat([Buffer.from(`${directory}/`), bytes]), join(directory, name))
   return name
 }
 
 async function moveAcross(from: string, to: string, draft: string): Promise<void> {
   const before = await fs.lstat(from)
+
   try {
     await fs.rm(draft, { force: true })
     await fs.cp(from, draft, { preserveTimestamps: true, verbatimSymlinks: true })
@@ -120,6 +159,7 @@ async function moveAcross(from: string, to: string, draft: string): Promise<void
   } finally {
     await fs.rm(draft, { force: true })
   }
+
   await syncPath(dirname(to))
   await fs.rm(from)
 }

@@ -39,22 +39,23 @@ export class Mount {
   /** True once the mount's row has been deleted. */
   isForgotten = false
   readonly #deps: MountDeps
-  readonly #directory: string
+  readonly #stagingDirectory: string
   readonly #turns = new Turns()
   readonly #stopping = new AbortController()
   #child: MountChild | undefined
+  /** What the child process last reported about its staged changes and local files. */
   #pending: Pending | undefined
   #state: Exclude<MountInfo['state'], 'unmounted'> = 'stopped'
   #failure: Error | undefined
-  #failures = 0
-  #mountedMs = 0
+  #failuresInARow = 0
+  #mountedAtMs = 0
   #cancelRetry: (() => void) | undefined
-  #unwatch: (() => void) | undefined
+  #unwatchFolder: (() => void) | undefined
 
   constructor(deps: MountDeps, row: MountRow) {
     this.#deps = deps
     this.row = row
-    this.#directory = join(deps.home.at('mounts'), row.id)
+    this.#stagingDirectory = join(deps.home.at('mounts'), row.id)
   }
 
   get folder(): OpenFolder | undefined {
@@ -66,22 +67,26 @@ export class Mount {
     const staged = this.#staged
     const why = this.#failure?.message
     const { local } = this.#pending ?? this.row
-    const stagedWhy = staged !== 0 && (this.#pending ? this.#pending.why : why)
+    const whyStaged = this.#pending ? this.#pending.why : why
+    const stagedWhy = staged !== 0 && whyStaged
+    const status = isWanted ? { state: this.#state, ...(why && { why }) } : { state: 'unmounted' as const }
+
     return {
       name: this.folder?.options.name ?? name,
       path,
       readOnly: isReadOnly,
-      ...(isWanted ? { state: this.#state, ...(why && { why }) } : { state: 'unmounted' }),
+      ...status,
       staged,
       open: this.#pending?.open ?? 0,
       ...(stagedWhy && { stagedWhy }),
-      ...(local && { localIn: this.#local, ...(local.stranded.length > 0 && { stranded: local.stranded }) }),
+      ...(local && { localIn: this.#localDirectory }),
+      ...(local && local.stranded.length > 0 && { stranded: local.stranded }),
       ...(local?.heldBack && { heldBack: local.heldBack }),
     }
   }
 
-  get #local(): string {
-    return join(this.#directory, localName)
+  get #localDirectory(): string {
+    return join(this.#stagingDirectory, localName)
   }
 
   /** Restores the mount's stored state in the background, when the peer starts. */
@@ -98,17 +103,19 @@ export class Mount {
       const { path, isReadOnly, isWanted } = this.row
       await this.#noticeEnd()
       if (this.#state === 'mounted' && wanted.isReadOnly === isReadOnly) return
-      await this.#end({ force: false })
+
+      await this.#endChild({ force: false })
       Object.assign(this.row, wanted, { isWanted: true })
       this.isForgotten = false
       this.#state = 'mounting'
+
       try {
         await this.#mount(AbortSignal.any([signal, this.#stopping.signal]), {
           withParents: true,
           takesIn: isWanted && path === wanted.path,
         })
       } catch (error) {
-        await this.#end({ force: true })
+        await this.#endChild({ force: true })
         await this.#save({ path, isReadOnly, isWanted })
         await this.#tidy()
         void this.#reconcile()
@@ -120,17 +127,19 @@ export class Mount {
   /** Throws MOUNT_BUSY. */
   unmount({ force }: { force: boolean }): Promise<RemovedMount> {
     return this.#turns.run(async () => {
-      await this.#end({ force })
+      await this.#endChild({ force })
       await this.#save({ isWanted: false })
       await this.#tidy()
+
       const { name, path, staged, stagedWhy, localIn } = this.info
       const { folder } = this
       const isUnwritable = folder ? folder.access !== 'write' : codeOf(this.#failure) === 'FOLDER_UNKNOWN'
       const isGivenUp = force && staged !== 0 && isUnwritable
       if (isGivenUp) {
-        await rescueStaged(this.#directory, (folder ?? this.#deps).store)
+        await rescueStaged(this.#stagingDirectory, (folder ?? this.#deps).store)
         await this.#forget()
       }
+
       if (this.#deps.online()) void this.#reconcile()
       return {
         name,
@@ -138,7 +147,7 @@ export class Mount {
         staged,
         ...(stagedWhy && { stagedWhy }),
         ...(localIn && { localIn }),
-        ...(isGivenUp && { keptIn: this.#directory }),
+        ...(isGivenUp && { keptIn: this.#stagingDirectory }),
       }
     })
   }
@@ -146,31 +155,42 @@ export class Mount {
   /** Notices an unmount by another program, and local files that the user has taken away. */
   async refresh(): Promise<void> {
     if (this.#state === 'mounted' && !(await isPotluckMount(this.row.path))) await this.#reconcile()
-    if (!this.row.isWanted && this.row.local && this.row.staged === 0) await this.#turns.run(() => this.#tidy())
+
+    const hasOnlyLocalFiles = !this.row.isWanted && this.row.local && this.row.staged === 0
+    if (hasOnlyLocalFiles) await this.#turns.run(() => this.#tidy())
   }
 
   /** Tries now to share the changes of closed files. */
   async flush(): Promise<void> {
     await this.refresh()
-    if (this.row.isWanted && this.#state !== 'mounted' && (await this.#hasArrivals())) {
+
+    const shouldBeMounted = this.row.isWanted && this.#state !== 'mounted'
+    if (shouldBeMounted && (await this.#hasArrivals())) {
       if (this.#state === 'stopped') this.#state = 'mounting'
       await this.#reconcile()
     }
+
     const child = await this.#turns.run(async () => this.#child)
     const pending = await child?.calls.flush().catch(logged(this.#deps.log, 'share the changes of a mount'))
-    if (child && child === this.#child) this.#hear(pending)
+    if (child && child === this.#child) this.#setPending(pending)
     if (!this.row.isWanted && pending?.paths === 0) await this.#reconcile()
   }
 
   async stop(): Promise<void> {
     const { clock, log } = this.#deps
     this.#stopping.abort(new NodeError('STOPPING', 'the peer is stopping', { retryable: true }))
-    const cancel = clock.timer(mountTimes.stopMs, () => void this.#child?.close())
+
+    const cancelDeadline = clock.timer(mountTimes.stopMs, () => void this.#child?.close())
     await this.#turns
-      .run(async () => this.#child && (await this.#end({ force: true })))
+      .run(async () => {
+        if (this.#child) await this.#endChild({ force: true })
+      })
       .catch((error: unknown) => log.warn(sentenceOf(error)))
     await this.#child?.close()
-    for (const end of [cancel, this.#cancelRetry, this.#unwatch]) end?.()
+
+    cancelDeadline()
+    this.#cancelRetry?.()
+    this.#unwatchFolder?.()
   }
 
   get #staged(): number | null {
@@ -179,7 +199,8 @@ export class Mount {
 
   /** True if files were saved in the mount point while nothing was mounted there. */
   async #hasArrivals(): Promise<boolean> {
-    return !(await systemMounts()).some(({ path }) => path === this.row.path) && (await hasEntries(this.row.path))
+    const isMountPoint = (await systemMounts()).some(({ path }) => path === this.row.path)
+    return !isMountPoint && (await hasEntries(this.row.path))
   }
 
   /** Brings the mount into the state that its row asks for, and retries later if that fails. Never throws. */
@@ -188,28 +209,35 @@ export class Mount {
     return this.#turns.run(async () => {
       this.#cancelRetry?.()
       if (signal.aborted || this.isForgotten) return
+
       try {
         await this.#step(signal)
       } catch (error) {
         if (!signal.aborted) this.#retryAfter(explained(error))
       }
+
       this.#deps.onNews()
     })
   }
 
   async #step(signal: AbortSignal): Promise<void> {
     if (await this.#noticeEnd()) throw new NodeError('MOUNT_FAILED', 'the process of the mount has ended')
+
     try {
-      if (this.#child)
+      if (this.#child) {
+        // If the folder has closed, open it again. If that fails too, the process has nothing to serve.
         await awaitFolder(this.#deps, this.row, signal).catch(async () => {
-          await attachFolder(this.#deps, this.row, signal).catch(() => this.#end({ force: true }))
+          await attachFolder(this.#deps, this.row, signal).catch(() => this.#endChild({ force: true }))
         })
-      if (this.#state === 'mounted') return await this.#follow(await awaitFolder(this.#deps, this.row, signal))
-      if (!this.#child) await this.#takeOver(signal)
+      }
+      if (this.#state === 'mounted') return await this.#trackFolder(await awaitFolder(this.#deps, this.row, signal))
+
+      if (!this.#child) await this.#awaitPreviousProcess(signal)
       // Start the process first, so that staged changes are shared even if mounting fails.
-      if (this.#staged !== 0) await this.#open(signal)
-      if (this.row.isWanted && this.#state !== 'stopped')
-        await this.#mount(signal, { withParents: false, takesIn: true })
+      if (this.#staged !== 0) await this.#startChild(signal)
+
+      const shouldMount = this.row.isWanted && this.#state !== 'stopped'
+      if (shouldMount) await this.#mount(signal, { withParents: false, takesIn: true })
     } finally {
       await this.#tidy()
     }
@@ -222,82 +250,110 @@ export class Mount {
   async #noticeEnd(): Promise<boolean> {
     const isUnmounted = this.#state === 'mounted' && !(await isPotluckMount(this.row.path))
     if (!isUnmounted && !this.#child?.hasEnded) return false
-    const lastedMs = this.#deps.clock.monotonicMs() - this.#mountedMs
-    if (this.#state === 'mounted' && lastedMs > mountTimes.retry.mostMs) this.#failures = 0
+
+    const lastedMs = this.#deps.clock.monotonicMs() - this.#mountedAtMs
+    if (this.#state === 'mounted' && lastedMs > mountTimes.retry.mostMs) this.#failuresInARow = 0
+
     // Keep `isWanted`, so that the next start mounts again: a system shutdown may unmount before it stops the peer.
-    if (isUnmounted) [this.#state, this.#failure] = ['stopped', new Error('another program has unmounted it')]
-    await this.#end({ force: true })
+    if (isUnmounted) {
+      this.#state = 'stopped'
+      this.#failure = new Error('another program has unmounted it')
+    }
+
+    await this.#endChild({ force: true })
     return !isUnmounted
   }
 
   #retryAfter(failure: Error): void {
     const { clock, log } = this.#deps
     if (failure.message !== this.#failure?.message) log.warn(`the mount at ${this.row.path}: ${failure.message}`)
-    const delayMs = this.#failures === 0 ? 0 : backOffMs(this.#failures, mountTimes.retry)
+
+    const isFirstFailure = this.#failuresInARow === 0
+    const delayMs = isFirstFailure ? 0 : backOffMs(this.#failuresInARow, mountTimes.retry)
+    this.#failuresInARow++
     if (this.#state !== 'mounted') this.#failure = failure
-    if (this.#failures++ > 0 && this.#state === 'mounting') this.#state = 'failed'
+    if (!isFirstFailure && this.#state === 'mounting') this.#state = 'failed'
+
     this.#cancelRetry = clock.timer(delayMs, () => void this.#reconcile())
   }
 
+  /** `takesIn`: files in the mount point are moved among the local files, instead of preventing the mount. */
   async #mount(signal: AbortSignal, how: { withParents: boolean; takesIn: boolean }): Promise<void> {
     const { clock } = this.#deps
     const { path, name, isReadOnly } = this.row
+
     await clearDeadMount(path)
-    if (!(await prepareDirectory(this.#deps, this.row, how)) && !how.takesIn) throw notEmpty(path)
-    const child = await this.#open(signal)
+    const isEmpty = await prepareDirectory(this.#deps, this.row, how)
+    if (!isEmpty && !how.takesIn) throw notEmpty(path)
+
+    const child = await this.#startChild(signal)
     const mount = async (): Promise<void> => {
       if (how.takesIn && (await hasEntries(path))) await this.#takeIn(child)
       // Check again, since files may have been saved in the mount point meanwhile.
       if (!(await prepareDirectory(this.#deps, this.row, how))) throw notEmpty(path)
       await this.#within(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
     }
+
     const volume = await volumeOf(path)
-    const remember = (mode: number): Promise<void> =>
-      this.#save({ mode }).catch(logged(this.#deps.log, 'store the state of a mount'))
+    const remember = (mode: number): Promise<void> => this.#saveOrLog({ mode })
     await whileUnsealed(this.row, { mount, remember }).catch(async (error: Error) => {
       // End the process, or the abandoned attempt could still mount the folder later.
-      if (signal.aborted || codeOf(error) === 'TIMED_OUT') await this.#end({ force: true })
-      if (!(error instanceof CodedError) && child.said) error.message += ` (${child.said})`
+      if (signal.aborted || codeOf(error) === 'TIMED_OUT') await this.#endChild({ force: true })
+      if (!(error instanceof CodedError) && child.lastErrorLine) error.message += ` (${child.lastErrorLine})`
       throw error
     })
-    if (volume !== this.row.volume)
-      await this.#save({ volume }).catch(logged(this.#deps.log, 'store the state of a mount'))
+
+    if (volume !== this.row.volume) await this.#saveOrLog({ volume })
+
     this.#state = 'mounted'
     this.#failure = undefined
-    this.#mountedMs = clock.monotonicMs()
+    this.#mountedAtMs = clock.monotonicMs()
   }
 
   async #takeIn(child: MountChild): Promise<void> {
     const { state, options } = this.folder ?? {}
-    const hasFile = async (path: string): Promise<boolean> =>
-      ((await state?.nodes.shownAt(state.state.top, path.split('/')))?.item.type ?? 'folder') !== 'folder'
+    const hasFile = async (path: string): Promise<boolean> => {
+      const shown = await state?.nodes.shownAt(state.state.top, path.split('/'))
+      return shown !== undefined && shown.item.type !== 'folder'
+    }
     const copy = { machine: machineOf({ writer: options?.writer ?? '' }), atMs: this.#deps.clock.nowMs(), hasFile }
-    await takeIn(this.row.path, this.#local, copy).finally(async () => this.#hear(await child.calls.takeIn()))
+
+    await takeIn(this.row.path, this.#localDirectory, copy).finally(async () =>
+      this.#setPending(await child.calls.takeIn()),
+    )
   }
 
-  async #open(signal: AbortSignal): Promise<MountChild> {
+  async #startChild(signal: AbortSignal): Promise<MountChild> {
     if (this.#child) return this.#child
-    if (!(await describe(dirname(this.#directory)))) await mkdir(dirname(this.#directory), { mode: 0o700 })
+
+    if (!(await describe(dirname(this.#stagingDirectory))))
+      await mkdir(dirname(this.#stagingDirectory), { mode: 0o700 })
     const folder = await attachFolder(this.#deps, this.row, signal)
-    await this.#follow(folder)
+    await this.#trackFolder(folder)
+
     await this.#within(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal)).catch(async () => {
       signal.throwIfAborted()
       // Keep waiting if this machine has no state of the folder yet, or the mount would look empty.
       if (!folder.state.cid) await folder.catchUp(signal)
     })
+
     const { staged } = this.row
     const child = this.#spawn()
     try {
       const { pid } = child
-      await this.#save({ staged: null, process: pid ? { pid, started: await startOf(pid) } : undefined })
-      this.#pending = await this.#within(mountTimes.startMs, signal, () => child.calls.open(this.#directory))
+      const running = pid ? { pid, started: await startOf(pid) } : undefined
+      await this.#save({ staged: null, process: running })
+      this.#pending = await this.#within(mountTimes.startMs, signal, () => child.calls.open(this.#stagingDirectory))
     } catch (error) {
       await child.close()
       await this.#save({ staged, process: undefined })
       throw error
     }
+
     this.#child = child
-    void child.ended.then(() => void (child === this.#child && this.#reconcile()))
+    void child.ended.then(() => {
+      if (child === this.#child) void this.#reconcile()
+    })
     return child
   }
 
@@ -306,9 +362,10 @@ export class Mount {
     const { row } = this
     const run: MountDeps['operations']['run'] = (options, work) =>
       deps.operations.run(options, async (signal) => {
-        await this.#follow(await awaitFolder(deps, row, signal))
+        await this.#trackFolder(await awaitFolder(deps, row, signal))
         return await work(signal)
       })
+
     const child: MountChild = new MountChild(
       { ...deps, operations: { run } },
       {
@@ -317,55 +374,68 @@ export class Mount {
         },
         path: row.path,
         isReadOnly: row.isReadOnly,
-        stagingDirectory: this.#directory,
+        stagingDirectory: this.#stagingDirectory,
         onChange: () => void child.changed(),
-        onPending: (pending) => void (child === this.#child && this.#hear(pending)),
+        onPending: (pending) => {
+          if (child === this.#child) this.#setPending(pending)
+        },
       },
     )
     return child
   }
 
-  async #follow(folder: OpenFolder): Promise<void> {
+  /** Reconciles when this folder closes, and stores its present ID and name. */
+  async #trackFolder(folder: OpenFolder): Promise<void> {
     const { id: folderId, name } = folder.options
-    this.#unwatch?.()
-    this.#unwatch = folder.onClose(() => void this.#reconcile())
+    this.#unwatchFolder?.()
+    this.#unwatchFolder = folder.onClose(() => void this.#reconcile())
+
     if (folderId !== this.row.folderId || name !== this.row.name) await this.#save({ folderId, name })
   }
 
-  #hear(pending: Pending | undefined): void {
+  #setPending(pending: Pending | undefined): void {
     const before = this.#pending
     this.#pending = pending
-    if (pending?.why !== before?.why || `${pending?.local?.stranded}` !== `${before?.local?.stranded}`)
-      this.#deps.onNews()
-    if (pending?.paths === 0 && before?.paths && this.#state !== 'mounted') void this.#reconcile()
+
+    const isStrandedSame = `${pending?.local?.stranded}` === `${before?.local?.stranded}`
+    if (pending?.why !== before?.why || !isStrandedSame) this.#deps.onNews()
+
+    const isAllSharedNow = pending?.paths === 0 && before?.paths
+    if (isAllSharedNow && this.#state !== 'mounted') void this.#reconcile()
   }
 
   /** Waits for the mount process that a killed peer left behind to exit, and removes its dead mount. */
-  async #takeOver(signal?: AbortSignal): Promise<void> {
+  async #awaitPreviousProcess(signal?: AbortSignal): Promise<void> {
     if (!this.row.process) return
+
     const { pid, started } = this.row.process
     for (let ms = 0; started && (await startOf(pid)) === started; ms += mountTimes.handOverPollMs) {
       if (ms >= mountTimes.handOverMs)
         throw new NodeError('MOUNT_BUSY', `the mount's previous process (${pid}) is still running`)
       await sleep(this.#deps.clock, mountTimes.handOverPollMs, signal)
     }
+
     await clearDeadMount(this.row.path)
   }
 
   /** Unmounts, shares changes until a deadline, and ends the process. If it throws MOUNT_BUSY, nothing has changed. */
-  async #end(how: { force: boolean }): Promise<void> {
+  async #endChild(how: { force: boolean }): Promise<void> {
     const child = this.#child
-    if (!child) return await this.#takeOver(this.#stopping.signal)
+    if (!child) return await this.#awaitPreviousProcess(this.#stopping.signal)
+
     if (this.#state === 'mounted') {
       if (!child.hasEnded) await unmount(this.row.path, how)
       this.#state = 'mounting'
     }
+
     const left = await this.#within(mountTimes.flushMs, undefined, async () => {
       await child.calls.finish()
       return await child.calls.flush()
     }).catch(logged(this.#deps.log, 'share the changes of a mount'))
+
     const { local } = left ?? this.#pending ?? this.row
-    this.#child = this.#pending = undefined
+    this.#child = undefined
+    this.#pending = undefined
     await child.close()
     await clearDeadMount(this.row.path)
     await this.#save({ staged: left?.paths ?? null, local, process: undefined })
@@ -376,25 +446,34 @@ export class Mount {
    * mount point's mode, and deletes the mount once it has no staged changes or local files.
    */
   async #tidy(): Promise<void> {
-    if (this.#child && this.#state !== 'mounted' && this.#staged === 0) await this.#end({ force: true })
+    const isChildIdle = this.#child && this.#state !== 'mounted' && this.#staged === 0
+    if (isChildIdle) await this.#endChild({ force: true })
+
     const { isWanted, path, mode, local } = this.row
     if (isWanted || this.isForgotten) return
-    if (mode !== undefined)
+
+    if (mode !== undefined) {
       await chmod(path, mode)
         .catch(logged(this.#deps.log, 'restore the mode of a mount point'))
         .then(() => this.#save({ mode: undefined, volume: undefined }))
-    if (this.row.staged !== 0) return
-    if (await hasEntries(this.#local, { ifUnreadable: true })) {
-      const stranded: string[] = []
-      for (const one of local?.stranded ?? [])
-        if (await describe(join(this.#local, one)).catch((error: unknown) => codeOf(error) !== 'NOT_FOUND_PATH'))
-          stranded.push(one)
-      return await (stranded.length === local?.stranded.length
-        ? undefined
-        : this.#save({ local: { ...local, stranded } }))
     }
+    if (this.row.staged !== 0) return
+
+    if (await hasEntries(this.#localDirectory, { ifUnreadable: true })) {
+      // Keep the mount, but stop reporting the stranded files that the user has taken away.
+      const stranded: string[] = []
+      for (const file of local?.stranded ?? []) {
+        const mayExist = await describe(join(this.#localDirectory, file)).catch(
+          (error: unknown) => codeOf(error) !== 'NOT_FOUND_PATH',
+        )
+        if (mayExist) stranded.push(file)
+      }
+      if (stranded.length !== local?.stranded.length) await this.#save({ local: { ...local, stranded } })
+      return
+    }
+
     this.row.local = undefined
-    await rm(this.#directory, { recursive: true, force: true })
+    await rm(this.#stagingDirectory, { recursive: true, force: true })
     await this.#forget()
   }
 
@@ -402,12 +481,16 @@ export class Mount {
     await deleteMountRow(this.#deps.store, this.row)
     this.isForgotten = true
     this.#cancelRetry?.()
-    this.#unwatch?.()
+    this.#unwatchFolder?.()
   }
 
   #save(changes: Partial<MountRow>): Promise<void> {
     Object.assign(this.row, changes)
     return this.#deps.environment.withReserve(() => putMountRow(this.#deps.store, this.row))
+  }
+
+  #saveOrLog(changes: Partial<MountRow>): Promise<void> {
+    return this.#save(changes).catch(logged(this.#deps.log, 'store the state of a mount'))
   }
 
   #within<T>(limitMs: number, signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
@@ -417,6 +500,7 @@ export class Mount {
 
 function explained(error: unknown): Error {
   if (error instanceof CodedError) return error
+
   const missing = missingFuseText(platform.name, codeOf(error), sentenceOf(error))
   return new NodeError(missing ? 'MOUNT_UNSUPPORTED' : 'MOUNT_FAILED', missing ?? sentenceOf(error), { cause: error })
 }

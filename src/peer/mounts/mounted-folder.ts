@@ -32,6 +32,9 @@ import { storeStaged } from './store-staged.ts'
 import { patienceFor, roomOf, type SurroundingsDeps } from './surroundings.ts'
 import { lookUp, pagesOf, type Tree } from './tree.ts'
 
+const reopenPollMs = 20
+const filesStoredAtOnce = 8
+
 export type MountedFolderDeps = SurroundingsDeps & {
   clock: Clock
   log: Log
@@ -74,13 +77,16 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     this.#run(async (folder) => {
       const pages = cursor === undefined ? pagesOf(this.#treeOf(folder), path) : this.#listings.get(cursor)!
       if (cursor !== undefined) this.#listings.delete(cursor)
+
       const entries: NamedEntry[] = []
       while (entries.length < mountLimits.pageEntries) {
         const { done, value } = await pages.next()
         if (done) return { entries }
         for (const entry of value) entries.push(entry)
       }
-      this.#listings.set(++this.#lastCursor, pages)
+
+      this.#lastCursor++
+      this.#listings.set(this.#lastCursor, pages)
       return { entries, cursor: this.#lastCursor }
     })
 
@@ -99,9 +105,9 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       const saved = (cid: CID): Uint8Array | undefined => this.#ruleFiles.find((file) => file.cid.equals(cid))?.content
       const { lookup } = this.#watched!
       const read = (signal: AbortSignal): Promise<SharedRuleFile[]> => lookup.ruleFiles({ signal, saved })
-      const files = await withDeadline(this.#deps.clock, mountLimits.rulesMs, 'fetching the ignore rules', read, {
-        signal,
-      })
+      const { clock } = this.#deps
+      const files = await withDeadline(clock, mountLimits.rulesMs, 'fetching the ignore rules', read, { signal })
+
       this.#ruleFiles = files.flatMap(({ cid, content }) => (content instanceof Error ? [] : { cid, content }))
       const rules = files.flatMap((shared) =>
         rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }),
@@ -113,18 +119,27 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     this.#run(async (folder, signal) => {
       writable(folder).requireRunning()
       this.#release()
+
       using stack = new DisposableStack()
       const lease = stack.use(folder.store.lease('changes of a mount'))
       await using writer = folder.store.writer(lease)
       const reader = this.#content.reader(folder, signal)
       const deps = { writer, signal, reader, directory: this.#options.stagingDirectory }
+
       const results: Awaited<ReturnType<PeerCalls['store']>> = []
-      await eachOf([...contents.keys()], 8, async (at) => {
+      await eachOf([...contents.keys()], filesStoredAtOnce, async (at) => {
         results[at] = await storeStaged(deps, contents[at]!).catch((error: unknown) => ({ why: sentenceOf(error) }))
       })
+
       await writer.flush({ signal })
       signal.throwIfAborted()
-      if (results.some((result) => 'cid' in result) && stack.move()) this.#stored = { folder, lease }
+
+      // Keep the lease until the commit, so that garbage collection does not delete the stored content.
+      if (results.some((result) => 'cid' in result)) {
+        stack.move()
+        this.#stored = { folder, lease }
+      }
+
       return results
     })
 
@@ -133,12 +148,14 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
         // Refuse the commit if the folder was made private or replaced meanwhile. A private folder uses a different
         // store than the one that received the content.
-        if (folder.options.id !== id || (this.#stored && this.#stored.folder.store !== folder.store))
+        const hasOtherStore = this.#stored && this.#stored.folder.store !== folder.store
+        if (folder.options.id !== id || hasOtherStore)
           throw new FoldersError(
             'FOLDER_PAUSED',
             'the folder was made private or replaced while changes were being saved',
             { retryable: true },
           )
+
         return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
       }),
     ).finally(() => this.#release())
@@ -162,7 +179,8 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   }
 
   #treeOf({ state: { nodes, state }, access, options }: OpenFolder): Tree {
-    return { nodes, state, isFrozen: this.#options.isReadOnly || access !== 'write' || options.mode !== 'both' }
+    const isFrozen = this.#options.isReadOnly || access !== 'write' || options.mode !== 'both'
+    return { nodes, state, isFrozen }
   }
 
   #run<T>(work: (folder: OpenFolder, signal: AbortSignal) => Promise<T>): Promise<T> {
@@ -174,33 +192,35 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   async #folder(signal: AbortSignal): Promise<OpenFolder> {
     const { needFolders, clock } = this.#deps
     const { name, onChange } = this.#options
+
     const isOpen = (): boolean => needFolders().get(name)?.isClosed === false
     for (let ms = 0; !isOpen() && ms < mountLimits.delayMaxMs; ms += reopenPollMs)
       await sleep(clock, reopenPollMs, signal)
+
     const folder = needFolders().need(name)
     if (!isOpen()) throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being reopened; try again`)
     if (folder.access === 'none') folder.requireRunning()
-    if (this.#watched?.folder !== folder) {
-      this.#watched?.stop()
-      const stops = [folder.state.onChange(onChange), folder.onClose(onChange)]
-      const lookup = new StateLookup(folder.state, folder.options.id, { isComplete: true })
-      this.#watched = { folder, lookup, stop: () => void stops.map((stop) => stop()) }
-      // Run the Git repairer, unless the folder has a directory and so runs its own.
-      if (folder.options.path === undefined && !this.#treeOf(folder).isFrozen) {
-        const repairs = new WorkerLoop({
-          ...this.#deps,
-          activity: folder.activity,
-          worker: new GitRepairer(folder, name),
-        })
-        repairs.start()
-        stops.push(
-          () => void repairs.stop(),
-          folder.onClose(() => void repairs.stop()),
-        )
-      }
-    }
+
+    if (this.#watched?.folder !== folder) this.#watch(folder, { name, onChange })
     return folder
   }
-}
 
-const reopenPollMs = 20
+  #watch(folder: OpenFolder, { name, onChange }: Pick<MountedFolderOptions, 'name' | 'onChange'>): void {
+    this.#watched?.stop()
+
+    const stops = [folder.state.onChange(onChange), folder.onClose(onChange)]
+    const stopAll = (): void => {
+      for (const stop of stops) stop()
+    }
+    const lookup = new StateLookup(folder.state, folder.options.id, { isComplete: true })
+    this.#watched = { folder, lookup, stop: stopAll }
+
+    // Run the Git repairer, unless the folder has a directory and so runs its own.
+    if (folder.options.path !== undefined || this.#treeOf(folder).isFrozen) return
+
+    const repairs = new WorkerLoop({ ...this.#deps, activity: folder.activity, worker: new GitRepairer(folder, name) })
+    const stopRepairs = (): void => void repairs.stop()
+    repairs.start()
+    stops.push(stopRepairs, folder.onClose(stopRepairs))
+  }
+}

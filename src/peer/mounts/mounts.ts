@@ -37,17 +37,20 @@ export class Mounts implements AsyncDisposable {
       if (typeof name !== 'string') throw new NodeError('REQUEST_INVALID', 'name must be text')
       const missing = missingFuseText(platform.name)
       if (missing) throw new NodeError('MOUNT_UNSUPPORTED', missing)
+
       return this.#adding.run(() => this.#add(name, path, readOnly, signal)).finally(this.#deps.onNews)
     })
 
   readonly remove: Peer['mounts']['remove'] = (given, { force = false, ...options } = {}) =>
     this.#deps.operations.run(options, async () => {
       requireFlag('force', force)
+
       const path = await this.#placeOf(given)
       const here = this.all().filter(({ row }) => row.path === path)
       const mount = here.find(({ row }) => row.isWanted) ?? here[0]
       if (!mount)
         throw new NodeError('MOUNT_UNKNOWN', `no folder is mounted at ${path}; '${commands.mount()}' lists the mounts`)
+
       return await mount.unmount({ force }).finally(this.#deps.onNews)
     })
 
@@ -60,7 +63,8 @@ export class Mounts implements AsyncDisposable {
 
   /** The mounts of one folder, or of all folders. */
   all(folder?: OpenFolder): Mount[] {
-    return this.#mounts.filter((one) => !one.isForgotten && (!folder || one.folder?.options.id === folder.options.id))
+    const isOfFolder = (mount: Mount): boolean => !folder || mount.folder?.options.id === folder.options.id
+    return this.#mounts.filter((mount) => !mount.isForgotten && isOfFolder(mount))
   }
 
   async infos(folder?: OpenFolder): Promise<MountInfo[]> {
@@ -72,11 +76,13 @@ export class Mounts implements AsyncDisposable {
   async flush(signal: AbortSignal, folder: OpenFolder | undefined, limitMs: number): Promise<MountInfo[]> {
     const all = this.all(folder)
     if (all.length === 0) return []
+
     const flush = (signal: AbortSignal): Promise<unknown> =>
-      abortable(Promise.all(all.map((one) => one.flush())), signal)
+      abortable(Promise.all(all.map((mount) => mount.flush())), signal)
     const isDone = await withDeadline(this.#deps.clock, limitMs, 'sharing', flush, { signal }).catch(() =>
       signal.throwIfAborted(),
     )
+
     // After a timeout or failure, a mount's process may have changes that it has not reported. So for active mounts,
     // report a count of 0 staged changes as unknown.
     return all.map(({ info }) =>
@@ -91,6 +97,7 @@ export class Mounts implements AsyncDisposable {
   requireNone(folder?: OpenFolder): void {
     const info = this.all(folder).find(({ row }) => row.isWanted || row.staged !== 0)?.info
     if (!info) return
+
     const { name, path, state } = info
     throw refused(
       state === 'unmounted'
@@ -112,19 +119,24 @@ export class Mounts implements AsyncDisposable {
     const { needFolders, random } = this.#deps
     const path = await this.#placeOf(given)
     if (/\p{Cc}/u.test(path)) throw refused('the path of a mount cannot contain line breaks or control characters')
+
     const folder = await needFolders().attach(typedFolderName(typed, needFolders), signal)
     if (folder.access === 'none') folder.requireRunning()
+
     const same = this.all(folder).find(({ row }) => row.isWanted && row.path === path)
     if (!same) await requireNoMount(this.#deps, path)
     if (this.#isStopping) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
+
     const { id: folderId, name } = folder.options
     const id = Buffer.from(random.bytes(8)).toString('hex')
     // Reuse an earlier mount of this folder, so that the unshared changes and files that it left appear again.
+    const isReusable = ({ row }: Mount): boolean => !row.isWanted && (!isReadOnly || row.staged === 0)
     const mount =
       same ??
-      this.all(folder).find(({ row }) => !row.isWanted && (!isReadOnly || row.staged === 0)) ??
+      this.all(folder).find(isReusable) ??
       new Mount(this.#deps, { id, folderId, name, path, isReadOnly, isWanted: false, staged: 0 })
     this.#mounts = [...new Set([...this.all(), mount])]
+
     await mount.mount({ path, isReadOnly }, signal)
     return mount.info
   }
@@ -133,6 +145,7 @@ export class Mounts implements AsyncDisposable {
     if (typeof given !== 'string' || given === '' || given.includes('\0'))
       throw new NodeError('REQUEST_INVALID', 'specify the mount by the path of its directory')
     if (this.all().some(({ row }) => row.path === resolve(given))) return resolve(given)
+
     const { environment } = this.#deps
     const path = await environment.futurePath(given)
     // Follow a remaining symbolic link here: `futurePath` does not resolve one to a dead mount or a missing directory.

@@ -16,17 +16,26 @@ type Deps = Pick<OnlineDeps, 'store' | 'environment'>
 export const refused = (why: string): NodeError => new NodeError('MOUNT_REFUSED', why)
 
 function requireApart(path: string, other: string, what: string, advice = 'use another directory'): void {
-  const relation = path === other ? 'is' : isInside(path, other) ? 'is inside' : isInside(other, path) && 'contains'
+  const relation = relationOf(path, other)
   if (relation) throw refused(`'${path}' ${relation} ${what}; ${advice}`)
+}
+
+function relationOf(path: string, other: string): 'is' | 'is inside' | 'contains' | undefined {
+  if (path === other) return 'is'
+  if (isInside(path, other)) return 'is inside'
+  if (isInside(other, path)) return 'contains'
+  return undefined
 }
 
 /** Throws MOUNT_REFUSED for a path in or above a mount of this peer. */
 export async function requireNoMount({ store, environment }: Deps, path: string, advice?: string): Promise<void> {
   const rows = mountRows(store).filter(({ isWanted }) => isWanted)
   if (rows.length === 0) return
+
   const check = (full: string): void => {
     for (const row of rows) requireApart(full, row.path, `the mount of '${row.name}' at ${row.path}`, advice)
   }
+
   // Check the literal path first, because resolving symbolic links could access the mount.
   check(resolve(path))
   check(await environment.futurePath(path))
@@ -34,7 +43,9 @@ export async function requireNoMount({ store, environment }: Deps, path: string,
 
 /** The mount point of the file system that has the parent of a path. */
 export async function volumeOf(path: string): Promise<string | undefined> {
-  const above = (await systemMounts()).map((one) => one.path).filter((one) => one !== path && isInside(path, one))
+  const mountPoints = (await systemMounts()).map((mount) => mount.path)
+  const above = mountPoints.filter((mountPoint) => mountPoint !== path && isInside(path, mountPoint))
+
   return above.sort((a, b) => b.length - a.length)[0]
 }
 
@@ -46,28 +57,37 @@ export async function prepareDirectory(
 ): Promise<boolean> {
   requireApart(path, await environment.realPath(home.path), 'the home directory of this peer')
   for (const { directory } of store.disks.places()) requireApart(path, directory, 'a disk of this peer')
+
   const table = store.table('folders')
-  for (const folder of [table, ...privateTables(table)].flatMap(openRows))
+  const folders = [table, ...privateTables(table)].flatMap(openRows)
+  for (const folder of folders) {
     if (folder.path !== undefined) requireApart(path, folder.path, `the directory of the folder '${folder.name}'`)
-  for (const other of await systemMounts())
+  }
+  for (const other of await systemMounts()) {
     if (other.isPotluck || other.path === path) requireApart(path, other.path, 'another mount')
+  }
+
   if ((await environment.futurePath(path)) !== path)
     throw refused(`'${path}' cannot be used, because part of that path has become a symbolic link`)
-  if (!withParents && volume !== undefined && ((await volumeOf(path)) ?? volume).length < volume.length)
-    throw refused(`the disk at '${volume}' is not mounted`)
-  const isEmpty = async (): Promise<boolean> => {
-    await mkdir(path, { recursive: withParents }).catch((error: unknown) => {
-      if (codeOf(error) !== 'EEXIST') throw error
-    })
-    await using directory = await opendir(path)
-    return (await directory.read()) === null
+  if (!withParents && volume !== undefined) {
+    const currentVolume = (await volumeOf(path)) ?? volume
+    if (currentVolume.length < volume.length) throw refused(`the disk at '${volume}' is not mounted`)
   }
-  const fail = (error: unknown): never => {
-    throw refused(
-      `'${path}' ${codeOf(error) === 'ENOTDIR' ? 'is not a directory' : `cannot be used: ${sentenceOf(error)}`}`,
-    )
-  }
-  return await isEmpty().catch(fail)
+
+  return await createOrInspect(path, { withParents }).catch((error: unknown) => {
+    if (codeOf(error) === 'ENOTDIR') throw refused(`'${path}' is not a directory`)
+    throw refused(`'${path}' cannot be used: ${sentenceOf(error)}`)
+  })
+}
+
+/** Returns whether the directory is empty. */
+async function createOrInspect(path: string, { withParents }: { withParents: boolean }): Promise<boolean> {
+  await mkdir(path, { recursive: withParents }).catch((error: unknown) => {
+    if (codeOf(error) !== 'EEXIST') throw error
+  })
+
+  await using directory = await opendir(path)
+  return (await directory.read()) === null
 }
 
 export const notEmpty = (path: string): NodeError => refused(`'${path}' is not empty, and a mount would hide its files`)

@@ -16,7 +16,9 @@ import { stagedAdvice, stagedIn, strandedAdvice, strandedIn } from './text.ts'
 const hasStaged = ({ staged }: MountInfo): boolean => staged !== 0
 
 export function folderWithMounts(folder: FolderInfo, mounts: MountInfo[]): FolderInfo {
-  if (!mounts.some(hasStaged)) return mounts.length > 0 ? { ...folder, mounts } : folder
+  if (mounts.length === 0) return folder
+  if (!mounts.some(hasStaged)) return { ...folder, mounts }
+
   const { state, replication } = folder
   const why = 'changes in a mount are not shared yet'
   return {
@@ -28,50 +30,49 @@ export function folderWithMounts(folder: FolderInfo, mounts: MountInfo[]): Folde
 }
 
 export function mountProblems({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId | undefined): Problem[] {
-  const stranded = { what: strandedIn(info), mend: strandedAdvice(info) }
+  const problems = stateProblems({ row, info }, peer)
+  if (!info.stranded) return problems
+
+  const details = { what: strandedIn(info), mend: strandedAdvice(info) }
   const folder = { name: info.name, isPrivate: isPrivateId(row.folderId) }
-  const text = inFolder(folder, stranded, (it) => `some files in a mount of ${it} have no copy`)
-  return [
-    ...ofState({ row, info }, peer),
-    ...(info.stranded ? [{ id: `mount/${row.id}/local`, kind: 'mount', peer, ...text } as const] : []),
-  ]
+  const text = inFolder(folder, details, (subject) => `some files in a mount of ${subject} have no copy`)
+
+  return [...problems, { id: `mount/${row.id}/local`, kind: 'mount', peer, ...text }]
 }
 
 /** Reports the files that exist only in a mount, such as ignored ones, as lost with this machine. */
 export async function localRisks(mounts: readonly MountInfo[]): Promise<RiskFinding[]> {
   const all: RiskFinding[] = []
   for (const { name: folder, localIn } of mounts) {
+    if (!localIn) continue
+
     const tally = new RiskTally('unshareable')
-    for await (const path of localIn ? filesBelow(localIn) : []) tally.add({ level: levels.loss, obstacles: [] }, path)
-    all.push(
-      ...tally.findings.map((one) => ({
-        ...one,
-        folder,
-        why: `they are ignored or incomplete, and only in ${localIn}`,
-      })),
-    )
+    for await (const path of filesBelow(localIn)) tally.add({ level: levels.loss, obstacles: [] }, path)
+
+    const why = `they are ignored or incomplete, and only in ${localIn}`
+    for (const finding of tally.findings) all.push({ ...finding, folder, why })
   }
+
   return all
 }
 
-function ofState({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId | undefined): Problem[] {
+function stateProblems({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId | undefined): Problem[] {
   const { name, path, state, why, stagedWhy } = info
-  if (state !== 'failed' && (state === 'mounting' || !stagedWhy)) return []
-  const details = stagedWhy
-    ? { what: stagedIn(info), mend: stagedAdvice(info) }
-    : {
-        what: `the folder ${name} cannot be mounted at ${path}: ${why}`,
-        mend: `'${info.readOnly ? commands.mountReadOnly(name, path) : commands.mount(name, path)}' tries again now, and '${commands.unmount(path)}' removes the mount`,
-      }
-  const summary = (it: string): string =>
-    stagedWhy ? `changes in a mount of ${it} cannot be shared` : `${it} cannot be mounted`
-  return [
-    {
-      id: `mount/${row.id}`,
-      kind: 'mount',
-      finding: stagedWhy ? { cause: 'stuck', folder: name } : undefined,
-      peer,
-      ...inFolder({ name, isPrivate: isPrivateId(row.folderId) }, details, summary),
-    },
-  ]
+  const id = `mount/${row.id}`
+  const folder = { name, isPrivate: isPrivateId(row.folderId) }
+
+  if (stagedWhy && state !== 'mounting') {
+    const details = { what: stagedIn(info), mend: stagedAdvice(info) }
+    const text = inFolder(folder, details, (subject) => `changes in a mount of ${subject} cannot be shared`)
+    return [{ id, kind: 'mount', finding: { cause: 'stuck', folder: name }, peer, ...text }]
+  }
+  if (state !== 'failed') return []
+
+  const retry = info.readOnly ? commands.mountReadOnly(name, path) : commands.mount(name, path)
+  const details = {
+    what: `the folder ${name} cannot be mounted at ${path}: ${why}`,
+    mend: `'${retry}' tries again now, and '${commands.unmount(path)}' removes the mount`,
+  }
+  const text = inFolder(folder, details, (subject) => `${subject} cannot be mounted`)
+  return [{ id, kind: 'mount', finding: undefined, peer, ...text }]
 }

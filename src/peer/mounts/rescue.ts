@@ -20,20 +20,27 @@ export async function rescueStaged(directory: string, store: BlockReader): Promi
     if (codeOf(error) !== 'ENOENT') throw error
     return ''
   })
+
   for (const [at, { path, now }] of replay(journal, bootId()).records.entries()) {
     if (now?.type !== 'file' || now.content.stored) continue
+
     const draft = join(directory, `rescued-${at}`)
     let kind = 'files'
     await writeFile(draft, '')
     await truncate(draft, now.content.sizeBytes)
+
     for (const [start, end, source] of now.content.extents) {
       const into = createWriteStream(draft, { flags: 'r+', start })
-      if (isStaged(source)) await pipeline(createReadStream(join(directory, source), { start, end: end - 1 }), into)
-      else
-        await pipeline(readFile(store, CID.parse(source), { offset: start, length: end - start }), into).catch(() => {
+      if (isStaged(source)) {
+        await pipeline(createReadStream(join(directory, source), { start, end: end - 1 }), into)
+      } else {
+        const unchanged = readFile(store, CID.parse(source), { offset: start, length: end - start })
+        await pipeline(unchanged, into).catch(() => {
           kind = 'incomplete'
         })
+      }
     }
+
     await mkdir(dirname(join(directory, kind, path)), { recursive: true })
     await rename(draft, join(directory, kind, path))
   }

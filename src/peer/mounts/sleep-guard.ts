@@ -13,14 +13,19 @@ const script = `for i in $(seq 240); do case $(busctl get-property ${property}) 
 /** Calls back before the system sleeps, until the returned function is called. Without logind it does nothing. */
 export function beforeSleep(onSleep: () => void): () => void {
   if (!platform.hasLinuxCalls) return () => {}
+
   const lock = ['--what=sleep', '--mode=delay', '--who=potluck', '--why=A read of a mount is waiting']
   const child = spawn('systemd-inhibit', [...lock, 'sh', '-c', script], { stdio: ['ignore', 'pipe', 'ignore'] })
+
   let isAnnounced = false
   child.on('error', () => {}).unref()
   child.stdout?.once('data', () => {
     isAnnounced = true
     onSleep()
   })
+
   // Once a suspend is announced, keep delaying it (for two seconds) while the failed reads reach their programs.
-  return () => void (isAnnounced || child.kill())
+  return () => {
+    if (!isAnnounced) child.kill()
+  }
 }

@@ -12,9 +12,11 @@ const withoutHostFlags = { NODE_OPTIONS: '' }
 export function spawnMountProcess(): ChildProcess {
   const isSource = extname(import.meta.url) === '.ts'
   const entry = new URL(isSource ? '../fuse/mount-process.ts' : '../../bundle/mount-process.js', import.meta.url)
+
   // Use one malloc arena to save memory. By default glibc gives each FUSE thread an arena that retains freed memory,
   // although these threads run one at a time.
   const env = { ...process.env, MALLOC_ARENA_MAX: '1', ...withoutHostFlags }
+
   // Pass only `heapFlags`: potluck's single-executable build accepts no other flags before a script.
   return spawn(process.execPath, [...heapFlags, fileURLToPath(entry)], {
     env,

@@ -30,19 +30,25 @@ export async function storeStaged(deps: StoreStagedDeps, content: Unstored): Pro
     await writer.put(block, { signal })
     return { cid: `${block.cid}`, sizeBytes: target.byteLength, dagBytes: block.bytes.byteLength }
   }
+
   const { extents, sizeBytes } = content
   const layout = new FileLayout(defaultProfile)
   const unchanged = await unchangedLeaves(deps, extents)
   let zeros: Part | undefined
+
+  // An empty file has one empty leaf.
   for (let start = 0; start === 0 || start < sizeBytes; start += chunkBytes) {
     signal.throwIfAborted()
     const length = Math.min(chunkBytes, sizeBytes - start)
     const parts = within(extents, start, start + length)
-    const known = parts.length === 0 ? zeros : unchanged.get(start)
+    const isHole = parts.length === 0
+    const known = isHole ? zeros : unchanged.get(start)
     const leaf = known?.sizeBytes === length ? known : await storeChunk(deps, parts, { start, length })
-    if (parts.length === 0) zeros = leaf
+    if (isHole) zeros = leaf
+
     for (const node of layout.add(leaf)) await writer.put(node, { signal })
   }
+
   const { root, done } = layout.finish()
   for (const node of done) await writer.put(node, { signal })
   return { cid: `${root.cid}`, sizeBytes, dagBytes: root.tsize }
@@ -53,13 +59,16 @@ async function unchangedLeaves(deps: StoreStagedDeps, extents: readonly Extent[]
   const found = new Map<number, Part>()
   for (const [start, end, source] of extents) {
     if (isStaged(source) || end - start < chunkBytes) continue
+
     const root = CID.parse(source)
     const range = { offset: start, length: end - start, signal: deps.signal }
     // Reuse only raw leaves that were not read. If `bytes` is set, it may be only part of the block.
-    for await (const { cid, offset, length, bytes } of leavesOf(deps.reader, root, { ...range, skipRaw: true }))
-      if (!bytes && cid.code === codecs.raw && offset >= start && offset + length <= end)
-        found.set(offset, { cid, sizeBytes: length, tsize: length })
+    for await (const { cid, offset, length, bytes } of leavesOf(deps.reader, root, { ...range, skipRaw: true })) {
+      const isWithin = offset >= start && offset + length <= end
+      if (!bytes && cid.code === codecs.raw && isWithin) found.set(offset, { cid, sizeBytes: length, tsize: length })
+    }
   }
+
   return found
 }
 
@@ -69,14 +78,22 @@ async function storeChunk(
   { start, length }: { start: number; length: number },
 ): Promise<Part> {
   const chunk = Buffer.alloc(length)
-  for (const [source, some] of Map.groupBy(parts, ([, , source]) => source)) {
-    const from = some[0]![0]
-    const to = some.at(-1)![1]
-    const bytes = some.length === 1 ? chunk.subarray(from - start, to - start) : Buffer.alloc(to - from)
-    if ((await readSource(deps, source, bytes, from)) < bytes.length)
-      throw new Error(`${source} is shorter than recorded`)
-    if (some.length > 1) for (const [a, b] of some) bytes.copy(chunk, a - start, a - from, b - from)
+
+  // Read each source once, from its first extent to its last. A single extent is read straight into the chunk.
+  for (const [source, extents] of Map.groupBy(parts, ([, , source]) => source)) {
+    const [from] = extents[0]!
+    const [, to] = extents.at(-1)!
+    const isSingle = extents.length === 1
+    const bytes = isSingle ? chunk.subarray(from - start, to - start) : Buffer.alloc(to - from)
+
+    const bytesRead = await readSource(deps, source, bytes, from)
+    if (bytesRead < bytes.length) throw new Error(`${source} is shorter than recorded`)
+    if (isSingle) continue
+
+    for (const [extentStart, extentEnd] of extents)
+      bytes.copy(chunk, extentStart - start, extentStart - from, extentEnd - from)
   }
+
   const block = leafBlock(defaultProfile, chunk)
   await deps.writer.put(block, { signal: deps.signal })
   return partOf(block, length)
@@ -87,6 +104,7 @@ async function readSource(deps: StoreStagedDeps, source: string, into: Buffer, o
     await using file = await open(join(deps.directory, source))
     return (await file.read(into, 0, into.length, offset)).bytesRead
   }
+
   const root = CID.parse(source)
   let filled = 0
   for await (const bytes of readFile(deps.reader, root, { offset, length: into.length, signal: deps.signal })) {

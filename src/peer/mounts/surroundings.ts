@@ -10,11 +10,14 @@ export type SurroundingsDeps = Pick<OnlineDeps, 'store' | 'environment'> & { onl
 /** The addresses of the connected members that offer storage space, or have the folder's files. */
 function holdersOf(online: Online | undefined, { others, isPrivate }: OpenFolder): string[] {
   if (!online) return []
+
   const { membership } = online.components.circles[isPrivate ? 'vault' : 'readable']
-  const keepers = new Set(others.flatMap(({ peer, keeps }) => (keeps === 'nothing' ? [] : peer)))
-  return online.host.network
+  const keepers = new Set(others.filter(({ keeps }) => keeps !== 'nothing').map(({ peer }) => peer))
+  const holders = online.host.network
     .connected()
-    .flatMap(({ peer, remote }) => (keepers.has(peer) || membership.member(peer)?.capacity ? remote : []))
+    .filter(({ peer }) => keepers.has(peer) || membership.member(peer)?.capacity)
+
+  return holders.map(({ remote }) => remote)
 }
 
 export function patienceFor({ online, environment }: SurroundingsDeps, folder: () => OpenFolder): Patience {
@@ -32,9 +35,12 @@ export function patienceFor({ online, environment }: SurroundingsDeps, folder: (
 
 export function roomOf({ store: { disks }, online }: SurroundingsDeps, folder: OpenFolder): Room {
   const added = disks.writable().filter((disk) => disk !== disks.home && !disk.isSlow)
-  const [best] = added.map((disk) => ({ disk, ...disks.shares([disk])[0]! })).sort((a, b) => b.freeBytes - a.freeBytes)
+  const withSpace = added.map((disk) => ({ disk, ...disks.shares([disk])[0]! }))
+  const [best] = withSpace.sort((a, b) => b.freeBytes - a.freeBytes)
   const directory = best && disks.places().find(({ path }) => path === best.disk.place.path)?.directory
+
   const isTaken = folder.state.roots.keeps !== 'all' && holdersOf(online(), folder).length > 0
+
   return {
     disk: directory ? { directory, freeBytes: best.freeBytes, totalBytes: best.totalBytes } : undefined,
     sentBytes: isTaken ? online()?.components.exchange.status().bytesSent : undefined,

@@ -5,9 +5,16 @@ import * as systemCommands from '../../advice/system.ts'
 import type { MountInfo } from '../../api/mounts.ts'
 
 export function stagedText({ staged, stagedWhy }: Pick<MountInfo, 'staged' | 'stagedWhy'>): string {
-  const subject =
-    staged === null ? 'some changes may not be' : staged === 1 ? '1 change is not' : `${staged} changes are not`
-  return `${subject} shared yet${stagedWhy ? ` (${stagedWhy})` : ''}`
+  return `${subjectOf(staged)} shared yet${inParentheses(stagedWhy)}`
+}
+
+function subjectOf(staged: number | null): string {
+  if (staged === null) return 'some changes may not be'
+  return staged === 1 ? '1 change is not' : `${staged} changes are not`
+}
+
+function inParentheses(reason: string | undefined): string {
+  return reason ? ` (${reason})` : ''
 }
 
 const states: Record<MountInfo['state'], string> = {
@@ -20,13 +27,14 @@ const states: Record<MountInfo['state'], string> = {
 
 export function mountLine(mount: MountInfo): string {
   const { name, state, path, readOnly, why, staged } = mount
-  const line = `${name} ${states[state]} ${path}${readOnly ? ', read-only' : ''}${why ? ` (${why})` : ''}`
-  return [
-    line,
-    ...(staged === 0 ? [] : [stagedText(mount)]),
-    ...(mount.localIn ? [localText(mount.localIn)] : []),
-    ...(mount.heldBack ? [heldBackText(mount.heldBack)] : []),
-  ].join('; ')
+  const access = readOnly ? ', read-only' : ''
+
+  const parts = [`${name} ${states[state]} ${path}${access}${inParentheses(why)}`]
+  if (staged !== 0) parts.push(stagedText(mount))
+  if (mount.localIn) parts.push(localText(mount.localIn))
+  if (mount.heldBack) parts.push(heldBackText(mount.heldBack))
+
+  return parts.join('; ')
 }
 
 function heldBackText(paths: readonly string[]): string {
@@ -47,21 +55,25 @@ const lacks: Record<string, string> = {
 
 /** What to install, and how to use WebDAV instead. Undefined on Linux and macOS unless `code` means FUSE is missing. */
 export function missingFuseText(system: string, code = '', message = ''): string | undefined {
-  const lack =
-    system !== 'linux' && system !== 'darwin'
-      ? 'mounts need Linux or macOS'
-      : code.startsWith('EMACFUSE')
-        ? 'macFUSE is missing, too old or not enabled: install it from https://macfuse.github.io and allow it in System Settings'
-        : { ...lacks, EFUSEMISSING: message, EFUSEBINARY: message }[code]
+  const lack = lackOf(system, code, message)
+  if (!lack) return lack
+
   const clients: Record<string, string> = {
     darwin: 'open http://127.0.0.1:8081/ with Go > Connect to Server in the Finder',
     win32: `install rclone and WinFsp and run '${systemCommands.configureRclone}' and '${systemCommands.mountWithRclone}'`,
   }
   const client = clients[system] ?? 'open dav://127.0.0.1:8081/ in the file manager'
-  return (
-    lack &&
-    `${lack}. To use WebDAV instead, start the peer with '--webdav 127.0.0.1:8081', get a login with '${commands.keyCreateForFolder('files', 'NAME')}', then ${client}`
-  )
+
+  return `${lack}. To use WebDAV instead, start the peer with '--webdav 127.0.0.1:8081', get a login with '${commands.keyCreateForFolder('files', 'NAME')}', then ${client}`
+}
+
+function lackOf(system: string, code: string, message: string): string | undefined {
+  if (system !== 'linux' && system !== 'darwin') return 'mounts need Linux or macOS'
+  if (code.startsWith('EMACFUSE'))
+    return 'macFUSE is missing, too old or not enabled: install it from https://macfuse.github.io and allow it in System Settings'
+  if (code === 'EFUSEMISSING' || code === 'EFUSEBINARY') return message
+
+  return lacks[code]
 }
 
 export const stagedIn = (mount: MountInfo): string =>
@@ -73,17 +85,18 @@ export const stagedAdvice = ({ path }: MountInfo): string =>
 export const localText = (directory: string): string => `files that only this machine has are in ${directory}`
 
 export function strandedIn({ name, path, stranded = [] }: MountInfo): string {
-  const named = stranded
-    .slice(0, 3)
-    .map((one) => JSON.stringify(one))
-    .join(', ')
-  return `in the mount of ${name} at ${path}, incomplete or unshared files have no copy: ${named}${stranded.length > 3 ? ' and more' : ''}`
+  const named = stranded.slice(0, 3).map((file) => JSON.stringify(file))
+  const more = stranded.length > named.length ? ' and more' : ''
+
+  return `in the mount of ${name} at ${path}, incomplete or unshared files have no copy: ${named.join(', ')}${more}`
 }
 
 export function strandedAdvice({ readOnly, state, localIn, stranded }: MountInfo): string {
-  if (!readOnly && state === 'mounted' && stranded?.every((path) => path.endsWith('-wal')))
+  const isWritable = !readOnly && state === 'mounted'
+  if (!isWritable) return `move them out of ${localIn}, or mount the folder for writing`
+
+  if (stranded?.every((path) => path.endsWith('-wal')))
     return 'a SQLite log may have commits that its database lacks: open and close the database if they belong together, or else move the log away'
-  return readOnly || state !== 'mounted'
-    ? `move them out of ${localIn}, or mount the folder for writing`
-    : 'a file with "incomplete" in its name was left by a failed write: delete it, or rename it to share it'
+
+  return 'a file with "incomplete" in its name was left by a failed write: delete it, or rename it to share it'
 }

@@ -14,6 +14,8 @@ import { mountLimits } from '../fuse/limits.ts'
 import { nameOf, parentOf } from '../fuse/paths.ts'
 import type { Entry, NamedEntry, PeerCalls } from '../fuse/protocol.ts'
 
+const extensionLengthMax = 12
+
 export interface Tree {
   nodes: Nodes
   state: State
@@ -28,10 +30,13 @@ interface View {
 
 export async function lookUp(tree: Tree, path: string): ReturnType<PeerCalls['lookup']> {
   const { nodes, state, isFrozen } = tree
-  if (mayBeUnlisted(path) && !(await nodes.shownAt(state.top, [path])))
+  const isVirtual = mayBeUnlisted(path) && !(await nodes.shownAt(state.top, [path]))
+  if (isVirtual)
     return { entries: [[path, directoryEntry(state.top?.latestMs, isFrozen || path !== '')]], isAll: false }
+
   const view = await viewOf(tree, parentOf(path))
   if (view.find) return { entries: await view.find(nameOf(path)), isAll: false }
+
   return { entries: (await Array.fromAsync(view.pages())).flat(), isAll: true }
 }
 
@@ -44,22 +49,34 @@ async function viewOf(tree: Tree, path: string): Promise<View> {
   const { nodes, state } = tree
   const names = path === '' ? [] : path.split('/')
   const [first, kind, ...rest] = names
-  if (!first || !mayBeUnlisted(first) || (await nodes.shownAt(state.top, [first])))
-    return await filesView(tree, state.top, names)
-  const fixed = (entries: NamedEntry[]): View => ({ pages: () => [entries] })
-  if (!kind) return fixed(['files', 'snapshots'].map((name) => [name, directoryEntry(state.top?.latestMs)]))
+  // A real entry hides the virtual directory of the same name.
+  const isVirtual = first && mayBeUnlisted(first) && !(await nodes.shownAt(state.top, [first]))
+  if (!isVirtual) return await filesView(tree, state.top, names)
+
+  if (!kind) return fixedView(['files', 'snapshots'].map((name) => [name, directoryEntry(state.top?.latestMs)]))
   if (kind === 'files') return await versionsView(tree, rest.join('/'))
-  const all = (state.snapshots ?? []).filter((one): one is Snapshot => one.kind !== 'schedule' && kind === 'snapshots')
+  if (kind !== 'snapshots') return fixedView([])
+
+  const all = (state.snapshots ?? []).filter((entry): entry is Snapshot => entry.kind !== 'schedule')
   const snapshots = named(all, ({ label }, suffix) => usableName(label) + suffix)
-  if (rest.length === 0) return fixed(Array.from(snapshots, ([name, { atMs }]) => [name, directoryEntry(atMs)]))
+  if (rest.length === 0) return fixedView(Array.from(snapshots, ([name, { atMs }]) => [name, directoryEntry(atMs)]))
+
   return await filesView({ ...tree, isFrozen: true }, snapshots.get(rest[0]!)?.top, rest.slice(1))
+}
+
+function fixedView(entries: NamedEntry[]): View {
+  return { pages: () => [entries] }
 }
 
 async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, names: string[]): Promise<View> {
   const directory = names.length === 0 ? top : (await nodes.shownAt(top, names))?.below
   const entriesOf = (all: Shown[]): NamedEntry[] =>
     all.filter((shown) => !isMarkerIn(names, shown)).map((shown) => [shown.name, entryOf(shown, isFrozen)])
-  const find: View['find'] = async (name) => entriesOf([...(await nodes.shownAtAll(directory, [name])).values()])
+  const find: View['find'] = async (name) => {
+    const found = await nodes.shownAtAll(directory, [name])
+    return entriesOf([...found.values()])
+  }
+
   async function* pages(): AsyncGenerator<NamedEntry[]> {
     // Rows that are involved in conflicts are listed last and together, because their displayed names depend on each
     // other.
@@ -70,7 +87,9 @@ async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, 
     }
     yield entriesOf(shownIn(entangled.sort(([a], [b]) => compareTexts(a, b))))
   }
-  return { pages, find: (await isLarge(nodes, directory)) ? find : undefined }
+
+  const needsFind = await isLarge(nodes, directory)
+  return { pages, find: needsFind ? find : undefined }
 }
 
 /** Shows a path's history as a directory: a file per version, and a subdirectory per past or present child. */
@@ -78,44 +97,60 @@ async function versionsView({ nodes, state }: Tree, path: string): Promise<View>
   const row = path === '' ? undefined : (await rowsAt(nodes, state.top, [path])).get(path)
   const directory = path === '' ? state.top : row?.below
   const versions = row ? versionsOf(nameOf(path), row) : []
-  const entriesOf = (rows: Iterable<NamedRow>): NamedEntry[] =>
-    [...rows].flatMap(([name, { live, past, below }]): NamedEntry[] => {
-      const changedMs = below?.latestMs ?? live[0]?.atMs ?? past[0]?.untilMs
-      return changedMs === undefined ? [] : [[name, directoryEntry(changedMs)]]
-    })
-  const find: View['find'] = async (name) => [...versions, ...entriesOf(await nodes.rowsOf(directory?.names, [name]))]
+
+  const find: View['find'] = async (name) => {
+    const rows = await nodes.rowsOf(directory?.names, [name])
+    return [...versions, ...historyDirectories(rows)]
+  }
+
   async function* pages(): AsyncGenerator<NamedEntry[]> {
     yield versions
-    for await (const rows of nodes.groups(directory?.names)) yield entriesOf(rows)
+    for await (const rows of nodes.groups(directory?.names)) yield historyDirectories(rows)
   }
-  return { pages, find: (await isLarge(nodes, directory)) ? find : undefined }
+
+  const needsFind = await isLarge(nodes, directory)
+  return { pages, find: needsFind ? find : undefined }
+}
+
+function historyDirectories(rows: Iterable<NamedRow>): NamedEntry[] {
+  const entries: NamedEntry[] = []
+  for (const [name, { live, past, below }] of rows) {
+    const changedMs = below?.latestMs ?? live[0]?.atMs ?? past[0]?.untilMs
+    if (changedMs !== undefined) entries.push([name, directoryEntry(changedMs)])
+  }
+
+  return entries
 }
 
 /** An entry for each version, named like `2026-12-24 18.05.11 laptop.jpg`. Times are UTC, as for conflict copies. */
 function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
-  const versions = named(all, ({ atMs, dot }, suffix) => {
-    return (
-      usableName(`${timeInName(atMs)} ${machineOf(dot)}`) + suffix + (extname(name).length <= 12 ? extname(name) : '')
-    )
+  const extension = extname(name).length <= extensionLengthMax ? extname(name) : ''
+  const versions = named(
+    all,
+    ({ atMs, dot }, suffix) => usableName(`${timeInName(atMs)} ${machineOf(dot)}`) + suffix + extension,
+  )
+
+  return Array.from(versions, ([versionName, version]) => {
+    const shown = { name, row: name, item: version.item, entries: [version], below: undefined, isCopy: false }
+    return [versionName, entryOf(shown, true)]
   })
-  return Array.from(versions, ([as, one]) => [
-    as,
-    entryOf({ name, row: name, item: one.item, entries: [one], below: undefined, isCopy: false }, true),
-  ])
 }
 
 /** Gives each item a unique name. Later duplicates get the suffixes `~2`, `~3` and so on. */
 function named<T extends Pick<Snapshot, 'atMs' | 'dot'>>(
   all: readonly T[],
-  nameWith: (one: T, suffix: string) => string,
+  nameWith: (item: T, suffix: string) => string,
 ): Map<string, T> {
+  const oldestFirst = all.toSorted((a, b) => a.atMs - b.atMs || compareTexts(keyOfDot(a.dot), keyOfDot(b.dot)))
+
   const found = new Map<string, T>()
-  for (const one of all.toSorted((a, b) => a.atMs - b.atMs || compareTexts(keyOfDot(a.dot), keyOfDot(b.dot)))) {
-    let name = nameWith(one, '')
-    for (let number = 2; found.has(name); number++) name = nameWith(one, `~${number}`)
-    found.set(name, one)
+  for (const item of oldestFirst) {
+    let name = nameWith(item, '')
+    for (let number = 2; found.has(name); number++) name = nameWith(item, `~${number}`)
+    found.set(name, item)
   }
+
   return found
 }
 
@@ -136,6 +171,7 @@ function directoryEntry(changedMs = 0, isFrozen = true): Entry {
 function entryOf(shown: Shown, isFrozen: boolean): Entry {
   const { item, entries, below, isCopy } = shown
   const changedMs = Math.max(below?.latestMs ?? 0, ...entries.map(({ atMs }) => atMs))
+
   return {
     type: item.type,
     mode: item.type === 'link' ? 0o777 : item.mode & 0o777,
