@@ -23,11 +23,13 @@ const tcpOrigin = /^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+\/(p2p|ipfs)\/[^/]
 /** The origins that can be dialed: TCP addresses with a peer ID. Clients also list other transports. */
 export function peersAt(origins: readonly string[]): PeerInfo[] {
   const peers = new Map<PeerId, string[]>()
-  for (const origin of origins.filter((text) => tcpOrigin.test(text) && isAddress(text))) {
+  const dialable = origins.filter((text) => tcpOrigin.test(text) && isAddress(text))
+  for (const origin of dialable) {
     const address = parseAddress(origin)
     const peer = peerOfAddress(address)
     if (peer) peers.set(peer, [...(peers.get(peer) ?? []), bareAddress(address)])
   }
+
   return Array.from(peers, ([peer, addresses]) => ({ peer, addresses }))
 }
 
@@ -39,8 +41,10 @@ export async function fetchFromOutside(
   await using host = await openOutboundHost({ clock, random, log })
   const throttles = newThrottles(clock, { download: peer.settings['limit.download'] })
   const common = { ...throttles, network: throttledNetwork(host.network, throttles), clock, log }
-  await using nothing = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
-  await using bitswap = await Bitswap.open({ ...common, store: nothing, held: newMemoryBudgets(), onSent: () => {} })
+
+  await using emptyStore = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
+  await using bitswap = await Bitswap.open({ ...common, store: emptyStore, held: newMemoryBudgets(), onSent: () => {} })
+
   const findProviders = async function* () {
     for (const origin of origins) yield { ...origin, via: 'peers' as const }
   }
@@ -54,6 +58,7 @@ export async function fetchFromOutside(
     pacing: new Pacing(common, { bytesPerSecond: undefined }),
   }
   const exchange = new Exchange(parts, bitswap, { bytesSent: 0, bytesReceived: 0, heldBytes: 0 }, new Scope())
+
   await using session = exchange.session(root, lease, { hints: origins, signal })
   await session.fetchDag(root, { signal })
 }

@@ -18,6 +18,7 @@ export interface RpcContext {
 /** Throws REF_INVALID, REQUEST_INVALID, and ROLE_REFUSED on a storage machine. */
 export async function resolveIpfsPath({ deps, caller, signal }: RpcContext, path: string): Promise<Ref> {
   const ref = path.startsWith('/ipns/') ? path : formatRef(parseRef(path))
+
   // For a caller with an access key, ignore private folders: it must not even learn that one has the content. A caller
   // with the API token gets the error below instead, before the CID is revealed to other machines.
   const { space, ...resolved } = await deps.peer.reading.resolve(ref, {
@@ -26,6 +27,7 @@ export async function resolveIpfsPath({ deps, caller, signal }: RpcContext, path
   })
   if (space || isPrivateBlock(resolved.root))
     throw new NodeError('REQUEST_INVALID', 'private folders are not available through this API')
+
   return resolved
 }
 

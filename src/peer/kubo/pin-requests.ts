@@ -42,6 +42,7 @@ export class PinRequests {
   constructor(deps: RpcDeps) {
     this.#deps = deps
     this.#table = deps.store.table(requestsTable)
+
     const stored = Array.from(
       this.#table.range({}),
       ([, row]) => JSON.parse(Buffer.from(row).toString()) as ServiceRequest,
@@ -53,6 +54,7 @@ export class PinRequests {
   /** Throws REQUEST_INVALID for content that cannot be pinned, REF_NOT_FOUND, and REQUESTS_FULL if there are too many requests. */
   async add(context: RpcContext, pin: RequestedPin, replaced?: string): Promise<RequestStatus> {
     requireKnownHash((await resolveIpfsPath(context, pin.cid)).root)
+
     const { clock, random } = this.#deps
     return await this.#changes.run(async () => {
       const old = replaced === undefined ? undefined : this.#visible(context.caller, replaced).request
@@ -65,16 +67,21 @@ export class PinRequests {
         stage: 'queued',
         failures: 0,
       }
-      await this.#write(old ? [request, { ...old, stage: 'removed', failures: 0, successor: request.id }] : [request])
+
+      const changed = [request]
+      if (old) changed.push({ ...old, stage: 'removed', failures: 0, successor: request.id })
+      await this.#write(changed)
+
       return { request, status: 'queued' }
     })
   }
 
   /** Throws REF_NOT_FOUND. */
   remove({ caller }: RpcContext, id: string): Promise<void> {
-    return this.#changes.run(() =>
-      this.#write([{ ...this.#visible(caller, id).request, stage: 'removed', failures: 0 }]),
-    )
+    return this.#changes.run(() => {
+      const { request } = this.#visible(caller, id)
+      return this.#write([{ ...request, stage: 'removed', failures: 0 }])
+    })
   }
 
   /** Throws REF_NOT_FOUND. */
@@ -88,15 +95,18 @@ export class PinRequests {
     matches: (request: ServiceRequest, content: string) => boolean,
   ): Promise<RequestStatus[]> {
     refuseOnStorage(this.#deps.needOnline())
+
     const found: RequestStatus[] = []
     const entries = [...this.#entries.values()].filter(
       ({ request, content }) => isVisible(request, caller) && matches(request, content),
     )
+
     await eachOf(entries, rpcLimits.atOnce, async (entry) => {
       const { request, pinned } = entry
       const isFresh = pinned !== undefined && this.#deps.clock.monotonicMs() < pinned.untilMs
       found.push(isFresh ? { ...pinned.verdict, request } : await this.#statusOf(entry, signal))
     })
+
     return found.sort((a, b) => b.request.createdMs - a.request.createdMs)
   }
 
@@ -117,6 +127,7 @@ export class PinRequests {
     const { requestsMax, perCidMax } = requestLimits
     const content = contentKey(cid)
     const same = [...this.#entries.values()].filter((entry) => entry.content === content)
+
     // Allow one extra request when replacing: the old one stays for a while, and must not block its replacement.
     const slack = old ? 1 : 0
     if (this.#entries.size >= requestsMax + slack)
@@ -130,12 +141,14 @@ export class PinRequests {
     if (request.stage === 'failed') return { request, status: 'failed', details: request.why }
     if (request.stage !== 'kept')
       return { request, status: this.#running.has(request.id) ? 'pinning' : 'queued', details: request.why }
+
     const verdict = await this.#deps.operations.run({ signal }, (signal) =>
       verdictOfKept(this.#deps, request, signal).catch((error: unknown): Verdict => {
         signal.throwIfAborted()
         return { status: 'pinning', details: sentenceOf(error) }
       }),
     )
+
     const untilMs = this.#deps.clock.monotonicMs() + requestLimits.verdictMs
     entry.pinned = verdict.status === 'pinned' ? { verdict, untilMs } : undefined
     return { ...verdict, request }
@@ -150,10 +163,12 @@ export class PinRequests {
     await this.#table.write(
       requests.map((request) => ({ put: request.id, value: Buffer.from(JSON.stringify(request)) })),
     )
+
     for (const request of requests) {
       this.#remember(request)
       if (request.stage === 'removed') this.#running.get(request.id)?.stop.abort(new Error('the request was removed'))
     }
+
     this.#schedule()
   }
 
@@ -161,17 +176,26 @@ export class PinRequests {
   #schedule(): void {
     this.#cancelTimer()
     if (this.#isStopped) return
+
     const { clock } = this.#deps
     const nowMs = clock.monotonicMs()
     let nextMs = Number.POSITIVE_INFINITY
     const busy = { queued: 0, removed: 0 }
     for (const { isFetch } of this.#running.values()) busy[isFetch ? 'queued' : 'removed']++
+
     for (const { request, dueMs } of this.#entries.values()) {
       const { id, stage } = request
-      if (stage === 'kept' || stage === 'failed' || this.#running.has(id) || this.#awaitsSuccessor(request)) continue
-      if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs)
-      else if (busy[stage]++ < requestLimits.fetchesAtOnce) this.#start(request)
+      if (stage === 'kept' || stage === 'failed') continue
+      if (this.#running.has(id) || this.#awaitsSuccessor(request)) continue
+      if (dueMs > nowMs) {
+        nextMs = Math.min(nextMs, dueMs)
+        continue
+      }
+
+      if (busy[stage] < requestLimits.fetchesAtOnce) this.#start(request)
+      busy[stage]++
     }
+
     if (Number.isFinite(nextMs)) this.#cancelTimer = clock.timer(nextMs - nowMs, () => this.#schedule())
   }
 
@@ -191,6 +215,7 @@ export class PinRequests {
         this.#running.delete(request.id)
         this.#schedule()
       })
+
     this.#running.set(request.id, { stop, done, isFetch: request.stage === 'queued' })
   }
 
@@ -200,17 +225,20 @@ export class PinRequests {
     const failure = await this.#deps.operations
       .run({ signal }, (signal) => work(this.#deps, request, signal))
       .then(() => undefined, describeError)
+
     await this.#changes.run(async () => {
-      if (this.#entries.get(id)?.request !== request || (failure && signal.aborted)) return
+      const isSuperseded = this.#entries.get(id)?.request !== request
+      if (isSuperseded || (failure && signal.aborted)) return
+
       if (failure) {
         const failures = request.failures + 1
         const isFinal = stage === 'queued' && (failures >= requestLimits.attemptsMax || failure.http === unprocessable)
-        await this.#write([
-          { ...request, stage: isFinal ? 'failed' : stage, failures, why: this.#explain(request, failure) },
-        ])
+        const why = this.#explain(request, failure)
+        await this.#write([{ ...request, stage: isFinal ? 'failed' : stage, failures, why }])
         this.#postpone(id, failures)
-      } else if (stage === 'queued') await this.#write([{ ...request, stage: 'kept', why: undefined }])
-      else {
+      } else if (stage === 'queued') {
+        await this.#write([{ ...request, stage: 'kept', why: undefined }])
+      } else {
         await this.#table.write([{ delete: id }])
         this.#entries.delete(id)
       }

@@ -67,9 +67,13 @@ export function entriesAt(context: RpcContext, path: string, inspects: boolean):
   return readAt(context, path, 'ls', async function* (content, { block, type }, options) {
     const describe = (links: Link[]): Promise<Listed[]> =>
       Promise.all(links.map((link) => describeLink(inspects ? content : undefined, link, options)))
+    const links = type === 'directory' ? linksIn(content, block, options) : namedLinks(block)
+
     const batch: Link[] = []
-    for await (const link of type === 'directory' ? linksIn(content, block, options) : namedLinks(block))
-      if (batch.push(link) === rpcLimits.atOnce) yield* await describe(batch.splice(0))
+    for await (const link of links) {
+      batch.push(link)
+      if (batch.length === rpcLimits.atOnce) yield* await describe(batch.splice(0))
+    }
     yield* await describe(batch)
   })
 }
@@ -78,6 +82,7 @@ async function describeLink(reader: BlockReader | undefined, link: Link, options
   const { name, cid, tsize } = link
   if (cid.code === codecs.raw) return { name, cid, type: 'file', sizeBytes: tsize }
   if (!reader) return { name, cid }
+
   const block = await reader.get(cid, options)
   const node = unixfsOf(block)
   const target = node.type === 'symlink' ? Buffer.from(node.target).toString() : ''
@@ -97,19 +102,23 @@ export async function* linksAt(
 ): AsyncGenerator<{ from: CID; link: Link }> {
   /** For each visited block, the greatest remaining depth with which it was reached. */
   const visited = new Map<string, number>()
+
   async function* below(reader: BlockReader, from: CID, depth: number, options: Abortable): ReturnType<typeof linksAt> {
     if (depth >= depthMax || from.code === codecs.raw) return
     if (depth > limits.dagDepthMax || visited.size > limits.walkNodesMax)
       throw new FilesError('DAG_TOO_LARGE', 'the DAG is too large or too deep to list')
+
     for (const link of namedLinks(await reader.get(from, options))) {
       const left = depthMax - depth
       const before = visited.get(link.cid.toString())
       if (before === undefined) yield { from, link }
       else if (before >= left) continue
+
       if (isUnique) visited.set(link.cid.toString(), left)
       yield* below(reader, link.cid, depth + 1, options)
     }
   }
+
   for (const path of paths)
     yield* readAt(context, path, 'ls', (content, { cid }, options) => below(content, cid, 0, options))
 }
@@ -117,6 +126,11 @@ export async function* linksAt(
 interface Size {
   blocks: number
   bytes: number
+}
+
+function addBlock(size: Size, bytes: Uint8Array): void {
+  size.blocks++
+  size.bytes += bytes.byteLength
 }
 
 /** The size of each DAG, and of their distinct blocks together. */
@@ -127,17 +141,17 @@ export async function measureAll(
   const seen = new Seen()
   const distinct = { blocks: 0, bytes: 0 }
   const each: (Size & { cid: CID })[] = []
+
   for (const path of paths) {
     let own: (Size & { cid: CID }) | undefined
     const blocks = readAt(context, path, 'ls', (content, { cid }, options) => walkDag(content, [cid], options))
     for await (const { cid, bytes } of blocks) {
       own ??= { cid, blocks: 0, bytes: 0 }
-      for (const size of seen.add(cid) ? [own, distinct] : [own]) {
-        size.blocks++
-        size.bytes += bytes.byteLength
-      }
+      addBlock(own, bytes)
+      if (seen.add(cid)) addBlock(distinct, bytes)
     }
     each.push(own!)
   }
+
   return { each, distinct }
 }

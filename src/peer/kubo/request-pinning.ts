@@ -14,20 +14,24 @@ const rootPrefix = 'request/'
 export async function keepRequested(deps: RpcDeps, request: ServiceRequest, signal: AbortSignal): Promise<void> {
   const online = deps.needOnline()
   refuseOnStorage(online)
+
   const root = CID.parse(request.pin.cid)
   using lease = deps.store.lease(`pin request ${request.id}`)
   await fetchRequested(deps, request, lease, signal)
+
   const pinning = deps.pinning()
   const pins = clusterPins(pinning)
   if (!pins) {
     await deps.store.pins.keep(rootPrefix + request.id, root)
     return await online.components.announcer.announce(root)
   }
+
   const isPinned = (await pins.status(root, { signal })) !== undefined
   // Content that the user pinned while no peer ran has no pin request yet. Add one, or removing this API request would
   // unpin it.
   const isUnregistered = !isPinned && online.components.roots.has(root) && !(await pins.isRemoved(root, { signal }))
   if (isUnregistered) await pinContent(pinning, root, {}, { signal })
+
   await pinContent(pinning, root, { label: isPinned ? undefined : request.pin.name }, { tag: request.id, signal })
 }
 
@@ -41,13 +45,17 @@ async function fetchRequested(
   const origins = peersAt(pin.origins ?? [])
   const { settings } = deps.peer
   const isOpen = settings.network === 'open'
+
   const fetchInside = async (): Promise<void> => {
     const { exchange } = deps.needOnline().components
     await using session = exchange.session(root, lease, { signal, hints: isOpen ? origins : [] })
     await session.fetchDag(root, { signal })
   }
-  if (isOpen || !settings['pins.origins'] || origins.length === 0 || (await isComplete(deps, root, signal)))
-    return await fetchInside()
+
+  const mayUseOutside = !isOpen && settings['pins.origins'] && origins.length > 0
+  if (!mayUseOutside || (await isComplete(deps, root, signal))) return await fetchInside()
+
+  // The cluster may have the content even if the origins fail. If it does not, report the origins' failure.
   await fetchFromOutside(deps, { root, lease, origins, signal }).catch((error: unknown) => {
     signal.throwIfAborted()
     return fetchInside().catch(() => Promise.reject(error))
@@ -56,7 +64,8 @@ async function fetchRequested(
 
 /** Whether the content is already a pin with a proven copy, so that the origins need not be asked. */
 async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promise<boolean> {
-  return ((await clusterPins(deps.pinning())?.status(root, { signal }))?.held ?? 0) > 0
+  const status = await clusterPins(deps.pinning())?.status(root, { signal })
+  return (status?.held ?? 0) > 0
 }
 
 /** Ends the cluster pin request, or releases the named root, that was made for this API request. */
@@ -65,9 +74,11 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
   const { pins: roots } = deps.store
   await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
   if (!roots.kept(rootPrefix + id)) return
+
   await roots.release([rootPrefix + id], { kind: 'withdrawn' })
-  const isNeeded =
-    roots.get(root) || roots.names(rootPrefix).some((name) => roots.kept(name)?.toV1().equals(root.toV1()))
+
+  const keepsSameRoot = (name: string) => roots.kept(name)?.toV1().equals(root.toV1())
+  const isNeeded = roots.get(root) || roots.names(rootPrefix).some(keepsSameRoot)
   if (!isNeeded) await deps.needOnline().components.announcer.withdraw(root)
 }
 
@@ -75,10 +86,12 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
 export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<Verdict> {
   const root = CID.parse(pin.cid)
   const pinning = deps.pinning()
-  if (deps.store.pins.kept(rootPrefix + id))
-    return deps.store.has(root)
-      ? { status: 'pinned', details: 'one copy, on this machine' }
-      : { status: 'failed', details: 'the copy on this machine is damaged' }
+
+  if (deps.store.pins.kept(rootPrefix + id)) {
+    if (deps.store.has(root)) return { status: 'pinned', details: 'one copy, on this machine' }
+    return { status: 'failed', details: 'the copy on this machine is damaged' }
+  }
+
   const pins = clusterPins(pinning)
   const info = await pins?.status(root, { signal })
   if (info) {
@@ -87,7 +100,9 @@ export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, 
     if (info.held >= wanted) return { status: 'pinned', details }
     return { status: 'pinning', details: info.why ? `${details}; ${info.why}` : details }
   }
-  return !pins || !deps.store.pins.get(root) || (await pins.isRemoved(root, { signal }))
-    ? { status: 'failed', details: 'the cluster no longer has this pin' }
-    : { status: 'pinning', details: 'the members that track this pin do not answer' }
+
+  const isGone = !pins || !deps.store.pins.get(root) || (await pins.isRemoved(root, { signal }))
+  if (isGone) return { status: 'failed', details: 'the cluster no longer has this pin' }
+
+  return { status: 'pinning', details: 'the members that track this pin do not answer' }
 }

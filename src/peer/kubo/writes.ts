@@ -54,6 +54,7 @@ export function addEntries(
     const roots = await addUpload(onlyHash ? discardingWriter : writer, entries, options)
     await writer.flush({ signal })
     if (!pin || onlyHash) return
+
     const distinct = new Map(roots.map((root) => [root.cid.toString(), root]))
     await eachOf(distinct.values(), rpcLimits.atOnce, ({ cid, name, dagBytes, blocks }) =>
       pinContent(context.deps.pinning(), cid, { label: label ?? name }, { dagBytes, blocks, signal }),
@@ -71,10 +72,14 @@ export function putBlocks(
     for await (const bytes of contents) {
       const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)
       if (!inlineBytes(block.cid)) await writer.put(block, { signal })
-      requireFew(stored.push({ cid: block.cid, sizeBytes: bytes.byteLength }), 'blocks')
+      stored.push({ cid: block.cid, sizeBytes: bytes.byteLength })
+      requireFew(stored.length, 'blocks')
     }
+
     await writer.flush({ signal })
-    for (const { cid } of pin ? stored : []) await completeAndPin({ ...context, signal }, cid, lease)
+    if (!pin) return stored
+
+    for (const { cid } of stored) await completeAndPin({ ...context, signal }, cid, lease)
     return stored
   })
 }
@@ -94,14 +99,21 @@ export function importCars(
   return writing(context, async (writer, lease, signal) => {
     const result: ImportedCars = { roots: [], blocks: 0, sizeBytes: 0 }
     const named = new Map<string, CID>()
+
     for await (const car of cars) {
       const { roots, blocks, sizeBytes } = await importCar({ writer }, car, { signal })
-      for (const root of roots) requireFew(named.set(root.toString(), root).size, 'roots')
+      for (const root of roots) {
+        named.set(root.toString(), root)
+        requireFew(named.size, 'roots')
+      }
       result.blocks += blocks
       result.sizeBytes += sizeBytes
     }
+
     await writer.flush({ signal })
-    for (const cid of pin ? named.values() : []) {
+    if (!pin) return result
+
+    for (const cid of named.values()) {
       const error = await completeAndPin({ ...context, signal }, cid, lease).then(() => '', sentenceOf)
       signal.throwIfAborted()
       result.roots.push({ cid, error })
@@ -119,6 +131,7 @@ async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Pro
   const { deps, signal } = context
   await resolveIpfsPath(context, root.toString())
   await using content = contentOf({ store: deps.store, online: deps.needOnline() }, { root, lease, signal })
+
   await content.fetchDag(root, { signal })
   await pinContent(deps.pinning(), root, {}, { signal })
 }
@@ -126,6 +139,7 @@ async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Pro
 export async function pinPath(context: RpcContext, path: string, label: string | undefined): Promise<CID> {
   const { deps, signal } = context
   const resolved = await resolveIpfsPath(context, path)
+
   return await deps.peer.reading.run(path, 'pin add', { signal, resolved }, async (content, ref, signal) => {
     const cid = await rootOf(content, ref, signal)
     await content.fetchDag(cid, { signal })
@@ -173,10 +187,12 @@ export async function provide(context: RpcContext, path: string): Promise<void> 
   const { deps, signal } = context
   const { root } = await resolveIpfsPath(context, path)
   if (!deps.store.has(root)) throw new NodeError('NOT_PROVIDED', `block ${root} not found locally, cannot provide`)
+
   const { dht } = deps.needOnline().host
   const key = root.multihash.bytes
   const servers = await dht.closest(key, { signal })
   const results = await Promise.allSettled(servers.map((server) => dht.addProviders(server, [key], { signal })))
+
   if (!results.some(({ status }) => status === 'fulfilled'))
     throw new NodeError('NOT_PROVIDED', 'cannot provide, no server of the DHT answered')
 }

@@ -32,6 +32,7 @@ export class HomeListener implements AsyncDisposable {
   async apply(setting: string): Promise<void> {
     const before = this.#current?.setting ?? ''
     if (setting === before) return
+
     // Close the old listener first, since the new address may have the same port.
     await this.#close()
     try {
@@ -49,6 +50,7 @@ export class HomeListener implements AsyncDisposable {
 
   async #open(setting: string): Promise<void> {
     if (setting === '' || !this.#listen) return
+
     this.#current = { setting, listening: await this.#listen(setting, isLocalIp) }
     // The peer may have stopped meanwhile.
     if (!this.#listen) await this.#close()

@@ -93,13 +93,12 @@ export class Links extends WakeableWorker implements PeerLinks {
 
       // These throw before a link is created that nobody could open.
       const web = options.web ? await webBase(this.#deps, { signal }) : undefined
-      const base = web ?? (options.ticket && !opening.hasGateway ? undefined : await opening.base({ signal }))
+      const needsGateway = !web && (!options.ticket || opening.hasGateway)
+      const base = needsGateway ? await opening.base({ signal }) : web
 
       try {
-        const link = await this.#store(
-          { ...draft, web: web && { url: web.url, opens: web.opens } },
-          { ...options, signal },
-        )
+        const located = { ...draft, web: web && { url: web.url, opens: web.opens } }
+        const link = await this.#store(located, { ...options, signal })
         const info = options.ticket ? await this.#addTicket(link, base, { signal }) : infoOf(link, base)
         this.wake()
         return info
@@ -116,9 +115,11 @@ export class Links extends WakeableWorker implements PeerLinks {
   ): Promise<Link> {
     const { clock, random } = this.#deps
     const madeMs = Math.floor(clock.nowMs())
-    const { expiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined } = options
+    const defaultExpiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined
+    const { expiresMs = defaultExpiresMs } = options
 
-    if (upload ? asItIsNow : maxSize !== undefined)
+    const hasForeignOption = upload ? asItIsNow : maxSize !== undefined
+    if (hasForeignOption)
       throw new NodeError(
         'REQUEST_INVALID',
         'only an upload link has a size limit, and only a download link can be fixed to the current content',
@@ -135,7 +136,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     return {
       secret: newSecret(random),
       ref,
-      name: name ?? (contentIn(ref)?.path.length === 0 ? '' : lastName(ref)),
+      name: name ?? defaultNameOf(ref),
       isFolder: true,
       shown: undefined,
       follows: !upload && !asItIsNow && !contentIn(ref),
@@ -156,18 +157,18 @@ export class Links extends WakeableWorker implements PeerLinks {
     { upload, maxSize, signal, onProgress }: LinkOptions & { signal: AbortSignal },
   ): Promise<Link> {
     if (upload) {
-      const made = {
-        ...link,
-        inbox: await this.#receiving.inboxAt(link.ref, maxSize ?? inboxLimits.defaultBytes, signal),
-      }
+      const inbox = await this.#receiving.inboxAt(link.ref, maxSize ?? inboxLimits.defaultBytes, signal)
+      const made = { ...link, inbox }
       await this.#kept.put(made)
       return made
     }
 
     return await this.#fetch(link, { signal, onProgress }, async ({ isPinned, isPrivate, ...shown }) => {
       // Skip the label for private content: looking it up would reveal the CID to other members.
-      const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
-      return { ...link, ...shown, name: called, follows: link.follows && !isPinned }
+      let { name } = link
+      if (!name && !isPrivate) name = await this.#labelOf(shown.shown, { signal })
+
+      return { ...link, ...shown, name, follows: link.follows && !isPinned }
     })
   }
 
@@ -191,20 +192,23 @@ export class Links extends WakeableWorker implements PeerLinks {
     const links = () => this.#active()
     const receiving = this.#receiving
     const isTargetGone = this.#isTargetGone.bind(this)
-    const needsLookup = (link: Link): boolean =>
-      link.inbox !== undefined ||
-      link.wasGone === true ||
-      (link.follows && !!link.source?.folderIds && !this.#isFolderOpen(link))
+    const needsLookup = (link: Link): boolean => {
+      if (link.inbox !== undefined || link.wasGone === true) return true
+      return link.follows && !!link.source?.folderIds && !this.#isFolderOpen(link)
+    }
 
     return operations.stream(options, async function* (signal) {
       const all = links()
       if (all.length === 0) return
+
       const base = await gatewayBase(opening, all, { signal })
       const served = all.some(needsLookup) ? await receiving.folderIds(signal) : undefined
+
       for (const link of all) {
         const { upload, ...info } = infoOf(link, link.web ?? base)
         const isClosed = link.inbox && served?.has(link.inbox.folderId) === false
         const gone = await isTargetGone(link, served, { signal })
+
         yield {
           ...info,
           ...(gone && { gone }),
@@ -226,8 +230,9 @@ export class Links extends WakeableWorker implements PeerLinks {
         throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; '${commands.linkLs()}' shows all`)
 
       const base = await gatewayBase(opening, found, { signal })
-      for (const one of found) await this.#end(one)
-      return { urls: found.map((one) => infoOf(one, one.web ?? base).url) }
+      for (const ending of found) await this.#end(ending)
+
+      return { urls: found.map((ended) => infoOf(ended, ended.web ?? base).url) }
     })
 
   /** The gateway's response to a reachability probe. */
@@ -238,7 +243,8 @@ export class Links extends WakeableWorker implements PeerLinks {
   /** The link with this secret, unless it has ended. */
   find(secret: string): Link | undefined {
     const link = this.#kept.get(secret)
-    return link && !this.#ending.has(secret) && !this.#hasEnded(link) ? link : undefined
+    const isActive = link && !this.#ending.has(secret) && !this.#hasEnded(link)
+    return isActive ? link : undefined
   }
 
   /** Runs `work` for a visitor of a link, with a signal that also aborts when the link expires, or it or its folder is removed. */
@@ -248,6 +254,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     const { controller, detach } = linkedController(signal)
     const end = () => controller.abort(new NodeError('LINK_ENDED', 'this link has ended'))
     const cancel = expiresMs === undefined ? () => {} : clock.timer(expiresMs - clock.nowMs(), end)
+
     const all = this.#open.get(secret) ?? new Set()
     this.#open.set(secret, all.add(controller))
     const stopWatching = this.#watchFolder(link, end, controller)
@@ -294,11 +301,13 @@ export class Links extends WakeableWorker implements PeerLinks {
   /** The link's current CID, or the last known one if resolving fails. Throws if the target no longer exists. */
   async shownBy(link: Link, options: Abortable): Promise<CID> {
     if (!link.follows) return link.shown!
+
     const { reading, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const known = this.#fresh.get(link.secret)
     // A folder that has closed since the last lookup may have been removed.
-    if (known && known.untilMs > nowMs && (!known.wasOpen || this.#isFolderOpen(link))) return known.cid
+    const isFresh = known && known.untilMs > nowMs && (!known.wasOpen || this.#isFolderOpen(link))
+    if (isFresh) return known.cid
 
     const { restrict } = this.#lookupFor(link)
     const cid = await reading
@@ -311,6 +320,7 @@ export class Links extends WakeableWorker implements PeerLinks {
         if (isGone(error) || link.wasGone) throw error
         return link.shown!
       })
+
     this.#fresh.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs, wasOpen: this.#isFolderOpen(link) })
     return cid
   }
@@ -340,18 +350,21 @@ export class Links extends WakeableWorker implements PeerLinks {
   /** Deletes expired links, and fetches the current content of links that follow a name or folder. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
+
     for (const { secret } of this.#kept.all()) {
       // Read the link again, because it may have been removed since this step began.
       const link = this.#kept.get(secret)
       if (!link) continue
+
       // Expiry by the local clock, which may be wrong, only disables a link. Delete the link only once it has expired
       // by proven time, because its content may be stored nowhere else.
       const periodMs = (link.expiresMs ?? link.madeMs) - link.madeMs
-      const provenMs =
-        (this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(periodMs) ?? -Infinity) + periodMs
+      const provenBeforeMs = this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(periodMs) ?? -Infinity
+      const provenMs = provenBeforeMs + periodMs
       if (this.#hasEnded(link, provenMs)) await this.#end(link, { kind: 'expired' })
       else if (link.follows && !this.#hasEnded(link)) await this.#follow(link, signal)
     }
+
     const ends = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
     const nextMs = Math.min(...ends.map((endMs) => endMs - clock.nowMs()), linkTimes.followEveryMs)
     return { next: 'later', delayMs: Math.max(nextMs, 0) }
@@ -394,18 +407,23 @@ export class Links extends WakeableWorker implements PeerLinks {
           'REQUEST_INVALID',
           `'${ref}' is neither a file nor a directory, so it cannot be shared with a link`,
         )
+
       const { pins } = resolved.space?.store ?? store
       const isKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
       if (!isKept) await content.fetchDag(cid, { signal })
+
       const isPinned = resolved.isPinned === true
       const isPrivate = resolved.space !== undefined
       const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
+
       // A link that was removed meanwhile must not come back.
-      if (!isKept && (!shown || this.find(secret)))
-        await pins.keep(rootNameOf(link), cid, {
-          rows: this.#kept.storing({ ...link, source: lookup.found, wasGone: undefined }),
-        })
+      const isNew = !shown
+      if (!isKept && (isNew || this.find(secret))) {
+        const rows = this.#kept.storing({ ...link, source: lookup.found, wasGone: undefined })
+        await pins.keep(rootNameOf(link), cid, { rows })
+      }
       await this.#note(before, { wasGone: undefined })
+
       return link
     })
   }
@@ -448,6 +466,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     } finally {
       this.#ending.delete(link.secret)
     }
+
     const ended = new NodeError('LINK_ENDED', 'this link has ended')
     for (const controller of this.#open.get(link.secret) ?? []) controller.abort(ended)
   }
@@ -458,7 +477,8 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   /** True if the link has expired, or if a release before 0.4.0 never finished creating it. */
   #hasEnded({ expiresMs, shown, inbox }: Link, nowMs = this.#deps.clock.nowMs()): boolean {
-    return (shown ?? inbox) === undefined || (expiresMs !== undefined && expiresMs <= nowMs)
+    const isUnfinished = (shown ?? inbox) === undefined
+    return isUnfinished || (expiresMs !== undefined && expiresMs <= nowMs)
   }
 }
 
@@ -470,6 +490,11 @@ function rootNameOf({ secret }: Pick<Link, 'secret'>): string {
 /** True if the lookup established that the target does not exist, as opposed to failing. */
 function isGone(error: unknown): boolean {
   return ['REF_NOT_FOUND', 'PATH_NOT_FOUND'].includes(codeOf(error) ?? '')
+}
+
+function defaultNameOf(ref: string): string {
+  const isBareCid = contentIn(ref)?.path.length === 0
+  return isBareCid ? '' : lastName(ref)
 }
 
 /** Parses a REF that contains a CID. Undefined for a REF that needs a lookup, such as a name. */

@@ -45,8 +45,10 @@ export interface Verdict {
 export function placesOf({ home, ...surroundings }: Surroundings): Place[] {
   const usual = gatewayPlaces(surroundings)
   if (home === undefined) return usual
+
   const own = surroundings.own.filter(isLocalIp).toSorted((a, b) => unlikelinessOf(a) - unlikelinessOf(b))
   const atHome = gatewayPlaces({ gateway: home, publicUrl: '', own, told: [] }).filter((place) => place.for === 'home')
+
   // The order matters: among equally good candidates, the first is chosen.
   return usual[0]!.for === 'machine' ? [...atHome, ...usual] : [...usual, ...atHome]
 }
@@ -56,19 +58,24 @@ export function placesOf({ home, ...surroundings }: Surroundings): Place[] {
  * mostly containers and VPNs.
  */
 function unlikelinessOf(ip: string): number {
-  return ip.startsWith('192.168.') ? 0 : ip.startsWith('10.') ? 1 : 2
+  if (ip.startsWith('192.168.')) return 0
+  if (ip.startsWith('10.')) return 1
+  return 2
 }
 
 function gatewayPlaces({ gateway, publicUrl, own, told }: Surroundings): Place[] {
   if (publicUrl !== '') return [{ url: publicUrl, for: reachOf(publicUrl), isOwn: own.includes(hostOf(publicUrl)) }]
+
   const host = hostOf(gateway)
   if (host !== '0.0.0.0' && host !== '::') return [{ url: gateway, for: reachOf(gateway), isOwn: true }]
+
   const { port } = new URL(gateway)
   const ips = [...new Set([...own, ...told])].filter((ip) => isIP(ip) === 4 && !ip.startsWith('127.'))
   const places = ips.map((ip) => {
     const url = `http://${ip}:${port}`
     return { url, for: reachOf(url), isOwn: own.includes(ip) }
   })
+
   return places.length > 0 ? places : [{ url: `http://127.0.0.1:${port}`, for: 'machine', isOwn: true }]
 }
 
@@ -78,9 +85,12 @@ function hostOf(url: string): string {
 
 function reachOf(url: string): Place['for'] {
   const host = hostOf(url)
-  if (/(^|\.)localhost$/.test(host) || host.startsWith('127.') || host === '::1') return 'machine'
+  const isLoopback = /(^|\.)localhost$/.test(host) || host.startsWith('127.') || host === '::1'
+  if (isLoopback) return 'machine'
   if (isIP(host) !== 0) return isLocalIp(host) ? 'home' : 'everybody'
-  return /\.(local|lan|home|internal|home\.arpa)$|^[^.]+$/.test(host) ? 'home' : 'everybody'
+
+  const isLocalName = /\.(local|lan|home|internal|home\.arpa)$|^[^.]+$/.test(host)
+  return isLocalName ? 'home' : 'everybody'
 }
 
 const ranks = { machine: 0, home: 1, everybody: 2 }
@@ -98,14 +108,10 @@ export function verdictOf(
   tries: readonly ProbeResult[],
   { isHomeOpen = false } = {},
 ): Verdict {
-  const found = places.map((place) =>
-    verdictAt(
-      place,
-      tries.filter((one) => one.place === place),
-    ),
-  )
-  const known = found.filter((one) => one !== undefined)
-  const [best] = known.toSorted((one, other) => ranks[other.opens] - ranks[one.opens] || other.proofs - one.proofs)
+  const triesAt = (place: Place) => tries.filter((result) => result.place === place)
+  const verdicts = places.map((place) => verdictAt(place, triesAt(place))).filter((verdict) => verdict !== undefined)
+  const [best] = verdicts.toSorted((a, b) => ranks[b.opens] - ranks[a.opens] || b.proofs - a.proofs)
+
   const { url } = places[0]!
   if (!best)
     return {
@@ -113,42 +119,32 @@ export function verdictOf(
       opens: 'machine',
       note: `no machine could open ${url}, not even this one: check that a web server runs there and forwards /link/ to potluck; ${ways}`,
     }
+
   const note = isHomeOpen && best.note === howToOpen ? noHomeAddress : best.note
   return { url: best.url, opens: best.opens, note }
 }
 
 function verdictAt(place: Place, tries: readonly ProbeResult[]): (Verdict & { proofs: number }) | undefined {
-  const opened = tries.filter((one) => one.opened)
+  const opened = tries.filter((result) => result.opened)
   if (opened.length === 0) return undefined
-  const { url } = place
+
   const others = opened.filter(({ by }) => by !== undefined)
-  const proofs = others.length
-  if (place.for === 'machine')
-    return {
-      url,
-      opens: 'machine',
-      proofs,
-      note: howToOpen,
-    }
+  const verdict = (opens: Verdict['opens'], note: string) => ({ url: place.url, opens, proofs: others.length, note })
+  if (place.for === 'machine') return verdict('machine', howToOpen)
+
   const outside = others.find(({ isOutside }) => isOutside)
   // If the address is not this machine's own, even a local probe came in through a router or reverse proxy.
   const isPublic = place.for === 'everybody' && (outside !== undefined || !place.isOwn)
-  if (isPublic)
-    return {
-      url,
-      opens: 'everybody',
-      proofs,
-      note: `${outside?.by ?? others[0]?.by ?? 'this machine'} has reached the link at its public address`,
-    }
-  const [other] = others
-  const asked = tries.filter(({ by }) => by !== undefined)
-  if (other) return { url, opens: 'home', proofs, note: `${other.by} has reached the link in a test; ${ways}` }
-  if (asked.length === 0)
-    return { url, opens: 'home', proofs, note: `no other machine was available to test the link; ${ways}` }
-  return {
-    url,
-    opens: 'machine',
-    proofs,
-    note: `${asked[0]!.by} could not open the link: a firewall on this machine may be blocking it`,
+  if (isPublic) {
+    const witness = outside?.by ?? others[0]?.by ?? 'this machine'
+    return verdict('everybody', `${witness} has reached the link at its public address`)
   }
+
+  const [other] = others
+  if (other) return verdict('home', `${other.by} has reached the link in a test; ${ways}`)
+
+  const failed = tries.find(({ by }) => by !== undefined)
+  if (!failed) return verdict('home', `no other machine was available to test the link; ${ways}`)
+
+  return verdict('machine', `${failed.by} could not open the link: a firewall on this machine may be blocking it`)
 }

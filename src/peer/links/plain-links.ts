@@ -7,12 +7,16 @@ import type { PlainLink } from '../node/link-lists.ts'
 import { LinkTable } from './link-table.ts'
 
 export function plainLinks({ store, clock }: { store: Store; clock: Clock }): PlainLink[] {
-  return new LinkTable(store.table('links'))
-    .all()
-    .filter(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > clock.nowMs())
-    .flatMap(({ ref, shown, inbox }): PlainLink[] => {
-      if (inbox)
-        return isPrivateId(inbox.folderId) ? [] : [{ ref: `${inbox.folder}/${inbox.directory}`, shown: undefined }]
-      return shown && store.readable.has(shown) ? [{ ref, shown }] : []
-    })
+  const links: PlainLink[] = []
+  for (const { ref, shown, inbox, expiresMs = Number.POSITIVE_INFINITY } of new LinkTable(store.table('links')).all()) {
+    if (expiresMs <= clock.nowMs()) continue
+
+    if (inbox) {
+      if (!isPrivateId(inbox.folderId)) links.push({ ref: `${inbox.folder}/${inbox.directory}`, shown: undefined })
+    } else if (shown && store.readable.has(shown)) {
+      links.push({ ref, shown })
+    }
+  }
+
+  return links
 }

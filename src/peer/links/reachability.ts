@@ -79,6 +79,7 @@ export class LinkReachability {
   /** Probes the addresses, and caches the result for `linkTimes.triedMs`. Throws API_FAILED without a gateway. */
   async base({ signal }: Abortable = {}): Promise<Base> {
     signal?.throwIfAborted()
+
     const { clock } = this.#deps
     const publicUrl = this.#deps.publicUrl()
     const gateway = this.#gateway
@@ -87,10 +88,13 @@ export class LinkReachability {
         'API_FAILED',
         `no gateway runs on this machine, so nobody could open a link; run '${commands.configGateway('HOST:PORT')}' and restart the peer`,
       )
+
     const nowMs = clock.monotonicMs()
     const last = this.#last
     const home = this.home.address
-    if (last?.publicUrl === publicUrl && last.home === home && last.untilMs > nowMs) return await last.base
+    const isCached = last?.publicUrl === publicUrl && last.home === home && last.untilMs > nowMs
+    if (isCached) return await last.base
+
     // The probe ignores the signal: it takes only seconds, and other callers may share its result.
     const base = this.#try({ gateway, publicUrl, home })
     this.#last = { base, publicUrl, home, untilMs: nowMs + linkTimes.triedMs }
@@ -98,14 +102,16 @@ export class LinkReachability {
   }
 
   async #try(served: Omit<Surroundings, 'own' | 'told'>): Promise<Base> {
-    const { own, others: look, random } = this.#deps
-    const others = look()
-    const told =
-      others?.addresses.flatMap((address) => (/\/p2p-circuit/.test(address) ? [] : (ipIn(address) ?? []))) ?? []
+    const { own, others: currentOthers, random } = this.#deps
+    const others = currentOthers()
+    const direct = (others?.addresses ?? []).filter((address) => !/\/p2p-circuit/.test(address))
+    const told = direct.flatMap((address) => ipIn(address) ?? [])
     const places = placesOf({ ...served, own: own(), told }).slice(0, limits.linkPlacesMax)
+
     const question = base32.baseEncode(random.bytes(16))
     const urls = places.map(({ url }) => `${url}/link/try/${question}`)
-    const members = places.every((place) => place.for === 'machine') ? [] : chooseProbers(others?.connected ?? [])
+    const isLocalOnly = places.every((place) => place.for === 'machine')
+    const members = isLocalOnly ? [] : chooseProbers(others?.connected ?? [])
     const tries = await Promise.all([
       ...places.map(async (place, at) => {
         const opened = await respondsWith(this.#deps, urls[at]!, this.answer(question))
@@ -113,6 +119,7 @@ export class LinkReachability {
       }),
       ...members.map((member) => this.#ask(others!, member, places, { urls, answer: this.answer(question) })),
     ])
+
     return verdictOf(places, tries.flat(), { isHomeOpen: served.home !== undefined })
   }
 
@@ -128,9 +135,11 @@ export class LinkReachability {
       const given = answers.decode(await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask))
       const isOutside = !relayed && !isLocalIp(ipIn(remote) ?? '127.0.0.1')
       const tries = places.map((place, at) => ({ place, by: nameOf(peer), isOutside, opened: given[at] === true }))
+
       // Ignore failed probes of a local network address by a member that is outside or relayed. From another network
       // that address is unreachable anyway, so the failure says nothing about firewalls.
-      return tries.filter(({ place, opened }) => opened || place.for !== 'home' || !(isOutside || relayed))
+      const isElsewhere = isOutside || relayed
+      return tries.filter(({ place, opened }) => opened || place.for !== 'home' || !isElsewhere)
     } catch {
       return []
     }
@@ -143,20 +152,23 @@ export function linkReachabilityOf(
   peer: Pick<OnlineLifecycle, 'online' | 'config' | 'onSetting'>,
 ): LinkReachability {
   const others = () => {
-    const now = peer.online
-    if (!now) return undefined
-    const { network } = now.host
-    const { members } = now.components
+    const { online } = peer
+    if (!online) return undefined
+
+    const { network } = online.host
+    const { members } = online.components
     return {
-      calls: now.linkTries,
+      calls: online.linkTries,
       connected: network.connected().filter(({ peer }) => members.proven(peer)),
       addresses: network.addresses(),
-      nameOf: (peer: PeerId) => now.machines.names.get(peer) ?? peer,
+      nameOf: (peer: PeerId) => online.machines.names.get(peer) ?? peer,
     }
   }
+
   const own = () => machineInterfaces().map((network) => network.replace(/\/\d+$/, ''))
   const publicUrl = () => peer.config['links.url']
   const opening = new LinkReachability({ publicUrl, others, own, fetch: fetchLate, clock, random })
+
   peer.onSetting('links.home', (config) => opening.home.apply(config['links.home']))
   peer.onSetting('links.url', requireSeparateOrigins)
   peer.onSetting('page.origins', requireSeparateOrigins)
@@ -167,5 +179,8 @@ export function linkReachabilityOf(
 function chooseProbers(connected: Others['connected']): Others['connected'] {
   const isNear = ({ remote, relayed }: Others['connected'][number]) => !relayed && isLocalIp(ipIn(remote) ?? '')
   const most = linkLimits.askedMax / 2
-  return [connected.filter(isNear), connected.filter((one) => !isNear(one))].flatMap((some) => some.slice(0, most))
+  const near = connected.filter(isNear)
+  const far = connected.filter((member) => !isNear(member))
+
+  return [...near.slice(0, most), ...far.slice(0, most)]
 }

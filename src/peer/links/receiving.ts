@@ -80,6 +80,7 @@ export class Receiving {
   async inboxAt(ref: string, maxBytes: number, signal: AbortSignal): Promise<Inbox> {
     if (!Number.isSafeInteger(maxBytes) || maxBytes < 1)
       throw new NodeError('REQUEST_INVALID', 'the size limit of an upload link must be at least one byte')
+
     const parts = pathOf(ref)
     // Folder names may contain slashes, so the longest prefix that names a folder wins.
     for (let length = parts.length; length > 0; length--) {
@@ -87,11 +88,13 @@ export class Receiving {
       const path = parts.slice(length)
       const folder = isName(name) ? await this.#folderNamed(name, signal) : undefined
       if (!folder) continue
+
       requireOutsideRules(path)
       if (path.length > 0) newPath(path.join('/'), limits.pathDepthMax - 1)
       const { above } = await new Targets(writable(folder), this.#listings).directory(path)
       return { folder: name, folderId: folder.options.id, directory: above.join('/'), maxBytes, bytes: 0, files: 0 }
     }
+
     throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; '${commands.folderLs()}' shows them`)
   }
 
@@ -110,11 +113,14 @@ export class Receiving {
   /** Returns the file's size once it is durable. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */
   async receive(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
     requireHarmless(file.name)
+
     const all = this.#underWay.get(secret) ?? new Set()
     if (all.size >= inboxLimits.atATimeMax)
       throw new NodeError('UPLOADS_FULL', 'too many files are being sent to this link; try again later')
+
     const own = { bytes: file.sizeBytes ?? 0 }
     this.#underWay.set(secret, all.add(own))
+
     try {
       return await this.#receive(secret, file, own, signal)
     } catch (error) {
@@ -131,11 +137,13 @@ export class Receiving {
     const inbox = this.#requireWithinLimits(secret)
     const { store } = servedBy(inbox, await this.#folderNamed(inbox.folder, signal))
     await requireRoom(own.bytes)
+
     using lease = store.lease('upload to a link')
     await using writer = store.writer(lease)
     const content = this.#counted(secret, file.content, own)
     const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { profile: defaultProfile, signal })
     await writer.flush({ signal })
+
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
     await this.#counting.run(async () => {
       const { bytes, files } = this.#requireWithinLimits(secret)
@@ -143,21 +151,25 @@ export class Receiving {
       await this.#links.put({ ...link, inbox: { ...inbox, bytes: bytes + sizeBytes, files: files + 1 } })
       this.#underWay.get(secret)!.delete(own)
     })
+
     await needFolders().write(inbox.folder, signal, async (folder) => {
       const targets = new Targets(servedBy(inbox, folder), this.#listings)
       const { above, contents } = await targets.directory(pathOf(inbox.directory))
       const { name, outcome } = placeArrival(contents, { name: file.name, cid: cid.toString() })
       if (outcome === 'skipped') return await folder.state.keepContent([cid], { signal })
+
       const attributes = { mode: modeAfter(undefined), mtimeMs: fileTimeOf(clock.nowMs()) }
       const item = { type: 'file', cid, sizeBytes, dagBytes, ...attributes } as const
       await folder.state.put([{ names: [...above, name], before: null, item }], { signal, protectsRules: true })
     })
+
     return sizeBytes
   }
 
   async *#counted(secret: string, content: SentFile['content'], own: { bytes: number }): AsyncGenerator<Uint8Array> {
     let bytes = 0
     let checkedBytes = 0
+
     for await (const piece of content) {
       bytes += piece.byteLength
       if (bytes > own.bytes) {
@@ -176,14 +188,18 @@ export class Receiving {
   #requireWithinLimits(secret: string): Inbox {
     const inbox = this.#links.find(secret)?.inbox
     if (!inbox) throw ended()
+
     const sending = [...(this.#underWay.get(secret) ?? [])]
     if (inbox.files + sending.length > inboxLimits.filesMax)
       throw new NodeError('LINK_FULL', `this link accepts at most ${inboxLimits.filesMax} files`)
-    if (sending.reduce((sum, { bytes }) => sum + bytes, inbox.bytes) > inbox.maxBytes)
+
+    const totalBytes = sending.reduce((sum, { bytes }) => sum + bytes, inbox.bytes)
+    if (totalBytes > inbox.maxBytes)
       throw new NodeError(
         'LINK_FULL',
         `this link accepts ${givenSize(inbox.maxBytes)} in total, and the file does not fit`,
       )
+
     return inbox
   }
 
@@ -203,6 +219,7 @@ function servedBy({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFold
   if (!folder?.ids.includes(folderId)) throw ended()
   if (folder.options.mode !== 'both')
     throw new NodeError('UPLOADS_FULL', 'this link does not accept files at the moment')
+
   folder.requireRunning()
   return folder
 }
@@ -210,15 +227,16 @@ function servedBy({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFold
 /** Throws NAME_INVALID for a name that hides or disguises a file, or affects other files, as a SQLite journal does. */
 export function requireHarmless(name: string): void {
   const folded = foldedName(name)
-  const problems: [boolean, string][] = [
-    [name === '', 'be empty'],
-    [/[/\\]/.test(name), 'contain a slash'],
-    [/[\p{Cc}\p{Bidi_Control}]/u.test(name), 'contain control characters'],
-    [folded.startsWith('.'), 'start with a dot'],
-    [databaseOf(folded) !== undefined, 'be that of a database journal'],
-    [originalOf(name) !== undefined, 'be that of a conflict copy'],
+  const problems = [
+    { applies: name === '', text: 'be empty' },
+    { applies: /[/\\]/.test(name), text: 'contain a slash' },
+    { applies: /[\p{Cc}\p{Bidi_Control}]/u.test(name), text: 'contain control characters' },
+    { applies: folded.startsWith('.'), text: 'start with a dot' },
+    { applies: databaseOf(folded) !== undefined, text: 'be that of a database journal' },
+    { applies: originalOf(name) !== undefined, text: 'be that of a conflict copy' },
   ]
-  const [, problem] = problems.find(([applies]) => applies) ?? []
-  if (problem) throw new FilesError('NAME_INVALID', `the name of a file must not ${problem}`)
+  const problem = problems.find(({ applies }) => applies)
+  if (problem) throw new FilesError('NAME_INVALID', `the name of a file must not ${problem.text}`)
+
   newPath(name)
 }

@@ -76,7 +76,9 @@ export class SourceLookup {
       if (!link || space.store.hide(link.shown!).equals(link.kept)) return [space.id]
 
       const statements = folders.private.deps.ledger.all()
-      const isOlder = statements.some((one) => folderIdOf(one) === space.id && link.madeMs <= one.atMs)
+      const isOlder = statements.some(
+        (statement) => folderIdOf(statement) === space.id && link.madeMs <= statement.atMs,
+      )
       const isConverted = isOlder && (await folders.convertedNames(options)).has(space.id)
       return isConverted ? [space.id] : []
     }
@@ -110,14 +112,14 @@ export class SourceLookup {
     }
 
     const isMeant = (id: string): boolean => ids.includes(id)
-    const hasNamesake = folders.private.all().some((one) => one.name === name)
+    const hasNamesake = folders.private.all().some((folder) => folder.name === name)
     const plain = (id: string) => ({ route: hasNamesake ? typedIdOf(id) : name, ids: [...ids] })
 
     const open = folders.plain.get(name)
     if (open?.ids.some(isMeant)) return plain(open.options.id)
 
     const record = await folders.plainRecord(await this.#plainName(name, options), options)
-    const successor = record?.converted.find((one) => one.ids.some(isMeant))
+    const successor = record?.converted.find((conversion) => conversion.ids.some(isMeant))
     if (successor) return await this.#current(name, [successor.to], options)
 
     const id = record?.ids.find(isMeant)
@@ -150,7 +152,7 @@ export class SourceLookup {
     if (!link || link.source || value.trim() === String(link.shown)) return false
 
     const folders = this.#folders()
-    if (folders.private.all().some((one) => one.name === name)) return true
+    if (folders.private.all().some((folder) => folder.name === name)) return true
 
     return (await folders.plainRecord(name, options)) !== undefined
   }

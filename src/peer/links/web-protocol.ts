@@ -56,7 +56,8 @@ export const requestHeads = message(map('request', { method: field, url: field, 
 export const replyHeads = message(map('reply', { status: count('status', 599), headers }), { refuse })
 
 export function headerList(given: Record<string, unknown>): HeaderList {
-  return Object.entries(given).flatMap(([name, value]) => (value === undefined ? [] : { name, value: String(value) }))
+  const present = Object.entries(given).filter(([, value]) => value !== undefined)
+  return present.map(([name, value]) => ({ name, value: String(value) }))
 }
 
 /** Whether a hub with these settings serves the links of a connected peer. */

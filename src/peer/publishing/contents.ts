@@ -81,8 +81,12 @@ export async function storedContents(store: BlockStore, root: CID, { signal }: A
     expanded.add(node)
 
     const block = await store.get(cid, { signal }).catch(missingBlock)
-    if (block) for (const link of publicLinks(block)) waiting.push(link)
-    else contents.isWhole = false
+    if (!block) {
+      contents.isWhole = false
+      continue
+    }
+
+    for (const link of publicLinks(block)) waiting.push(link)
   }
 
   return contents

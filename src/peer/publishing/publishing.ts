@@ -79,7 +79,8 @@ export class Publishing {
 
       const written = publicationOf({ ...found, siblings }, ledger)
       const sinceMs = written?.sinceMs ?? this.#deps.clock.nowMs()
-      return infoOf({ cid, ref, sinceMs }, await this.#settle(cid, ['starting', 'unknown', 'fetching'], signal))
+      const answers = await this.#settle(cid, ['starting', 'unknown', 'fetching'], signal)
+      return infoOf({ cid, ref, sinceMs }, answers)
     })
 
   readonly list: Peer['publishList'] = (options = {}) =>
@@ -100,7 +101,8 @@ export class Publishing {
       }
 
       await records.remove(key, { context, signal })
-      return { cid: cid.toString(), ...unconfirmedNote(await this.#settle(cid, ['serving', 'fetching'], signal)) }
+      const answers = await this.#settle(cid, ['serving', 'fetching'], signal)
+      return { cid: cid.toString(), ...unconfirmedNote(answers) }
     })
 
   async *#list(signal: AbortSignal): AsyncGenerator<Published> {
@@ -108,9 +110,9 @@ export class Publishing {
     const listing = await listRecords(records, { signal })
     const publications = acceptPartial(listing).flatMap((found) => publicationOf(found, ledger) ?? [])
 
-    for (const some of chunksOf(publications, askedMax)) {
-      const answers = await this.#askAll({ cids: some.map(({ cid }) => cid), hasChanged: false }, signal)
-      yield* some.map((publication, at) => infoOf(publication, answers, at))
+    for (const chunk of chunksOf(publications, askedMax)) {
+      const answers = await this.#askAll({ cids: chunk.map(({ cid }) => cid), hasChanged: false }, signal)
+      yield* chunk.map((publication, at) => infoOf(publication, answers, at))
     }
 
     requireConclusive(listing)
@@ -123,7 +125,8 @@ export class Publishing {
 
     for (let round = 0; ; round++) {
       const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0 }, signal)
-      if (clock.monotonicMs() >= untilMs || !answers.some((one) => passing.includes(stateOf(one).kind))) return answers
+      const isSettled = !answers.some((answer) => passing.includes(stateOf(answer).kind))
+      if (clock.monotonicMs() >= untilMs || isSettled) return answers
 
       await sleep(clock, settlePollMs, signal)
     }
@@ -190,7 +193,8 @@ export class Publishing {
 
       this.#inTurn(async () => {
         await this.#closeServer()
-        if (online !== lifecycle.online || !isMember || !(isServing || hasPublicCopies(store))) return
+        if (online !== lifecycle.online || !isMember) return
+        if (!isServing && !hasPublicCopies(store)) return
 
         this.#server = new PublicServer({ ...this.#deps, online, config: () => lifecycle.config }, { isServing })
         await this.#openCalls(online)

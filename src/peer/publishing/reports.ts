@@ -51,7 +51,7 @@ export function stateOf({ report }: Answer, at = 0): CopyState | { kind: 'off' |
 
 export function servingOf(answers: readonly Answer[], at = 0): Pick<Published, 'servers' | 'addresses' | 'note'> {
   const serving = answers.filter((answer) => stateOf(answer, at).kind === 'serving')
-  const hosts = serving.flatMap(({ report }) => (report.kind === 'listening' ? [report] : []))
+  const hosts = serving.map(({ report }) => report).filter((report) => report.kind === 'listening')
   const found = { servers: serving.map(({ peer }) => peer), addresses: hosts.flatMap(({ addresses }) => addresses) }
 
   if (hosts.length === 0) return { ...found, note: whyUnserved(answers, at) }
@@ -66,25 +66,31 @@ export function servingOf(answers: readonly Answer[], at = 0): Pick<Published, '
 }
 
 function whyUnserved(answers: readonly Answer[], at: number): string {
-  const reasons = answers.flatMap((answer) => {
-    const state = stateOf(answer, at)
-    if (state.kind === 'off') return []
-    if (state.kind === 'silent') return `${answer.name} does not answer`
-    if (state.kind === 'failing') return `${answer.name} has failed (${state.why})`
-
-    return `${answer.name} ${state.kind === 'fetching' ? 'is still fetching it' : 'has not begun yet'}`
-  })
+  const reasons = answers.flatMap((answer) => obstacleOf(answer, at) ?? [])
 
   const kinds = answers.map(({ report }) => report.kind)
   if (kinds.every((kind) => kind === 'off' || kind === 'silent'))
     reasons.push(`run '${commands.config('public.listen', '/ip4/0.0.0.0/tcp/4001')}' on a member that others can reach`)
 
-  return `no member ${kinds.includes('silent') ? 'is known to serve' : 'serves'} it: ${reasons.join('; ')}`
+  const verb = kinds.includes('silent') ? 'is known to serve' : 'serves'
+  return `no member ${verb} it: ${reasons.join('; ')}`
+}
+
+/** Undefined for a member that is not meant to serve. */
+function obstacleOf(answer: Answer, at: number): string | undefined {
+  const state = stateOf(answer, at)
+  if (state.kind === 'off') return undefined
+  if (state.kind === 'silent') return `${answer.name} does not answer`
+  if (state.kind === 'failing') return `${answer.name} has failed (${state.why})`
+  if (state.kind === 'fetching') return `${answer.name} is still fetching it`
+
+  return `${answer.name} has not begun yet`
 }
 
 /** After `unpublish`: names the members that have not confirmed it. */
 export function unconfirmedNote(answers: readonly Answer[]): { note?: string } {
-  const names = answers.filter((one) => ['serving', 'silent'].includes(stateOf(one).kind)).map(({ name }) => name)
+  const unconfirmed = answers.filter((answer) => ['serving', 'silent'].includes(stateOf(answer).kind))
+  const names = unconfirmed.map(({ name }) => name)
   if (names.length === 0) return {}
 
   return { note: `not confirmed by ${names.join(', ')}; a member with public.listen serves it until it learns of this` }

@@ -67,7 +67,11 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
 
     const { records, ledger } = deps.online.components
     this.#scope.defer(records.watch(publicationPrefix, (found) => this.#apply(found)))
-    this.#scope.defer(records.onGap((gap) => (gap === 'likely' ? this.wake() : deps.activity?.note())))
+    const onGap = records.onGap((gap) => {
+      if (gap === 'likely') this.wake()
+      else deps.activity?.note()
+    })
+    this.#scope.defer(onGap)
     this.#scope.defer(ledger.onChange(() => this.wake()))
     this.#scope.defer(deps.store.onLost(() => this.#checkCopies()))
   }
@@ -81,7 +85,10 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    if (!this.#isServing) return (await this.#release(signal)) ? untilWoken : whileActive(relistMs)
+    if (!this.#isServing) {
+      const isAllReleased = await this.#release(signal)
+      return isAllReleased ? untilWoken : whileActive(relistMs)
+    }
 
     this.#host ??= await this.#openHost()
     await this.#list(signal)

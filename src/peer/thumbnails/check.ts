@@ -10,6 +10,7 @@ export function thumbnailCheck(support: DecoderSupport): CheckResult {
       'thumbnails',
       `pictures are shown as icons, because ${support.why}; install potluck with npm, including optional dependencies, to get thumbnails`,
     )
+
   const missing = pictureFormats.filter((format) => !support.formats.includes(format))
   const icons = `; ${missing.join(', ')} pictures are shown as icons, because this build of sharp has no decoder for them`
   return passedCheck(

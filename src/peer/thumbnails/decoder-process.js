@@ -24,9 +24,11 @@ try {
   sharp.unblock({ operation: loaders })
   sharp.cache(false)
   sharp.concurrency(1)
+
   process.on('message', async (job) => send(await outcomeOf(sharp, /** @type {Job} */ (job))))
   const readable = Object.values(sharp.format).flatMap(({ input }) => (input.buffer && input.fileSuffix) || [])
-  send({ formats: Object.entries(suffixes).flatMap(([format, suffix]) => (readable.includes(suffix) ? format : [])) })
+  const supported = Object.entries(suffixes).filter(([, suffix]) => readable.includes(suffix))
+  send({ formats: supported.map(([format]) => format) })
 } catch (error) {
   send({ loadError: /** @type {Error} */ (error).message.split('\n')[0] ?? '' })
 }
@@ -38,21 +40,27 @@ try {
  */
 async function outcomeOf(sharp, { picture, shape, pixelsMax }) {
   // Poll the memory use. This is the only limit on systems where decoder.ts cannot set one with `ulimit`.
-  const watch = setInterval(() => process.memoryUsage.rss() > memoryBytesMax && die(), memoryCheckMs)
+  const watch = setInterval(() => {
+    if (process.memoryUsage.rss() > memoryBytesMax) die()
+  }, memoryCheckMs)
+
   try {
     const { width, height } = await sharp(picture, { limitInputPixels: false }).metadata()
     if (width * height > pixelsMax) return { failure: 'pixels' }
+
     // Decode to raw pixels, which drops all metadata. Tolerate warnings, which photos from many phones cause.
     const { data, info } = await sharp(picture, { limitInputPixels: pixelsMax, autoOrient: true, failOn: 'error' })
       .resize(shape.pixels, shape.pixels, { fit: shape.fit, withoutEnlargement: true })
       .raw({ depth: 'uchar' })
       .toBuffer({ resolveWithObject: true })
+
     const raw = { width: info.width, height: info.height, channels: info.channels }
     let thumbnail = data
     for (const quality of shape.qualities) {
       thumbnail = await sharp(data, { raw }).webp({ quality, alphaQuality: quality, effort: 2 }).toBuffer()
       if (thumbnail.byteLength <= shape.bytes) break
     }
+
     return { thumbnail }
   } catch (error) {
     // Match the message, because libvips errors have no codes.

@@ -55,10 +55,12 @@ export class Decoder implements AsyncDisposable {
   decode(picture: Uint8Array, size: ThumbnailSize, options: Abortable = {}): Promise<Uint8Array> {
     return this.#inTurn(options, async () => {
       if (!this.#child && 'why' in (await this.#start())) throw new ThumbnailFailure('unavailable')
+
       const child = this.#child!
       child.send({ picture, shape: thumbnailShapes[size], pixelsMax: this.#limits.pixelsMax } satisfies Job, () => {})
       const outcome = await this.#reply<Outcome>(child)
       if (typeof outcome === 'object' && 'thumbnail' in outcome) return outcome.thumbnail
+
       // Replace the process after any failure, since a bad picture may have corrupted its state.
       this.#kill()
       throw new ThumbnailFailure(typeof outcome === 'object' ? outcome.failure : outcome)
@@ -74,7 +76,9 @@ export class Decoder implements AsyncDisposable {
   }
 
   #known(): DecoderSupport | undefined {
-    return this.#support && this.#support.untilMs > this.#clock.monotonicMs() ? this.#support.found : undefined
+    const support = this.#support
+    const isCurrent = support && support.untilMs > this.#clock.monotonicMs()
+    return isCurrent ? support.found : undefined
   }
 
   #inTurn<T>({ signal }: Abortable, work: () => Promise<T>): Promise<T> {
@@ -82,6 +86,7 @@ export class Decoder implements AsyncDisposable {
       signal?.throwIfAborted()
       this.#cancelIdle()
       const letSleep = stayAwake()
+
       try {
         return await work()
       } finally {
@@ -94,6 +99,7 @@ export class Decoder implements AsyncDisposable {
   async #start(): Promise<DecoderSupport> {
     const found = await this.#greeting()
     if ('why' in found) this.#kill()
+
     const untilMs = 'why' in found ? this.#clock.monotonicMs() + this.#limits.retryMs : Number.POSITIVE_INFINITY
     this.#support = { found, untilMs }
     return found
@@ -101,31 +107,40 @@ export class Decoder implements AsyncDisposable {
 
   async #greeting(): Promise<DecoderSupport> {
     if (!existsSync(this.#script)) return { why: 'the single executable does not include the image library sharp' }
+
+    const greeting = await this.#reply<Greeting>(this.#spawn())
+    if (typeof greeting === 'string') return { why: 'the process that decodes pictures does not start' }
+    if ('formats' in greeting) return greeting
+
+    return { why: `the optional package sharp does not load (${greeting.loadError})` }
+  }
+
+  #spawn(): ChildProcess {
     const { memoryBytesMax } = this.#limits
     const node = [process.execPath, this.#script, String(memoryBytesMax)]
     const hasLimit = platform.hasLinuxCalls && existsSync('/bin/sh')
     const [program, ...args] = hasLimit ? ['/bin/sh', '-c', limited, String(memoryBytesMax >> 10), ...node] : node
+
     // Without `--jitless`, V8 reserves 512 MB for compiled code, which would count against the memory limit.
     const env = { ...process.env, NODE_OPTIONS: '--jitless --v8-pool-size=1', UV_THREADPOOL_SIZE: '1' }
     const stdio = ['ignore', 'ignore', 'ignore', 'ipc'] as const
     const child = spawn(program!, args, { env, stdio: [...stdio], serialization: 'advanced', windowsHide: true })
+
     const forget = (): void => {
       if (this.#child === child) this.#child = undefined
     }
     this.#child = child.on('error', forget).on('disconnect', forget)
     child.unref()
     child.channel?.unref()
-    const greeting = await this.#reply<Greeting>(child)
-    if (typeof greeting === 'string') return { why: 'the process that decodes pictures does not start' }
-    return 'formats' in greeting
-      ? greeting
-      : { why: `the optional package sharp does not load (${greeting.loadError})` }
+
+    return child
   }
 
   async #reply<T extends object>(child: ChildProcess): Promise<T | 'slow' | 'crashed'> {
     const { promise, resolve } = Promise.withResolvers<T | 'crashed'>()
     const crashed = (): void => resolve('crashed')
     child.on('message', resolve).on('disconnect', crashed).on('error', crashed)
+
     try {
       return await withDeadline(this.#clock, this.#limits.decodeMs, 'decoding', () => promise)
     } catch (error) {

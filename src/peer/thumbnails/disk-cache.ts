@@ -31,7 +31,10 @@ export class DiskCache {
     const name = nameOf(cid, size)
     const bytes = await readFile(join(this.#directory, name)).catch(useFallback)
     // Check the length in the WebP header. Files are not synced, so a power cut can leave them short or zeroed.
-    if (!bytes || bytes.byteLength < 12 || bytes.readUInt32LE(4) !== bytes.byteLength - 8) return undefined
+    const isIntact = bytes && bytes.byteLength >= 12 && bytes.readUInt32LE(4) === bytes.byteLength - 8
+    if (!isIntact) return undefined
+
+    // Mark the file as recently used.
     this.#sizes?.get(name)
     return bytes
   }
@@ -46,6 +49,7 @@ export class DiskCache {
         // It usually exists. After any other error, the next step fails too.
         await mkdir(this.#directory, { mode: 0o700 }).catch(() => {})
         if ((await diskSpace(this.#directory)).freeBytes < this.#limits.diskFreeBytesMin) return
+
         this.#sizes ??= await this.#load()
         await writeFile(temporary, bytes, { mode: 0o600 })
         await rename(temporary, join(this.#directory, name))
@@ -75,14 +79,19 @@ export class DiskCache {
   async #load(): Promise<Lru<string, number>> {
     const weigh = (bytes: number): number => Math.ceil(bytes / diskBlockBytes) * diskBlockBytes
     const sizes = new Lru<string, number>(this.#limits.diskBytesMax, weigh)
+
     const files: { name: string; size: number; mtimeMs: number }[] = []
     for (const name of await this.#names()) {
       // The file was deleted meanwhile.
       const found = await stat(join(this.#directory, name)).catch(() => undefined)
       if (found) files.push({ name, size: found.size, mtimeMs: found.mtimeMs })
     }
-    for (const { name, size } of files.sort((a, b) => a.mtimeMs - b.mtimeMs))
+
+    files.sort((a, b) => a.mtimeMs - b.mtimeMs)
+    for (const { name, size } of files) {
       for (const [evicted] of sizes.set(name, size)) await this.#remove(evicted)
+    }
+
     return sizes
   }
 

@@ -16,13 +16,17 @@ export class JobQueue<T> {
   /** Throws THUMBNAILS_BUSY. */
   async run(key: string, work: (signal: AbortSignal) => Promise<T>, { signal }: Abortable = {}): Promise<T> {
     signal?.throwIfAborted()
+
     const known = this.#jobs.get(key)
     if (known && !known.isOver) return await known.wait({ signal })
+
     if (this.#waiting.size >= this.#limits.waitingMax)
       throw new NodeError('THUMBNAILS_BUSY', 'too many thumbnails are waiting; try again', { retryable: true })
-    const job: SharedWork<T> = new SharedWork((signal) =>
-      this.#inTurn(work, signal).finally(() => this.#jobs.get(key) === job && this.#jobs.delete(key)),
-    )
+
+    const forget = (): void => {
+      if (this.#jobs.get(key) === job) this.#jobs.delete(key)
+    }
+    const job: SharedWork<T> = new SharedWork((signal) => this.#inTurn(work, signal).finally(forget))
     this.#jobs.set(key, job)
     return await job.wait({ signal })
   }
@@ -31,12 +35,14 @@ export class JobQueue<T> {
     const { promise, resolve: start } = Promise.withResolvers<void>()
     this.#waiting.add(start)
     this.#advance()
+
     try {
       await abortable(promise, signal)
       signal.throwIfAborted()
       return await work(signal)
     } finally {
-      if (!this.#waiting.delete(start)) this.#running--
+      const wasWaiting = this.#waiting.delete(start)
+      if (!wasWaiting) this.#running--
       this.#advance()
     }
   }

@@ -43,7 +43,9 @@ export class PrivateCache implements Disposable {
   #sweepLater(): void {
     this.#cancelSweep ??= this.#clock.timer(limits.privateSweepMs, () => {
       this.#cancelSweep = undefined
-      for (const [key, { folder }] of this.#entries) if (folder.access === 'none') this.#entries.delete(key)
+      for (const [key, { folder }] of this.#entries) {
+        if (folder.access === 'none') this.#entries.delete(key)
+      }
       if (this.#entries.size > 0) this.#sweepLater()
     })
   }

@@ -57,10 +57,13 @@ export class Thumbnails implements Worker, AsyncDisposable {
     const { cid, space } = picture
     const pictureKey = `${space?.id ?? ''} ${cid}`
     const key = `${pictureKey} ${size}`
+
     const cached = space ? this.#private.get(key) : await this.#disk.get(cid, size)
     if (cached) return cached
+
     const failed = this.#failures.get(pictureKey)
     if (failed && failed.untilMs > this.#deps.clock.monotonicMs()) throw failed.failure
+
     const make = async (signal: AbortSignal): Promise<Uint8Array> => {
       try {
         const bytes = await this.#decoder.decode(await this.#read(picture, signal), size, { signal })
@@ -72,6 +75,7 @@ export class Thumbnails implements Worker, AsyncDisposable {
         throw error
       }
     }
+
     return await this.#queue.run(key, make, options)
   }
 
@@ -110,18 +114,22 @@ export class Thumbnails implements Worker, AsyncDisposable {
     const { clock, reading } = this.#deps
     const support = await this.#decoder.support({ signal })
     if ('why' in support) throw new ThumbnailFailure('unavailable')
+
     const resolved = { root: cid, path: [], space }
     const read = (signal: AbortSignal): Promise<Uint8Array> =>
       reading.run(String(cid), 'cat', { signal, resolved }, async (content, _, signal) => {
         const bytesUpTo = async (length: number): Promise<Uint8Array> =>
           Buffer.concat(await Array.fromAsync(readFile(content, cid, { length, signal })))
+
         const { type, sizeBytes = 0 } = await resolvePath(content, resolved, { signal })
         const format = type === 'file' ? formatOf(await bytesUpTo(signatureBytes)) : undefined
         if (!format) throw new ThumbnailFailure('unknown')
         if (!support.formats.includes(format)) throw new ThumbnailFailure('unsupported')
         if (sizeBytes > limits.inputBytesMax) throw new ThumbnailFailure('bytes')
+
         return await bytesUpTo(sizeBytes)
       })
+
     return await withDeadline(clock, limits.readMs, 'reading the picture', read, { signal })
   }
 }

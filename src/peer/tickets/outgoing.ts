@@ -51,8 +51,10 @@ export async function outgoingAt(
 
   const ignored = new Set<string>()
   const isLeftOut: Outgoing['isLeftOut'] = (entry, isDirectory) => {
-    if (own.includes(entry) || isGuestState(basename(entry)) || ignores?.(entry, isDirectory)) ignored.add(entry)
+    const isPotluckData = own.includes(entry) || isGuestState(basename(entry))
+    if (isPotluckData || ignores?.(entry, isDirectory)) ignored.add(entry)
     return ignored.has(entry)
   }
+
   return { path, name: basename(resolve(given)), isFolder, isLeftOut, ignored }
 }

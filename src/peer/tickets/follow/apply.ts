@@ -23,6 +23,7 @@ const trashOf = (top: string): string => join(top, followDirectory, 'trash')
 
 /** A name is cut to this many characters before it gets a suffix, so that it fits in 255 bytes. */
 const stemCharactersMax = 50
+const extensionCharactersMax = 10
 
 /** Returns the new paths of the follower's files that were renamed. After a failure it applies the rest, and then throws. */
 export async function applyChanges(versions: Versions, changes: readonly Change[], nowMs: number): Promise<string[]> {
@@ -44,8 +45,10 @@ export async function applyChanges(versions: Versions, changes: readonly Change[
   if (failures.length > 0) throw failures[0]
 
   // The caller will record the new version, and never look at these paths again.
-  for (const directory of new Set(changes.map(({ names }) => dirname(join(top, ...names)))))
+  const parents = new Set(changes.map(({ names }) => dirname(join(top, ...names))))
+  for (const directory of parents) {
     if ((await describe(directory))?.isDirectory()) await syncPath(directory)
+  }
 
   await rm(stagingOf(top), { recursive: true, force: true })
   return setAside
@@ -60,11 +63,15 @@ async function requireRealParents(top: string, names: readonly string[]): Promis
   }
 }
 
+/** Removes an empty directory, or moves a file to the trash if it is exactly what the owner had. */
 async function clearOwners({ top, stored, signal }: Versions, { names, before }: Change, trash: string): Promise<void> {
   const path = join(top, ...names)
   const found = markAt(path)
   if (!found) return
-  if (found.isFolder) return void (await removeFolder(path))
+  if (found.isFolder) {
+    await removeFolder(path)
+    return
+  }
 
   for (const cid of before) {
     const isOwners = await isOnDisk(stored, cid, path, signal).catch(missingBlock)
@@ -73,7 +80,8 @@ async function clearOwners({ top, stored, signal }: Versions, { names, before }:
 
     const kept = join(trash, ...names)
     await makeFolders(dirname(kept))
-    if (markAt(path)?.mark === found.mark) await moveNew(path, kept)
+    const isUnchanged = markAt(path)?.mark === found.mark
+    if (isUnchanged) await moveNew(path, kept)
     return
   }
 }
@@ -92,7 +100,8 @@ async function renameAsOwn(path: string): Promise<string> {
   const stem = [...name].slice(0, stemCharactersMax).join('')
 
   for (let number = 1; ; number++) {
-    const own = join(dir, `${stem} (my version${number > 1 ? ` ${number}` : ''})${ext.slice(0, 10)}`)
+    const suffix = number > 1 ? ` ${number}` : ''
+    const own = join(dir, `${stem} (my version${suffix})${ext.slice(0, extensionCharactersMax)}`)
     if (await moveNew(path, own)) return own
   }
 }
@@ -116,5 +125,9 @@ async function removeUnedited(path: string, trashedMs: number): Promise<void> {
   if (stats.isDirectory()) {
     for (const { name } of (await readFolder(path)).entries) await removeUnedited(join(path, name), trashedMs)
     await removeFolder(path)
-  } else if (Math.floor(stats.mtimeMs) <= trashedMs) await remove(path)
+    return
+  }
+
+  const isUnedited = Math.floor(stats.mtimeMs) <= trashedMs
+  if (isUnedited) await remove(path)
 }

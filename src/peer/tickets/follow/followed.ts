@@ -61,7 +61,8 @@ export class Followed {
     const continues = earlier?.source === given.source && (await describe(marker)) !== undefined
 
     await makeFolders(given.path)
-    await this.#save(continues ? { ...earlier, ...given } : { ...given, bases: [undefined], updatedMs: undefined })
+    const row = continues ? { ...earlier, ...given } : { ...given, bases: [undefined], updatedMs: undefined }
+    await this.#save(row)
     await makeFolders(marker)
   }
 
@@ -112,11 +113,8 @@ export class Followed {
     { onProgress, repairs = false }: UpdateOptions,
   ): Promise<Got> {
     const { clock, random } = this.#deps
-    const {
-      content,
-      shown: { root },
-      signal,
-    } = download
+    const { content, signal } = download
+    const { root } = download.shown
     const { path } = row
     const startMs = clock.monotonicMs()
 

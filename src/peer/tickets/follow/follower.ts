@@ -55,7 +55,8 @@ export class LinkFollower implements Worker {
       this.#noteFailure(error)
     }
 
-    return { next: 'later', delayMs: backOffMs(++this.#quietChecks, guestTimes.poll) }
+    this.#quietChecks++
+    return { next: 'later', delayMs: backOffMs(this.#quietChecks, guestTimes.poll) }
   }
 
   #noteChecked(got: Got | undefined): void {

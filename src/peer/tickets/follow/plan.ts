@@ -51,10 +51,12 @@ export async function* changesBelow(
   // Without the nodes of an earlier version, its files count as the follower's own, and so are kept.
   const earlier = await Promise.all(bases.map((base) => entriesOf(stored, base, signal).catch(missingBlock)))
 
-  const deleted = new Set(earlier.flatMap((entries) => [...(entries?.keys() ?? [])])).difference(wanted ?? new Set())
+  const earlierNames = new Set(earlier.flatMap((entries) => [...(entries?.keys() ?? [])]))
+  const wantedNames = [...(wanted?.keys() ?? [])]
+  const deleted = earlierNames.difference(wanted ?? new Set())
   const foldedDeleted = new Set([...deleted].map(foldedName))
 
-  for (const name of [...deleted, ...(wanted?.keys() ?? [])]) {
+  for (const name of [...deleted, ...wantedNames]) {
     signal.throwIfAborted()
     const after = wanted?.get(name)
     const had = earlier.map((entries) => entries?.get(name)?.cid)
@@ -87,8 +89,14 @@ async function* changesAt(
   }
   if (stats && isUnchanged) return
 
-  if (!after || !(await isOnDisk(content, after.cid, path, signal))) yield { names, before, after }
-  else if (!had.some((cid) => cid?.equals(after.cid))) originals.add(path)
+  const isInPlace = after && (await isOnDisk(content, after.cid, path, signal))
+  if (!isInPlace) {
+    yield { names, before, after }
+    return
+  }
+
+  const isNewToOwner = !had.some((cid) => cid?.equals(after.cid))
+  if (isNewToOwner) originals.add(path)
 }
 
 /** Some disks have other names for a directory, such as the short names of FAT. */
@@ -96,8 +104,12 @@ async function isReserved(top: string, name: string): Promise<boolean> {
   if (foldedName(name) === followDirectory) return true
 
   const stats = await describe(join(top, name))
-  const reserved = stats?.isDirectory() ? await describe(join(top, followDirectory)) : undefined
-  return reserved !== undefined && Boolean(reserved.ino) && reserved.ino === stats?.ino && reserved.dev === stats.dev
+  if (!stats?.isDirectory()) return false
+
+  const reserved = await describe(join(top, followDirectory))
+  if (!reserved?.ino) return false
+
+  return reserved.ino === stats.ino && reserved.dev === stats.dev
 }
 
 /** True if the path is exactly this file or symbolic link. */
@@ -112,7 +124,10 @@ export async function isOnDisk(reader: BlockReader, cid: CID, path: string, sign
 }
 
 async function isDirectory(reader: BlockReader, cid: CID, signal: AbortSignal): Promise<boolean> {
-  return cid.code !== codecs.raw && ['directory', 'shard'].includes(unixfsOf(await reader.get(cid, { signal })).type)
+  if (cid.code === codecs.raw) return false
+
+  const { type } = unixfsOf(await reader.get(cid, { signal }))
+  return type === 'directory' || type === 'shard'
 }
 
 async function entriesOf(
@@ -122,6 +137,7 @@ async function entriesOf(
 ): Promise<Map<string, Link> | undefined> {
   if (!cid || !(await isDirectory(reader, cid, signal))) return undefined
 
-  const links = await Array.fromAsync(linksIn(reader, await reader.get(cid, { signal }), { signal }))
+  const block = await reader.get(cid, { signal })
+  const links = await Array.fromAsync(linksIn(reader, block, { signal }))
   return new Map(links.map((link) => [link.name, link]))
 }

@@ -72,7 +72,8 @@ async function stagedAttributes(
     const names = staged.get(name)?.names
     if (!names) return {}
 
-    return below.length > 0 ? await download.attributesAt([...names, ...below]) : (ofChanges.get(names.join('/')) ?? {})
+    if (below.length > 0) return await download.attributesAt([...names, ...below])
+    return ofChanges.get(names.join('/')) ?? {}
   }
 }
 
@@ -85,11 +86,10 @@ async function* earlierFiles(versions: Versions, changes: readonly Change[]): As
 
     for (const cid of before) {
       const blocks = await blocksOf(versions, cid, stats.size).catch(missingBlock)
-      if (blocks)
-        yield {
-          path,
-          blocks: blocks.filter(({ cid, length }) => cid.code === codecs.raw && length <= limits.blockBytesMax),
-        }
+      if (!blocks) continue
+
+      const leaves = blocks.filter(({ cid, length }) => cid.code === codecs.raw && length <= limits.blockBytesMax)
+      yield { path, blocks: leaves }
     }
   }
 }
@@ -97,9 +97,6 @@ async function* earlierFiles(versions: Versions, changes: readonly Change[]): As
 async function blocksOf({ stored, signal }: Versions, cid: CID, sizeBytes: number): Promise<ReferencedFile['blocks']> {
   if (cid.code === codecs.raw) return [{ cid, offset: 0, length: sizeBytes }]
 
-  return await Array.fromAsync(leavesOf(stored, cid, { skipRaw: true, signal }), ({ cid, offset, length }) => ({
-    cid,
-    offset,
-    length,
-  }))
+  const leaves = leavesOf(stored, cid, { skipRaw: true, signal })
+  return await Array.fromAsync(leaves, ({ cid, offset, length }) => ({ cid, offset, length }))
 }

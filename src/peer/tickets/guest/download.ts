@@ -83,11 +83,10 @@ export class GuestDownload implements AsyncDisposable {
   async requireOfferedType(): Promise<void> {
     const { root, isFolder } = this.shown
     const { type } = await resolvePath(this.content, { root, path: [] }, this)
-    if (type !== (isFolder ? 'directory' : 'file'))
-      throw new NodeError(
-        'LINK_UNAVAILABLE',
-        `the sender offers a ${isFolder ? 'directory' : 'file'}, but sends something else`,
-      )
+
+    const offered = isFolder ? 'directory' : 'file'
+    if (type !== offered)
+      throw new NodeError('LINK_UNAVAILABLE', `the sender offers a ${offered}, but sends something else`)
   }
 
   /** Asks about a whole directory at once. */
@@ -103,10 +102,10 @@ export class GuestDownload implements AsyncDisposable {
   async attributesOf(paths: readonly string[]): Promise<Map<string, Attributes>> {
     const found = new Map<string, Attributes>()
 
-    for (const some of chunksOf(paths, guestLimits.pathsMax)) {
+    for (const chunk of chunksOf(paths, guestLimits.pathsMax)) {
       // The owner may have dropped the connection as idle.
-      const answers = await this.#turns.run(() => this.#ask(some).catch(() => this.#ask(some)))
-      for (const [at, path] of some.entries()) found.set(path, answers[at] ?? {})
+      const answers = await this.#turns.run(() => this.#ask(chunk).catch(() => this.#ask(chunk)))
+      for (const [at, path] of chunk.entries()) found.set(path, answers[at] ?? {})
     }
     return found
   }
@@ -160,13 +159,9 @@ export class GuestDownload implements AsyncDisposable {
 
     try {
       await dialog.say(pathLists, paths)
-      return await withDeadline(
-        this.#deps.clock,
-        guestTimes.answerMs,
-        'the answer',
-        () => dialog.hear(attributeLists),
-        this,
-      )
+
+      const answer = () => dialog.hear(attributeLists)
+      return await withDeadline(this.#deps.clock, guestTimes.answerMs, 'the answer', answer, this)
     } catch (error) {
       dialog.channel.abort(error as Error)
       this.#ofAttributes = undefined

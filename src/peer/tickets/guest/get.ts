@@ -40,12 +40,8 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
     const isOurs = await claimTarget(opened, target.path, [visit.ticket.secret, shown.root.toString()])
     if (target.isForeign && !isOurs) throw takenName(target.path)
 
-    const got = await writeDownload(
-      deps,
-      opened,
-      new GuestDownload(deps, opened.store.readable, { visit, dialog, shown }, options),
-      { ...options, output: target.path, isOurs },
-    )
+    const download = new GuestDownload(deps, opened.store.readable, { visit, dialog, shown }, options)
+    const got = await writeDownload(deps, opened, download, { ...options, output: target.path, isOurs })
     if (hasHome) await opened.store.gc({})
     return got
   }
@@ -73,7 +69,8 @@ async function claimTarget({ store }: GuestStore, path: string, sources: readonl
   if (await describe(path)) return sources.some((source) => table.get(source) !== undefined)
 
   const earlier = Array.from(table.range({}), ([source]) => ({ delete: source }))
-  await table.write([...earlier, ...sources.map((source) => ({ put: source, value: Uint8Array.of(1) }))])
+  const current = sources.map((source) => ({ put: source, value: Uint8Array.of(1) }))
+  await table.write([...earlier, ...current])
   return true
 }
 
@@ -98,19 +95,18 @@ async function writeDownload(
     limitAttributes,
     signal,
   }
-  return await writeContent(
-    content,
-    { root: shown.root, path: [] },
-    { clock, random, pieces, table: store.table('written') },
-    writing,
-  ).catch(download.explain)
+
+  const deps = { clock, random, pieces, table: store.table('written') }
+  return await writeContent(content, { root: shown.root, path: [] }, deps, writing).catch(download.explain)
 }
 
 async function removeOldStores(deps: GuestDeps): Promise<void> {
   const all = deps.home.at(guestStores)
 
   for (const { name } of (await readFolder(all)).entries) {
-    const stats = await describe(join(all, name))
-    if (stats && deps.clock.nowMs() - stats.mtimeMs > guestTimes.keepMs) await removeGuestStore(deps, join(all, name))
+    const directory = join(all, name)
+    const stats = await describe(directory)
+    const isOld = stats && deps.clock.nowMs() - stats.mtimeMs > guestTimes.keepMs
+    if (isOld) await removeGuestStore(deps, directory)
   }
 }

@@ -59,10 +59,9 @@ async function lock(
     })
   })
 
-  return await lockHome({ home, clock, random }, { doing: 'get', waitMs: guestTimes.lockMs, signal }).catch(
-    (error: unknown) => {
-      if (codeOf(error) !== 'HOME_BUSY') throw error
-      throw new NodeError('HOME_BUSY', 'another download is writing to this path', { retryable: true })
-    },
-  )
+  const locking = lockHome({ home, clock, random }, { doing: 'get', waitMs: guestTimes.lockMs, signal })
+  return await locking.catch((error: unknown) => {
+    if (codeOf(error) !== 'HOME_BUSY') throw error
+    throw new NodeError('HOME_BUSY', 'another download is writing to this path', { retryable: true })
+  })
 }

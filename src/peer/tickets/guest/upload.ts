@@ -34,7 +34,8 @@ export async function uploadFiles(
   const { dialog } = await visit.enter('upload', undefined, options)
 
   const name = `potluck-send-${storeNameOf(`${visit.ticket.secret} ${outgoing.path}`)}`
-  const directory = join((await deps.home.isMissing()) ? tmpdir() : deps.home.at(guestStores), name)
+  const parent = (await deps.home.isMissing()) ? tmpdir() : deps.home.at(guestStores)
+  const directory = join(parent, name)
   const opened = await openGuestStore(deps, directory, options)
 
   const upload = { visit, channel: dialog.channel, sent: opened.store.table('sent') }
@@ -69,13 +70,18 @@ async function sendAll(
       result.size += bytes
       onProgress?.({ phase: 'copying', done: result.size, unit: 'bytes', note: file.path })
     }
+
     const key = sha256Text(`${file.path} ${markAt(file.path)?.mark}`, 'hex')
     const receipt = sent.get(key) ? 'ok' : await sendFile(deps, dialog, file, { onSent, signal }).catch(explain)
-    if (receipt === 'ok') await sent.write([{ put: key, value: Uint8Array.of(1) }])
 
-    if (receipt === 'ok') result.files++
-    else if (receipt === 'name' && outgoing.isFolder) result.refused.push(file.path)
-    else throw receipt === 'ended' ? visit.errorFor('unknown') : refusalOf(receipt, file, result.files)
+    if (receipt === 'ok') {
+      await sent.write([{ put: key, value: Uint8Array.of(1) }])
+      result.files++
+    } else if (receipt === 'name' && outgoing.isFolder) {
+      result.refused.push(file.path)
+    } else {
+      throw receipt === 'ended' ? visit.errorFor('unknown') : refusalOf(receipt, file, result.files)
+    }
   }
 
   return { ...result, ignored: outgoing.ignored.size }

@@ -124,11 +124,9 @@ export class Visit implements Disposable {
   }
 
   async #ask(request: GuestRequest, signal: AbortSignal): Promise<{ dialog: Dialog; answer: GuestAnswer }> {
-    const { channel, address } = await knockAt(
-      this.#deps,
-      { peer: this.ticket.peer, addresses: this.#addresses },
-      { signal },
-    )
+    const owner = { peer: this.ticket.peer, addresses: this.#addresses }
+    const { channel, address } = await knockAt(this.#deps, owner, { signal })
+
     const over = this.#over.signal
     over.addEventListener('abort', () => channel.abort(over.reason), { signal: channel.gone })
     this.#addresses = [...new Set([address, ...this.#addresses])]
@@ -136,13 +134,9 @@ export class Visit implements Disposable {
     const dialog = new Dialog(channel)
     try {
       await dialog.say(guestRequests, request)
-      const answer = await withDeadline(
-        this.#deps.clock,
-        guestTimes.answerMs,
-        'the answer',
-        () => dialog.hear(guestAnswers),
-        { signal },
-      )
+
+      const hear = () => dialog.hear(guestAnswers)
+      const answer = await withDeadline(this.#deps.clock, guestTimes.answerMs, 'the answer', hear, { signal })
       if (answer.kind === 'refused') throw this.errorFor(answer.refusal)
 
       return { dialog, answer }
@@ -154,12 +148,6 @@ export class Visit implements Disposable {
 }
 
 export function interrupted(cause: unknown): NodeError {
-  return new NodeError(
-    'LINK_UNAVAILABLE',
-    `the connection to the sender broke: ${sentenceOf(cause)}; repeat the command to resume`,
-    {
-      retryable: true,
-      cause,
-    },
-  )
+  const message = `the connection to the sender broke: ${sentenceOf(cause)}; repeat the command to resume`
+  return new NodeError('LINK_UNAVAILABLE', message, { retryable: true, cause })
 }

@@ -34,10 +34,8 @@ const isDirect = (address: string): boolean => !address.includes('/p2p-circuit')
 /** The host must be serving guests. Throws REQUEST_INVALID if nobody could dial it. */
 export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: Abortable): Promise<Issued> {
   const { network } = deps.host
-  const ofHubs = deps.hubs.flatMap(({ peer, addresses }) =>
-    widestFirst(dialableAddresses(peer, addresses).map(String).filter(isDirect)).slice(0, guestLimits.addressesPerHub),
-  )
-  const ofMembers = furtherAddresses(network.addresses(), deps.members).filter((one) => !isRendezvous(one))
+  const ofHubs = deps.hubs.flatMap(hubAddresses)
+  const ofMembers = furtherAddresses(network.addresses(), deps.members).filter((address) => !isRendezvous(address))
   const forwarders = [...new Set([...ofHubs, ...ofMembers])].slice(0, ticketAddressesMax / 2)
 
   const own = widestFirst(network.addresses().filter(isDirect).map(withoutPeerId)).slice(0, ticketAddressesMax / 2)
@@ -49,8 +47,10 @@ export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: 
 
   const widest = forwarders.some(worksElsewhere) ? forwarders.filter(worksElsewhere) : forwarders
   const through = await firstToForward(deps, network.self, widest, options)
+
   const isBlocked = deps.host.status().rendezvous.state === 'blocked'
-  const { opens, note } = reachOf(isBlocked ? own.filter((one) => !isRendezvous(one)) : own, through)
+  const usable = isBlocked ? own.filter((address) => !isRendezvous(address)) : own
+  const { opens, note } = reachOf(usable, through)
 
   const hasSilentHub = ofHubs.length > 0 && through === undefined
   const warning = hasSilentHub
@@ -63,6 +63,11 @@ export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: 
   }
 }
 
+function hubAddresses({ peer, addresses }: PeerInfo): string[] {
+  const direct = dialableAddresses(peer, addresses).map(String).filter(isDirect)
+  return widestFirst(direct).slice(0, guestLimits.addressesPerHub)
+}
+
 /** Loopback addresses are kept only if there are no others. */
 function widestFirst(addresses: readonly string[]): string[] {
   const outward = addresses.filter((address) => !isLoopback(address))
@@ -71,7 +76,8 @@ function widestFirst(addresses: readonly string[]): string[] {
     return address.startsWith('/ip6/') ? 2 : 1
   }
 
-  return (outward.length > 0 ? outward : addresses).toSorted((a, b) => rank(a) - rank(b))
+  const candidates = outward.length > 0 ? outward : addresses
+  return candidates.toSorted((a, b) => rank(a) - rank(b))
 }
 
 async function firstToForward(
@@ -83,13 +89,8 @@ async function firstToForward(
   const visit = (signal: AbortSignal) => knockAt(deps, { peer: self, addresses }, { signal })
 
   try {
-    const { channel, address } = await withDeadline(
-      deps.clock,
-      guestTimes.probeMs,
-      'testing the ticket',
-      visit,
-      options,
-    )
+    const probe = withDeadline(deps.clock, guestTimes.probeMs, 'testing the ticket', visit, options)
+    const { channel, address } = await probe
     channel.abort(new Error('the test is over'))
     return address
   } catch {

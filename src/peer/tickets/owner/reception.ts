@@ -91,9 +91,9 @@ export class Reception {
 
     await offer.whileOpen({ signal: channel.gone }, async (signal) => {
       signal.addEventListener('abort', () => channel.abort(signal.reason))
-      await (offer.receive
-        ? receiveFiles(dialog, offer.receive, signal)
-        : this.#show({ dialog, offer, request, signal }))
+
+      if (offer.receive) await receiveFiles(dialog, offer.receive, signal)
+      else await this.#show({ dialog, offer, request, signal })
     })
   }
 
@@ -172,8 +172,10 @@ function refuse(dialog: Dialog, refusal: GuestRefusal): Promise<void> {
 async function serveAttributes(dialog: Dialog, attributesAt: AttributesAt): Promise<void> {
   while (!(await dialog.reader.atEnd())) {
     const answers = []
-    for (const path of await dialog.hear(pathLists, { bytesMax: guestLimits.pathsBytesMax })) {
-      const { mode, mtimeMs } = await attributesAt(path === '' ? [] : path.split('/'))
+    const paths = await dialog.hear(pathLists, { bytesMax: guestLimits.pathsBytesMax })
+    for (const path of paths) {
+      const names = path === '' ? [] : path.split('/')
+      const { mode, mtimeMs } = await attributesAt(names)
       answers.push({ mode, mtimeMs: mtimeMs === undefined ? undefined : Math.floor(mtimeMs) })
     }
 

@@ -73,7 +73,9 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
   const ended = untilExpiry(clock, expiresMs, ending.signal).then(revoke, revoke)
 
   try {
-    yield { ...(await deps.issue({ secret, root, expiresMs }, { signal })), cid: root.toString(), ...counts }
+    const issued = await deps.issue({ secret, root, expiresMs }, { signal })
+    yield { ...issued, cid: root.toString(), ...counts }
+
     await ended
     signal?.throwIfAborted()
     if (changed) throw changed

@@ -76,7 +76,8 @@ export class ShownVersions {
     if (isCurrent) version.currentAtMs = this.#clock.monotonicMs()
 
     const forget = (): void => {
-      if (--version.visits === 0) this.#versions.delete(key)
+      version.visits--
+      if (version.visits === 0) this.#versions.delete(key)
     }
     return { blocks: version.blocks, [Symbol.dispose]: () => void this.#clock.timer(guestTimes.resumeMs, forget) }
   }
