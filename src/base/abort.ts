@@ -18,6 +18,7 @@ export async function withDeadline<T>(
   { signal }: Abortable = {},
 ): Promise<T> {
   signal?.throwIfAborted()
+
   const controller = new AbortController()
   const onAbort = () => controller.abort(signal?.reason)
   signal?.addEventListener('abort', onAbort, { once: true })
@@ -26,6 +27,7 @@ export async function withDeadline<T>(
       new BaseError('TIMED_OUT', `${what} took longer than ${describeMs(limitMs)}`, { retryable: true }),
     ),
   )
+
   try {
     return await abortable(work(controller.signal), controller.signal)
   } finally {
@@ -41,6 +43,7 @@ export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefine
     promise.catch(abandoned)
     return Promise.reject(signal.reason)
   }
+
   return new Promise((resolve, reject) => {
     const onAbort = () => reject(signal.reason)
     signal.addEventListener('abort', onAbort, { once: true })
@@ -68,7 +71,8 @@ export class SharedWork<T> {
     try {
       return await abortable(this.#result, signal)
     } finally {
-      if (--this.#waiting === 0) this.#controller.abort(signal?.reason)
+      this.#waiting--
+      if (this.#waiting === 0) this.#controller.abort(signal?.reason)
     }
   }
 }

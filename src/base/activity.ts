@@ -34,11 +34,14 @@ export class Activity implements Disposable {
   /** Records an event, which keeps this part and its dependents active for `activeMs`. */
   note(activeMs: number = this.#quietMs): void {
     const nowMs = this.#clock.monotonicMs()
-    this.#events++
     const wasIdle = nowMs >= this.#idleFromMs
+    this.#events++
     this.#idleFromMs = Math.max(this.#idleFromMs, nowMs + activeMs)
+
     for (const dependent of this.#dependents) dependent.note(activeMs)
-    if (wasIdle) for (const listener of [...this.#listeners]) listener()
+    if (wasIdle) {
+      for (const listener of [...this.#listeners]) listener()
+    }
   }
 
   /** Calls the listener whenever this part goes from idle to active. The returned function unsubscribes. */

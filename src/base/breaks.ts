@@ -18,6 +18,7 @@ export class Breaks {
   due({ signal }: Abortable = {}): Promise<void> | undefined {
     signal?.throwIfAborted()
     if (this.#clock.monotonicMs() - this.#sinceMs < workMostMs) return undefined
+
     return sleep(this.#clock, 0, signal).then(() => {
       this.#sinceMs = this.#clock.monotonicMs()
     })

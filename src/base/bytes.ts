@@ -24,10 +24,12 @@ let slabUsed = 0
  */
 export function newBytes(length: number): Uint8Array {
   if (length > slabBytes / 4) return new Uint8Array(length)
+
   if (slabUsed + length > slabBytes) {
     slab = new ArrayBuffer(slabBytes)
     slabUsed = 0
   }
+
   slabUsed += length
   return new Uint8Array(slab, slabUsed - length, length)
 }
@@ -35,6 +37,7 @@ export function newBytes(length: number): Uint8Array {
 /** An independent copy of a range of the bytes. */
 export function copyOf(bytes: Uint8Array, from = 0, to = bytes.length): Uint8Array {
   const copy = newBytes(to - from)
+
   // Creating a view costs as much as copying 64 bytes one by one.
   if (to - from > 64) copy.set(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from))
   else for (let at = from; at < to; at++) copy[at - from] = bytes[at]!
@@ -55,5 +58,8 @@ export function bytesOfText(text: string): Uint8Array {
  */
 export function free(bytes: Uint8Array): void {
   const { byteLength } = bytes
-  if (byteLength > slabBytes && byteLength === bytes.buffer.byteLength) (bytes.buffer as ArrayBuffer).transfer(0)
+  if (byteLength <= slabBytes) return
+
+  const ownsBuffer = byteLength === bytes.buffer.byteLength
+  if (ownsBuffer) (bytes.buffer as ArrayBuffer).transfer(0)
 }

@@ -36,6 +36,7 @@ export function stayAwake(): () => void {
 export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(signal.reason)
+
     const onAbort = () => {
       cancel()
       reject(signal?.reason)

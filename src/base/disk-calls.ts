@@ -44,20 +44,25 @@ export function diskOf(path: string): string {
   const { devices, lengthMax } = table
   // Without a mount table, recognize macOS volumes, Windows network shares and the drives D: to Z: by their paths.
   if (devices.size === 0) return /^(\/Volumes\/[^/]+|\\\\[^\\]+\\[^\\]+|[D-Z]:)/.exec(path)?.[0] ?? ''
+
   const start = `${path.slice(0, lengthMax + 1)}/`
   for (let end = start.length - 1; end > 0; end = start.lastIndexOf('/', end - 1)) {
     const device = devices.get(start.slice(0, end))
     if (device !== undefined) return device === devices.get('/') ? '' : device
   }
+
   return ''
 }
 
 export function onDisk<T>(path: string, call: () => Promise<T>): Promise<T> {
   const disk = diskOf(path)
   if (disk === '') return call()
+
   const known = byDisk.get(disk) ?? { calls: boundedCalls(), waiting: 0, sinceMs: 0 }
   byDisk.set(disk, known)
-  if (known.waiting++ === 0) known.sinceMs = systemClock.monotonicMs()
+  if (known.waiting === 0) known.sinceMs = systemClock.monotonicMs()
+  known.waiting++
+
   return known.calls(call).finally(() => {
     known.waiting--
     known.sinceMs = systemClock.monotonicMs()
@@ -68,6 +73,8 @@ export function onDisk<T>(path: string, call: () => Promise<T>): Promise<T> {
  * How long the disk of a path has had pending calls without completing one. Without a path, the maximum of all disks.
  */
 export function silentMs(path?: string): number {
-  const all = path === undefined ? [...byDisk.values()] : [byDisk.get(diskOf(path))]
-  return Math.max(0, ...all.map((known) => (known?.waiting ? systemClock.monotonicMs() - known.sinceMs : 0)))
+  const disks = path === undefined ? [...byDisk.values()] : [byDisk.get(diskOf(path))]
+  const silences = disks.map((disk) => (disk?.waiting ? systemClock.monotonicMs() - disk.sinceMs : 0))
+
+  return Math.max(0, ...silences)
 }

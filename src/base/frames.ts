@@ -41,16 +41,13 @@ export class ByteReader {
     // The buffer need not be zeroed, since it is either filled completely or discarded. Node's shared pool is avoided,
     // because a small read would keep 8 KiB of it alive.
     const target = into ?? Buffer.allocUnsafeSlow(length)
+
     let at = 0
     while (at < length) {
-      if (this.#buffered === 0 && !(await this.#fill(1, options)))
-        throw new BaseError(
-          'TRUNCATED',
-          `the stream ended ${length - at} ${length - at === 1 ? 'byte' : 'bytes'} early`,
-          { retryable: true },
-        )
+      if (this.#buffered === 0 && !(await this.#fill(1, options))) throw endedEarly(length - at)
       at += this.#take(target, at)
     }
+
     return target
   }
 
@@ -60,6 +57,7 @@ export class ByteReader {
     for (let index = 0; index < 8; index++) {
       if (this.#buffered === 0 && !(await this.#fill(1, options)))
         throw new BaseError('TRUNCATED', 'the stream ended inside a number', { retryable: true })
+
       const byte = this.#takeByte()
       value += (byte & 0x7f) * 2 ** (7 * index)
       if (byte < 0x80) {
@@ -67,6 +65,7 @@ export class ByteReader {
         return value
       }
     }
+
     throw new BaseError('FRAME_TOO_LARGE', 'the stream has a number that is too large')
   }
 
@@ -76,9 +75,11 @@ export class ByteReader {
    */
   async frame(bytesMax: number, options: Abortable = {}): Promise<Uint8Array | undefined> {
     if (await this.atEnd(options)) return undefined
+
     const length = await this.varint(options)
     if (length > bytesMax)
       throw new BaseError('FRAME_TOO_LARGE', `a message of ${length} bytes is over the limit of ${bytesMax}`)
+
     return await this.exact(length, options)
   }
 
@@ -89,6 +90,7 @@ export class ByteReader {
         this.#ended = true
         break
       }
+
       if (this.#head > 0) {
         this.#chunks = this.#chunks.slice(this.#head)
         this.#head = 0
@@ -99,6 +101,7 @@ export class ByteReader {
         this.#buffered += chunk.byteLength
       }
     }
+
     return this.#buffered >= wanted
   }
 
@@ -111,6 +114,7 @@ export class ByteReader {
       copied += piece.byteLength
       this.#advance(piece.byteLength)
     }
+
     return copied
   }
 
@@ -124,6 +128,7 @@ export class ByteReader {
     this.#offset += length
     this.#buffered -= length
     if (this.#offset < this.#chunks[this.#head]!.byteLength) return
+
     if (this.#frees) free(this.#chunks[this.#head]!)
     this.#chunks[this.#head] = empty
     this.#head++
@@ -132,6 +137,11 @@ export class ByteReader {
 }
 
 const empty = new Uint8Array(0)
+
+function endedEarly(missingBytes: number): BaseError {
+  const unit = missingBytes === 1 ? 'byte' : 'bytes'
+  return new BaseError('TRUNCATED', `the stream ended ${missingBytes} ${unit} early`, { retryable: true })
+}
 
 /** An unsigned varint as bytes. */
 export function varintBytes(value: number): Uint8Array {
@@ -160,6 +170,7 @@ export function readVarint(bytes: Uint8Array, offset: number): { value: number; 
     value += (byte & 0x7f) * 2 ** (7 * index)
     if (byte < 0x80 && value <= Number.MAX_SAFE_INTEGER) return { value, next: offset + index + 1 }
   }
+
   throw new BaseError('FRAME_TOO_LARGE', 'the message has a number that is too large')
 }
 
@@ -167,16 +178,21 @@ export function readVarint(bytes: Uint8Array, offset: number): { value: number; 
 export function* inParts(pieces: Uint8Array[], sizeBytes: () => number): Generator<Uint8Array[]> {
   let part: Uint8Array[] = []
   let room = sizeBytes()
-  for (const piece of pieces)
+
+  for (const piece of pieces) {
     for (let at = 0; at < piece.byteLength; ) {
-      const some = at === 0 && piece.byteLength <= room ? piece : piece.subarray(at, at + room)
-      part.push(some)
-      at += some.byteLength
-      room -= some.byteLength
+      const fitsWhole = at === 0 && piece.byteLength <= room
+      const slice = fitsWhole ? piece : piece.subarray(at, at + room)
+      part.push(slice)
+      at += slice.byteLength
+      room -= slice.byteLength
       if (room > 0) continue
+
       yield part
       part = []
       room = sizeBytes()
     }
+  }
+
   if (part.length > 0) yield part
 }

@@ -44,22 +44,26 @@ export class Lru<K, V> {
     this.delete(key)
     this.#append(key, value)
     this.#weight += this.#weigh(value)
-    const gone: [K, V][] = []
+
+    const evicted: [K, V][] = []
     while (this.#weight > this.#most) {
       this.#oldest ??= this.#entries.entries()
       this.#appendsSinceEviction = 0
       const oldest = this.#oldest.next().value as [K, V]
       this.delete(oldest[0])
-      gone.push(oldest)
+      evicted.push(oldest)
     }
-    return gone
+
+    return evicted
   }
 
   #append(key: K, value: V): void {
     this.#entries.set(key, value)
     this.#newest = key
+
     // Drop an iterator that is not being advanced, because it keeps all earlier hash tables of the map in memory.
-    if (++this.#appendsSinceEviction > this.#entries.size) this.#oldest = undefined
+    this.#appendsSinceEviction++
+    if (this.#appendsSinceEviction > this.#entries.size) this.#oldest = undefined
   }
 
   delete(key: K): boolean {

@@ -7,11 +7,13 @@ import { abandoned } from './failures.ts'
 export async function* merged<T>(sources: AsyncGenerator<T>[]): AsyncGenerator<T> {
   const next = async (source: AsyncGenerator<T>) => ({ source, result: await source.next() })
   const waiting = new Map(sources.map((source) => [source, next(source)]))
+
   try {
     while (waiting.size > 0) {
       const { source, result } = await Promise.race(waiting.values())
-      if (result.done) waiting.delete(source)
-      else {
+      if (result.done) {
+        waiting.delete(source)
+      } else {
         waiting.set(source, next(source))
         yield result.value
       }

@@ -40,5 +40,6 @@ export async function whenFree<T>(open: () => Promise<T>): Promise<T> {
 
 /** True if the process or the machine is out of descriptors. Such an error says nothing about the file itself. */
 export function isTooManyOpenFiles(error: unknown): boolean {
-  return [error, (error as Error | undefined)?.cause].some((each) => ['EMFILE', 'ENFILE'].includes(codeOf(each) ?? ''))
+  const cause = (error as Error | undefined)?.cause
+  return [codeOf(error), codeOf(cause)].some((code) => code === 'EMFILE' || code === 'ENFILE')
 }

@@ -11,6 +11,7 @@ export async function eachOf<T>(
   const lane = async () => {
     for (let next = waiting.next(); !next.done && !hasFailed; next = waiting.next()) await work(next.value)
   }
+
   const lanes = Array.from({ length: atATime }, () =>
     lane().catch((error) => {
       hasFailed = true

@@ -4,6 +4,9 @@
 import { BaseError } from './errors.ts'
 import { readVarint, varintBytes } from './frames.ts'
 
+/** The lowest three bits of a field's tag. The other bits are the field's number. */
+const wireTypes = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const
+
 export interface Field {
   number: number
   /** The value of a varint field if it is below 2^53, otherwise 0. */
@@ -13,38 +16,52 @@ export interface Field {
 }
 
 export function varintField(number: number, value: number): Uint8Array[] {
-  return [varintBytes(number * 8), varintBytes(value)]
+  return [varintBytes(number * 8 + wireTypes.varint), varintBytes(value)]
 }
 
 export function bytesField(number: number, ...pieces: Uint8Array[]): Uint8Array[] {
   const length = pieces.reduce((sum, piece) => sum + piece.byteLength, 0)
-  return [varintBytes(number * 8 + 2), varintBytes(length), ...pieces]
+  return [varintBytes(number * 8 + wireTypes.bytes), varintBytes(length), ...pieces]
 }
 
 /** The fields of a message, in order. Their `bytes` share memory with `message`. Throws PROTOBUF_INVALID. */
 export function* fields(message: Uint8Array): Generator<Field> {
   let at = 0
-  const number = () => {
+  const takeVarint = () => {
     const { value, next } = wireVarint(message, at)
     at = next
     return value
   }
-  const skip = (length: number) => {
+  const take = (length: number) => {
     if (at + length > message.byteLength) throw broken()
     at += length
     return message.subarray(at - length, at)
   }
+
   while (at < message.byteLength) {
-    const tag = number()
-    const field = Math.floor(tag / 8)
-    if (field === 0) throw broken()
-    if (tag % 8 === 0) {
-      const from = at
-      yield { number: field, value: number(), bytes: message.subarray(from, at) }
-    } else if (tag % 8 === 2) yield { number: field, value: 0, bytes: skip(number()) }
-    else if (tag % 8 === 1) skip(8)
-    else if (tag % 8 === 5) skip(4)
-    else throw broken()
+    const tag = takeVarint()
+    const number = Math.floor(tag / 8)
+    if (number === 0) throw broken()
+
+    switch (tag % 8) {
+      case wireTypes.varint: {
+        const from = at
+        const value = takeVarint()
+        yield { number, value, bytes: message.subarray(from, at) }
+        break
+      }
+      case wireTypes.bytes:
+        yield { number, value: 0, bytes: take(takeVarint()) }
+        break
+      case wireTypes.fixed64:
+        take(8)
+        break
+      case wireTypes.fixed32:
+        take(4)
+        break
+      default:
+        throw broken()
+    }
   }
 }
 
@@ -59,8 +76,11 @@ function wireVarint(message: Uint8Array, at: number): { value: number; next: num
   try {
     return readVarint(message, at)
   } catch {
-    for (let length = 7; length < 10; length++)
-      if ((message[at + length] ?? 0x80) < 0x80) return { value: 0, next: at + length + 1 }
+    // Such a varint has 8 to 10 bytes, of which only the last is below 0x80.
+    for (let index = 7; index < 10; index++) {
+      const isLast = (message[at + index] ?? 0x80) < 0x80
+      if (isLast) return { value: 0, next: at + index + 1 }
+    }
     throw broken()
   }
 }

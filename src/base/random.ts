@@ -19,10 +19,12 @@ let pool = new Uint8Array(0)
 export const systemRandom: Random = {
   bytes: (length) => {
     if (length > poolBytes / 16) return getRandomValues(new Uint8Array(length))
+
     if (pool.byteLength < length) pool = getRandomValues(new Uint8Array(poolBytes))
     const taken = pool.slice(0, length)
     pool.fill(0, 0, length)
     pool = pool.subarray(length)
+
     return taken
   },
   unit: () => Math.random(),
@@ -37,5 +39,6 @@ export function seededRandom(seed: number): Random {
     mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
   }
+
   return { unit, bytes: (length) => Uint8Array.from({ length }, () => Math.floor(unit() * 256)) }
 }

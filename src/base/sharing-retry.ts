@@ -16,13 +16,16 @@ export type Retry = <T>(call: () => Promise<T>) => Promise<T>
 /** Returns a function that runs a call, and on Windows retries it while its file seems to be in use. */
 export function sharingRetry(clock: Clock = systemClock): Retry {
   let pausedUntilMs = Number.NEGATIVE_INFINITY
+
   const retry: Retry = async (call) => {
     if (clock.monotonicMs() < pausedUntilMs) return await call()
+
     for (let attempt = 0; ; attempt++) {
       try {
         return await call()
       } catch (error) {
         if (!mayBeSharingViolation(error)) throw error
+
         const waitMs = waitsMs[attempt]
         if (waitMs === undefined) {
           pausedUntilMs = clock.monotonicMs() + pauseAfterFailureMs
@@ -32,6 +35,7 @@ export function sharingRetry(clock: Clock = systemClock): Retry {
       }
     }
   }
+
   return (call) => (platform.hasSharingViolations ? retry(call) : call())
 }
 
@@ -40,5 +44,6 @@ export function sharingRetry(clock: Clock = systemClock): Retry {
  * pending.
  */
 function mayBeSharingViolation(error: unknown): boolean {
-  return [error, (error as Error | undefined)?.cause].some((each) => ['EBUSY', 'EPERM'].includes(codeOf(each) ?? ''))
+  const cause = (error as Error | undefined)?.cause
+  return [codeOf(error), codeOf(cause)].some((code) => code === 'EBUSY' || code === 'EPERM')
 }

@@ -48,7 +48,10 @@ export class SleepWatch {
   take(): Gap | undefined {
     const before = this.#last
     this.#last = { nowMs: this.#clock.nowMs(), monotonicMs: this.#clock.monotonicMs() }
-    const gap = gapBetween(before, this.#last, (this.#isPolled ? before : this.#last).monotonicMs)
-    return Math.max(Math.abs(gap.jumpMs), gap.lateMs) >= this.#leastMs ? gap : undefined
+
+    const dueMs = this.#isPolled ? before.monotonicMs : this.#last.monotonicMs
+    const gap = gapBetween(before, this.#last, dueMs)
+    const hasSlept = Math.max(Math.abs(gap.jumpMs), gap.lateMs) >= this.#leastMs
+    return hasSlept ? gap : undefined
   }
 }

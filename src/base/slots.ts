@@ -18,7 +18,10 @@ export class Slots {
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#waiting.push({ amount: taken, wake: resolve })
       await promise
-    } else this.#free -= taken
+    } else {
+      this.#free -= taken
+    }
+
     return () => this.#give(taken)
   }
 

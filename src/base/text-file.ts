@@ -34,17 +34,29 @@ export function decodeText(bytes: Uint8Array): string {
 
 /** Like `decodeText`, line by line. */
 export function decodeLines(bytes: Uint8Array): TextLine[] {
-  const buffer = Buffer.from(bytes)
-  const marked = wideEncodings.find((encoding) => unitAt(buffer, 0, encoding) === byteOrderMark)
-  const utf8 = marked || buffer.includes(0) ? bestTranscoding(buffer, marked ? [marked] : wideEncodings) : buffer
+  const utf8 = withoutWideText(Buffer.from(bytes))
+
   // Latin-1 keeps each byte as one character, so each line can be decoded separately after the split. Drop the Ctrl-Z
   // with which DOS programs end a file.
-  const raw = utf8.toString('latin1', 0, utf8.at(-1) === 0x1a ? utf8.length - 1 : undefined)
+  const length = utf8.at(-1) === ctrlZ ? utf8.length - 1 : utf8.length
+  const raw = utf8.toString('latin1', 0, length)
   if (raw.startsWith('{\\rtf')) throw unreadable('it is rich text (RTF)')
-  return raw.split(/\r\n?|\n/).map((line, index) => decodeLine(line.replace(/^(\xef\xbb\xbf)+/, ''), index + 1))
+
+  const lines = raw.split(/\r\n?|\n/)
+  return lines.map((line, index) => decodeLine(line.replace(utf8ByteOrderMarks, ''), index + 1))
+}
+
+/** Converts wide text to UTF-8. A file has some if it begins with a byte order mark or contains a zero byte. */
+function withoutWideText(bytes: Buffer): Buffer {
+  const marked = wideEncodings.find((encoding) => unitAt(bytes, 0, encoding) === byteOrderMark)
+  if (marked) return bestTranscoding(bytes, [marked])
+
+  return bytes.includes(0) ? bestTranscoding(bytes, wideEncodings) : bytes
 }
 
 const byteOrderMark = 0xfeff
+const utf8ByteOrderMarks = /^(\xef\xbb\xbf)+/
+const ctrlZ = 0x1a
 const control = /[^\P{Cc}\t\n\f\r]/u
 
 function unreadable(reason: string): SyntaxError {
@@ -55,11 +67,13 @@ function decodeLine(raw: string, number: number): TextLine {
   const bytes = Buffer.from(raw, 'latin1')
   const isGuessed = !isUtf8(bytes)
   const text = isGuessed ? new TextDecoder('windows-1252').decode(bytes) : bytes.toString()
+
   // Reject the guess of Windows-1252 if the line has four non-ASCII bytes in a row. That is rare in Western text, but
   // usual in Cyrillic, Greek and East Asian encodings.
   if (isGuessed && (control.test(text) || /[\x80-\xff]{4}/.test(raw)))
     throw unreadable(`line ${number} is in an unknown encoding`)
   if (control.test(text)) throw unreadable(`line ${number} contains control characters`)
+
   return { text, isGuessed }
 }
 
@@ -68,6 +82,7 @@ function bestTranscoding(bytes: Buffer, encodings: readonly WideEncoding[]): Buf
   const asciiIn = (text: Buffer): number => text.reduce((sum, byte) => sum + Number(byte < 0x80), 0)
   const readings = encodings.flatMap((encoding) => transcode(bytes, encoding) ?? [])
   const [best] = readings.sort((a, b) => asciiIn(b) - asciiIn(a))
+
   if (best && (encodings.length === 1 || asciiIn(best) > 0)) return best
   throw unreadable('it is not text, or mixes encodings within a line')
 }
@@ -80,11 +95,13 @@ function transcode(bytes: Buffer, encoding: WideEncoding): Buffer | undefined {
     const isSwitch = narrowBytes > 0 || rest === bytes
     parts.push(rest.subarray(0, narrowBytes))
     rest = rest.subarray(narrowBytes)
+
     const line = wideLine(rest, encoding)
     if (!line || mayStartNarrow(rest, encoding, isSwitch)) return undefined
     parts.push(Buffer.from(line.text))
     rest = rest.subarray(line.sizeBytes)
   }
+
   return Buffer.concat(parts)
 }
 
@@ -97,21 +114,29 @@ function printableRun(bytes: Buffer): Buffer {
 /** The length of the whole 8-bit lines at the start. */
 function narrowLength(bytes: Buffer, encoding: WideEncoding): number {
   const run = printableRun(bytes)
-  if (run.length === bytes.length) return isLineEnd(run.at(-1)) || run.length % 2 === 1 ? run.length : 0
+  if (run.length === bytes.length) {
+    const isNarrow = isLineEnd(run.at(-1)) || run.length % 2 === 1
+    return isNarrow ? run.length : 0
+  }
+
   // No shell appends big-endian text, so assume that no 8-bit lines come before it.
   if (!encoding.isLittleEndian) return 0
+
   const end = run.subarray(0, -1).lastIndexOf(0x0a) + 1
   // The byte 0x0A (line feed) also occurs in every wide Gujarati letter, and in some Chinese characters. So reject a
   // run in which every second byte is 0x0A, and below, a split that would leave the next wide line end misaligned.
   if (end === 0 || /^([^\r\n]\n){2,}$/.test(run.toString('latin1', 0, end))) return 0
+
   let next = end
   while (next < bytes.length && !isLineEnd(unitAt(bytes, next, encoding))) next++
-  return (next - end) % encoding.unitBytes === 0 ? end : 0
+  const isAligned = (next - end) % encoding.unitBytes === 0
+  return isAligned ? end : 0
 }
 
 /** True if the bytes may start with an unterminated 8-bit line, which would decode as Chinese characters. */
 function mayStartNarrow(bytes: Buffer, encoding: WideEncoding, isSwitch: boolean): boolean {
   if (bytes.length === 0 || unitAt(bytes, 0, encoding) === byteOrderMark) return false
+
   const run = printableRun(bytes)
   if (run.length === bytes.length) return isUtf8(run)
   return isSwitch && run.length > 2 && bytes[run.length] === 0
@@ -123,10 +148,12 @@ function wideLine(bytes: Buffer, encoding: WideEncoding): { text: string; sizeBy
   while (sizeBytes < bytes.length) {
     const unit = unitAt(bytes, sizeBytes, encoding)
     if (!unit || unit > 0x10ffff || unit === 0xfffe) return undefined
+
     text += String.fromCodePoint(unit)
     sizeBytes += encoding.unitBytes
     if (isLineEnd(unit) || unit === byteOrderMark) break
   }
+
   // A lone final character from U+0A00 to U+0A7F is really an 8-bit line end, appended to an unterminated wide line.
   if (/(^|[^\u0a00-\u0aff])[\u0a00-\u0a7f]$/.test(text)) return undefined
   return text.isWellFormed() ? { text, sizeBytes } : undefined

@@ -33,9 +33,12 @@ export class TokenBucket {
   waitMs(count: number): number {
     const { perSecond, burst } = this.#rate
     const nowMs = this.#clock.monotonicMs()
-    this.#tokens = Math.min(burst, this.#tokens + ((nowMs - this.#atMs) * perSecond) / 1_000)
+    const refill = ((nowMs - this.#atMs) * perSecond) / 1_000
+    this.#tokens = Math.min(burst, this.#tokens + refill)
     this.#atMs = nowMs
-    return Math.max(0, ((count - this.#tokens) * 1_000) / perSecond)
+
+    const missing = count - this.#tokens
+    return Math.max(0, (missing * 1_000) / perSecond)
   }
 }
 
@@ -55,6 +58,8 @@ export class RateLimiter<Client> {
   request(client: Client): number {
     const bucket = this.#buckets.get(client) ?? new TokenBucket(this.#clock, this.#rate)
     this.#buckets.set(client, bucket)
-    return bucket.waitMs(1) || bucket.take(1)
+
+    const waitMs = bucket.waitMs(1)
+    return waitMs || bucket.take(1)
   }
 }

@@ -35,9 +35,14 @@ export function chore(
   { firstMs, everyMs }: { firstMs: number; everyMs: number },
   work: (signal: AbortSignal) => Promise<unknown>,
 ): Worker['step'] {
-  let steps = 0
+  let isFirstStep = true
+
   return async (signal) => {
-    if (steps++ === 0) return whileActive(firstMs)
+    if (isFirstStep) {
+      isFirstStep = false
+      return whileActive(firstMs)
+    }
+
     await work(signal)
     return whileActive(everyMs)
   }
@@ -142,13 +147,7 @@ export class WorkerLoop {
         this.#failuresInARow = 0
       } catch (error) {
         if (stop.aborted) return
-        this.#errors++
-        this.#lastError = sentenceOf(error)
-        // Warn only at the 2nd, 32nd, 512th, … failure in a row. The first is usually transient, as when other peers
-        // are just joining, and a lasting failure, as on an offline laptop, should not fill the log.
-        const level = Math.log2(++this.#failuresInARow) % 4 === 1 ? 'warn' : 'debug'
-        this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
-        result = { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
+        result = this.#noteFailure(error)
       }
       if (result.next === 'never') return
 
@@ -160,6 +159,20 @@ export class WorkerLoop {
     }
   }
 
+  /** Counts and logs a failed step, and returns when to try again. */
+  #noteFailure(error: unknown): Later {
+    this.#errors++
+    this.#failuresInARow++
+    this.#lastError = sentenceOf(error)
+
+    // Warn only at the 2nd, 32nd, 512th, … failure in a row. The first is usually transient, as when other peers are just
+    // joining, and a lasting failure, as on an offline laptop, should not fill the log.
+    const level = Math.log2(this.#failuresInARow) % 4 === 1 ? 'warn' : 'debug'
+    this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
+
+    return { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
+  }
+
   #restLeftMs(stepEndedMs: number): number {
     const restMs = Math.max(this.#worker.restMs?.() ?? 0, this.#activity?.restMs() ?? 0)
     return Math.min(restMs, stepEndedMs + restMs - this.#clock.monotonicMs())
@@ -169,22 +182,27 @@ export class WorkerLoop {
     const clock = this.#clock
     const activity = this.#activity
     if (idleMs === undefined || !activity) return await this.#pause(delayMs)
+
     const dueMs = clock.monotonicMs() + delayMs
     const idleDueMs = Number.isFinite(idleMs) ? Math.ceil(dueMs / idleMs) * idleMs : idleMs
+
     let wasIdle: boolean
     do {
       wasIdle = activity.isIdle
-      await this.#pause((wasIdle ? idleDueMs : dueMs) - clock.monotonicMs(), wasIdle ? activity : undefined)
+      if (wasIdle) await this.#pause(idleDueMs - clock.monotonicMs(), activity)
+      else await this.#pause(dueMs - clock.monotonicMs())
     } while (activity.isIdle !== wasIdle)
   }
 
   /** Waits for `delayMs`. Returns early if the worker is woken or stopped, or if `idle` becomes active again. */
   async #pause(delayMs: number, idle?: Activity): Promise<void> {
     if (this.#woken || this.#stop.signal.aborted) return
+
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#endPause = resolve
     const cancel = delayMs === Number.POSITIVE_INFINITY ? undefined : this.#clock.timer(delayMs, resolve)
     const stopListening = idle?.onResume(resolve)
+
     await promise
     cancel?.()
     stopListening?.()

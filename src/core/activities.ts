@@ -56,12 +56,17 @@ export class Activities implements Worker {
   async step(): Promise<StepResult> {
     const beforeMs = this.#wallMs
     this.#wallMs = this.#clock.nowMs()
+
     if (this.#sleep.take()) this.machine.note()
-    else if (batchAt(this.#wallMs) !== batchAt(beforeMs)) {
-      const isDaily = this.#wallMs % times.folderForgetEveryMs < times.batchEveryMs
-      for (const part of isDaily ? [this.machine] : [this.disks, this.cluster]) part.note(times.batchActiveMs)
-    }
+    else if (batchAt(this.#wallMs) !== batchAt(beforeMs)) this.#beginBatch()
     if (pulseAt(this.#wallMs) !== pulseAt(beforeMs)) this.disks.pulse()
+
     return { next: 'later', delayMs: times.sleepCheckMs / 2, idleMs: times.sleepCheckMs }
+  }
+
+  #beginBatch(): void {
+    const isDaily = this.#wallMs % times.folderForgetEveryMs < times.batchEveryMs
+    const parts = isDaily ? [this.machine] : [this.disks, this.cluster]
+    for (const part of parts) part.note(times.batchActiveMs)
   }
 }

@@ -18,7 +18,8 @@ export function httpsUrlOf(address: string): string | undefined {
   const [, host, port = '443', name = host, path = ''] = httpsAddress.exec(withoutPeerId(address)) ?? []
   if (!name) return undefined
 
-  const origin = `https://${name.includes(':') ? `[${name}]` : name}:${port}`
+  const authority = name.includes(':') ? `[${name}]` : name
+  const origin = `https://${authority}:${port}`
   const relative = path.replaceAll(/%2f/gi, '/').replace(/^\//, '')
   return URL.parse(`${origin}/${relative}`)?.href.replace(/\/$/, '')
 }
@@ -26,9 +27,12 @@ export function httpsUrlOf(address: string): string | undefined {
 // The rate-limiting key of an address. For IPv6 it is the /64 prefix, since a household can use any address in it.
 export function clientOf(address: string): string {
   if (!address.includes(':') || address.startsWith('::ffff:')) return address
+
   const [head = '', tail] = address.split('::')
   const groups = head.split(':')
   if (tail === undefined) return groups.slice(0, 4).join(':')
-  const missing = 8 - groups.length - tail.split(':').length
-  return [...groups, ...Array.from({ length: missing }, () => '0'), ...tail.split(':')].slice(0, 4).join(':')
+
+  const tailGroups = tail.split(':')
+  const zeros = Array.from({ length: 8 - groups.length - tailGroups.length }, () => '0')
+  return [...groups, ...zeros, ...tailGroups].slice(0, 4).join(':')
 }

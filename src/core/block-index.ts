@@ -31,9 +31,12 @@ export class BlockIndex {
   }
 
   set(cid: CID, value = 0): void {
-    if ((this.size + 1) * width > this.#slots.length * loadMax) this.#grow()
+    const isTooFull = (this.size + 1) * width > this.#slots.length * loadMax
+    if (isTooFull) this.#grow()
+
     this.#fingerprint(cid)
-    if (this.#put(this.#high, this.#low, value + 1)) this.size++
+    const isNew = this.#put(this.#high, this.#low, value + 1)
+    if (isNew) this.size++
   }
 
   #put(high: number, low: number, stored: number): boolean {
@@ -51,17 +54,21 @@ export class BlockIndex {
     const mask = slots.length / width - 1
     for (let slot = low & mask; ; slot = (slot + 1) & mask) {
       const at = slot * width
-      if (slots[at + 2] === 0 || (slots[at] === high && slots[at + 1] === low)) return at
+      const isEmpty = slots[at + 2] === 0
+      if (isEmpty || (slots[at] === high && slots[at + 1] === low)) return at
     }
   }
 
   #grow(): void {
     const old = this.#slots
     this.#slots = new Int32Array(2 * old.length)
-    for (let at = 0; at < old.length; at += width)
+
+    for (let at = 0; at < old.length; at += width) {
       if (old[at + 2] !== 0) this.#put(old[at]!, old[at + 1]!, old[at + 2]!)
+    }
   }
 
+  /** Leaves the result in `#high` and `#low`, so that a lookup allocates nothing. */
   #fingerprint({ multihash: { bytes } }: CID): void {
     let [high, low] = this.#seeds
     for (const byte of bytes) {
@@ -71,6 +78,7 @@ export class BlockIndex {
       low ^= low >>> 13
       high = (high + low) | 0
     }
+
     this.#high = high
     this.#low = low
   }

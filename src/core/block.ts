@@ -42,6 +42,7 @@ export const sealedCode = 0x300001
  * private folders under such hashes, so other peers cannot request it.
  */
 export const hiddenCode = 0x300002
+const sha256Bytes = 32
 const identityCode = 0x00
 const hashNames = new Map([
   [sha256Code, 'sha256'],
@@ -98,6 +99,7 @@ export class Block {
         `block ${cid} has ${bytes.byteLength} bytes; the limit is ${limits.blockBytesMax}`,
       )
     if (!matches(cid, bytes)) throw new CoreError('MISMATCH', `the data does not match the hash of block ${cid}`)
+
     return new Block(cid, bytes, memory)
   }
 
@@ -134,8 +136,10 @@ export function isPrivateBlock(cid: CID): boolean {
 /** The digest by multihash code; undefined for hashes that we do not know. */
 export function digestOf(code: number, bytes: Uint8Array): Uint8Array | undefined {
   if (code === identityCode) return bytes.byteLength <= limits.identityBytesMax ? bytes : undefined
+
   const name = hashNames.get(code)
   if (name !== undefined) return hashed(name, bytes)
+
   const blakeName = blakeNames.get(code)
   return blakeName && blake(blakeName, bytes)
 }
@@ -143,12 +147,17 @@ export function digestOf(code: number, bytes: Uint8Array): Uint8Array | undefine
 /** True if the bytes have the CID's hash. Throws HASH_UNSUPPORTED. */
 export function matches(cid: CID, bytes: Uint8Array): boolean {
   requireKnownHash(cid)
+
+  // A truncated digest never matches, since accepting it would make forgery cheap.
   const { code, digest } = cid.multihash
   const name = hashNames.get(code)
-  // A truncated digest never matches, since accepting it would make forgery cheap.
-  return name === undefined
-    ? sameBytes(code === identityCode ? bytes : blake(blakeNames.get(code)!, bytes), digest)
-    : hash(name, bytes, 'binary') === textOf(code === hiddenCode ? digest.subarray(-32) : digest)
+  if (name !== undefined) {
+    const expected = code === hiddenCode ? digest.subarray(-sha256Bytes) : digest
+    return hash(name, bytes, 'binary') === textOf(expected)
+  }
+
+  const actual = code === identityCode ? bytes : blake(blakeNames.get(code)!, bytes)
+  return sameBytes(actual, digest)
 }
 
 /** Throws HASH_UNSUPPORTED unless we can check blocks of this CID. */
@@ -156,6 +165,7 @@ export function requireKnownHash(cid: CID): void {
   const { code, digest } = cid.multihash
   if (code === identityCode && digest.byteLength > limits.identityBytesMax)
     throw new CoreError('HASH_UNSUPPORTED', `${cid} has more than ${limits.identityBytesMax} bytes of inline data`)
+
   if (code === identityCode || hashNames.has(code)) return
   if (!blakeNames.has(code))
     throw new CoreError(
@@ -181,10 +191,13 @@ export function inlineBytes(cid: CID): Uint8Array | undefined {
 export function impliedBytes(cid: CID): Uint8Array | undefined {
   const { code, digest } = cid.multihash
   if (code === identityCode) return digest
+
   const emptyDigest = emptyDigests.get(code)
-  return emptyDigest && code < sealedCode && emptyDigest[0] === digest[0] && sameBytes(emptyDigest, digest)
-    ? nothing
-    : undefined
+  if (!emptyDigest || code >= sealedCode) return undefined
+
+  // The first byte rules out nearly all CIDs, at less cost than a full comparison.
+  const isEmpty = emptyDigest[0] === digest[0] && sameBytes(emptyDigest, digest)
+  return isEmpty ? nothing : undefined
 }
 
 export function sha256(bytes: Uint8Array): Uint8Array {

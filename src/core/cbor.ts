@@ -10,6 +10,10 @@ import { cidFrom } from './cid.ts'
 
 /** The upper three bits of the byte with which an item begins. */
 const major = { count: 0, bytes: 0x40, text: 0x60, list: 0x80, map: 0xa0, tag: 0xc0 } as const
+const majorMask = 0xe0
+/** The lower five bits hold a count below `inlineCountLimit`, or else say how many bytes of count follow. */
+const countMask = 0x1f
+const inlineCountLimit = 24
 const falseByte = 0xf4
 const trueByte = 0xf5
 const nullByte = 0xf6
@@ -46,21 +50,32 @@ function put(value: unknown, at: number): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return putHead(major.count, value, at)
   if (value === null) return putHead(nullByte, 0, at)
   if (typeof value === 'boolean') return putHead(value ? trueByte : falseByte, 0, at)
-  if (Array.isArray(value)) {
-    let next = putHead(major.list, value.length, at)
-    for (let index = 0; index < value.length; index++) next = put(value[index], next)
-    return next
-  }
+  if (Array.isArray(value)) return putList(value, at)
   if (value instanceof Uint8Array) return putBytes(value, putHead(major.bytes, value.length, at))
-  if (!(value instanceof CID)) return putMap(value as Record<string, unknown>, at)
-  const start = putHead(major.bytes, value.bytes.length + 1, putHead(major.tag, cidTag, at))
+  if (value instanceof CID) return putCid(value, at)
+
+  return putMap(value as Record<string, unknown>, at)
+}
+
+function putList(list: unknown[], at: number): number {
+  let next = putHead(major.list, list.length, at)
+  for (let index = 0; index < list.length; index++) next = put(list[index], next)
+  return next
+}
+
+/** A CID is a tagged byte string that begins with a zero byte. */
+function putCid({ bytes }: CID, at: number): number {
+  const afterTag = putHead(major.tag, cidTag, at)
+  const start = putHead(major.bytes, bytes.length + 1, afterTag)
   draft[start] = 0
-  return putBytes(value.bytes, start + 1)
+
+  return putBytes(bytes, start + 1)
 }
 
 function putMap(map: Record<string, unknown>, at: number): number {
   if (Object.getPrototypeOf(map) !== Object.prototype || 'asCID' in map) throw unusual
-  const keys = Object.keys(map).sort((a, b) => a.length - b.length || (a < b ? -1 : 1))
+
+  const keys = Object.keys(map).sort(compareKeys)
   let next = putHead(major.map, keys.length, at)
   for (const key of keys) {
     // Leave keys with other than ASCII word characters to the library: their bytes may sort differently than the
@@ -68,15 +83,28 @@ function putMap(map: Record<string, unknown>, at: number): number {
     if (!/^\w+$/.test(key)) throw unusual
     next = put(map[key], putText(key, next))
   }
+
   return next
+}
+
+/** The canonical order of map keys: shorter ones first. */
+function compareKeys(a: string, b: string): number {
+  if (a.length !== b.length) return a.length - b.length
+  return a < b ? -1 : 1
 }
 
 function putText(text: string, at: number): number {
   const length = Buffer.byteLength(text)
   const start = putHead(major.text, length, at)
   if (start + length > draft.length) throw unusual
-  if (length !== text.length) draft.write(text, start)
-  else for (let index = 0; index < length; index++) draft[start + index] = text.charCodeAt(index)
+
+  const isAscii = length === text.length
+  if (isAscii) {
+    for (let index = 0; index < length; index++) draft[start + index] = text.charCodeAt(index)
+  } else {
+    draft.write(text, start)
+  }
+
   return start + length
 }
 
@@ -87,16 +115,28 @@ function putBytes(bytes: Uint8Array, at: number): number {
 
 function putHead(kind: number, count: number, at: number): number {
   if (at + headBytesMax > draft.length) throw unusual
+
   const width = widthOf(count)
-  draft[at] = kind | (width === 0 ? count : 24 + Math.log2(width))
-  for (let index = width, rest = count; index > 0; index--, rest = Math.floor(rest / 256))
+  const lowBits = width === 0 ? count : inlineCountLimit + Math.log2(width)
+  draft[at] = kind | lowBits
+
+  // The count follows in big-endian order.
+  let rest = count
+  for (let index = width; index > 0; index--) {
     draft[at + index] = rest % 256
+    rest = Math.floor(rest / 256)
+  }
+
   return at + 1 + width
 }
 
 /** How many bytes follow an item's first byte in the shortest encoding of `count`. */
 function widthOf(count: number): number {
-  return count < 24 ? 0 : count < 2 ** 8 ? 1 : count < 2 ** 16 ? 2 : count < 2 ** 32 ? 4 : 8
+  if (count < inlineCountLimit) return 0
+  if (count < 2 ** 8) return 1
+  if (count < 2 ** 16) return 2
+  if (count < 2 ** 32) return 4
+  return 8
 }
 
 class Reader {
@@ -117,12 +157,13 @@ class Reader {
     const first = this.#byte()
     if (first === nullByte) return null
     if (first === trueByte || first === falseByte) return first === trueByte
+
     const count = this.#count(first)
-    switch (first & 0xe0) {
+    switch (first & majorMask) {
       case major.count:
         return count
       case major.bytes:
-        return copyOf(this.#bytes, this.#skip(count), this.#at)
+        return this.#copy(count)
       case major.text:
         return this.#text(count)
       case major.list:
@@ -136,8 +177,14 @@ class Reader {
     }
   }
 
+  #copy(length: number): Uint8Array {
+    const start = this.#skip(length)
+    return copyOf(this.#bytes, start, this.#at)
+  }
+
   #text(length: number): string {
-    return this.#bytes.toString(undefined, this.#skip(length), this.#at)
+    const start = this.#skip(length)
+    return this.#bytes.toString(undefined, start, this.#at)
   }
 
   #list(length: number): unknown[] {
@@ -160,16 +207,20 @@ class Reader {
   #cid(tag: number): CID {
     const first = this.#byte()
     const length = this.#count(first)
-    if (tag !== cidTag || (first & 0xe0) !== major.bytes || length === 0 || this.#byte() !== 0) throw unusual
-    return cidFrom(copyOf(this.#bytes, this.#skip(length - 1), this.#at))
+    const isTaggedBytes = tag === cidTag && (first & majorMask) === major.bytes
+    if (!isTaggedBytes || length === 0 || this.#byte() !== 0) throw unusual
+
+    return cidFrom(this.#copy(length - 1))
   }
 
   #count(first: number): number {
-    const small = first & 0x1f
-    if (small < 24) return small
-    const width = 1 << (small - 24)
+    const lowBits = first & countMask
+    if (lowBits < inlineCountLimit) return lowBits
+
+    const width = 1 << (lowBits - inlineCountLimit)
     let count = 0
     for (let index = 0; index < width; index++) count = count * 256 + this.#byte()
+
     if (width !== widthOf(count) || count > Number.MAX_SAFE_INTEGER) throw unusual
     return count
   }

@@ -13,7 +13,10 @@ export function cidFrom(bytes: Uint8Array): CID {
   const prefixBytes = bytes.byteLength - multihashBytes
   const isUsual = bytes[prefixBytes] === sha256Code && bytes[prefixBytes + 1] === digestBytes
   if (isUsual && prefixBytes === 0) return shared(0, dagPbCode, bytes, 0)
-  if (isUsual && prefixBytes === 2 && bytes[0] === 1 && bytes[1]! < 0x80) return shared(1, bytes[1]!, bytes, 2)
+
+  const isShortV1 = prefixBytes === 2 && bytes[0] === 1 && bytes[1]! < 0x80
+  if (isUsual && isShortV1) return shared(1, bytes[1]!, bytes, 2)
+
   return CID.decode(bytes)
 }
 
@@ -25,6 +28,7 @@ export function firstCid(bytes: Uint8Array): [CID, Uint8Array] {
   const length = 2 + multihashBytes
   const isUsual = bytes[0] === 1 && bytes[1]! < 0x80 && bytes[2] === sha256Code && bytes[3] === digestBytes
   if (!isUsual || bytes.byteLength < length) return CID.decodeFirst(bytes)
+
   return [shared(1, bytes[1]!, bytes, 2), bytes.subarray(length)]
 }
 
@@ -50,5 +54,6 @@ export function otherVersionOf(cid: CID): CID | undefined {
   if (cid.version === 0) return cid.toV1()
 
   const { code, size } = cid.multihash
-  return cid.code === dagPbCode && code === sha256Code && size === digestBytes ? cid.toV0() : undefined
+  const hasV0 = cid.code === dagPbCode && code === sha256Code && size === digestBytes
+  return hasV0 ? cid.toV0() : undefined
 }

@@ -62,23 +62,23 @@ const rootNames: readonly [CopyKind, RegExp][] = [
 /** The log event for the release of a root; undefined if the release gives up no copy. Pure. */
 export function releaseOf(name: string | CID, reason: Reason): CopyEvent | undefined {
   if (reason.kind === 'superseded' || reason.kind === 'cache') return undefined
+
   const path = typeof name === 'string' ? name.replace(/^vault\//, '') : `pin/${name}`
   const provers = ('provers' in reason && reason.provers) || []
+  const isExcluded = reason.kind === 'proven' && reason.isExcluded
+
   for (const [event, pattern] of rootNames) {
     const [, subject] = pattern.exec(path) ?? []
-    if (subject)
-      return {
-        event,
-        subject,
-        reason: reason.kind === 'proven' && reason.isExcluded ? 'excluded' : reason.kind,
-        provers,
-      }
+    if (subject) return { event, subject, reason: isExcluded ? 'excluded' : reason.kind, provers }
   }
+
   return undefined
 }
 
 function ringOf({ event, reason, holder }: CopyEvent): Ring {
-  if (reason === 'new' || (event === 'written' && (reason === 'proven' || reason === 'grouped'))) return 'routine'
+  const isHandOver = event === 'written' && (reason === 'proven' || reason === 'grouped')
+  if (reason === 'new' || isHandOver) return 'routine'
+
   return holder ? 'holders' : 'releases'
 }
 
@@ -106,6 +106,7 @@ export class CopyLog {
   async around<T>(events: readonly CopyEvent[], change: () => Promise<T>): Promise<T> {
     const rows = events.map((event) => this.#rowOf(event))
     this.#defer(rows)
+
     try {
       return await change()
     } catch (error) {
@@ -130,6 +131,7 @@ export class CopyLog {
     const sequence = last + 1
     const atMs = Math.max(0, Math.round(this.#clock.nowMs()))
     this.#lastSequence.set(ring, sequence)
+
     return {
       put: `${ring}/${String(sequence % entriesPerRing).padStart(4, '0')}`,
       value: entries.encode({ ...event, holder: event.holder, sequence, atMs }),

@@ -15,6 +15,7 @@ export function isSha256Key(key: Uint8Array): boolean {
 /** The keys to announce and look up for a multihash. */
 export function dhtKeys({ code, bytes }: { code: number; bytes: Uint8Array }): Uint8Array[] {
   if (isSha256Key(bytes)) return [bytes]
+
   const fallback = Digest.create(sha256Code, sha256(bytes)).bytes
   // Blocks of private folders use only the fallback key: no other program knows their multihash codes, and a multihash
   // with `hiddenCode` contains a secret.

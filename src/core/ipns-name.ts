@@ -30,6 +30,7 @@ export interface IpnsRef {
 export function parseIpnsRef(text: string): IpnsRef | undefined {
   const bare = /^(?:\/ipns\/|ipns:\/\/)(.*)$/s.exec(text)?.[1]
   if (bare === undefined) return undefined
+
   const [name = '', ...rest] = bare.split('/')
   return { peer: parseIpnsName(name), path: pathOf(rest, text) }
 }
@@ -39,6 +40,7 @@ export function parseIpnsName(text: string): PeerId {
   const name = text.replace(/^(?:\/ipns\/|ipns:\/\/)/, '').replace(/\/$/, '')
   const multihash = keyMultihashOf(name)
   if (multihash && isKey(multihash)) return base58btc.baseEncode(multihash) as PeerId
+
   const shown = name.length > 80 ? `${name.slice(0, 80)}…` : name
   const why = multihash
     ? 'is the name of a key that is neither Ed25519 nor RSA, which potluck does not read'

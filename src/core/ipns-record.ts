@@ -50,19 +50,23 @@ const library = lazy(() => import('ipns'))
 export async function makeIpnsRecord(claim: IpnsClaim, signer: Signer): Promise<IpnsRecord> {
   const { createIPNSRecordWithExpiration: create, marshalIPNSRecord } = await library()
   const { sequence, validUntilMs, ttlMs, publishedAtMs } = claim
+
   // The package trims values. A final slash protects a file name that ends in white space.
   const value = claim.value.replace(/\s$/, '$&/')
   // The Signer port does not expose its key, and the package needs only these two properties of a key.
   const key = { type: 'Ed25519', sign: (data: Uint8Array) => signer.sign(data) } as Parameters<typeof create>[0]
   const options = { ttlNs: BigInt(ttlMs) * nsPerMs, v1Compatible: true } as const
   const record = await create(key, value, sequence, new Date(validUntilMs).toISOString(), options)
+
   if (publishedAtMs !== undefined) {
     record.data = encode({ ...decode<object>(record.data), [publishedField]: publishedAtMs })
     record.signatureV2 = signer.sign(concat([signaturePrefix, record.data]))
   }
+
   const bytes = marshalIPNSRecord(record)
   if (bytes.byteLength > limits.ipnsRecordBytesMax)
     throw invalid(`the path is too long: a record may have ${limits.ipnsRecordBytesMax} bytes`)
+
   return { value, sequence, validUntilNs: BigInt(validUntilMs) * nsPerMs, ttlMs, bytes, ...publishedIn(record.data) }
 }
 
@@ -79,12 +83,14 @@ export async function verifyIpnsRecord(
 ): Promise<IpnsRecord> {
   if (bytes.byteLength > limits.ipnsRecordBytesMax) throw invalid('it is too large')
   const { data, signatureV2, pubKey, value, sequence, ttl, validity } = await parse(bytes)
+
   const signed = concat([signaturePrefix, data])
   const isSigned = isHashOfKey(publisher)
     ? isSignedWith(pubKey ?? new Uint8Array(), publisher, signed, signatureV2)
     : signer.verify(publisher, signed, signatureV2)
   if (!isSigned) throw invalid('it was not signed by the key that it is named after')
   if (!isUnsigned(sequence) || !isUnsigned(ttl)) throw invalid('its signed data lacks a field')
+
   const record = {
     value,
     sequence,
@@ -95,6 +101,7 @@ export async function verifyIpnsRecord(
   }
   if (record.validUntilNs <= BigInt(nowMs) * nsPerMs)
     throw new CoreError('IPNS_EXPIRED', `the record was valid until ${validUntil(record)}`)
+
   return record
 }
 
@@ -129,12 +136,14 @@ function timeOf(text: string): bigint {
   const match = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(text)
   const wholeMs = match ? Date.parse(`${match[1]}${match[3]}`) : Number.NaN
   if (Number.isNaN(wholeMs)) throw invalid('its expiry time is invalid')
+
   return BigInt(wholeMs) * nsPerMs + BigInt((match?.[2] ?? '').padEnd(9, '0'))
 }
 
 /** For sorting, the greatest first. */
 export function descending(a: bigint, b: bigint): number {
-  return a > b ? -1 : a < b ? 1 : 0
+  if (a === b) return 0
+  return a > b ? -1 : 1
 }
 
 function invalid(why: string, cause?: unknown): CoreError {

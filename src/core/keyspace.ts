@@ -15,15 +15,18 @@ const knownMost = 1_024
 /** The partition of a key, 0 .. partitionCount-1: the leading bits of its position. */
 export function partitionOf(key: Uint8Array | string): number {
   if (typeof key !== 'string') return partitionHashed(key)
+
   let partition = known.get(key)
   if (partition === undefined) {
     partition = partitionHashed(key)
     if (known.size === knownMost) known.clear()
     known.set(key, partition)
   }
+
   return partition
 }
 
 function partitionHashed(key: Uint8Array | string): number {
-  return Math.floor((Number.parseInt(sha256Text(key, 'hex').slice(0, 8), 16) / 2 ** 32) * partitionCount)
+  const leadingBits = Number.parseInt(sha256Text(key, 'hex').slice(0, 8), 16)
+  return Math.floor((leadingBits / 2 ** 32) * partitionCount)
 }

@@ -76,15 +76,18 @@ export function votersOf<T extends RingMember>(members: readonly T[]): readonly 
 
 /** Equal for views with the same ring, the same sleepers and the same storage machines. */
 export function viewKey(view: View): string {
-  const storage = view.members.flatMap(({ peer, isStorage }) => (isStorage ? [`storage:${peer}`] : []))
+  const storage = view.members.filter(({ isStorage }) => isStorage).map(({ peer }) => `storage:${peer}`)
   return [view.epoch, ...sleepersOf(view), ...storage].join(' ')
 }
 
 const sleepersOfView = new WeakMap<View, ReadonlySet<PeerId>>()
 
 export function sleepersOf(view: View): ReadonlySet<PeerId> {
-  if (!sleepersOfView.has(view))
-    sleepersOfView.set(view, new Set(view.members.flatMap(({ peer, sleeps }) => (sleeps ? [peer] : []))))
+  if (!sleepersOfView.has(view)) {
+    const sleepers = view.members.filter(({ sleeps }) => sleeps)
+    sleepersOfView.set(view, new Set(sleepers.map(({ peer }) => peer)))
+  }
+
   return sleepersOfView.get(view)!
 }
 
@@ -100,14 +103,14 @@ export interface View {
  */
 export function epochOf(members: readonly RingMember[]): string {
   const sorted = members.toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
-  // This JSON is canonical, since it has only strings and integers in fixed positions.
   const isMixed = votersOf(members) !== members
-  const rows = sorted.map(({ peer, zone, capacity, sleeps }) => [
-    peer,
-    zone,
-    capacity,
-    ...(isMixed && sleeps ? ['sleeps'] : []),
-  ])
+  const rows = sorted.map(({ peer, zone, capacity, sleeps }) => {
+    const row = [peer, zone, capacity]
+    if (isMixed && sleeps) row.push('sleeps')
+    return row
+  })
+
+  // This JSON is canonical, since it has only strings and integers in fixed positions.
   const text = JSON.stringify([placementVersion, ...rows])
   return Buffer.from(sha256(new TextEncoder().encode(text)).subarray(0, 16)).toString('hex')
 }

@@ -8,15 +8,14 @@ import type { PeerId } from './peer.ts'
 import type { Admission, Channel, Membership, Network } from './ports.ts'
 import { times } from './times.ts'
 
+interface MembersOnlyDeps {
+  membership: Pick<Membership, 'proven'>
+  admission: Pick<Admission, 'proof'>
+  clock: Clock
+}
+
 /** Returns a network whose `handle` serves only proven members. All other methods are unchanged. */
-export function membersOnly(
-  network: Network,
-  {
-    membership,
-    admission,
-    clock,
-  }: { membership: Pick<Membership, 'proven'>; admission: Pick<Admission, 'proof'>; clock: Clock },
-): Network {
+export function membersOnly(network: Network, { membership, admission, clock }: MembersOnlyDeps): Network {
   const admit = async (peer: PeerId) => {
     const dueMs = clock.monotonicMs() + times.proofMs
     while (!membership.proven(peer)) {
@@ -28,10 +27,12 @@ export function membersOnly(
       await sleep(clock, Math.min(pollMs, leftMs))
     }
   }
+
   return {
     ...delegating(network),
     handle: async (protocol, options, handler) => {
       if (!admission.proof()) return async () => {}
+
       return await network.handle(protocol, options, async (channel: Channel) => {
         await admit(channel.peer)
         await handler(channel)
@@ -45,6 +46,7 @@ export function restricted(network: Network, isAllowed: (peer: PeerId) => boolea
   const requireAllowed = (peer: PeerId): void => {
     if (!isAllowed(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)
   }
+
   return {
     ...delegating(network),
     open: async (peer, protocols, options) => {

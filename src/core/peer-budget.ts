@@ -76,6 +76,7 @@ export class PeerBudget {
   tryTake(peer: PeerId, amount: number): boolean {
     if (amount === 0) return true
     if (this.#waiting.has(peer) || !this.#fits(peer, amount)) return false
+
     this.#add(peer, amount)
     return true
   }
@@ -84,8 +85,10 @@ export class PeerBudget {
   async take(peer: PeerId, amount: number, { signal }: { signal: AbortSignal }): Promise<void> {
     signal.throwIfAborted()
     if (this.tryTake(peer, amount)) return
+
     const queue = this.#waiting.get(peer) ?? new Set()
     this.#waiting.set(peer, queue)
+
     await new Promise<void>((resolve, reject) => {
       const end = (how: () => void) => {
         signal.removeEventListener('abort', onAbort)
@@ -101,6 +104,7 @@ export class PeerBudget {
           this.#admit()
         },
       }
+
       signal.addEventListener('abort', onAbort, { once: true })
       queue.add(waiting)
     })
@@ -118,15 +122,18 @@ export class PeerBudget {
 
   #fits(peer: PeerId, amount: number): boolean {
     const free = this.#most - this.#all
-    const mine = this.takenBy(peer)
     if (amount > free) return false
-    return mine === 0 || mine + amount <= Math.min(this.#each, free / sharesLeft)
+
+    const held = this.takenBy(peer)
+    const share = Math.min(this.#each, free / sharesLeft)
+    return held === 0 || held + amount <= share
   }
 
   #add(peer: PeerId, amount: number): void {
     this.#all += amount
-    const mine = this.takenBy(peer) + amount
-    if (mine > 0) this.#taken.set(peer, mine)
+
+    const held = this.takenBy(peer) + amount
+    if (held > 0) this.#taken.set(peer, held)
     else this.#taken.delete(peer)
   }
 
@@ -135,6 +142,7 @@ export class PeerBudget {
     for (const [peer, queue] of this.#waiting) {
       const [first] = queue
       if (!first || !this.#fits(peer, first.amount)) continue
+
       this.#add(peer, first.amount)
       this.#leave(peer, first)
       if (queue.size > 0) {

@@ -21,15 +21,18 @@ const textCharactersMax = 80
 /** Converts any spelling of a PeerId to base58; undefined if the text is not a PeerId. */
 export function readPeerId(text: string): PeerId | undefined {
   const multihash = keyMultihashOf(text)
+  if (!multihash) return undefined
+
   const isKey = keyForms.some(
-    ({ prefix, bytes }) => multihash?.byteLength === bytes && prefix.every((byte, at) => multihash[at] === byte),
+    ({ prefix, bytes }) => multihash.byteLength === bytes && prefix.every((byte, at) => multihash[at] === byte),
   )
-  return multihash && isKey ? (base58btc.baseEncode(multihash) as PeerId) : undefined
+  return isKey ? (base58btc.baseEncode(multihash) as PeerId) : undefined
 }
 
 /** Decodes the multihash of a text in PeerId syntax, without checking the key type; undefined for other text. */
 export function keyMultihashOf(text: string): Uint8Array | undefined {
   if (text.length > textCharactersMax) return undefined
+
   try {
     if (/^(1|Qm)/.test(text)) return base58btc.baseDecode(text)
     const cid = CID.parse(text, base36.decoder.or(base32.decoder).or(base58btc.decoder))

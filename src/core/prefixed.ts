@@ -7,20 +7,17 @@ export function prefixed(table: Table, prefix: string): Table
 export function prefixed(table: Table, prefix: string): TransactionalTable {
   // The exclusive end of the keys with this prefix: '0' is the character after '/'.
   const end = `${prefix.slice(0, -1)}0`
-  const moved = (operations: TableOperation[]): TableOperation[] =>
-    operations.map((one) => ('put' in one ? { ...one, put: prefix + one.put } : { delete: prefix + one.delete }))
+  const withPrefix = (operation: TableOperation): TableOperation =>
+    'put' in operation ? { ...operation, put: prefix + operation.put } : { delete: prefix + operation.delete }
+
   return {
     get: (key) => table.get(prefix + key),
     *range({ from = '', to, ...rest }) {
-      for (const [key, value] of table.range({
-        ...rest,
-        from: prefix + from,
-        to: to === undefined ? end : prefix + to,
-      }))
-        yield [key.slice(prefix.length), value]
+      const bounds = { ...rest, from: prefix + from, to: to === undefined ? end : prefix + to }
+      for (const [key, value] of table.range(bounds)) yield [key.slice(prefix.length), value]
     },
-    write: (operations, options) => table.write(moved(operations), options),
+    write: (operations, options) => table.write(operations.map(withPrefix), options),
     excludeOlderReleases: async () => await table.excludeOlderReleases?.(),
-    prepare: (operations) => (table as TransactionalTable).prepare(moved(operations)),
+    prepare: (operations) => (table as TransactionalTable).prepare(operations.map(withPrefix)),
   }
 }

@@ -35,14 +35,19 @@ export interface Reporting {
  */
 export function fetchingAndWriting(report: Reporting['onProgress']): Reporting['onProgress'] {
   if (!report) return undefined
+
   let fetching: Progress | undefined
   let done = 0
   let total = 0
+
   return (progress) => {
+    if (progress.phase !== 'fetching' && progress.phase !== 'writing') return report(progress)
+
     if (progress.phase === 'fetching') fetching = progress
-    else if (progress.phase !== 'writing') return report(progress)
     done = Math.max(done, progress.done)
     total = Math.max(total, progress.total ?? 0)
-    report({ ...(fetching ?? progress), done, total: total === 0 ? undefined : Math.max(total, done) })
+
+    const knownTotal = total === 0 ? undefined : Math.max(total, done)
+    report({ ...(fetching ?? progress), done, total: knownTotal })
   }
 }

@@ -31,6 +31,7 @@ export function pathOf(names: string[], whole: string): string[] {
     throw new CoreError('REF_INVALID', `'${whole}' has '.' or '..' in its path; write the path without them`)
   if (path.length > limits.pathDepthMax)
     throw new CoreError('REF_INVALID', `'${whole.slice(0, 60)}…' has more than ${limits.pathDepthMax} levels`)
+
   return path
 }
 
@@ -40,6 +41,7 @@ let last: { text: string; cid: CID } | undefined
 /** Throws REF_INVALID. */
 function parseCid(text: string, whole = text): CID {
   if (last?.text === text) return last.cid
+
   try {
     // Check the length first, because decoding takes quadratic time.
     if (text.length > limits.cidCharactersMax) throw new Error('too long')
@@ -58,9 +60,6 @@ export function formatRef({ root, path }: Ref): string {
 
 /** The default file name for a download: the last path segment of a REF or name. */
 export function lastName(ref: string): string {
-  return (
-    normalizeRef(ref)
-      .split('/')
-      .findLast((part) => part !== '') ?? ref
-  )
+  const segments = normalizeRef(ref).split('/')
+  return segments.findLast((segment) => segment !== '') ?? ref
 }

@@ -16,16 +16,25 @@ export const rendezvousForms = `off, public, or up to ${nodesMax} bootstrap node
 /** Undefined unless the text is `public` or a list of nodes. */
 export function parseNodes(text: string): RendezvousNodes | undefined {
   if (text.toLowerCase() === 'public') return 'public'
+
   const nodes = [...new Set(text.toLowerCase().split(/[\s,]+/))].filter((node) => node !== '')
-  return nodes.length > 0 && nodes.length <= nodesMax && nodes.every(isNode) ? nodes.join(',') : undefined
+  const isValid = nodes.length > 0 && nodes.length <= nodesMax && nodes.every(isNode)
+  return isValid ? nodes.join(',') : undefined
 }
 
 function isNode(text: string): boolean {
   const [, host = '', port] = /^([a-z\d.-]{1,128}):([1-9]\d{0,4})$/.exec(text) ?? []
   if (!(Number(port) <= 65_535)) return false
+
   const labels = host.split('.')
-  if (!/^[\d.]+$/.test(host)) return labels.every((label) => /^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(label))
-  return labels.length === 4 && labels.every((label) => /^(0|[1-9]\d*)$/.test(label) && Number(label) < 256)
+  const isNumeric = /^[\d.]+$/.test(host)
+  if (isNumeric) return labels.length === 4 && labels.every(isOctet)
+
+  return labels.every((label) => /^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(label))
+}
+
+function isOctet(label: string): boolean {
+  return /^(0|[1-9]\d*)$/.test(label) && Number(label) < 256
 }
 
 /**
@@ -57,11 +66,14 @@ export function nodesIn(addresses: readonly string[]): RendezvousNodes | undefin
  * Applies this machine's setting to addresses: `off` drops rendezvous addresses, and other values replace their nodes.
  */
 export function underSetting(addresses: readonly string[], setting: string | undefined): string[] {
-  return addresses.flatMap((address) => {
+  const result: string[] = []
+  for (const address of addresses) {
     const parsed = parseRendezvous(address)
-    if (!parsed || setting === undefined) return [address]
-    return setting === 'off' ? [] : [rendezvousAddress(parsed.key, setting) + parsed.tail]
-  })
+    if (!parsed || setting === undefined) result.push(address)
+    else if (setting !== 'off') result.push(rendezvousAddress(parsed.key, setting) + parsed.tail)
+  }
+
+  return result
 }
 
 /** The privacy notice that the user accepts when enabling the rendezvous. */

@@ -57,13 +57,16 @@ export function isPermitted(name: string, { kind }: Reason): boolean {
 export interface Protection {
   /** The locks in the copy's record get roots of their own. */
   locks: boolean
-  custody?: /** Custody keeps the root. */
-    | { rule: 'always' }
-    /** Custody keeps the root if `next` lacks any of its blocks. */
-    | { rule: 'unlessContained'; next: CID }
-    /** Custody keeps the root unless the provers are too many to have conspired. */
-    | { rule: 'unlessMoved'; provers: readonly PeerId[] }
+  custody?: CustodyRule
 }
+
+type CustodyRule =
+  /** Custody keeps the root. */
+  | { rule: 'always' }
+  /** Custody keeps the root if `next` lacks any of its blocks. */
+  | { rule: 'unlessContained'; next: CID }
+  /** Custody keeps the root unless the provers are too many to have conspired. */
+  | { rule: 'unlessMoved'; provers: readonly PeerId[] }
 
 /**
  * Decides how the blocks of a copy are protected when its root is released. A `replica` is held for the cluster, an
@@ -71,16 +74,29 @@ export interface Protection {
  * protection: their content is also in one of these three, or is not promised to anybody.
  */
 export function protectionOf(copy: 'replica' | 'own' | 'written', root: CID, reason: Reason): Protection {
-  const next = reason.kind === 'proven' ? reason.root : reason.kind === 'superseded' ? reason.by : undefined
   const isProven = reason.kind === 'proven' && reason.root.equals(root)
+  const isExtended = reason.kind === 'superseded' && reason.isExtension
+
   // The locks of a written group need no roots of their own if holders have proven it, and so accepted its locks, or if
   // a later revision keeps all its blocks here.
-  const locks = !(copy === 'written' && (isProven || (reason.kind === 'superseded' && reason.isExtension)))
+  const areLocksCovered = copy === 'written' && (isProven || isExtended)
+  const locks = !areLocksCovered
   if (reason.isVoluntary) return { locks }
+
+  const next = successorIn(reason)
   if (next && (copy === 'written' || reason.kind === 'superseded'))
     return { locks, custody: { rule: 'unlessContained', next } }
   if (copy === 'written') return { locks, custody: { rule: 'always' } }
-  return { locks, custody: { rule: 'unlessMoved', provers: copy === 'replica' && isProven ? reason.provers : [] } }
+
+  const provers = copy === 'replica' && isProven ? reason.provers : []
+  return { locks, custody: { rule: 'unlessMoved', provers } }
+}
+
+/** The root that takes the place of the released one, if the reason names it. */
+function successorIn(reason: Reason): CID | undefined {
+  if (reason.kind === 'proven') return reason.root
+  if (reason.kind === 'superseded') return reason.by
+  return undefined
 }
 
 export interface RootEdit {
@@ -111,6 +127,8 @@ export type Guard = (name: string | CID, root: CID, reason: Reason) => Promise<v
 
 export const superseded: Reason = { kind: 'superseded' }
 
+type KeepOptions = Omit<RootsChange, 'edits' | 'reason'> & { drops?: string | undefined; metadataOnly?: boolean }
+
 /** The roots of a store, or a view of them. */
 export abstract class NamedRoots {
   abstract kept(name: string): CID | undefined
@@ -124,16 +142,10 @@ export abstract class NamedRoots {
    * Keeps a root under a name, replacing the previous one. The root named `drops`, if given, is released in the same
    * change.
    */
-  keep(
-    name: string,
-    root: CID,
-    {
-      drops,
-      metadataOnly,
-      ...how
-    }: Omit<RootsChange, 'edits' | 'reason'> & { drops?: string | undefined; metadataOnly?: boolean } = {},
-  ): Promise<void> {
-    const edits = [{ name, root, metadataOnly }, ...releasesOf(drops === undefined ? [] : [drops])]
+  keep(name: string, root: CID, { drops, metadataOnly, ...how }: KeepOptions = {}): Promise<void> {
+    const edits: RootEdit[] = [{ name, root, metadataOnly }]
+    if (drops !== undefined) edits.push({ name: drops, root: undefined })
+
     return this.change({ ...how, edits, reason: superseded })
   }
 
@@ -180,10 +192,11 @@ export class RootsView extends NamedRoots {
   }
 
   guard(guard: Guard): () => void {
-    return this.#roots.guard((name, root, reason) =>
-      typeof name === 'string' && name.startsWith(this.#prefix)
-        ? guard(name.slice(this.#prefix.length), this.#shown(root), reason)
-        : undefined,
-    )
+    return this.#roots.guard((name, root, reason) => {
+      const isInView = typeof name === 'string' && name.startsWith(this.#prefix)
+      if (!isInView) return undefined
+
+      return guard(name.slice(this.#prefix.length), this.#shown(root), reason)
+    })
   }
 }

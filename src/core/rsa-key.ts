@@ -23,10 +23,12 @@ export function isHashOfKey(name: PeerId): boolean {
 export function isSignedWith(key: Uint8Array, name: PeerId, bytes: Uint8Array, signature: Uint8Array): boolean {
   const hash = base58btc.baseDecode(name).subarray(2)
   if (!equals(sha256(key), hash)) return false
+
   try {
     const found = new Map([...fields(key)].map((field) => [field.number, field]))
     const type = found.get(numbers.type)?.value ?? rsa
     const spki = createPublicKey({ key: Buffer.from(found.get(numbers.data)!.bytes), format: 'der', type: 'spki' })
+
     const bits = spki.asymmetricKeyDetails?.modulusLength ?? 0
     return type === rsa && bits >= bitsMin && bits <= bitsMax && verify('sha256', bytes, spki, signature)
   } catch {

@@ -41,6 +41,7 @@ export class FolderKey {
     const derive = (purpose: string, length: number): Buffer =>
       Buffer.from(hkdfSync('sha256', secret, new Uint8Array(0), `potluck folder ${purpose} 1`, length))
     const id = derive('key ID', idBytes)
+
     this.secret = secret
     this.id = id.toString('base64url')
     this.#head = Buffer.concat([Uint8Array.of(version), id])
@@ -56,6 +57,7 @@ export class FolderKey {
   /** The SHA-256 of the plaintext that a label or a sealed block stands for; undefined if this key has not made it. */
   digestIn(sealed: Uint8Array): Uint8Array | undefined {
     if (keyIdIn(sealed) !== this.id) return undefined
+
     try {
       const unwrapping = createDecipheriv('aes256-wrap', this.#labelKey, wrapValue)
       const digest = unwrapping.update(sealed.subarray(this.#head.byteLength, labelBytes))
@@ -67,15 +69,15 @@ export class FolderKey {
 
   /** Encrypts a block. `digest` must be the SHA-256 of `plain`, or one key could encrypt two different texts. */
   seal(plain: Uint8Array, digest: Uint8Array = sha256(plain)): Uint8Array {
-    const parts = this.#partsOf(plain, digest)
-    const sealed = Buffer.concat(parts)
-    free(parts[1])
+    const { label, text, tag } = this.#partsOf(plain, digest)
+    const sealed = Buffer.concat([label, text, tag])
+    free(text)
     return sealed
   }
 
   /** The CID and label of the block that `seal` would return, without keeping its ciphertext in memory. */
   nameOf(plain: Uint8Array, digest: Uint8Array): { cid: CID; label: Uint8Array } {
-    const [label, text, tag] = this.#partsOf(plain, digest)
+    const { label, text, tag } = this.#partsOf(plain, digest)
     const cid = sealedCid(createHash('sha256').update(label).update(text).update(tag).digest())
     free(text)
     return { cid, label }
@@ -85,6 +87,7 @@ export class FolderKey {
   open(sealed: Uint8Array): { plain: Uint8Array; digest: Uint8Array } | undefined {
     const digest = sealed.byteLength >= sealingBytes ? this.digestIn(sealed) : undefined
     if (!digest) return undefined
+
     const cipher = createDecipheriv('aes-256-gcm', this.#keyOf(digest), zeroNonce, { authTagLength: tagBytes })
     cipher.setAAD(sealed.subarray(0, labelBytes)).setAuthTag(sealed.subarray(-tagBytes))
     const plain = cipher.update(sealed.subarray(labelBytes, -tagBytes))
@@ -93,16 +96,17 @@ export class FolderKey {
     } catch {
       return undefined
     }
+
     // Check the hash too: anyone who has the folder key could encrypt other bytes under this label.
     return sameBytes(sha256(plain), digest) ? { plain, digest } : undefined
   }
 
-  #partsOf(plain: Uint8Array, digest: Uint8Array): [label: Uint8Array, text: Uint8Array, tag: Uint8Array] {
+  #partsOf(plain: Uint8Array, digest: Uint8Array): { label: Uint8Array; text: Uint8Array; tag: Uint8Array } {
     const label = this.labelOf(digest)
     const cipher = createCipheriv('aes-256-gcm', this.#keyOf(digest), zeroNonce).setAAD(label)
     const text = cipher.update(plain)
     cipher.final()
-    return [label, text, cipher.getAuthTag()]
+    return { label, text, tag: cipher.getAuthTag() }
   }
 
   #keyOf(digest: Uint8Array): Uint8Array {

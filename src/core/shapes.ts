@@ -106,14 +106,19 @@ export function list<T>(what: string, item: Shape<T>, lengthMax: number): Shape<
 
 /** An object encoded compactly as the list of its values, in declaration order. */
 export function row<const F extends Fields>(what: string, fields: F): Shape<ObjectOf<F>> {
-  const shapes = Object.entries(fields) as [string, Shape<unknown>][]
+  const columns = fieldsOf(fields)
+
   return {
-    pack: (value) => shapes.map((field) => field[1].pack(value[field[0]])),
+    pack: (value) => columns.map(({ name, shape }) => shape.pack(value[name])),
     read(values, refuse) {
       if (!Array.isArray(values)) throw refuse(`a bad ${what}`)
+
       // A plain loop for speed, since this runs for every incoming message.
       const object: Record<string, unknown> = {}
-      for (let at = 0; at < shapes.length; at++) object[shapes[at]![0]] = shapes[at]![1].read(values[at], refuse)
+      for (let at = 0; at < columns.length; at++) {
+        const { name, shape } = columns[at]!
+        object[name] = shape.read(values[at], refuse)
+      }
       return object as ObjectOf<F>
     },
   }
@@ -121,20 +126,26 @@ export function row<const F extends Fields>(what: string, fields: F): Shape<Obje
 
 /** An object encoded as a map, with the names of its fields. */
 export function map<const F extends Fields>(what: string, fields: F): Shape<ObjectOf<F>> {
-  const shapes = Object.entries(fields) as [string, Shape<unknown>][]
+  const entries = fieldsOf(fields)
+
   return {
     pack(value) {
       const packed: Record<string, unknown> = {}
-      for (const field of shapes) packed[field[0]] = field[1].pack(value[field[0]])
+      for (const { name, shape } of entries) packed[name] = shape.pack(value[name])
       return packed
     },
     read(values, refuse) {
       if (!isMap(values)) throw refuse(`a bad ${what}`)
+
       const object: Record<string, unknown> = {}
-      for (const field of shapes) object[field[0]] = field[1].read(values[field[0]], refuse)
+      for (const { name, shape } of entries) object[name] = shape.read(values[name], refuse)
       return object as ObjectOf<F>
     },
   }
+}
+
+function fieldsOf(fields: Fields): { name: string; shape: Shape<unknown> }[] {
+  return Object.entries(fields).map(([name, shape]) => ({ name, shape: shape as Shape<unknown> }))
 }
 
 function isMap(value: unknown): value is Record<string, unknown> {
@@ -149,6 +160,7 @@ export function flat<const F extends Fields>(
 ): Shape<readonly ObjectOf<F>[]> {
   const each = row(what, fields)
   const width = Object.keys(fields).length
+
   return {
     pack(values) {
       const packed: unknown[] = []
@@ -157,6 +169,7 @@ export function flat<const F extends Fields>(
     },
     read(values, refuse) {
       if (!Array.isArray(values) || values.length > lengthMax * width) throw refuse(`a bad ${what}`)
+
       const objects: ObjectOf<F>[] = []
       for (let at = 0; at < values.length; at += width) objects.push(each.read(values.slice(at, at + width), refuse))
       return objects
@@ -207,8 +220,11 @@ function variants<T>(
   wordIn: (packed: unknown) => unknown,
 ): Shape<T> {
   const shapes = new Map<unknown, Shape<unknown>>()
-  for (const [name, fields] of Object.entries(each))
-    shapes.set(name, shapeOf(what, { [key]: word(what, [name]), ...fields }))
+  for (const [name, fields] of Object.entries(each)) {
+    const tagged = { [key]: word(what, [name]), ...fields }
+    shapes.set(name, shapeOf(what, tagged))
+  }
+
   return {
     pack: (value) => shapes.get(value[key as keyof T])!.pack(value),
     read(values, refuse) {
@@ -239,22 +255,26 @@ export function message<T>(
   // The messages of `refuse` blame the sender or the disk. An encoding error is this peer's own, so keep the error's
   // code but replace its message.
   const refuseOwn: Refuse = (what) => Object.assign(refuse(what), { message: `cannot store or send ${what}` })
+
   return {
     encode(value) {
       const packed = shape.pack(value)
       shape.read(packed, refuseOwn)
+
       const bytes = encodeCbor(packed)
       if (bytes.byteLength > bytesMax) throw refuseOwn(`${bytes.byteLength} bytes; the limit is ${bytesMax}`)
       return bytes
     },
     decode(bytes) {
       if (bytes.byteLength > bytesMax) throw refuse(`${bytes.byteLength} bytes, which is over the size limit`)
+
       let packed: unknown
       try {
         packed = decodeCbor(bytes)
       } catch {
         throw refuse('data that is not DAG-CBOR')
       }
+
       return shape.read(packed, refuse)
     },
   }

@@ -5,9 +5,12 @@ import { normalizeValue, quoted } from './input/text.ts'
 
 /** Each key lists the spellings of one unit. */
 function unitTable(units: Record<string, number>): Record<string, number> {
-  return Object.fromEntries(
-    Object.entries(units).flatMap(([names, value]) => names.split('|').map((name) => [name, value])),
-  )
+  const table: Record<string, number> = {}
+  for (const [spellings, value] of Object.entries(units)) {
+    for (const name of spellings.split('|')) table[name] = value
+  }
+
+  return table
 }
 
 const sizeUnits = unitTable({
@@ -47,8 +50,10 @@ function quantity(
 ): number {
   const [, number = '', unit = ''] = /^([^a-z]*\d) ?([a-z]*)$/.exec(term) ?? []
   if (!Object.hasOwn(units, unit)) return Number.NaN
+
   const [value = Number.NaN, other] = numberReadings(number)
   if (other === undefined) return value * units[unit]!
+
   const shown = new RegExp(unit, 'i').exec(typed)?.[0] ?? unit
   throw new CoreError(code, `${quoted(typed)} is ambiguous: write ${value}${shown} or ${other}${shown}`)
 }
@@ -64,43 +69,54 @@ export function parseSize(text: string): number {
 /** Bytes per second of `20MB`, `20MB/s` or `100Mbps`; `unlimited` is 0. Throws SIZE_INVALID. */
 export function parseRate(text: string): number {
   if (/^(unlimited|no limit)$/.test(normalizeValue(text))) return 0
-  return parseSize(
-    text
-      .trim()
-      .replace(/Bps$/, 'B')
-      .replace(/bps$/, 'bit')
-      .replace(/ ?(\/ ?|per )s(ec|econd)?$/i, ''),
-  )
+
+  const size = text
+    .trim()
+    .replace(/Bps$/, 'B')
+    .replace(/bps$/, 'bit')
+    .replace(/ ?(\/ ?|per )s(ec|econd)?$/i, '')
+  return parseSize(size)
 }
 
 const numberWords = ['one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven', 'twelve']
 
 /** Milliseconds of `30s`, `2 days`, `1h30m` or `P1W`; a bare number is seconds. Throws TIME_INVALID. */
 export function parseTime(text: string): number {
-  const terms = normalizeValue(text)
-    .replace(/^forever$/, '100y')
-    .replace(/^p((?:[\d.]+[ymwd])*)(?:t((?:[\d.]+[hms])+))?$/, (_, date, time = '') => date.replace('m', 'mo') + time)
-    .replace(/^half an? /, '0.5 ')
-    .replace(/^an? /, '1 ')
-    .replace(/\b[a-z]+(?= [a-z])/g, (word) => String(numberWords.indexOf(word) + 1 || word))
-    .replace(/(?<=[a-z])\.$/, '')
-    .split(/(?<=[a-z])(?:,? and |,? )?(?=\d)/)
+  const terms = durationTerms(text)
+
   // Refuse `1y6m` and `1h30`: they would mean 6 minutes and 30 seconds, which is unlikely to be intended.
   if (/\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/.test(terms.join('|')))
     throw new CoreError('TIME_INVALID', `${quoted(text)} is ambiguous: write 'mo' for months or 'min' for minutes`)
+
   const lacksUnit = terms.length > 1 && /\d$/.test(terms.at(-1)!)
   const time = Math.round(terms.reduce((sum, term) => sum + quantity(term, timeUnits, 'TIME_INVALID', text), 0))
   if (lacksUnit || !Number.isSafeInteger(time))
     throw new CoreError('TIME_INVALID', `${quoted(text)} is not a time; write 30s, 5m, 12h, 2 days or 1w`)
+
   return time
+}
+
+/** Splits a duration into terms of a number and a unit, after rewriting words and ISO 8601 into that form. */
+function durationTerms(text: string): string[] {
+  const isoDuration = /^p((?:[\d.]+[ymwd])*)(?:t((?:[\d.]+[hms])+))?$/
+  const wordBeforeUnit = /\b[a-z]+(?= [a-z])/g
+  const betweenTerms = /(?<=[a-z])(?:,? and |,? )?(?=\d)/
+
+  return normalizeValue(text)
+    .replace(/^forever$/, '100y')
+    .replace(isoDuration, (_, date, time = '') => date.replace('m', 'mo') + time)
+    .replace(/^half an? /, '0.5 ')
+    .replace(/^an? /, '1 ')
+    .replace(wordBeforeUnit, (word) => String(numberWords.indexOf(word) + 1 || word))
+    .replace(/(?<=[a-z])\.$/, '')
+    .split(betweenTerms)
 }
 
 /** `30 days`, `90 seconds`: exact, and readable by `parseTime`. */
 export function describeDuration(durationMs: number): string {
   const fits = (unit: string) => durationMs >= timeUnits[unit]! && durationMs % timeUnits[unit]! === 0
   const unit = ['year', 'day', 'hour', 'minute'].find(fits) ?? 'second'
-  const count = durationMs / timeUnits[unit]!
-  return `${count} ${unit}${count === 1 ? '' : 's'}`
+  return counted(durationMs / timeUnits[unit]!, unit)
 }
 
 /** `1.5 GiB`. */
@@ -112,25 +128,19 @@ export function formatSize(sizeBytes: number): string {
     value /= 1024
     index++
   }
-  return `${index === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${units[index]}`
+
+  const number = index === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)
+  return `${number} ${units[index]}`
 }
 
 /** `100GB`, `8MiB`: the exact size as a whole number, in the unit (up to TiB) that gives the shortest text. */
 export function exactSize(sizeBytes: number): string {
-  const texts = ['B', 'kB', 'MB', 'GB', 'TB', 'KiB', 'MiB', 'GiB', 'TiB'].flatMap((unit) => {
-    const value = sizeBytes / sizeUnits[unit.toLowerCase()]!
-    return Number.isInteger(value) ? [`${value}${unit}`] : []
-  })
-  return shortest(texts)
+  return shortestExact(sizeBytes, ['B', 'kB', 'MB', 'GB', 'TB', 'KiB', 'MiB', 'GiB', 'TiB'], sizeUnits)
 }
 
 /** `12h`, `30d`: the exact duration as a whole number, in the unit (up to days) that gives the shortest text. */
 export function exactTime(durationMs: number): string {
-  const texts = ['d', 'h', 'm', 's', 'ms'].flatMap((unit) => {
-    const value = durationMs / timeUnits[unit]!
-    return Number.isInteger(value) ? [`${value}${unit}`] : []
-  })
-  return shortest(texts)
+  return shortestExact(durationMs, ['d', 'h', 'm', 's', 'ms'], timeUnits)
 }
 
 /** Formats a configured size as the user probably typed it: 100 GB instead of 93.1 GiB. */
@@ -139,7 +149,13 @@ export function givenSize(sizeBytes: number): string {
   return exact.length <= 7 ? exact.replace(/(?=[a-zA-Z])/, ' ') : formatSize(sizeBytes)
 }
 
-function shortest(texts: string[]): string {
+function shortestExact(amount: number, candidates: readonly string[], units: Record<string, number>): string {
+  const texts: string[] = []
+  for (const unit of candidates) {
+    const value = amount / units[unit.toLowerCase()]!
+    if (Number.isInteger(value)) texts.push(`${value}${unit}`)
+  }
+
   return texts.reduce((best, text) => (text.length < best.length ? text : best))
 }
 
@@ -147,10 +163,16 @@ function shortest(texts: string[]): string {
 export function formatTime(durationMs: number): string {
   if (durationMs < 1000) return `${Math.round(durationMs)} ms`
   if (durationMs < 60_000) return `${(durationMs / 1000).toFixed(1)} s`
+
   const seconds = Math.round(durationMs / 1000)
-  const [unit, whole, part] = seconds < 3600 ? [60, 'min', 's'] : [3600, 'h', 'min']
-  const rest = Math.floor((seconds % unit) / (unit / 60))
-  return `${Math.floor(seconds / unit)} ${whole}${rest === 0 ? '' : ` ${rest} ${part}`}`
+  const minutes = Math.floor(seconds / 60)
+  if (seconds < 3600) return withRest(`${minutes} min`, seconds % 60, 's')
+
+  return withRest(`${Math.floor(seconds / 3600)} h`, minutes % 60, 'min')
+}
+
+function withRest(whole: string, rest: number, unit: string): string {
+  return rest === 0 ? whole : `${whole} ${rest} ${unit}`
 }
 
 /** The latest time that a Date can represent, in milliseconds since 1970. */

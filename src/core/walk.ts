@@ -39,12 +39,14 @@ export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, option
   const breaks = new Breaks(deps.clock)
   const seen = new BlockIndex(deps.random)
   if (base) await markShared(deps, { base, root, seen, breaks, signal })
+
   const waiting: CID[] = []
   const push = async (links: CID[]): Promise<void> => {
     const absent = links.filter((link) => isNode(link) && !seen.has(link) && !deps.readable.has(link))
     if (absent.length > 0) await fetch?.(absent)
     for (let at = links.length - 1; at >= 0; at--) waiting.push(links[at]!)
   }
+
   await push([root])
   for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
     const isStored = !impliedBytes(cid)
@@ -53,9 +55,11 @@ export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, option
       if (visiting) await visiting
       continue
     }
+
     if (seen.has(cid) || skips?.(cid)) continue
     seen.set(cid)
     await breaks.due({ signal })
+
     const links = await linksAt(deps, cid, signal)
     if (isStored) await visit(cid, links ? kindOf(cid, links) : 'unreadable')
     await push(links ?? [])
@@ -117,18 +121,23 @@ async function markShared(
         nodes.push(link)
       }
     }
+
     return nodes
   }
+
   let before = [base]
-  let now = [root]
-  while (before.length > 0 && now.length > 0) {
+  let after = [root]
+  while (before.length > 0 && after.length > 0) {
     const kept = new BlockIndex(deps.random)
-    for (const cid of now) kept.set(cid)
+    for (const cid of after) kept.set(cid)
     const gone = before.filter((cid) => !kept.has(cid) && !seen.has(cid))
+
     for (const cid of before) seen.set(cid)
-    now = now.filter((cid) => !seen.has(cid))
-    if (now.length === 0 || gone.length === 0) return
-    ;[before, now] = [await below(gone), await below(now)]
+    const added = after.filter((cid) => !seen.has(cid))
+    if (added.length === 0 || gone.length === 0) return
+
+    before = await below(gone)
+    after = await below(added)
   }
 }
 
@@ -145,6 +154,7 @@ async function linksAt(
     signal?.throwIfAborted()
     return undefined
   }
+
   try {
     return linksOf(block)
   } catch {

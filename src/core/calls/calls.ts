@@ -38,7 +38,7 @@ export async function openCalls(deps: CallsDeps, options: CallsOptions): Promise
 class StreamCalls implements Calls {
   readonly #deps: CallsDeps
   readonly #options: CallsOptions
-  readonly #lines = new Map<PeerId, CallClient>()
+  readonly #clients = new Map<PeerId, CallClient>()
   readonly #served = new Map<Channel, Promise<void>>()
   #stopServing = async () => {}
   #closed: Promise<void> | undefined
@@ -56,13 +56,14 @@ class StreamCalls implements Calls {
       this.#served.set(channel, serving)
       return serving.finally(() => this.#served.delete(channel))
     }
+
     this.#stopServing = await network.handle(protocol, { streamsMax: limits.callStreamsMax }, handle)
   }
 
   async call(peer: PeerId, request: Uint8Array, options: Parameters<Calls['call']>[2] = {}): Promise<Uint8Array> {
     if (this.#closed) throw stopped()
     checkPayload(request, 'request')
-    return this.#lineTo(peer).call(request, options)
+    return this.#clientFor(peer).call(request, options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -70,28 +71,32 @@ class StreamCalls implements Calls {
     return this.#closed
   }
 
-  #lineTo(peer: PeerId): CallClient {
-    const known = this.#lines.get(peer)
+  #clientFor(peer: PeerId): CallClient {
+    const known = this.#clients.get(peer)
     if (known) return known
+
     const { network, clock } = this.#deps
     const client: CallClient = new CallClient(
       { clock, open: (options) => network.open(peer, [this.#options.protocol], options) },
       {
         peer,
         onEnd: () => {
-          if (this.#lines.get(peer) === client) this.#lines.delete(peer)
+          if (this.#clients.get(peer) === client) this.#clients.delete(peer)
         },
       },
     )
-    this.#lines.set(peer, client)
+
+    this.#clients.set(peer, client)
     return client
   }
 
   async #close(): Promise<void> {
-    for (const client of [...this.#lines.values()]) client.end(stopped())
+    for (const client of [...this.#clients.values()]) client.end(stopped())
     await this.#stopServing()
+
     const serving = [...this.#served]
     for (const [channel] of serving) channel.abort(stopped())
+
     const limit = new AbortController()
     const givenUp = sleep(this.#deps.clock, times.stopMs / 2, limit.signal).catch(waitCancelled)
     await Promise.race([Promise.allSettled(serving.map(([, done]) => done)), givenUp])

@@ -58,11 +58,13 @@ export class CallClient {
       if (signal?.aborted) return reject(signal.reason)
       if (this.#ended) return reject(this.#ended)
       if (this.#unsent.length >= limits.callsWaitingMax) return reject(this.#full())
+
       const nowMs = this.#clock.monotonicMs()
       const id = this.#nextId++
       const dueMs = nowMs + timeoutMs
       const call: OpenCall = { id, request, dueMs, timeoutMs, sent: false, resolve, reject, detach: undefined }
       if (signal) call.detach = this.#attach(signal, call)
+
       this.#calls.set(id, call)
       this.#unsent.push(call)
       this.#sweepBy(dueMs)
@@ -73,9 +75,11 @@ export class CallClient {
   /** Aborts the stream and rejects all pending calls with the reason. */
   end(reason: Error): void {
     if (this.#ended) return
+
     this.#ended = reason
     this.#cancelSweep?.()
     this.#channel?.abort(reason)
+
     const open = [...this.#calls.values()]
     this.#calls.clear()
     this.#unsent = []
@@ -83,6 +87,7 @@ export class CallClient {
       call.detach?.()
       call.reject(reason)
     }
+
     this.#onEnd()
   }
 
@@ -91,11 +96,13 @@ export class CallClient {
       const what = `opening a stream to ${this.#peer}`
       const channel = await withDeadline(this.#clock, times.dialMs, what, (signal) => open({ signal }))
       if (this.#ended) return channel.abort(this.#ended)
+
       this.#channel = channel
       this.#writer = new FrameWriter(channel, { room: () => {}, broken: (reason) => this.end(broken(reason)) })
     } catch (error) {
       return this.end(error instanceof Error ? error : broken(error))
     }
+
     try {
       this.#pump()
       await this.#receive(this.#channel)
@@ -111,24 +118,30 @@ export class CallClient {
       for (let frame = cutter.next(); frame; frame = cutter.next()) {
         const { id, kind, payload } = frame
         if (id >= this.#nextId || kind === frameKinds.request) throw garbled('an answer that matches no request')
+
         // The call may have timed out or been cancelled.
         const call = this.#calls.get(id)
         if (!call) continue
+
         this.#forget(call)
         if (kind === frameKinds.answer) call.resolve(payload)
         else call.reject(refusalOf(payload))
       }
+
       this.#silentSinceMs = this.#inFlight > 0 ? this.#clock.monotonicMs() : undefined
       this.#pump()
     }
+
     throw new CoreError('STREAM_BROKEN', 'the other peer closed the stream', { retryable: true })
   }
 
   #pump(): void {
     if (!this.#writer) return
+
     while (this.#inFlight < limits.callsInFlightMax) {
       const call = this.#unsent.shift()
       if (!call) return
+
       call.sent = true
       this.#inFlight++
       this.#silentSinceMs ??= this.#clock.monotonicMs()
@@ -155,6 +168,7 @@ export class CallClient {
 
   #sweepBy(dueMs: number): void {
     if (dueMs >= this.#sweepMs || this.#ended) return
+
     this.#cancelSweep?.()
     this.#sweepMs = dueMs
     this.#cancelSweep = this.#clock.timer(dueMs - this.#clock.monotonicMs(), () => this.#sweep())
@@ -164,19 +178,24 @@ export class CallClient {
     const nowMs = this.#clock.monotonicMs()
     this.#sweepMs = Number.POSITIVE_INFINITY
     this.#cancelSweep = undefined
+
     let soonestMs = Number.POSITIVE_INFINITY
-    let late = false
+    let hasTimedOut = false
     for (const call of this.#calls.values()) {
       if (call.dueMs > nowMs) {
         soonestMs = Math.min(soonestMs, call.dueMs)
         continue
       }
-      late = true
+
+      hasTimedOut = true
       this.#forget(call)
       call.reject(this.#late(call))
     }
+
     // A stream that has been silent this long may be dead. End it, so that the next call opens a new one.
-    if (late && nowMs - (this.#silentSinceMs ?? nowMs) >= times.stallMs) this.end(this.#stalled())
+    const silentMs = nowMs - (this.#silentSinceMs ?? nowMs)
+    if (hasTimedOut && silentMs >= times.stallMs) this.end(this.#stalled())
+
     if (soonestMs < Number.POSITIVE_INFINITY) this.#sweepBy(soonestMs)
     this.#pump()
   }
@@ -194,13 +213,8 @@ export class CallClient {
   }
 
   #full(): CoreError {
-    return new CoreError(
-      'CALLS_FULL',
-      `${limits.callsWaitingMax} requests to ${this.#peer} are already waiting; try again`,
-      {
-        retryable: true,
-      },
-    )
+    const message = `${limits.callsWaitingMax} requests to ${this.#peer} are already waiting; try again`
+    return new CoreError('CALLS_FULL', message, { retryable: true })
   }
 }
 

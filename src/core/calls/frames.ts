@@ -49,16 +49,20 @@ export class FrameCutter {
   /** The next frame, or undefined until more bytes arrive. Throws STREAM_BROKEN for an invalid frame. */
   next(): CallFrame | undefined {
     if (this.#heldBytes - this.#at < this.#neededBytes) return undefined
+
     const bytes = this.#joined()
     const available = Math.min(bytes.byteLength - this.#at, lengthBytesMax)
-    const whole = bytes.subarray(this.#at, this.#at + available).some((byte) => byte < 0x80)
-    if (!whole && available < lengthBytesMax) return this.#wait(available + 1)
+    const hasWholeLength = bytes.subarray(this.#at, this.#at + available).some((byte) => byte < 0x80)
+    if (!hasWholeLength && available < lengthBytesMax) return this.#wait(available + 1)
+
     const { value: length, next: start } = this.#lengthAt(bytes)
     const end = start + length
     if (end > bytes.byteLength) return this.#wait(end - this.#at)
+
     const frame = frameOf(bytes.subarray(start, end))
     this.#at = end
     this.#neededBytes = 1
+
     // An idle stream must not keep its last chunk in memory.
     if (end === this.#heldBytes) this.#drop()
     return frame
@@ -73,6 +77,7 @@ export class FrameCutter {
   // Pieces are joined once per frame that spans them, not once per piece.
   #joined(): Uint8Array {
     if (this.#held.length === 1) return this.#held[0]!
+
     const joined = Buffer.concat(this.#held).subarray(this.#at)
     this.#held = [joined]
     this.#heldBytes = joined.byteLength
@@ -101,8 +106,10 @@ function frameOf(bytes: Uint8Array): CallFrame {
   const kind = bytes[next]
   if (kind !== frameKinds.request && kind !== frameKinds.answer && kind !== frameKinds.refusal)
     throw garbled('a message of an unknown kind')
+
   const payload = bytes.subarray(next + 1)
   if (payload.byteLength > limits.callBytesMax) throw garbled(`a message of ${payload.byteLength} bytes`)
+
   // Copy a small payload, since a view would keep its whole chunk in memory.
   return { id, kind, payload: payload.byteLength < limits.callCopiedBytesMax ? new Uint8Array(payload) : payload }
 }
@@ -117,10 +124,12 @@ function read(bytes: Uint8Array, at: number): { value: number; next: number } {
 
 /** Encodes a refusal: a digit for whether it is retryable, the error code, a line break and the message. */
 export function refusalBytes(error: unknown): Uint8Array {
-  const ours = error instanceof CodedError
-  const code = ours ? error.code : 'INTERNAL'
-  const sentence = ours ? error.message : 'something unexpected went wrong at the other peer; its log says more'
-  const text = `${ours && error.retryable ? '1' : '0'}${code}\n${sentence}`
+  const isCoded = error instanceof CodedError
+  const code = isCoded ? error.code : 'INTERNAL'
+  const sentence = isCoded ? error.message : 'something unexpected went wrong at the other peer; its log says more'
+  const retryable = isCoded && error.retryable ? '1' : '0'
+  const text = `${retryable}${code}\n${sentence}`
+
   return new TextEncoder().encode(text.slice(0, limits.refusalCharactersMax))
 }
 
@@ -129,7 +138,9 @@ export function refusalOf(payload: Uint8Array): CoreError {
   const text = new TextDecoder().decode(payload).slice(0, limits.refusalCharactersMax)
   const cut = text.indexOf('\n')
   const sentence = cut === -1 ? 'the other peer refused and did not say why' : text.slice(cut + 1)
-  const cause = Object.assign(new Error(sentence), { code: cut === -1 ? '' : text.slice(1, cut) })
+  const code = cut === -1 ? '' : text.slice(1, cut)
+  const cause = Object.assign(new Error(sentence), { code })
+
   return new CoreError('CALL_REFUSED', sentence, { retryable: text.startsWith('1'), cause })
 }
 
@@ -168,6 +179,7 @@ export class FrameWriter {
 
   put(frame: CallFrame): void {
     if (this.#stopped) return
+
     this.#frames.push(frame)
     this.#bytes += frame.payload.byteLength
     if (!this.#writing) void this.#writeAll()
@@ -207,10 +219,14 @@ export class FrameWriter {
   #take(): { frames: CallFrame[]; sizeBytes: number } {
     let sizeBytes = 0
     let count = 0
-    while (count < this.#frames.length && (count === 0 || sizeBytes < limits.callBatchBytes))
-      sizeBytes += this.#frames[count++]!.payload.byteLength
-    const frames = count === this.#frames.length ? this.#frames : this.#frames.slice(0, count)
-    this.#frames = count === this.#frames.length ? [] : this.#frames.slice(count)
+    while (count < this.#frames.length && (count === 0 || sizeBytes < limits.callBatchBytes)) {
+      sizeBytes += this.#frames[count]!.payload.byteLength
+      count++
+    }
+
+    const takesAll = count === this.#frames.length
+    const frames = takesAll ? this.#frames : this.#frames.slice(0, count)
+    this.#frames = takesAll ? [] : this.#frames.slice(count)
     return { frames, sizeBytes }
   }
 }
@@ -225,6 +241,7 @@ const gatherTurnsMax = 64
 /** Copies a small batch into one buffer. The payloads of a large batch are not copied. */
 export function encodeFrames(frames: CallFrame[], payloadBytes: number): Uint8Array[] {
   if (payloadBytes > limits.callBatchBytes) return frames.flatMap((frame) => [headOf(frame), frame.payload])
+
   const target = Buffer.allocUnsafe(payloadBytes + frames.length * (lengthBytesMax + headBytesMax))
   let at = 0
   for (const { id, kind, payload } of frames) {
@@ -234,6 +251,7 @@ export function encodeFrames(frames: CallFrame[], payloadBytes: number): Uint8Ar
     target.set(payload, at)
     at += payload.byteLength
   }
+
   return [target.subarray(0, at)]
 }
 

@@ -34,7 +34,7 @@ export class CallServer {
   async serve(): Promise<void> {
     try {
       await this.#receive()
-      while ((this.#running > 0 || !this.#writer.idle) && !this.#ended.signal.aborted) await this.#change()
+      while (this.#isBusy && !this.#ended.signal.aborted) await this.#change()
       this.#ended.signal.throwIfAborted()
       await this.#channel.close(this.#until)
     } catch (error) {
@@ -55,9 +55,14 @@ export class CallServer {
         if (this.#running < limits.callsInFlightMax) void this.#serve(id, payload)
         else this.#refuse(id, tooMany())
       }
+
       while (this.#heldBytes > limits.callAnswersBytesMax && !this.#ended.signal.aborted) await this.#change()
       this.#ended.signal.throwIfAborted()
     }
+  }
+
+  get #isBusy(): boolean {
+    return this.#running > 0 || !this.#writer.idle
   }
 
   get #heldBytes(): number {
@@ -67,6 +72,7 @@ export class CallServer {
   async #serve(id: number, request: Uint8Array): Promise<void> {
     this.#running++
     this.#runningBytes += request.byteLength
+
     try {
       const payload = await this.#answer(request, this.#channel.peer, this.#until)
       checkPayload(payload, 'answer')
@@ -74,6 +80,7 @@ export class CallServer {
     } catch (error) {
       this.#refuse(id, error)
     }
+
     this.#running--
     this.#runningBytes -= request.byteLength
     this.#wake()
@@ -82,6 +89,7 @@ export class CallServer {
   #refuse(id: number, error: unknown): void {
     if (!(error instanceof CodedError) && !this.#ended.signal.aborted)
       this.#log.error(`handling a request on ${this.#channel.protocol} failed: ${sentenceOf(error)}`)
+
     this.#writer.put({ id, kind: frameKinds.refusal, payload: refusalBytes(error) })
   }
 

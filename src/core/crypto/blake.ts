@@ -21,14 +21,15 @@ export function blake(name: BlakeName, bytes: Uint8Array): Uint8Array {
       })
       .catch(useFallback)
   }
+
   return hashers[name](bytes)
 }
 
 function scriptHashers(): BlakeHashers {
-  const [second, third] = loadLibrary()
+  const [blake2Module, blake3Module] = loadLibrary()
   return {
-    'blake2b-256': (bytes) => second.blake2b(bytes, { dkLen: blakeDigestBytes }),
-    blake3: (bytes) => third.blake3(bytes),
+    'blake2b-256': (bytes) => blake2Module.blake2b(bytes, { dkLen: blakeDigestBytes }),
+    blake3: (bytes) => blake3Module.blake3(bytes),
   }
 }
 
@@ -37,6 +38,7 @@ function loadLibrary(): [{ blake2b: typeof blake2b }, { blake3: typeof blake3 }]
   // `require` that `node -e` defines, since it would search the working directory.
   const isBundled = typeof require === 'function' && !('require' in globalThis)
   if (isBundled) return [require('@noble/hashes/blake2.js'), require('@noble/hashes/blake3.js')]
+
   const load = process.getBuiltinModule('node:module').createRequire(import.meta.url)
   return [load('@noble/hashes/blake2.js'), load('@noble/hashes/blake3.js')]
 }

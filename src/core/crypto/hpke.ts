@@ -25,7 +25,9 @@ export function hpkeSeal(
   random: Pick<Random, 'bytes'>,
 ): Uint8Array {
   const ephemeral = x25519KeyPair(random.bytes(x25519KeyBytes))
-  const { key, nonce } = keySchedule(sharedSecret(x25519(ephemeral, recipient), ephemeral.publicKey, recipient), info)
+  const shared = sharedSecret(x25519(ephemeral, recipient), ephemeral.publicKey, recipient)
+  const { key, nonce } = keySchedule(shared, info)
+
   const cipher = createCipheriv(cipherName, key, nonce, { authTagLength: tagBytes })
   cipher.setAAD(aad, { plaintextLength: plain.byteLength })
   return new Uint8Array(Buffer.concat([ephemeral.publicKey, cipher.update(plain), cipher.final(), cipher.getAuthTag()]))
@@ -38,11 +40,13 @@ export function hpkeOpen(
   { info, aad }: HpkeContext,
 ): Uint8Array | undefined {
   if (sealed.byteLength < x25519KeyBytes + tagBytes) return undefined
+
   const encapsulated = sealed.subarray(0, x25519KeyBytes)
   const body = sealed.subarray(x25519KeyBytes, -tagBytes)
   try {
     const shared = sharedSecret(x25519(recipient, encapsulated), encapsulated, recipient.publicKey)
     const { key, nonce } = keySchedule(shared, info)
+
     const decipher = createDecipheriv(cipherName, key, nonce, { authTagLength: tagBytes })
     decipher.setAAD(aad, { plaintextLength: body.byteLength })
     decipher.setAuthTag(sealed.subarray(-tagBytes))
@@ -66,6 +70,7 @@ function keySchedule(shared: Uint8Array, info: Uint8Array): { key: Uint8Array; n
     labeledExtract(hpkeSuite, empty, 'info_hash', info),
   ])
   const secret = labeledExtract(hpkeSuite, shared, 'secret', empty)
+
   return {
     key: labeledExpand(hpkeSuite, secret, 'key', context, 32),
     nonce: labeledExpand(hpkeSuite, secret, 'base_nonce', context, 12),

@@ -16,6 +16,7 @@ export interface X25519KeyPair {
 /** Any 32 bytes are a private key. */
 export function x25519KeyPair(secret: Uint8Array): X25519KeyPair {
   if (secret.byteLength !== x25519KeyBytes) throw new RangeError('an X25519 private key has 32 bytes')
+
   const privateKey = createPrivateKey({ key: Buffer.concat([pkcs8Header, secret]), format: 'der', type: 'pkcs8' })
   const { x = '' } = createPublicKey(privateKey).export({ format: 'jwk' })
   return { privateKey, publicKey: new Uint8Array(Buffer.from(x, 'base64url')) }
@@ -41,10 +42,14 @@ export function x25519SecretOfEd25519(seed: Uint8Array): Uint8Array {
 /** The X25519 public key of an Ed25519 public key: u = (1 + y) / (1 - y) (RFC 7748, section 4.1). Not constant-time. */
 export function x25519PublicOfEd25519(publicKey: Uint8Array): Uint8Array {
   if (publicKey.byteLength !== x25519KeyBytes) throw new RangeError('an Ed25519 public key has 32 bytes')
-  // The top bit is the sign of x, on which u does not depend.
-  const y = BigInt.asUintN(255, BigInt(`0x${Buffer.from(publicKey).reverse().toString('hex')}`)) % prime
+
+  // Keys are little-endian. The top bit is the sign of x, on which u does not depend.
+  const encoded = BigInt(`0x${Buffer.from(publicKey).reverse().toString('hex')}`)
+  const y = BigInt.asUintN(255, encoded) % prime
   const u = ((1n + y) * inverse(prime + 1n - y)) % prime
-  return new Uint8Array(Buffer.from(u.toString(16).padStart(2 * x25519KeyBytes, '0'), 'hex').reverse())
+
+  const hex = u.toString(16).padStart(2 * x25519KeyBytes, '0')
+  return new Uint8Array(Buffer.from(hex, 'hex').reverse())
 }
 
 /** The inverse modulo `prime`, by Fermat's little theorem. Returns 0 for 0. */

@@ -8,7 +8,12 @@ import { normalizeValue, quoted } from './text.ts'
 /** Whether `2h` and `friday` count backwards or forwards. */
 export type Direction = 'past' | 'future'
 
-type Day = [year: number, month: number, day: number]
+interface Day {
+  year: number
+  /** From 1 to 12. */
+  month: number
+  day: number
+}
 
 const months = 'January February March April May June July August September October November December'.split(' ')
 const weekdays = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
@@ -25,20 +30,16 @@ export function parseMoment(text: string, direction: Direction, nowMs: number): 
     throw invalid(text, `is not a time; write ${examples}, or a date such as '2026-12-24 18:00'`)
   }
   if (direction === 'future' && atMs < nowMs) throw invalid(text, 'is in the past')
+
   return Math.max(0, Math.round(atMs))
 }
 
 function relativeMoment(value: string, direction: Direction, nowMs: number): number | undefined {
   if (value === 'now') return nowMs
-  const duration =
-    direction === 'past'
-      ? value
-          .replace(/^last (?=[a-z])/, '1 ')
-          .replace(/^-|^last |(?<=[a-z])[ .]ago$/, '')
-          .replace(/(?<=\d)\.(?=[a-z])/, ' ')
-      : value.replace(/^next /, '1 ').replace(/^\+|^in | from now$/, '')
+
+  const duration = direction === 'past' ? pastDurationIn(value) : futureDurationIn(value)
   try {
-    return nowMs + (direction === 'past' ? -1 : 1) * parseTime(duration)
+    return nowMs + signOf(direction) * parseTime(duration)
   } catch (error) {
     // `1,500h` and `1y6m` are ambiguous durations and cannot be dates, so keep the error, which explains both meanings.
     if (/^\d+,\d{3} ?[a-z]*$|^\d+y ?\d+m$/.test(duration)) throw error
@@ -46,69 +47,129 @@ function relativeMoment(value: string, direction: Direction, nowMs: number): num
   }
 }
 
+/** `2 days` for `2 days ago`, `2.days.ago`, `-2 days` or `last 2 days`. */
+function pastDurationIn(value: string): string {
+  return value
+    .replace(/^last (?=[a-z])/, '1 ')
+    .replace(/^-|^last |(?<=[a-z])[ .]ago$/, '')
+    .replace(/(?<=\d)\.(?=[a-z])/, ' ')
+}
+
+/** `2 days` for `in 2 days`, `+2 days` or `2 days from now`. */
+function futureDurationIn(value: string): string {
+  return value.replace(/^next /, '1 ').replace(/^\+|^in | from now$/, '')
+}
+
+/** Matches a time at the end of a value. Captures hours, minutes, seconds, the `a` or `p` of a.m. or p.m., and the zone. */
 const timeOfDay =
   /(?:^|,? at |,? |(?<=\d)[t_])(\d\d?)(?=:| ?[ap]\.?m)(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)?(?: ?([ap])\.?m\.?)?(?: ?(z|utc|gmt|[+-]\d\d:?\d\d))?$/
 
 /** NaN if the value is not a date or time. */
 function absoluteMoment(typed: string, direction: Direction, nowMs: number): number {
   if (/^@\d+$/.test(typed)) return Number(typed.slice(1)) * 1000
+
   // Also accept a time with dots after a date, such as `18.05.11`, as in the names of conflict copies.
   const value = typed
     .replace(/\bnoon$/, '12:00')
     .replace(/(?<=\d{4}.* )\d\d(\.\d\d){1,2}$/, (time) => time.replaceAll('.', ':'))
+
   const time = timeOfDay.exec(value)
   const date = value.slice(0, time?.index)
-  const candidates = time && date === '' ? [dayAfter(nowMs, 0)] : dayReadings(date, direction, nowMs)
+  const isTimeOnly = time && date === ''
+  const candidates = isTimeOnly ? [dayAfter(nowMs, 0)] : dayReadings(date, direction, nowMs)
   // The remaining forms of ISO 8601, such as `2026-12`.
   if (candidates.length === 0) return /^\d{4}-/.test(typed) ? Date.parse(typed.toUpperCase()) : Number.NaN
+
   const [day, other] = candidates.filter(exists)
   if (!day) return Number.NaN
-  if (other && other.join() !== day.join())
+  if (other && isoDay(other) !== isoDay(day))
     throw invalid(typed, `is ambiguous: write ${describeDay(day)} or ${describeDay(other)}`)
-  if (!time) return direction === 'past' ? startOf(day) : startOf([day[0], day[1], day[2] + 1]) - 1
+  if (!time) return direction === 'past' ? startOf(day) : endOf(day)
+
+  // A time without a date means yesterday or tomorrow if today's is on the wrong side of now.
   const atMs = atTime(day, time)
-  const sign = direction === 'past' ? -1 : 1
-  return date === '' && (atMs - nowMs) * sign < 0 ? atTime(dayAfter(nowMs, sign), time) : atMs
+  const sign = signOf(direction)
+  const isOtherDay = isTimeOnly && (atMs - nowMs) * sign < 0
+  return isOtherDay ? atTime(dayAfter(nowMs, sign), time) : atMs
 }
 
-function atTime(day: Day, [, hours, minutes = '00', seconds = '00', half, zone = '']: RegExpExecArray): number {
-  if (half && Number(hours) > 12) return Number.NaN
-  const hour = half ? (Number(hours) % 12) + (half === 'p' ? 12 : 0) : Number(hours)
-  return Date.parse(`${isoDay(day)}T${twoDigits(hour)}:${minutes}:${seconds}${zone.replace(/[a-z]+/, 'Z')}`)
+function atTime(day: Day, time: RegExpExecArray): number {
+  const [, hours, minutes = '00', seconds = '00', half, zone = ''] = time
+
+  let hour = Number(hours)
+  if (half && hour > 12) return Number.NaN
+  if (half) hour %= 12
+  if (half === 'p') hour += 12
+
+  const offset = zone.replace(/[a-z]+/, 'Z')
+  return Date.parse(`${isoDay(day)}T${twoDigits(hour)}:${minutes}:${seconds}${offset}`)
 }
 
 /** The days that a date can mean, including ones that do not exist. */
 function dayReadings(date: string, direction: Direction, nowMs: number): Day[] {
   const offset = dayOffset(date, direction, nowMs)
   if (offset !== undefined) return [dayAfter(nowMs, offset)]
+
+  // 2026-12-24
   const yearFirst = /^(\d{4})([-/.:])(\d\d?)\2(\d\d?)$/.exec(date)
-  if (yearFirst) return [[Number(yearFirst[1]), Number(yearFirst[3]), Number(yearFirst[4])]]
-  const dayOf = (year: string | undefined, month: number, day: number): Day => {
-    if (year) return [Number(year.padStart(4, Number(year) < 70 ? '20' : '19')), month, day]
-    const today = dayAfter(nowMs, 0)
-    const sign = direction === 'past' ? -1 : 1
-    const isOtherYear = (startOf([today[0], month, day]) - startOf(today)) * sign < 0
-    return [today[0] + (isOtherYear ? sign : 0), month, day]
+  if (yearFirst) return [{ year: Number(yearFirst[1]), month: Number(yearFirst[3]), day: Number(yearFirst[4]) }]
+
+  const dayOf = (typedYear: string | undefined, month: number, day: number): Day => {
+    const year = typedYear ? fullYear(typedYear) : nearestYear({ month, day }, direction, nowMs)
+    return { year, month, day }
   }
+
+  // 24.12.2026
   const dotted = /^(\d\d?)\. ?(\d\d?)\. ?(\d{4}|\d\d)?$/.exec(date)
   if (dotted) return [dayOf(dotted[3], Number(dotted[2]), Number(dotted[1]))]
+
+  // 24/12/2026 or 12/24/2026
   const [, first, second, year] =
     /^(\d\d?)\/(\d\d?)(?:\/(\d{4}|\d\d))?$/.exec(date) ?? /^(\d\d?)-(\d\d?)-(\d{4})$/.exec(date) ?? []
   if (first) return [dayOf(year, Number(second), Number(first)), dayOf(year, Number(first), Number(second))]
+
+  const written = dateInWords(date)
+  return written ? [dayOf(written.year, written.month, written.day)] : []
+}
+
+/** Reads `thursday, 24th of december 2026` or `dec 24`. */
+function dateInWords(date: string): { year: string | undefined; month: number; day: number } | undefined {
   const words = date.replace(/(?<=\d)(st|nd|rd|th)( of)?\b/, '').split(/[ ,./-]+/)
   if (indexOfName(weekdays, words[0]) >= 0) words.shift()
-  const [day = '', name] = /^\d/.test(words[0] ?? '') ? words : [words[1], words[0]]
-  const month = indexOfName(months, name) + 1
-  const isDate = month > 0 && /^\d\d?$/.test(day) && /^(\d{4})?$/.test(words.slice(2).join(' '))
-  return isDate ? [dayOf(words[2], month, Number(day))] : []
+
+  const [first = '', second = '', ...rest] = words
+  const isDayFirst = /^\d/.test(first)
+  const day = isDayFirst ? first : second
+  const monthName = isDayFirst ? second : first
+  const month = indexOfName(months, monthName) + 1
+
+  const isDate = month > 0 && /^\d\d?$/.test(day) && /^(\d{4})?$/.test(rest.join(' '))
+  return isDate ? { year: rest[0], month, day: Number(day) } : undefined
+}
+
+/** Two digits mean a year from 1970 to 2069. */
+function fullYear(typed: string): number {
+  const century = Number(typed) < 70 ? '20' : '19'
+  return Number(typed.padStart(4, century))
+}
+
+/** The year of a date that has none: this year, unless that puts it on the wrong side of today. */
+function nearestYear({ month, day }: Omit<Day, 'year'>, direction: Direction, nowMs: number): number {
+  const today = dayAfter(nowMs, 0)
+  const sign = signOf(direction)
+  const aheadMs = startOf({ year: today.year, month, day }) - startOf(today)
+
+  return aheadMs * sign < 0 ? today.year + sign : today.year
 }
 
 /** Days from today to `yesterday` or `last friday`. */
 function dayOffset(date: string, direction: Direction, nowMs: number): number | undefined {
   const near = ['yesterday', 'today', 'tomorrow'].indexOf(date)
   if (near >= 0) return near - 1
+
   const weekday = indexOfName(weekdays, date.replace(direction === 'past' ? /^last / : /^next /, ''))
   if (weekday < 0) return undefined
+
   const ahead = (weekday - new Date(nowMs).getDay() + 7) % 7
   return direction === 'past' ? ahead - 7 : ahead || 7
 }
@@ -120,14 +181,16 @@ function indexOfName(names: readonly string[], word = ''): number {
 function dayAfter(nowMs: number, days: number): Day {
   const date = new Date(nowMs)
   date.setDate(date.getDate() + days)
-  return [date.getFullYear(), date.getMonth() + 1, date.getDate()]
+  return { year: date.getFullYear(), month: date.getMonth() + 1, day: date.getDate() }
 }
 
-const startOf = ([year, month, day]: Day): number => new Date(year, month - 1, day).getTime()
-const exists = (day: Day): boolean => new Date(startOf(day)).getMonth() + 1 === day[1]
+const signOf = (direction: Direction): number => (direction === 'past' ? -1 : 1)
+const startOf = ({ year, month, day }: Day): number => new Date(year, month - 1, day).getTime()
+const endOf = (date: Day): number => startOf({ ...date, day: date.day + 1 }) - 1
+const exists = (date: Day): boolean => new Date(startOf(date)).getMonth() + 1 === date.month
 const twoDigits = (number: number): string => String(number).padStart(2, '0')
-const isoDay = (day: Day): string => day.map(twoDigits).join('-')
-const describeDay = (day: Day): string => `${isoDay(day)} (${day[2]} ${months[day[1] - 1]})`
+const isoDay = ({ year, month, day }: Day): string => [year, month, day].map(twoDigits).join('-')
+const describeDay = (date: Day): string => `${isoDay(date)} (${date.day} ${months[date.month - 1]})`
 
 function invalid(text: string, reason: string): CoreError {
   return new CoreError('TIME_INVALID', `${quoted(text)} ${reason}`)

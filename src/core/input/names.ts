@@ -14,12 +14,8 @@ export function isLabel(text: string): boolean {
 
 /** A machine name reduced to the characters that older versions accept: `Anna's MacBook` is `Annas MacBook`. */
 export function basicMachineName(name: string): string {
-  return (
-    name
-      .replace(/[^\p{L}\p{N} ._-]/gu, '')
-      .replace(/^[ ._-]+/, '')
-      .trim() || 'unnamed'
-  )
+  const basic = name.replace(/[^\p{L}\p{N} ._-]/gu, '').replace(/^[ ._-]+/, '')
+  return basic.trim() || 'unnamed'
 }
 
 /** Ignores case, Unicode normalization and the kind of apostrophe. */

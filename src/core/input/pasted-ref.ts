@@ -7,21 +7,35 @@ const startsWithCid = /^(\/ipfs\/|ipfs:\/\/)?(Qm|baf)[a-zA-Z0-9]{40,}(\/|$)/
 export function normalizeRef(text: string): string {
   // Spaces and quotes in the path below a CID belong to file names.
   if (startsWithCid.test(text)) return text
+
   const bare = unquote(text)
     .replace(/^(dweb:\/)?(?=ip[fn]s\/\w{40})/, '/')
     .replace(/^BAF[A-Z2-7]{40,}/, (cid) => cid.toLowerCase())
-  if (startsWithCid.test(bare) || (bare.startsWith('/ipns/') && !text.startsWith('/ipns/'))) return bare
+  const becameIpns = bare.startsWith('/ipns/') && !text.startsWith('/ipns/')
+  if (startsWithCid.test(bare) || becameIpns) return bare
+
   return gatewayRef(bare) ?? text.replace(/^(\.\/)+(?=[^/])/, '')
 }
 
 function gatewayRef(text: string): string | undefined {
   const [, scheme, host = '', encoded = ''] = /^(https?:\/\/)?([^/?#\s]+)([^?#]*)/i.exec(text) ?? []
   const path = percentDecoded(encoded)
+
   const [, label = '', kind] = /^([a-z0-9-]+)\.(ipfs|ipns)\./.exec(host.toLowerCase()) ?? []
   // A short label is part of an ordinary host name, as in gateway.ipfs.io.
   if (kind && /^[a-z0-9]{40,}$/.test(label)) return `/${kind}/${label}${path}`
-  if (!scheme) return /[.:]/.test(host) && /^\/ip[fn]s\/\w{40}/.test(path) ? path : undefined
-  if (kind === 'ipns') return `/ipns/${label.replace(/--?/g, (dashes) => (dashes === '-' ? '.' : '-'))}${path}`
+
+  if (!scheme) {
+    const isGatewayUrl = /[.:]/.test(host) && /^\/ip[fn]s\/\w{40}/.test(path)
+    return isGatewayUrl ? path : undefined
+  }
+
+  if (kind === 'ipns') {
+    // A DNS name in a subdomain has `-` for each dot, and `--` for each dash.
+    const dnsName = label.replace(/--?/g, (dashes) => (dashes === '-' ? '.' : '-'))
+    return `/ipns/${dnsName}${path}`
+  }
+
   return /^\/name\/(.+)/s.exec(path)?.[1] ?? /\/ip[fn]s\/.+/s.exec(path)?.[0]
 }
 

@@ -9,8 +9,10 @@ export function durationWarning(text: string): string | undefined {
   const [seconds = 0] = numberReadings(value)
   if (seconds > 0 && seconds < 3_600)
     return `'${seconds}' means ${seconds} second${seconds === 1 ? '' : 's'}; for days write ${seconds}d`
+
   const [, count] = /^\s*(?:in )?([\d.,]+) ?M(?: ago)?\s*$/.exec(text) ?? []
   if (count) return `'${count}M' means ${count} minute${count === '1' ? '' : 's'}; for months write ${count}mo`
+
   return decimalPointWarning(text)
 }
 
@@ -19,16 +21,20 @@ export function momentWarning(text: string): string | undefined {
   const value = normalizeValue(text)
   const date = /^(20\d\d)(0[1-9]|1[0-2])([0-3]\d)$/.exec(value)
   if (date) return `'${value}' means ${value} seconds; for the date write ${date.slice(1).join('-')}`
+
   if (/^1\d{9}(\d{3})?$/.test(value))
     return `'${value}' means ${value} seconds; for a Unix time write @${value.slice(0, 10)}`
+
   return durationWarning(text)
 }
 
 /** Checks a size that is normally given in `unit`, where a small bare number (bytes) is probably a mistake. */
 export function sizeWarning(text: string, unit: 'MB' | 'GB'): string | undefined {
   const [bytes = 0] = numberReadings(normalizeValue(text))
-  const [name, plausibleBytes] = unit === 'GB' ? ['gigabytes', 1e6] : ['megabytes', 1e4]
+  const name = unit === 'GB' ? 'gigabytes' : 'megabytes'
+  const plausibleBytes = unit === 'GB' ? 1e6 : 1e4
   if (bytes > 0 && bytes < plausibleBytes) return `'${bytes}' means ${bytes} bytes; for ${name} write ${bytes}${unit}`
+
   const [, bits] = /^([\d.,]+ ?[kKMG])b\/s$/.exec(text) ?? []
   return bits ? `'${text}' means ${bits}B/s; for bits write ${bits}bit/s` : decimalPointWarning(text)
 }

@@ -64,6 +64,7 @@ const stamp = (value: number): string =>
     .toString(16)
     .padStart(stampLength, '0')
 const dueRow = (row: string, dueMs: number): string => `${duePrefix}${stamp(dueMs)}/${row}`
+const rowOfDue = (entry: string): string => entry.slice(duePrefix.length + stampLength + 1)
 const numberOfPart = (row: string): number => Number.parseInt(row.slice(partPrefix.length), 16)
 const present = new Uint8Array(0)
 
@@ -132,11 +133,12 @@ export class SummarizedTable extends WakeableWorker implements Table {
   *due(fromMs = 0): Generator<{ row: string; dueMs: number }> {
     const bounds = { ...rowsBelow(duePrefix), from: duePrefix + stamp(fromMs) }
 
-    for (const slice of slicesOf(this, bounds))
+    for (const slice of slicesOf(this, bounds)) {
       for (const [entry] of slice) {
         const time = entry.slice(duePrefix.length, duePrefix.length + stampLength)
-        yield { row: entry.slice(duePrefix.length + stampLength + 1), dueMs: Number.parseInt(time, 16) }
+        yield { row: rowOfDue(entry), dueMs: Number.parseInt(time, 16) }
       }
+    }
   }
 
   status(): string {
@@ -167,7 +169,8 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   #load(): void {
     const head = this.get(headRow)
-    this.isStored = this.#appends = head !== undefined
+    this.isStored = head !== undefined
+    this.#appends = this.isStored
     this.#recountedMs = head ? Number(decode(head)) : 0
 
     // Without the head, the parts are left over from an interrupted attempt. The next merge deletes them.
@@ -178,11 +181,12 @@ export class SummarizedTable extends WakeableWorker implements Table {
     }
     if (head) return
 
-    for (const prefix of this.#rules.prefixes)
+    for (const prefix of this.#rules.prefixes) {
       for (const [row, value] of this.range(rowsBelow(prefix))) {
         this.#count(this.tally, row, value, 1)
         this.#rows++
       }
+    }
   }
 
   /** Adds or subtracts a row, and returns its entry in the index. */
@@ -198,7 +202,11 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   #changeOf(operations: readonly TableOperation[]): Change {
     const change: Change = { difference: new Tally(), index: [], partitions: new Set(), added: 0 }
-    const values = new Map(operations.map((one) => ('put' in one ? [one.put, one.value] : [one.delete, undefined])))
+    const values = new Map<string, Uint8Array | undefined>()
+    for (const operation of operations) {
+      if ('put' in operation) values.set(operation.put, operation.value)
+      else values.set(operation.delete, undefined)
+    }
 
     for (const [row, value] of values) {
       if (!this.#rules.prefixes.some((prefix) => row.startsWith(prefix))) continue
@@ -229,7 +237,8 @@ export class SummarizedTable extends WakeableWorker implements Table {
     }
 
     try {
-      await commit(this.#appends ? [...parts, ...change.index] : [])
+      const summaryRows = this.#appends ? [...parts, ...change.index] : []
+      await commit(summaryRows)
     } catch (error) {
       // A write can fail after its commit, for example in the final flush.
       if (witness && isSame(this.get(witness.row), witness.value)) apply()
@@ -276,13 +285,14 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
     this.#changed = changed
     try {
-      for (const prefix of this.#rules.prefixes)
+      for (const prefix of this.#rules.prefixes) {
         for (const slice of slicesOf(table, rowsBelow(prefix))) {
           const entries = slice.flatMap(([row, value]) => this.#count(fresh, row, value, 1) ?? [])
           const missing = entries.filter((entry) => !table.get(entry))
           if (missing.length > 0) await table.write(missing.map((entry) => ({ put: entry, value: present })))
           await pause()
         }
+      }
     } finally {
       this.#changed = undefined
     }
@@ -299,7 +309,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   async #dropStaleEntries(pause: () => Promise<void>): Promise<void> {
     const isStale = (entry: string): boolean => {
-      const row = entry.slice(duePrefix.length + stampLength + 1)
+      const row = rowOfDue(entry)
       const partition = this.#rules.partitionOf(row)
       if (this.#inFlight.keys().some(({ partitions }) => partitions.has(partition))) return false
 

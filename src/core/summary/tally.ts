@@ -67,11 +67,16 @@ export class Tally {
   digestsOf(kinds: readonly string[], partitions: readonly number[]): Buffer {
     const digests = Buffer.alloc(partitions.length * digestBytes)
 
-    for (const { slots } of kinds.flatMap((kind) => this.#kinds.get(kind) ?? []))
+    for (const kind of kinds) {
+      const slots = this.#kinds.get(kind)?.slots
+      if (!slots) continue
+
       partitions.forEach((partition, index) => {
         const slot = slots.get(partition)
         if (slot !== undefined) mix(digests, index * digestBytes, this.#cells, slot + offsets.digest)
       })
+    }
+
     return digests
   }
 
@@ -87,18 +92,25 @@ export class Tally {
   }
 
   addAll(other: Tally, sign: 1 | -1, except?: ReadonlySet<number>): void {
-    for (const [kind, { slots }] of other.#kinds)
-      for (const [partition, slot] of slots) if (!except?.has(partition)) this.#addCell(kind, other.#cells, slot, sign)
+    for (const [kind, { slots }] of other.#kinds) {
+      for (const [partition, slot] of slots) {
+        if (!except?.has(partition)) this.#addCell(kind, other.#cells, slot, sign)
+      }
+    }
   }
 
   /** Small parts whose sum is this tally. */
   encode(): Uint8Array[] {
     const cellAt = (slot: number): Buffer => this.#cells.subarray(slot, slot + cellBytes)
-    const runs = [...this.#kinds].flatMap(([kind, { slots }]) =>
-      Array.from(chunksOf(slots.values(), cellsPerPart), (some) => [kind, Buffer.concat(some.map(cellAt))]),
-    )
 
-    return Array.from(chunksOf(runs, this.size <= cellsPerPart ? cellsPerPart : 1), (some) => encodeCbor(some))
+    const runs: [kind: string, cells: Buffer][] = []
+    for (const [kind, { slots }] of this.#kinds) {
+      for (const chunk of chunksOf(slots.values(), cellsPerPart)) runs.push([kind, Buffer.concat(chunk.map(cellAt))])
+    }
+
+    // A small tally fits into one part.
+    const runsPerPart = this.size <= cellsPerPart ? cellsPerPart : 1
+    return Array.from(chunksOf(runs, runsPerPart), (part) => encodeCbor(part))
   }
 
   /** Adds a part from `encode`, and returns the number of its cells. */
@@ -130,7 +142,9 @@ export class Tally {
       sums.slots.delete(partition)
       this.#freeSlots.push(slot)
       this.size--
-    } else sums.slots.set(partition, slot)
+    } else {
+      sums.slots.set(partition, slot)
+    }
 
     if (sums.slots.size === 0) this.#kinds.delete(kind)
     else this.#kinds.set(kind, sums)
