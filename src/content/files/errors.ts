@@ -39,6 +39,7 @@ export class FilesError extends CodedError<FilesErrorCode> {}
 export function diskError(error: unknown, doing: string, path: string): FilesError {
   const failed = (code: FilesErrorCode, reason: string, retryable = false) =>
     new FilesError(code, `cannot ${doing} '${path}': ${reason}`, { cause: error, retryable })
+
   switch (codeOf(error)) {
     case 'ENOENT':
     case 'ENOTDIR':

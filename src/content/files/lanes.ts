@@ -26,6 +26,7 @@ export class Lanes implements AsyncDisposable {
   async start(task: () => Promise<void>): Promise<void> {
     while (this.#running >= this.#most) await this.#change()
     this.signal.throwIfAborted()
+
     this.#running++
     task()
       .catch((error) => this.#controller.abort(error))

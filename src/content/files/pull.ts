@@ -31,6 +31,7 @@ export async function readAtMost(
   const source = new Source(pieces)
   const read: Uint8Array[] = []
   let sizeBytes = 0
+
   try {
     for (let piece = await source.next(options); piece; piece = await source.next(options)) {
       sizeBytes += piece.byteLength

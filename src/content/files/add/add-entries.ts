@@ -29,6 +29,7 @@ export async function addEntries(
       yield content ? { ...place, type: 'file', content } : { ...place, type: 'directory' }
     }
   }
+
   const shape = { wrap: false, keepsEmptyDirectories: true, attributes: {}, entriesMax }
   const [root] = await addUpload(writer, upload(), { ...options, ...shape, onAdded: () => {} })
   return { ...root!, skipped: 0, hidden: 0, misnamed: 0 }
@@ -38,6 +39,7 @@ function namesIn(given: string): string[] {
   const path = given.replace(/^\.?\//, '')
   if (!path.isWellFormed()) throw new FilesError('NAME_INVALID', 'a path must be valid Unicode')
   requirePath(path, 'linux')
+
   const names = path.split('/')
   if (names.length > limits.pathDepthMax)
     throw new FilesError('TOO_DEEP', `a path can have at most ${limits.pathDepthMax} levels`)

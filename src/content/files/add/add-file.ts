@@ -41,6 +41,23 @@ export interface Preserving {
   preserveMtime?: boolean | undefined
 }
 
+interface RunOptions extends Preserving, Abortable {
+  profile: Profile
+  onProgress?: OnProgress | undefined
+  totalBytes?: number | undefined
+}
+
+interface LeafOptions {
+  origin?: Origin | undefined
+  clone?: Clone | undefined
+  /** The encoded mode and time of a file that has only this leaf. */
+  more?: Uint8Array | undefined
+  /** The pooled buffer that holds the bytes, if any. It will be reused. */
+  memory?: LentMemory | undefined
+  /** The CID of the bytes as a raw leaf, if they have already been hashed. */
+  cid?: CID | undefined
+}
+
 /** The state of one add operation: its block writer, memory budget and running totals. */
 export class AddRun {
   readonly profile: Profile
@@ -53,22 +70,20 @@ export class AddRun {
   skipped = 0
   hidden = 0
   misnamed = 0
-  readonly #keeps: Preserving
+  readonly #preserving: Preserving
   readonly #seen = new Seen()
   readonly #writer: BlockWriter
   readonly #onProgress: OnProgress | undefined
   readonly #totalBytes: number | undefined
 
-  constructor(
-    writer: BlockWriter,
-    options: { profile: Profile; onProgress?: OnProgress | undefined; totalBytes?: number | undefined } & Preserving &
-      Abortable,
-  ) {
+  constructor(writer: BlockWriter, options: RunOptions) {
     this.#writer = writer
-    this.#keeps = options
+    this.#preserving = options
+
     // A raw leaf cannot carry a mode or time, so preserving either turns raw leaves off, as in Kubo.
     const hasAttributes = options.preserveMode || options.preserveMtime
     this.profile = hasAttributes ? { ...options.profile, rawLeaves: false } : options.profile
+
     this.signal = options.signal
     this.#onProgress = options.onProgress
     this.#totalBytes = options.totalBytes
@@ -98,54 +113,43 @@ export class AddRun {
 
   /**
    * Adds the next leaf of the file at `path`. With a `clone`, or an `origin` whose use is not `also`, the writer
-   * records the position of the bytes instead of copying them, if it can. `more` is the encoded mode and time of a file
-   * that has only this leaf.
+   * records the position of the bytes instead of copying them, if it can.
    */
   async putLeaf(
     bytes: Uint8Array,
     offset: number,
     path: string,
-    {
-      origin,
-      clone,
-      more,
-      memory,
-      cid,
-    }: {
-      origin?: Origin | undefined
-      clone?: Clone | undefined
-      more?: Uint8Array | undefined
-      /** The pooled buffer that holds the bytes, if any. It will be reused. */
-      memory?: LentMemory | undefined
-      /** The CID of the bytes as a raw leaf, if they have already been hashed. */
-      cid?: CID | undefined
-    } = {},
+    { origin, clone, more, memory, cid }: LeafOptions = {},
   ): Promise<Part> {
     this.signal?.throwIfAborted()
     const block = cid ? Block.known(cid, bytes, memory) : leafBlock(this.profile, bytes, { more, memory })
+    this.#count(block)
+
     // An empty leaf has no bytes to refer to, so it is stored normally.
     const length = bytes.byteLength
     const reference = origin && length > 0 && { path: origin.path, mtimeMs: origin.mtimeMs, offset, length }
     const options = { signal: this.signal }
-    this.#count(block)
+
     if (reference && origin.use !== 'reference') await this.#writer.putLocation?.(block.cid, reference, options)
+
+    const isOnlyLocated = reference && origin.use === 'only' && this.#writer.putLocation !== undefined
     if (clone && length > 0) await this.#writer.putCloned!(block.cid, { clone, offset, length }, options)
     else if (reference && origin.use === 'reference') await this.#writer.putReference(block, reference, options)
-    else if (!reference || origin.use === 'also' || !this.#writer.putLocation) await this.#writer.put(block, options)
-    this.sizeBytes += bytes.byteLength
+    else if (!isOnlyLocated) await this.#writer.put(block, options)
+
+    this.sizeBytes += length
     this.reportProgress(path)
-    return partOf(block, bytes.byteLength)
+    return partOf(block, length)
   }
 
   /** The mode and modification time of a path, encoded for its node; undefined if neither is preserved. */
   async attributesOf(path: string, { isLink = false } = {}): Promise<Uint8Array | undefined> {
-    const keepsMode = this.#keeps.preserveMode && !isLink
-    if (!keepsMode && !this.#keeps.preserveMtime) return undefined
+    const keepsMode = this.#preserving.preserveMode && !isLink
+    const keepsMtime = this.#preserving.preserveMtime
+    if (!keepsMode && !keepsMtime) return undefined
+
     const { mode, mtimeNs } = await describeExactly(path)
-    return attributeBytes({
-      mode: keepsMode ? mode : undefined,
-      mtimeNs: this.#keeps.preserveMtime ? mtimeNs : undefined,
-    })
+    return attributeBytes({ mode: keepsMode ? mode : undefined, mtimeNs: keepsMtime ? mtimeNs : undefined })
   }
 
   #count({ cid, bytes }: Block): void {
@@ -170,26 +174,32 @@ export class AddRun {
 
 /** Adds the file at an absolute path. Throws FILE_CHANGED, SPECIAL_FILE, PERMISSION, NOT_FOUND_PATH. */
 export async function addFile(run: AddRun, path: string, options: AddFileOptions): Promise<Part> {
-  const use = options.reference ? 'reference' : run.profile.rawLeaves ? options.locations : undefined
+  const use = useOfOrigin(run.profile, options)
   let origin: Origin | undefined
-  const descriptor = await openToRead(path)
   let sizeBytes: number
   let clone: Clone | undefined
+
+  const descriptor = await openToRead(path)
   try {
     const before = await describeOpen(descriptor, path)
     if (!before.isFile())
       throw new FilesError('SPECIAL_FILE', `'${path}' is not a file, a directory or a symbolic link`)
+
     sizeBytes = before.size
-    clone = use === 'reference' || use === 'only' ? undefined : await run.clone(path, sizeBytes)
+    const storesBytes = use !== 'reference' && use !== 'only'
+    clone = storesBytes ? await run.clone(path, sizeBytes) : undefined
     origin = use && { path, mtimeMs: before.mtimeMs, use }
     const root = clone ? undefined : await addOpen(run, { descriptor, path, sizeBytes, origin })
+
     // Check the path instead of the open descriptor, to also detect that another file has replaced this one.
     const after = await describe(path)
-    if (after?.size !== sizeBytes || after.mtimeMs !== before.mtimeMs || after.ino !== before.ino) throw changed(path)
+    const isUnchanged = after?.size === sizeBytes && after.mtimeMs === before.mtimeMs && after.ino === before.ino
+    if (!isUnchanged) throw changed(path)
     if (root) return root
   } finally {
     await closeFile(descriptor, path)
   }
+
   // Read from the clone, which stays unchanged whatever happens to the original.
   const cloned = await openToRead(clone!.path)
   try {
@@ -197,6 +207,11 @@ export async function addFile(run: AddRun, path: string, options: AddFileOptions
   } finally {
     await closeFile(cloned, path)
   }
+}
+
+function useOfOrigin(profile: Profile, options: AddFileOptions): Origin['use'] | undefined {
+  if (options.reference) return 'reference'
+  return profile.rawLeaves ? options.locations : undefined
 }
 
 interface OpenFile {
@@ -209,11 +224,15 @@ interface OpenFile {
 
 async function addOpen(run: AddRun, { descriptor, path, sizeBytes, origin, clone }: OpenFile): Promise<Part> {
   const layout = new FileLayout(run.profile)
-  const more = await run.attributesOf(path)
-  const ofLeaf = { origin, clone, more: sizeBytes <= run.profile.chunkBytes ? more : undefined }
-  for await (const { bytes, offset, memory } of readChunks(run, descriptor, path, sizeBytes))
-    await run.putAll(layout.add(await run.putLeaf(bytes, offset, path, { ...ofLeaf, memory })))
-  const { root, done } = layout.finish(more)
+  const attributes = await run.attributesOf(path)
+  const leafAttributes = sizeBytes <= run.profile.chunkBytes ? attributes : undefined
+
+  for await (const { bytes, offset, memory } of readChunks(run, descriptor, path, sizeBytes)) {
+    const leaf = await run.putLeaf(bytes, offset, path, { origin, clone, more: leafAttributes, memory })
+    await run.putAll(layout.add(leaf))
+  }
+
+  const { root, done } = layout.finish(attributes)
   await run.putAll(done)
   run.files++
   return root
@@ -225,7 +244,7 @@ interface Chunk {
   memory?: LentMemory | undefined
 }
 
-interface Pending {
+interface PendingRead {
   bytes: Promise<Uint8Array | undefined>
   memory: Promise<LentMemory | undefined>
   giveBack: Promise<() => void>
@@ -237,40 +256,59 @@ interface Pending {
  * return to the system.
  */
 async function* readChunks(run: AddRun, descriptor: number, path: string, sizeBytes: number): AsyncGenerator<Chunk> {
-  if (sizeBytes === 0) return yield { bytes: new Uint8Array(0), offset: 0 }
-  const pending: Pending[] = []
-  let asked = 0
-  const ask = () => {
-    const offset = asked
-    const length = Math.min(run.profile.chunkBytes, sizeBytes - offset)
-    asked += length
-    const giveBack = run.bytesInFlight.take(length)
-    const memory = giveBack.then(() => run.lend(length))
-    const bytes = memory.then((lent) => readAt(descriptor, path, offset, length, lent?.bytes))
-    bytes.catch(handledElsewhere)
-    pending.push({ bytes, memory, giveBack })
+  if (sizeBytes === 0) {
+    yield { bytes: new Uint8Array(0), offset: 0 }
+    return
   }
-  const releaseChunk = async ({ memory, giveBack }: Pending) => {
-    ;(await memory)?.release()
-    const give = await giveBack
-    give()
-  }
+
+  const pending: PendingRead[] = []
+  let requestedBytes = 0
+  let offset = 0
+
   try {
-    for (let offset = 0; offset < sizeBytes; ) {
-      while (asked < sizeBytes && pending.length < fileIoLimits.fileChunksAhead) ask()
-      const bytes = await pending[0]!.bytes
+    while (offset < sizeBytes) {
+      while (requestedBytes < sizeBytes && pending.length < fileIoLimits.fileChunksAhead) {
+        const length = Math.min(run.profile.chunkBytes, sizeBytes - requestedBytes)
+        pending.push(startRead(run, { descriptor, path, offset: requestedBytes, length }))
+        requestedBytes += length
+      }
+
+      const next = pending[0]!
+      const bytes = await next.bytes
       if (!bytes) throw changed(path)
-      yield { bytes, offset, memory: await pending[0]!.memory }
+      yield { bytes, offset, memory: await next.memory }
+
       offset += bytes.byteLength
-      await releaseChunk(pending.shift()!)
+      pending.shift()
+      await releaseChunk(next)
     }
   } finally {
     // Wait for the reads in flight, because the caller closes the descriptor next.
-    for (const each of pending) {
-      await each.bytes.catch(abandoned)
-      await releaseChunk(each)
+    for (const read of pending) {
+      await read.bytes.catch(abandoned)
+      await releaseChunk(read)
     }
   }
+}
+
+/** Reads a chunk as soon as the memory budget has room for it. */
+function startRead(
+  run: AddRun,
+  { descriptor, path, offset, length }: { descriptor: number; path: string; offset: number; length: number },
+): PendingRead {
+  const giveBack = run.bytesInFlight.take(length)
+  const memory = giveBack.then(() => run.lend(length))
+  const bytes = memory.then((lent) => readAt(descriptor, path, offset, length, lent?.bytes))
+  bytes.catch(handledElsewhere)
+  return { bytes, memory, giveBack }
+}
+
+async function releaseChunk(read: PendingRead): Promise<void> {
+  const memory = await read.memory
+  memory?.release()
+
+  const giveBack = await read.giveBack
+  giveBack()
 }
 
 function changed(path: string): FilesError {

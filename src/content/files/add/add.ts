@@ -12,7 +12,7 @@ import type { Reporting } from '../../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
 import { fileIoLimits } from '../limits.ts'
-import { describe, readFolder, readLink, realPath } from '../system/disk.ts'
+import { describe, type FolderEntry, readFolder, readLink, realPath } from '../system/disk.ts'
 import { addAll } from '../system/many-files.ts'
 import { putDirectory } from '../unixfs/change-directory.ts'
 import { type Link, type PackedLink, packed } from '../unixfs/dag-pb.ts'
@@ -80,37 +80,50 @@ export const discardingWriter: BlockWriter = {
  * written before an error are not removed.
  */
 export async function addPath(deps: { writer: BlockWriter }, path: string, options: AddOptions): Promise<Added> {
-  if (options.reference && !options.profile.rawLeaves)
-    throw new FilesError(
-      'OPTION_CONFLICT',
-      `references need raw leaves, which profile ${options.profile.name} does not have; use another profile`,
-    )
-  if (options.reference && (options.preserveMode || options.preserveMtime))
-    throw new FilesError(
-      'OPTION_CONFLICT',
-      'permissions and times cannot be preserved when adding by reference; choose one or the other',
-    )
+  requireCompatible(options)
+
   const place = await realPath(resolve(path))
   const except = options.except && (await realPath(options.except))
-  if (except && `${place}${sep}`.startsWith(`${except}${sep}`))
+  const isInHome = except && `${place}${sep}`.startsWith(`${except}${sep}`)
+  if (isInHome)
     throw new FilesError(
       'SPECIAL_FILE',
       `'${path}' was not added: it is in potluck's home directory, which holds this machine's secrets`,
     )
+
   const stats = await describe(place)
   if (!stats) throw new FilesError('FILE_CHANGED', `'${path}' vanished while it was being added`)
   if (!stats.isFile() && !stats.isDirectory())
     throw new FilesError('SPECIAL_FILE', `'${path}' is a device, a pipe or a socket; ${contentAdvice.pipeIntoAdd}`)
+
   await using lanes = new Lanes(limits.filesInFlightMax, options)
   const isLeftOut = leavingOut(options)
   await using total = stats.isDirectory() ? new Total(place, isLeftOut, lanes) : undefined
   const onProgress = total ? total.withTotal(options.onProgress) : options.onProgress
   const totalBytes = stats.isFile() ? stats.size : undefined
   const run = new AddRun(deps.writer, { ...options, onProgress, signal: lanes.signal, totalBytes })
+
   const root = stats.isDirectory()
     ? await new Tree(run, lanes, options, except).add(place)
     : await addFile(run, place, { reference: options.reference ?? false })
-  return added(run, path, options.wrap ? await wrapped(run, root, path) : root)
+  const top = options.wrap ? await wrapped(run, root, path) : root
+  return added(run, path, top)
+}
+
+/** Throws OPTION_CONFLICT. */
+function requireCompatible({ reference, profile, preserveMode, preserveMtime }: AddOptions): void {
+  if (!reference) return
+
+  if (!profile.rawLeaves)
+    throw new FilesError(
+      'OPTION_CONFLICT',
+      `references need raw leaves, which profile ${profile.name} does not have; use another profile`,
+    )
+  if (preserveMode || preserveMtime)
+    throw new FilesError(
+      'OPTION_CONFLICT',
+      'permissions and times cannot be preserved when adding by reference; choose one or the other',
+    )
 }
 
 /** Adds the content of a stream as one file. */
@@ -121,8 +134,12 @@ export async function addStream(
 ): Promise<Added> {
   const run = new AddRun(deps.writer, options)
   const layout = new FileLayout(options.profile)
-  for await (const { bytes, memory } of chunksOfStream(run, pieces))
-    await run.putAll(layout.add(await run.putLeaf(bytes, run.sizeBytes, '-', { memory })))
+
+  for await (const { bytes, memory } of chunksOfStream(run, pieces)) {
+    const leaf = await run.putLeaf(bytes, run.sizeBytes, '-', { memory })
+    await run.putAll(layout.add(leaf))
+  }
+
   const { root, done } = layout.finish()
   await run.putAll(done)
   run.files++
@@ -143,6 +160,7 @@ async function wrapped(run: AddRun, { cid, tsize }: Part, path: string): Promise
   const name = basename(resolve(path))
   if (name === '')
     throw new FilesError('NAME_INVALID', `'${path}' cannot be wrapped in a directory, because it has no name`)
+
   return await putDirectory({ profile: run.profile, writer: run }, [packed({ name, cid, tsize })])
 }
 
@@ -163,6 +181,11 @@ interface Found {
   folder: OpenDirectory
   name: string
   path: string
+}
+
+function specialKindOf(entry: FolderEntry): string {
+  if (entry.isSocket()) return 'a socket'
+  return entry.isFIFO() ? 'a pipe' : 'a device'
 }
 
 /** The smallest batch of files that is worth sending to the worker thread (system/file-thread.ts). */
@@ -201,40 +224,49 @@ class Tree {
       await this.#start()
       await this.#lanes.idle()
     } while (this.#unbatched.length > 0)
+
     return this.#root!
   }
 
   async #walk(folder: OpenDirectory, depth: number): Promise<void> {
     if (depth > limits.pathDepthMax)
       throw new FilesError('TOO_DEEP', `'${folder.path}' is more than ${limits.pathDepthMax} directories deep`)
+
     const { entries, misnamed } = await readFolder(folder.path)
     for (const name of misnamed) this.#run.skipMisnamed(join(folder.path, name))
+
     for (const entry of entries) {
       this.#lanes.signal.throwIfAborted()
       const { name } = entry
       const path = join(folder.path, name)
       const relative = folder.relative === '' ? name : `${folder.relative}/${name}`
+
       if (this.#ignored(relative, entry.isDirectory())) continue
+
       if (name.startsWith('.') && !this.#options.hidden) {
         this.#run.hidden++
-        continue
-      }
-      if (path === this.#home) this.#run.skip(path, "potluck's home directory")
-      else if (this.#options.exceptBlocks?.includes(path)) this.#run.skip(path, "potluck's block directory")
-      else if (entry.isDirectory()) {
+      } else if (path === this.#home) {
+        this.#run.skip(path, "potluck's home directory")
+      } else if (this.#options.exceptBlocks?.includes(path)) {
+        this.#run.skip(path, "potluck's block directory")
+      } else if (entry.isDirectory()) {
         folder.waiting++
         await this.#walk({ path, relative, name, parent: folder, entries: [], waiting: 1 }, depth + 1)
-      } else if (entry.isFile() || entry.isSymbolicLink()) {
+      } else if (entry.isFile()) {
         folder.waiting++
-        const found = { folder, name, path }
-        if (entry.isFile()) await this.#take(found)
-        else await this.#lanes.start(() => this.#link(found))
-      } else this.#run.skip(path, entry.isSocket() ? 'a socket' : entry.isFIFO() ? 'a pipe' : 'a device')
+        await this.#collect({ folder, name, path })
+      } else if (entry.isSymbolicLink()) {
+        folder.waiting++
+        await this.#lanes.start(() => this.#link({ folder, name, path }))
+      } else {
+        this.#run.skip(path, specialKindOf(entry))
+      }
     }
+
     await this.#settle(folder)
   }
 
-  async #take(file: Found): Promise<void> {
+  async #collect(file: Found): Promise<void> {
     this.#found.push(file)
     if (this.#found.length >= fileIoLimits.filesReadTogether) await this.#start()
   }
@@ -245,16 +277,16 @@ class Tree {
     this.#found = []
     if (this.#canBatch && found.length >= batchFilesMin) await this.#lanes.start(() => this.#addBatch(found))
     else this.#unbatched.push(...found)
+
     const unbatched = this.#unbatched
     this.#unbatched = []
     for (const file of unbatched) await this.#lanes.start(() => this.#file(file))
   }
 
   async #addBatch(files: Found[]): Promise<void> {
-    const parts = await addAll(
-      this.#run,
-      files.map(({ path }) => path),
-    )
+    const paths = files.map(({ path }) => path)
+    const parts = await addAll(this.#run, paths)
+
     for (const [at, file] of files.entries()) {
       const part = parts[at]
       if (part) await this.#settle(file.folder, { name: file.name, cid: part.cid, tsize: part.tsize })
@@ -268,21 +300,22 @@ class Tree {
   }
 
   async #link({ folder, name, path }: Found): Promise<void> {
-    const block = symlinkBlock(
-      this.#run.profile,
-      await readLink(path),
-      await this.#run.attributesOf(path, { isLink: true }),
-    )
+    const target = await readLink(path)
+    const attributes = await this.#run.attributesOf(path, { isLink: true })
+    const block = symlinkBlock(this.#run.profile, target, attributes)
     await this.#run.put(block)
     this.#run.files++
+
     const { cid, tsize } = partOf(block, 0)
     await this.#settle(folder, { name, cid, tsize })
   }
 
+  /** Marks one entry, or the walk of the directory itself, as done. The last one writes the directory's blocks. */
   async #settle(folder: OpenDirectory, entry?: Link): Promise<void> {
     if (entry) folder.entries.push(packed(entry))
     folder.waiting--
     if (folder.waiting > 0) return
+
     const attributes = await this.#run.attributesOf(folder.path)
     const part = await putDirectory({ profile: this.#run.profile, writer: this.#run }, folder.entries, attributes)
     if (folder.parent) await this.#settle(folder.parent, { name: folder.name, cid: part.cid, tsize: part.tsize })

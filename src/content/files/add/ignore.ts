@@ -17,8 +17,8 @@ interface Rule {
 export function ignoring(globs: string[]): (path: string, isFolder: boolean) => boolean {
   const rules = globs.map((glob) => ruleOf(glob.normalize('NFC')))
   return (path, isFolder) => {
-    const rule = rules.findLast((rule) => (isFolder || !rule.foldersOnly) && matches(rule, path.normalize('NFC')))
-    return rule?.ignores ?? false
+    const applies = (rule: Rule) => (isFolder || !rule.foldersOnly) && matches(rule, path.normalize('NFC'))
+    return rules.findLast(applies)?.ignores ?? false
   }
 }
 

@@ -17,29 +17,42 @@ export async function* chunksOfStream(run: AddRun, pieces: AsyncIterable<Uint8Ar
   let chunk: Uint8Array | undefined
   let used = 0
   let isEmpty = true
+
   try {
-    for (let piece = await source.next(run); piece; piece = await source.next(run))
-      for (let at = 0; at < piece.byteLength; isEmpty = false) {
+    for (let piece = await source.next(run); piece; piece = await source.next(run)) {
+      let at = 0
+      while (at < piece.byteLength) {
         const part = piece.subarray(at, at + chunkBytes - used)
-        // Start with a small buffer: many short streams that each allocated a whole chunk would cause full GC runs.
-        if (isEmpty && part.byteLength < chunkBytes / 4) chunk = new Uint8Array(part.byteLength)
-        else if (chunk?.byteLength !== chunkBytes) {
+
+        if (isEmpty && part.byteLength < chunkBytes / 4) {
+          // Start with a small buffer: many short streams that each allocated a whole chunk would cause full GC runs.
+          chunk = new Uint8Array(part.byteLength)
+        } else if (chunk?.byteLength !== chunkBytes) {
           const begun = chunk ?? []
           memory = run.lend(chunkBytes)
           chunk = memory?.bytes ?? Buffer.allocUnsafeSlow(chunkBytes)
           chunk.set(begun)
         }
+
         chunk.set(part, used)
         at += part.byteLength
         used += part.byteLength
+        isEmpty = false
         if (used < chunkBytes) continue
+
         yield { bytes: chunk, memory }
         memory?.release()
-        chunk = memory = undefined
+        memory = undefined
+        chunk = undefined
         used = 0
       }
+    }
+
     // Copy the last, partial chunk, so that a small file does not keep a large buffer alive.
-    if (chunk || isEmpty) yield { bytes: new Uint8Array(chunk?.subarray(0, used) ?? []), memory: undefined }
+    if (chunk || isEmpty) {
+      const rest = chunk?.subarray(0, used) ?? []
+      yield { bytes: new Uint8Array(rest), memory: undefined }
+    }
   } finally {
     memory?.release()
     source.release()

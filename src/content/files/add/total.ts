@@ -27,10 +27,15 @@ export class Total implements AsyncDisposable {
   /** Wraps a progress callback, so that its reports include the total as soon as that is known. */
   withTotal(onProgress: OnProgress | undefined): OnProgress | undefined {
     if (!onProgress) return undefined
+
     return (progress) => {
       const { pieces, bytes } = fileIoLimits.addedBeforeCounting
-      if (++this.#reports >= pieces || progress.done >= bytes) this.#counting ??= this.#count()
-      onProgress({ ...progress, total: this.#bytes && Math.max(this.#bytes, progress.done) })
+      this.#reports++
+      const isLarge = this.#reports >= pieces || progress.done >= bytes
+      if (isLarge) this.#counting ??= this.#count()
+
+      const total = this.#bytes && Math.max(this.#bytes, progress.done)
+      onProgress({ ...progress, total })
     }
   }
 
@@ -49,14 +54,22 @@ export class Total implements AsyncDisposable {
 async function bytesBelow(root: string, isLeftOut: LeftOut, { signal }: { signal: AbortSignal }): Promise<number> {
   let bytes = 0
   const folders = ['']
+
   for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
-    for (const entry of (await readFolder(join(root, folder))).entries) {
+    const { entries } = await readFolder(join(root, folder))
+    for (const entry of entries) {
       signal.throwIfAborted()
       const relative = folder === '' ? entry.name : `${folder}/${entry.name}`
       if (isLeftOut(entry, relative)) continue
-      if (entry.isDirectory()) folders.push(relative)
-      else if (entry.isFile()) bytes += (await describe(join(root, relative)))?.size ?? 0
+
+      if (entry.isDirectory()) {
+        folders.push(relative)
+      } else if (entry.isFile()) {
+        const stats = await describe(join(root, relative))
+        bytes += stats?.size ?? 0
+      }
     }
   }
+
   return bytes
 }

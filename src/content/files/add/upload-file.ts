@@ -14,27 +14,56 @@ export async function addUploadedFile(
   run: AddRun,
   { path, content, more }: { path: string; content: AsyncIterable<Uint8Array>; more: Uint8Array | undefined },
 ): Promise<Part> {
-  const chunks = new Chunks(content, run.profile.chunkBytes, run)
-  const leaf = (bytes: Uint8Array, more?: Uint8Array): Promise<Part> => run.putLeaf(bytes, 0, path, { more })
-  const trickle = async (depthMax: number, more?: Uint8Array): Promise<Part> => {
-    const parts: Part[] = []
-    while (parts.length < run.profile.linksMax && (await chunks.hasMore())) parts.push(await leaf(await chunks.next()))
-    for (let depth = 1; depth < depthMax && (await chunks.hasMore()); depth++)
-      for (let made = 0; made < subtreesPerDepth && (await chunks.hasMore()); made++) parts.push(await trickle(depth))
-    const block = fileBlock(run.profile, parts, more)
-    await run.put(block)
-    const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
-    return partOf(block, sizeBytes, parts)
-  }
-  if (run.profile.isTrickle) return await trickle(Number.POSITIVE_INFINITY, more)
+  const file = { run, path, chunks: new Chunks(content, run.profile.chunkBytes, run) }
+  if (run.profile.isTrickle) return await addTrickle(file, Number.POSITIVE_INFINITY, more)
+  return await addBalanced(file, more)
+}
+
+interface UploadedFile {
+  run: AddRun
+  path: string
+  chunks: Chunks
+}
+
+function addLeaf({ run, path }: UploadedFile, bytes: Uint8Array, more?: Uint8Array): Promise<Part> {
+  return run.putLeaf(bytes, 0, path, { more })
+}
+
+async function addBalanced(file: UploadedFile, more: Uint8Array | undefined): Promise<Part> {
+  const { run, chunks } = file
   const first = await chunks.next()
-  if (!(await chunks.hasMore())) return await leaf(first, more)
+  if (!(await chunks.hasMore())) return await addLeaf(file, first, more)
+
   const layout = new FileLayout(run.profile)
-  layout.add(await leaf(first))
-  while (await chunks.hasMore()) await run.putAll(layout.add(await leaf(await chunks.next())))
+  layout.add(await addLeaf(file, first))
+  while (await chunks.hasMore()) {
+    const leaf = await addLeaf(file, await chunks.next())
+    await run.putAll(layout.add(leaf))
+  }
+
   const { root, done } = layout.finish(more)
   await run.putAll(done)
   return root
+}
+
+async function addTrickle(file: UploadedFile, depthMax: number, more?: Uint8Array): Promise<Part> {
+  const { run, chunks } = file
+  const parts: Part[] = []
+
+  while (parts.length < run.profile.linksMax && (await chunks.hasMore())) {
+    parts.push(await addLeaf(file, await chunks.next()))
+  }
+
+  for (let depth = 1; depth < depthMax && (await chunks.hasMore()); depth++) {
+    for (let made = 0; made < subtreesPerDepth && (await chunks.hasMore()); made++) {
+      parts.push(await addTrickle(file, depth))
+    }
+  }
+
+  const block = fileBlock(run.profile, parts, more)
+  await run.put(block)
+  const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
+  return partOf(block, sizeBytes, parts)
 }
 
 class Chunks {
@@ -57,7 +86,8 @@ class Chunks {
   /** The next `chunkBytes` bytes, or fewer at the end of the content. */
   async next(): Promise<Uint8Array> {
     const pieces: Uint8Array[] = []
-    for (let left = this.#chunkBytes; left > 0 && (await this.hasMore()); ) {
+    let left = this.#chunkBytes
+    while (left > 0 && (await this.hasMore())) {
       const piece = this.#rest!.subarray(0, left)
       this.#rest = this.#rest!.subarray(piece.byteLength)
       pieces.push(piece)

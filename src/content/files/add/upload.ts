@@ -72,8 +72,9 @@ class Upload {
   #entries = 0
 
   constructor(writer: BlockWriter, options: UploadOptions) {
-    const put: BlockWriter['put'] = async (block, more) =>
-      inlineBytes(block.cid) ? undefined : writer.put(block, more)
+    // An identity CID contains its block, so there is nothing to store.
+    const put: BlockWriter['put'] = async (block, putOptions) =>
+      inlineBytes(block.cid) ? undefined : writer.put(block, putOptions)
     this.#writer = { ...discardingWriter, put }
     this.#options = options
   }
@@ -83,21 +84,28 @@ class Upload {
     signal?.throwIfAborted()
     const { path, type } = entry
     if (type === 'directory' && path.length === 0) throw new FilesError('NAME_INVALID', 'a directory needs a name')
+
     const rootName = wrap ? '' : (path[0] ?? '')
     const startsRoot = !wrap && path.length <= 1
     if (startsRoot || this.#open?.name !== rootName) await this.finishRoot()
+
     if (startsRoot && type !== 'directory') {
       const run = this.#newRun()
-      return this.#addRoot(rootName, await this.#addLeaf(run, entry), run)
+      const part = await this.#addLeaf(run, entry)
+      this.#addRoot(rootName, part, run)
+      return
     }
+
     const attributes = type === 'directory' ? entry.attributes : undefined
     const inside = wrap ? path : path.slice(1)
-    this.#open ??= {
-      name: rootName,
-      directory: this.#newDirectory(inside.length === 0 ? attributes : undefined),
-      run: this.#newRun(),
+    const rootAttributes = inside.length === 0 ? attributes : undefined
+    this.#open ??= { name: rootName, directory: this.#newDirectory(rootAttributes), run: this.#newRun() }
+
+    if (type === 'directory') {
+      this.#directoryAt(inside, attributes)
+      return
     }
-    if (type === 'directory') return void this.#directoryAt(inside, attributes)
+
     const { entries } = this.#directoryAt(inside.slice(0, -1), undefined)
     const { cid, tsize } = await this.#addLeaf(this.#open.run, entry)
     const name = inside.at(-1) ?? cid.toString()
@@ -108,8 +116,10 @@ class Upload {
   async finishRoot(): Promise<void> {
     if (!this.#open) return
     const { name, directory, run } = this.#open
+
     this.#open = undefined
-    this.#addRoot(name, await this.#putDirectory(run, directory, name), run)
+    const part = await this.#putDirectory(run, directory, name)
+    this.#addRoot(name, part, run)
   }
 
   #addRoot(name: string, { cid }: Part, { sizeBytes, dagBytes, blocks }: AddRun): void {
@@ -127,14 +137,19 @@ class Upload {
   }
 
   #count(): void {
-    if (++this.#entries > this.#options.entriesMax)
+    this.#entries++
+    if (this.#entries > this.#options.entriesMax)
       throw new FilesError('DAG_TOO_LARGE', `one request can add at most ${this.#options.entriesMax} entries`)
   }
 
+  /**
+   * Finds or creates a directory below the open root. `attributes` apply to it if it is new, but not to its parents.
+   */
   #directoryAt(path: readonly string[], attributes: KeptAttributes | undefined): Directory {
     let { directory } = this.#open!
     for (const [depth, name] of path.entries()) {
-      const next = directory.entries.get(name) ?? this.#newDirectory(depth === path.length - 1 ? attributes : undefined)
+      const isLast = depth === path.length - 1
+      const next = directory.entries.get(name) ?? this.#newDirectory(isLast ? attributes : undefined)
       if (!('entries' in next)) throw duplicate(name)
       directory.entries.set(name, next)
       directory = next
@@ -145,14 +160,16 @@ class Upload {
   async #addLeaf(run: AddRun, entry: Exclude<UploadEntry, { type: 'directory' }>): Promise<Part> {
     this.#count()
     const path = entry.path.join('/')
+
     let part: Part
-    if (entry.type === 'file')
+    if (entry.type === 'file') {
       part = await addUploadedFile(run, { path, content: entry.content, more: attributeBytes(entry.attributes) })
-    else {
+    } else {
       const block = symlinkBlock(run.profile, entry.target, attributeBytes({ mtimeNs: entry.attributes.mtimeNs }))
       await run.put(block)
       part = partOf(block, 0)
     }
+
     this.#options.onAdded({ path: path || part.cid.toString(), ...part })
     return part
   }
@@ -165,8 +182,13 @@ class Upload {
       else if (entry.entries.size > 0 || this.#options.keepsEmptyDirectories)
         directories.push({ name, directory: entry })
     }
-    for (const { name, directory } of directories.sort(byNameBytes))
-      links.push(packed({ name, ...(await this.#putDirectory(run, directory, path ? `${path}/${name}` : name)) }))
+
+    for (const { name, directory } of directories.sort(byNameBytes)) {
+      const childPath = path ? `${path}/${name}` : name
+      const child = await this.#putDirectory(run, directory, childPath)
+      links.push(packed({ name, ...child }))
+    }
+
     const part = await putDirectory({ profile: run.profile, writer: run }, links, attributeBytes(attributes))
     this.#options.onAdded({ path, ...part })
     return part

@@ -18,6 +18,7 @@ export class ArchiveOutput {
       this.#ready.push(chunk)
       return
     }
+
     this.#batch.push(chunk)
     this.#batchedBytes += chunk.byteLength
     if (this.#batchedBytes >= batchBytes) this.#closeBatch()
@@ -44,12 +45,18 @@ export class ArchiveOutput {
 export function insideOf(path: string): string[] {
   const inside: string[] = []
   for (const name of path.split('/')) {
-    if (name === '..' && inside.pop() === undefined)
+    if (name === '' || name === '.') continue
+    if (name !== '..') {
+      inside.push(name)
+      continue
+    }
+
+    if (inside.length === 0)
       throw new FilesError(
         'NAME_INVALID',
         `the directory has an entry '${path.slice(0, 80)}', which would be extracted outside the directory`,
       )
-    if (name !== '' && name !== '.' && name !== '..') inside.push(name)
+    inside.pop()
   }
   return inside
 }

@@ -37,22 +37,28 @@ export async function* carOf(roots: CID[], blocks: AsyncIterable<Block>): AsyncG
   const header = encodeCbor({ version: 1, roots })
   if (header.byteLength > fileIoLimits.carHeaderBytesMax)
     throw new FilesError('DAG_TOO_LARGE', `${roots.length} roots do not fit into the header of one CAR`)
+
   let gathered = [varintBytes(header.byteLength), header]
   let gatheredBytes = header.byteLength
   for await (const { cid, bytes } of blocks) {
     // An identity CID contains its block, so the block is not written separately.
     if (inlineBytes(cid)) continue
-    gathered.push(varintBytes(cid.bytes.byteLength + bytes.byteLength), cid.bytes)
-    const large = bytes.byteLength >= pieceBytes
-    if (!large) gathered.push(bytes)
-    gatheredBytes += cid.bytes.byteLength + bytes.byteLength
+
+    const sectionBytes = cid.bytes.byteLength + bytes.byteLength
+    gathered.push(varintBytes(sectionBytes), cid.bytes)
+    // A large block is passed on by itself, so that it is not copied.
+    const isLarge = bytes.byteLength >= pieceBytes
+    if (!isLarge) gathered.push(bytes)
+    gatheredBytes += sectionBytes
+
     if (gatheredBytes >= pieceBytes) {
       yield Buffer.concat(gathered)
-      if (large) yield bytes
+      if (isLarge) yield bytes
       gathered = []
       gatheredBytes = 0
     }
   }
+
   if (gathered.length > 0) yield Buffer.concat(gathered)
 }
 
@@ -67,6 +73,7 @@ export async function importCar(
 ): Promise<Imported> {
   const source = new Source(pieces)
   const input = new CarInput(source, signal)
+
   try {
     const { roots, end } = await readHeaders(input)
     const imported = { roots, blocks: 0, sizeBytes: 0 }
@@ -86,7 +93,8 @@ export async function importCar(
 export async function carRoots(pieces: AsyncIterable<Uint8Array>): Promise<CID[]> {
   const source = new Source(pieces)
   try {
-    return (await readHeaders(new CarInput(source, undefined))).roots
+    const { roots } = await readHeaders(new CarInput(source, undefined))
+    return roots
   } finally {
     source.release()
   }
@@ -153,17 +161,23 @@ function notCar(why: string): FilesError {
   return new FilesError('CAR_INVALID', `this is not a CAR file: ${why}`)
 }
 
+/** The fixed header of version 2: its size, and the positions of two 64-bit fields. */
+const headerV2 = { bytes: 40, dataOffsetAt: 16, dataSizeAt: 24 }
+
 /** The roots, and the offset where blocks end. */
 async function readHeaders(input: CarInput): Promise<{ roots: CID[]; end: number }> {
   if (await input.atEnd()) throw notCar('it is empty')
   const first = await readHeader(input)
   if (first.version === 1) return { roots: first.roots, end: Number.POSITIVE_INFINITY }
-  const fixed = await input.exact(40)
+
+  // Version 2 wraps a CAR of version 1.
+  const fixed = await input.exact(headerV2.bytes)
   const view = new DataView(fixed.buffer, fixed.byteOffset, fixed.byteLength)
-  const dataOffset = Number(view.getBigUint64(16, true))
-  const end = dataOffset + Number(view.getBigUint64(24, true))
+  const dataOffset = Number(view.getBigUint64(headerV2.dataOffsetAt, true))
+  const end = dataOffset + Number(view.getBigUint64(headerV2.dataSizeAt, true))
   if (dataOffset < input.offset || !Number.isSafeInteger(end))
     throw invalid(input.offset, 'the header gives an invalid position for the data')
+
   while (input.offset < dataOffset) await input.some(dataOffset - input.offset)
   const inner = await readHeader(input)
   if (inner.version !== 1 || input.offset > end) throw invalid(dataOffset, 'there is no CAR version 1 inside')
@@ -177,12 +191,14 @@ async function readHeader(input: CarInput): Promise<{ version: 1; roots: CID[] }
   })
   if (length === 0 || length > fileIoLimits.carHeaderBytesMax)
     throw notCar(`it begins with a header of ${length} bytes, and the limit is ${fileIoLimits.carHeaderBytesMax}`)
+
   // A header is a CBOR map of one or two entries. Checking that first distinguishes a truncated CAR from another
   // format.
   const kind = await input.exact(1)
   if (kind[0] !== 0xa1 && kind[0] !== 0xa2) throw notCar('it does not begin with a header')
-  const header = decodeHeader(Buffer.concat([kind, await input.exact(length - 1)]))
-  const { version, roots } = header ?? {}
+
+  const rest = await input.exact(length - 1)
+  const { version, roots } = decodeHeader(Buffer.concat([kind, rest])) ?? {}
   if (version === 1 && Array.isArray(roots) && roots.every((root) => CID.asCID(root)))
     return { version, roots: roots.map((root) => CID.asCID(root)!) }
   if (version === 2 && roots === undefined && start === 0) return { version }
@@ -200,7 +216,9 @@ function decodeHeader(bytes: Uint8Array): { version?: unknown; roots?: unknown }
 /** The next block, verified; undefined at the end. */
 async function nextBlock(input: CarInput, end: number): Promise<Block | undefined> {
   const start = input.offset
-  if (start === end || (end === Number.POSITIVE_INFINITY && (await input.atEnd()))) return undefined
+  if (start === end) return undefined
+  if (end === Number.POSITIVE_INFINITY && (await input.atEnd())) return undefined
+
   const length = await input.varint()
   if (length === 0) return await requireZeros(input, start, end)
   if (input.offset + length > end) throw invalid(start, 'there is a block that reaches past the end of the data')
@@ -209,6 +227,7 @@ async function nextBlock(input: CarInput, end: number): Promise<Block | undefine
       'BLOCK_TOO_LARGE',
       `the CAR has a block of ${length} bytes at byte ${start}; the limit is ${limits.blockBytesMax}`,
     )
+
   const [cid, bytes] = splitSection(await input.exact(length), start)
   try {
     return Block.verify(cid, bytes)
@@ -233,7 +252,9 @@ function splitSection(section: Uint8Array, start: number): [CID, Uint8Array] {
 
 // Some writers pad a CAR with zeros to a multiple of the sector size. Any other byte after the padding is damage.
 async function requireZeros(input: CarInput, start: number, end: number): Promise<undefined> {
-  while (input.offset < end && !(end === Number.POSITIVE_INFINITY && (await input.atEnd()))) {
+  while (input.offset < end) {
+    if (end === Number.POSITIVE_INFINITY && (await input.atEnd())) return
+
     const bytes = await input.some(end - input.offset)
     if (bytes.some((byte) => byte !== 0)) throw invalid(start, 'there is an empty block')
   }

@@ -5,7 +5,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
-import { codecs } from '../../../core/block.ts'
+import { type Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
 import { keyOfNode } from '../../../core/walk.ts'
@@ -56,18 +56,25 @@ export class DagSizes {
   /** Throws as `measureDag` does. */
   async estimate(reader: Reader, root: CID, options: Abortable): Promise<DagEstimate> {
     const quick = await survey(reader, root, (key) => this.#known.get(key), options)
-    const [family, sharedBytes = 0] = [...(quick?.shares ?? [])].sort((a, b) => b[1] - a[1])[0] ?? []
-    if (!quick || !family) return await this.#exact(reader, root, quick, options)
+    const largest = quick && largestShare(quick)
+    if (!quick || !largest) return await this.#exact(reader, root, quick, options)
 
+    const { family, sharedBytes } = largest
     const { dagBytes, newBytes, shares, bounds } = quick
-    const base = 2 * sharedBytes >= dagBytes ? family.latestRoot : quick.mainLink
-    if (dagBytes > 1.25 * family.exactBytes || dagBytes < family.exactBytes / 2) {
+    const isMostlyShared = 2 * sharedBytes >= dagBytes
+    const base = isMostlyShared ? family.latestRoot : quick.mainLink
+
+    const hasStrayed = dagBytes > 1.25 * family.exactBytes || dagBytes < family.exactBytes / 2
+    if (hasStrayed) {
       const full = await survey(reader, root, () => undefined, options)
       const exact = await this.#exact(reader, root, full, options)
-      return { ...exact, base: 2 * exact.dagBytes >= family.exactBytes ? base : exact.base }
+      const keepsBase = 2 * exact.dagBytes >= family.exactBytes
+      return { ...exact, base: keepsBase ? base : exact.base }
     }
 
-    family.totalBytes += shares.values().reduce((sum, bytes) => sum + bytes, newBytes - sharedBytes)
+    // The family gains the new blocks, and those that were known from other families.
+    const knownBytes = shares.values().reduce((sum, bytes) => sum + bytes, 0)
+    family.totalBytes += newBytes + knownBytes - sharedBytes
     family.latestRoot = root
     this.#remember(bounds, family)
     return { dagBytes, base }
@@ -76,11 +83,15 @@ export class DagSizes {
   /** Begins a family. `full` is a survey that has met no known block, or undefined if the DAG is too large for one. */
   async #exact(reader: Reader, root: CID, full: Survey | undefined, options: Abortable): Promise<DagEstimate> {
     const { dagBytes } = full ?? (await measureDag(reader, root, options))
-    if (full && full.bounds.size < limits.rememberedFromBlocks)
-      return { dagBytes, base: dagBytes > limits.smallPinBytesMax ? full.mainLink : undefined }
+    const isTooSmallToRemember = full && full.bounds.size < limits.rememberedFromBlocks
+    if (isTooSmallToRemember) {
+      const base = dagBytes > limits.smallPinBytesMax ? full.mainLink : undefined
+      return { dagBytes, base }
+    }
 
     const family = { totalBytes: dagBytes, exactBytes: dagBytes, latestRoot: root }
-    this.#remember(full?.bounds ?? new Map([[keyOfNode(root), dagBytes]]), family)
+    const bounds = full?.bounds ?? new Map([[keyOfNode(root), dagBytes]])
+    this.#remember(bounds, family)
     return { dagBytes, base: full?.mainLink }
   }
 
@@ -91,8 +102,23 @@ export class DagSizes {
     )
     const most = limits.blocksRememberedMax / 4
 
-    for (const [key, bytes] of [...leaves.slice(-most), ...nodes.slice(-most)]) this.#known.set(key, { bytes, family })
+    const kept = [...leaves.slice(-most), ...nodes.slice(-most)]
+    for (const [key, bytes] of kept) this.#known.set(key, { bytes, family })
   }
+}
+
+/** The family with which a surveyed DAG shares the most bytes; undefined if the survey has met no known block. */
+function largestShare({ shares }: Survey): { family: Family; sharedBytes: number } | undefined {
+  let largest: { family: Family; sharedBytes: number } | undefined
+  for (const [family, sharedBytes] of shares) {
+    if (!largest || sharedBytes > largest.sharedBytes) largest = { family, sharedBytes }
+  }
+  return largest
+}
+
+function distinctLinksOf(block: Block): CID[] {
+  const byKey = new Map(linksOf(block).map((link) => [keyOfNode(link), link]))
+  return [...byKey.values()]
 }
 
 /** Undefined if there are too many unknown blocks. */
@@ -110,12 +136,14 @@ async function survey(
   let rootLinks: CID[] | undefined
 
   const boundOf = (key: string): number | undefined => {
-    const known = bounds.has(key) ? undefined : knownOf(key)
-    if (!known) return bounds.get(key)
+    if (bounds.has(key)) return bounds.get(key)
+    const known = knownOf(key)
+    if (!known) return undefined
 
-    const before = shares.get(known.family) ?? 0
-    shares.set(known.family, Math.min(before + known.bytes, known.family.totalBytes))
-    bytes.known += shares.get(known.family)! - before
+    const shareBefore = shares.get(known.family) ?? 0
+    const share = Math.min(shareBefore + known.bytes, known.family.totalBytes)
+    shares.set(known.family, share)
+    bytes.known += share - shareBefore
     bounds.set(key, known.bytes)
     return known.bytes
   }
@@ -127,9 +155,10 @@ async function survey(
     if (!cid) {
       // All blocks below a node have been counted by now, so their total is a bound too.
       bytes.new += top.ownBytes
-      bounds.set(top.key, Math.min(top.ownBytes + top.belowBytes, bytes.new + bytes.known))
+      const nodeBound = Math.min(top.ownBytes + top.belowBytes, bytes.new + bytes.known)
+      bounds.set(top.key, nodeBound)
       stack.pop()
-      stack.at(-1)!.belowBytes += bounds.get(top.key)!
+      stack.at(-1)!.belowBytes += nodeBound
       continue
     }
 
@@ -142,7 +171,7 @@ async function survey(
 
     const leafBytes = cid.code === codecs.raw ? reader.sizeOf(cid) : undefined
     const block = leafBytes === undefined ? await reader.get(cid, { signal }) : undefined
-    const links = block ? [...new Map(linksOf(block).map((link) => [keyOfNode(link), link])).values()] : []
+    const links = block ? distinctLinksOf(block) : []
     rootLinks ??= [...links]
     stack.push({ key, ownBytes: block?.bytes.byteLength ?? leafBytes ?? 0, belowBytes: 0, links })
   }

@@ -51,6 +51,7 @@ export async function measureDag(reader: SizingReader, root: CID, options: Abort
     leafBytes: (cid) => reader.sizeOf?.(cid),
     give: (block, leafBytes) => block?.bytes.byteLength ?? leafBytes ?? 0,
   })
+
   const size = { blocks: 0, dagBytes: 0 }
   for await (const bytes of walk(reader, [{ cid: root, depth: 0 }], rules, options)) {
     size.blocks++
@@ -97,29 +98,39 @@ export async function measureLaterDag(
   options: Abortable = {},
 ): Promise<number> {
   const rules: WalkRules<CID, Block> = { cidOf: (cid) => cid, expand: (_cid, block) => ({ gives: [block!] }) }
-  const had = new Seen()
+  const inEarlier = new Seen()
   const counted = new Seen()
   let { dagBytes } = earlier
-  let before = [earlier.root]
-  let now = [root]
-  while (now.length > 0) {
+
+  // Compare the DAGs level by level. Each level has only the nodes that the other DAG lacks.
+  let earlierLevel = [earlier.root]
+  let laterLevel = [root]
+  while (laterLevel.length > 0) {
     const gone = new Map<string, CID>()
-    for await (const block of walk(reader, before, rules, options))
-      for (const link of linksOf(block)) if (had.add(link) && link.code !== codecs.raw) gone.set(keyOf(link), link)
+    for await (const block of walk(reader, earlierLevel, rules, options)) {
+      for (const link of linksOf(block)) {
+        const isNew = inEarlier.add(link)
+        if (isNew && link.code !== codecs.raw) gone.set(keyOf(link), link)
+      }
+    }
+
     const added: CID[] = []
-    for await (const block of walk(reader, now, rules, options)) {
+    for await (const block of walk(reader, laterLevel, rules, options)) {
       dagBytes += block.bytes.byteLength
       for (const link of linksOf(block)) {
         gone.delete(keyOf(link))
-        if (had.has(link) || !counted.add(link)) continue
+        if (inEarlier.has(link) || !counted.add(link)) continue
         if (counted.isFull) throw tooLarge()
+
         if (link.code !== codecs.raw) added.push(link)
         else dagBytes += reader.sizeOf?.(link) ?? (await reader.get(link, options)).bytes.byteLength
       }
     }
-    before = [...gone.values()]
-    now = added
+
+    earlierLevel = [...gone.values()]
+    laterLevel = added
   }
+
   return dagBytes
 }
 
@@ -134,13 +145,15 @@ interface Item {
   leafBytes?: number | undefined
 }
 
-function onceEach<Given>({
-  leafBytes,
-  give,
-}: {
+interface Visitor<Given> {
+  /** The size of a raw leaf, if it need not be read. */
   leafBytes(cid: CID): number | undefined
+  /** What the walk yields for a block, or for a leaf that was not read. */
   give(block: Block | undefined, leafBytes: number | undefined): Given
-}): WalkRules<Item, Given> {
+}
+
+/** Rules for a walk that visits each block once. */
+function onceEach<Given>({ leafBytes, give }: Visitor<Given>): WalkRules<Item, Given> {
   const seen = new Seen()
   return {
     cidOf(item) {
@@ -150,9 +163,12 @@ function onceEach<Given>({
       return item.leafBytes === undefined ? cid : undefined
     },
     expand({ cid, depth, leafBytes }, block) {
-      if ((!block && leafBytes === undefined) || seen.has(cid)) return {}
+      const wasSkipped = !block && leafBytes === undefined
+      if (wasSkipped || seen.has(cid)) return {}
+
       if (cid.code !== codecs.raw && seen.isFull) throw tooLarge()
       seen.add(cid)
+
       const items = block ? below(block, depth) : []
       return { gives: [give(block, leafBytes)], below: items.filter((item) => !seen.has(item.cid)) }
     },
@@ -162,6 +178,7 @@ function onceEach<Given>({
 function below(block: Block, depth: number): Item[] {
   // Only dag-pb links count towards the depth limit, because a chain of linked values can be of any length.
   if (block.cid.code !== codecs.dagPb) return linksOf(block).map((cid) => ({ cid, depth }))
+
   if (depth > limits.dagDepthMax)
     throw new FilesError('DAG_INVALID', `block ${block.cid} is more than ${limits.dagDepthMax} levels below its root`)
   return linksOf(block).map((cid) => ({ cid, depth: depth + 1 }))
@@ -177,7 +194,8 @@ export class Seen {
   readonly #leaves = new Set<string>()
 
   has(cid: CID): boolean {
-    return (cid.code === codecs.raw ? this.#leaves : this.#nodes).has(keyOf(cid))
+    const remembered = cid.code === codecs.raw ? this.#leaves : this.#nodes
+    return remembered.has(keyOf(cid))
   }
 
   /** True if the limit on remembered inner nodes has been reached. */
@@ -188,8 +206,12 @@ export class Seen {
   /** Remembers the block, unless the limit for its kind is reached. Returns false if it was already remembered. */
   add(cid: CID): boolean {
     if (this.has(cid)) return false
-    if (cid.code !== codecs.raw && !this.isFull) this.#nodes.add(keyOf(cid))
-    if (cid.code === codecs.raw && this.#leaves.size < fileIoLimits.walkLeavesMax) this.#leaves.add(keyOf(cid))
+
+    if (cid.code === codecs.raw) {
+      if (this.#leaves.size < fileIoLimits.walkLeavesMax) this.#leaves.add(keyOf(cid))
+    } else if (!this.isFull) {
+      this.#nodes.add(keyOf(cid))
+    }
     return true
   }
 }

@@ -24,7 +24,9 @@ export async function* incompleteFiles<T extends { cid: CID }>(
 ): AsyncGenerator<T> {
   let batch: T[] = []
   for await (const file of files) {
-    if (batch.push(file) < filesAtOnce) continue
+    batch.push(file)
+    if (batch.length < filesAtOnce) continue
+
     yield* await incompleteAmong(deps, batch, options)
     batch = []
   }
@@ -39,18 +41,28 @@ async function incompleteAmong<T extends { cid: CID }>(
   const broken = new Set<T>()
   const seen = new Map<T, Seen>()
   let level = files.map((file) => ({ file, cid: file.cid }))
+
   while (level.length > 0) {
-    const gone = new Set(await absent(level.map(({ cid }) => cid).filter((cid) => !impliedBytes(cid))))
+    const needed = level.map(({ cid }) => cid).filter((cid) => !impliedBytes(cid))
+    const gone = new Set(await absent(needed))
     for (const { file, cid } of level) if (gone.has(cid)) broken.add(file)
+
     const nodes = level.filter(({ file, cid }) => cid.code !== codecs.raw && !broken.has(file))
     level = []
     await eachOf(nodes, nodesAtOnce, async ({ file, cid }) => {
       const block = await reader.get(cid, options).catch(() => options.signal?.throwIfAborted())
-      if (!block) return void broken.add(file)
-      if (!seen.has(file)) seen.set(file, new Seen())
-      for (const link of linksOf(block))
-        if (link.code === codecs.raw || seen.get(file)!.add(link)) level.push({ file, cid: link })
+      if (!block) {
+        broken.add(file)
+        return
+      }
+
+      const seenInFile = seen.get(file) ?? new Seen()
+      seen.set(file, seenInFile)
+      for (const link of linksOf(block)) {
+        if (link.code === codecs.raw || seenInFile.add(link)) level.push({ file, cid: link })
+      }
     })
   }
+
   return files.filter((file) => broken.has(file))
 }

@@ -54,11 +54,13 @@ export async function* listDirectory(
     expand: (item: Item, block: Block | undefined): Expanded<Item, Entry> => {
       if (!block) return { gives: [{ name: item.path, cid: item.cid, type: 'file', sizeBytes: item.tsize }] }
       if (item.kind === 'shard') return { below: itemsIn(block, item) }
+
       const entry = { name: item.path, cid: item.cid, ...contentOf(unixfsOf(block)) }
       if (entry.type !== 'directory' || !recursive) return { gives: [entry] }
       return { gives: [entry], below: itemsIn(block, { ...item, depth: item.depth + 1, shardDepth: 0 }) }
     },
   }
+
   const root = await reader.get(cid, { signal })
   yield* walk<Item, Entry>(reader, itemsIn(root, rootItem), rules, { signal })
 }
@@ -67,8 +69,10 @@ export async function* listDirectory(
 export function linksIn(reader: BlockReader, root: Block, options: Abortable = {}): AsyncGenerator<Link, void> {
   const rules = {
     cidOf: (item: Item) => (item.kind === 'shard' ? item.cid : undefined),
-    expand: (item: Item, block: Block | undefined): Expanded<Item, Link> =>
-      block ? { below: itemsIn(block, item) } : { gives: [{ name: item.path, cid: item.cid, tsize: item.tsize }] },
+    expand: (item: Item, block: Block | undefined): Expanded<Item, Link> => {
+      if (block) return { below: itemsIn(block, item) }
+      return { gives: [{ name: item.path, cid: item.cid, tsize: item.tsize }] }
+    },
   }
   return walk<Item, Link>(reader, itemsIn(root, rootItem), rules, options)
 }
@@ -104,18 +108,21 @@ function itemsIn(block: Block, at: { path: string; depth: number; shardDepth: nu
   const node = unixfsOf(block)
   if (at.depth > limits.pathDepthMax)
     throw new FilesError('DAG_INVALID', `the directory has more than ${limits.pathDepthMax} levels`)
+
   const inside = (name: string) => (at.path === '' ? name : `${at.path}/${name}`)
   if (node.type === 'directory' && at.shardDepth === 0)
     return node.links.map(({ name, cid, tsize }) => ({ ...at, cid, tsize, path: inside(name), kind: 'entry' as const }))
+
   if (node.type !== 'shard') throw notDirectory(block, at.shardDepth)
   if (at.shardDepth >= levelsMax(node.slotBits))
     throw new FilesError('DAG_INVALID', `block ${block.cid} is nested too deeply in a sharded directory`)
+
   const digits = slotDigits(node.slotBits)
-  return node.links.map(({ name, cid, tsize }) =>
-    name.length > digits
-      ? { ...at, cid, tsize, path: inside(name.slice(digits)), kind: 'entry' as const }
-      : { ...at, cid, tsize, shardDepth: at.shardDepth + 1, kind: 'shard' as const },
-  )
+  return node.links.map(({ name, cid, tsize }): Item => {
+    const isEntry = name.length > digits
+    if (isEntry) return { ...at, cid, tsize, path: inside(name.slice(digits)), kind: 'entry' }
+    return { ...at, cid, tsize, shardDepth: at.shardDepth + 1, kind: 'shard' }
+  })
 }
 
 function notDirectory(block: Block, shardDepth: number): FilesError {

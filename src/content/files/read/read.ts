@@ -53,24 +53,23 @@ export function leavesOf(
   cid: CID,
   options: ReadOptions & { skipRaw?: boolean } = {},
 ): AsyncGenerator<Leaf> {
-  const from = Math.max(0, options.offset ?? 0)
-  const to = from + Math.max(0, options.length ?? Number.POSITIVE_INFINITY)
-  const skipped = (piece: Piece) =>
+  const { from, to } = rangeOf(options)
+  const isSkipped = (piece: Piece) =>
     options.skipRaw === true && piece.sizeBytes !== undefined && piece.cid.code === codecs.raw
+
   const rules = {
-    cidOf: (piece: Piece) => (skipped(piece) ? undefined : piece.cid),
-    expand: (piece: Piece, block: Block | undefined) =>
-      block
-        ? expand(piece, fileNode(piece, block), from, to)
-        : { gives: [{ cid: piece.cid, offset: piece.offset, length: piece.sizeBytes!, bytes: undefined }] },
+    cidOf: (piece: Piece) => (isSkipped(piece) ? undefined : piece.cid),
+    expand: (piece: Piece, block: Block | undefined): Expanded<Piece, Leaf> => {
+      if (block) return expand(piece, fileNode(piece, block), from, to)
+      return { gives: [{ cid: piece.cid, offset: piece.offset, length: piece.sizeBytes!, bytes: undefined }] }
+    },
   }
-  return walk<Piece, Leaf>(reader, [{ cid, offset: 0, sizeBytes: undefined, depth: 0 }], rules, options)
+  return walk<Piece, Leaf>(reader, [rootPiece(cid)], rules, options)
 }
 
 /** The blocks needed to read a range of a file, each after the one that links to it. Throws as `readFile` does. */
 export function fileBlocks(reader: BlockReader, cid: CID, options: ReadOptions = {}): AsyncGenerator<Block> {
-  const from = Math.max(0, options.offset ?? 0)
-  const to = from + Math.max(0, options.length ?? Number.POSITIVE_INFINITY)
+  const { from, to } = rangeOf(options)
   const rules = {
     cidOf: (piece: Piece) => piece.cid,
     expand: (piece: Piece, block: Block | undefined) => ({
@@ -78,7 +77,17 @@ export function fileBlocks(reader: BlockReader, cid: CID, options: ReadOptions =
       below: expand(piece, fileNode(piece, block!), from, to).below ?? [],
     }),
   }
-  return walk<Piece, Block>(reader, [{ cid, offset: 0, sizeBytes: undefined, depth: 0 }], rules, options)
+  return walk<Piece, Block>(reader, [rootPiece(cid)], rules, options)
+}
+
+function rangeOf(options: ReadOptions): { from: number; to: number } {
+  const from = Math.max(0, options.offset ?? 0)
+  const length = Math.max(0, options.length ?? Number.POSITIVE_INFINITY)
+  return { from, to: from + length }
+}
+
+function rootPiece(cid: CID): Piece {
+  return { cid, offset: 0, sizeBytes: undefined, depth: 0 }
 }
 
 type FileNode = Extract<UnixfsNode, { type: 'file' }>
@@ -89,14 +98,14 @@ export function fileOf(block: Block): FileNode {
   if (node.type === 'file') return node
   if (node.type === 'directory' || node.type === 'shard')
     throw new FilesError('IS_DIRECTORY', `${block.cid} is a directory, not a file`)
-  throw new FilesError(
-    'NOT_FILE',
-    `${block.cid} is ${node.type === 'symlink' ? 'a symbolic link' : 'data'}, not a file`,
-  )
+
+  const kind = node.type === 'symlink' ? 'a symbolic link' : 'data'
+  throw new FilesError('NOT_FILE', `${block.cid} is ${kind}, not a file`)
 }
 
 function fileNode(piece: Piece, block: Block): FileNode {
   if (piece.sizeBytes === undefined) return fileOf(block)
+
   const node = unixfsOf(block)
   if (node.type !== 'file' || node.sizeBytes !== piece.sizeBytes)
     throw new FilesError(
@@ -110,16 +119,20 @@ function fileNode(piece: Piece, block: Block): FileNode {
 
 function expand(piece: Piece, node: FileNode, from: number, to: number): Expanded<Piece, Leaf> {
   const { cid, depth } = piece
+
   const below: Piece[] = []
   let offset = piece.offset + node.data.byteLength
   for (const [index, sizeBytes] of node.linkSizes.entries()) {
-    if (sizeBytes > 0 && offset < to && offset + sizeBytes > from)
-      below.push({ cid: node.links[index]!.cid, offset, sizeBytes, depth: depth + 1 })
+    const isInRange = sizeBytes > 0 && offset < to && offset + sizeBytes > from
+    if (isInRange) below.push({ cid: node.links[index]!.cid, offset, sizeBytes, depth: depth + 1 })
     offset += sizeBytes
   }
+
+  // The node's own data comes before the content of its links.
   const start = Math.max(from, piece.offset)
   const end = Math.min(to, piece.offset + node.data.byteLength)
   if (start >= end) return { below }
+
   const bytes = node.data.subarray(start - piece.offset, end - piece.offset)
   return { gives: [{ cid, offset: start, length: bytes.byteLength, bytes }], below }
 }

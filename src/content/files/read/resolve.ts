@@ -32,12 +32,15 @@ export interface Resolved {
 export async function resolvePath(reader: BlockReader, ref: Ref, options: Abortable = {}): Promise<Resolved> {
   let block = await reader.get(ref.root, options)
   const way = [block.cid]
-  for (let depth = 0; depth < ref.path.length; ) {
-    const { cid, used } = await follow(reader, block, { root: ref.root, path: ref.path }, depth, options)
+
+  let depth = 0
+  while (depth < ref.path.length) {
+    const { cid, used } = await follow(reader, block, ref, depth, options)
     block = await reader.get(cid, options)
     way.push(block.cid)
     depth += used
   }
+
   return { cid: block.cid, block, way, ...contentOf(unixfsOf(block)) }
 }
 
@@ -47,16 +50,20 @@ export async function resolvePath(reader: BlockReader, ref: Ref, options: Aborta
  */
 export async function resolveValue(reader: BlockReader, ref: Ref, options: Abortable): Promise<unknown> {
   let block = await reader.get(ref.root, options)
-  for (let depth = 0; depth < ref.path.length; ) {
+
+  let depth = 0
+  while (depth < ref.path.length) {
     const parent = formatRef({ root: ref.root, path: ref.path.slice(0, depth) })
     const step =
       block.cid.code === codecs.dagPb
         ? await follow(reader, block, ref, depth, options)
         : descend(valueOfBlock(block), ref.path.slice(depth), parent)
     if ('value' in step) return step.value
+
     block = await reader.get(step.cid, options)
     depth += step.used
   }
+
   return valueOfBlock(block)
 }
 
@@ -69,6 +76,7 @@ async function follow(
   options: Abortable,
 ): Promise<{ cid: CID; used: number }> {
   const parent = formatRef({ root: ref.root, path: ref.path.slice(0, depth) })
+
   if (block.cid.code === codecs.dagCbor || block.cid.code === codecs.dagJson)
     return followValue(block, ref.path.slice(depth), parent)
   if (block.cid.code !== codecs.dagPb && block.cid.code !== codecs.raw)
@@ -76,6 +84,7 @@ async function follow(
       'CODEC_UNSUPPORTED',
       `${parent} has codec 0x${block.cid.code.toString(16)}, in which potluck cannot follow a path`,
     )
+
   const name = ref.path[depth]!
   // Given a name, `unixfsOf` keeps only the links whose names begin with its bytes. Do not pass a name with U+FFFD: it
   // may stand for a link name with invalid UTF-8, which matches only after decoding.
@@ -83,6 +92,7 @@ async function follow(
   if (node.type === 'file') throw notFound(`there is no '${name}' in ${parent}: it is a file, not a directory`)
   if (node.type === 'symlink')
     throw notFound(`there is no '${name}' in ${parent}: it is a symbolic link, which paths do not follow`)
+
   const link =
     node.type === 'shard'
       ? await findInShards(reader, block, name, options)
@@ -99,13 +109,19 @@ async function findInShards(
 ): Promise<Link | undefined> {
   const hash = nameHash(name)
   let block = root
+
   for (let depth = 0; ; depth++) {
     const node = unixfsOf(block)
     const slot = node.type === 'shard' ? slotAt(hash, depth, node.slotBits) : undefined
     if (node.type !== 'shard' || slot === undefined)
       throw new FilesError('DAG_INVALID', `block ${block.cid} is not a valid shard of its directory`)
+
     const link = node.links.find((link) => link.name.slice(0, slotDigits(node.slotBits)) === slot)
-    if (!link || link.name !== slot) return link?.name === slot + name ? link : undefined
+    if (!link) return undefined
+
+    // A link that is named after its slot alone leads to the next level.
+    const isEntry = link.name !== slot
+    if (isEntry) return link.name === slot + name ? link : undefined
     block = await reader.get(link.cid, options)
   }
 }
@@ -113,6 +129,7 @@ async function findInShards(
 function followValue(block: Block, names: string[], parent: string): { cid: CID; used: number } {
   const step = descend(dataIn(block), names, parent)
   if ('cid' in step) return step
+
   const why = `${[parent, ...names].join('/')} is a value inside ${block.cid}, not content of its own`
   throw new FilesError('PATH_TO_VALUE', why)
 }
@@ -121,18 +138,21 @@ function followValue(block: Block, names: string[], parent: string): { cid: CID;
 function descend(start: unknown, names: string[], parent: string): { cid: CID; used: number } | { value: unknown } {
   let value = start
   for (const [index, name] of names.entries()) {
-    if (
-      typeof value !== 'object' ||
-      value === null ||
-      value instanceof Uint8Array ||
-      !Object.getOwnPropertyDescriptor(value, name)?.enumerable
-    )
-      throw notFound(`there is no '${name}' in ${[parent, ...names.slice(0, index)].join('/')}`)
-    value = (value as Record<string, unknown>)[name]
+    if (!hasMember(value, name)) {
+      const reached = [parent, ...names.slice(0, index)].join('/')
+      throw notFound(`there is no '${name}' in ${reached}`)
+    }
+
+    value = value[name]
     const cid = CID.asCID(value)
     if (cid) return { cid, used: index + 1 }
   }
   return { value }
+}
+
+function hasMember(value: unknown, name: string): value is Record<string, unknown> {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return false
+  return Object.getOwnPropertyDescriptor(value, name)?.enumerable === true
 }
 
 function notFound(sentence: string): FilesError {

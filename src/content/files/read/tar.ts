@@ -41,16 +41,20 @@ export async function* tarOf(
   const collected = collect(readable, output)
   // A packing error can be ignored here, because the packer call that causes it also throws it.
   collected.catch(handledElsewhere)
+
   for await (const { content, ...header } of entriesOf(reader, root, name, options)) {
-    const body = controller.add({ mtime: new Date(0), ...header, pax: paxOf(header) }).getWriter()
+    const fullHeader = { mtime: new Date(0), ...header, pax: paxOf(header) }
+    const body = controller.add(fullHeader).getWriter()
     for await (const chunk of content ?? []) {
       await body.write(chunk)
       yield* output.takeAll()
     }
     await body.close()
+
     // Hold back headers until content follows, so that a bad name near the start fails before an HTTP response begins.
     yield* output.takeBatches()
   }
+
   controller.finalize()
   await collected
   yield* output.takeAll()
@@ -67,12 +71,18 @@ async function* entriesOf(
   { defaultMtimeMs, ...options }: TarOptions,
 ): AsyncGenerator<TarEntry> {
   const slash = defaultMtimeMs === undefined ? '/' : ''
+
   const attributesAt = async (cid: CID, block?: Block): Promise<Partial<TarHeader>> => {
     if (defaultMtimeMs === undefined) return {}
-    const { mode, mtimeMs = defaultMtimeMs } = attributesOf(block ?? (await reader.get(cid, options)))
-    return { mtime: new Date(Math.min(Math.max(mtimeMs, 0), mtimeMsMax)), ...(mode && { mode }) }
+
+    const node = block ?? (await reader.get(cid, options))
+    const { mode, mtimeMs = defaultMtimeMs } = attributesOf(node)
+    const mtime = new Date(Math.min(Math.max(mtimeMs, 0), mtimeMsMax))
+    return mode ? { mtime, mode } : { mtime }
   }
+
   if (type === 'directory') yield { name: top + slash, type, size: 0, ...(await attributesAt(cid)) }
+
   const entries =
     type === 'directory' ? listDirectory(reader, cid, { recursive: true, ...options }) : [{ name: '', cid, type }]
   for await (const entry of entries) {
@@ -81,16 +91,24 @@ async function* entriesOf(
       yield { name: name + slash, type: 'directory', size: 0, ...(await attributesAt(entry.cid)) }
       continue
     }
+
     const block = await reader.get(entry.cid, options)
     const node = unixfsOf(block)
     const common = { name, ...(await attributesAt(entry.cid, block)) }
-    if (node.type === 'symlink') yield { ...common, type: 'symlink', size: 0, linkname: bytesToString(node.target) }
-    else yield { ...common, type: 'file', size: fileOf(block).sizeBytes, content: readFile(reader, entry.cid, options) }
+    if (node.type === 'symlink') {
+      yield { ...common, type: 'symlink', size: 0, linkname: bytesToString(node.target) }
+    } else {
+      const { sizeBytes } = fileOf(block)
+      yield { ...common, type: 'file', size: sizeBytes, content: readFile(reader, entry.cid, options) }
+    }
   }
 }
 
 /** PAX records for long or non-ASCII names. Unlike a plain header, they declare that a name is UTF-8. */
 function paxOf({ name, linkname = '' }: TarHeader): Record<string, string> {
   const plain = /^[\x20-\x7e]{0,100}$/
-  return { ...(!plain.test(name) && { path: name }), ...(!plain.test(linkname) && { linkpath: linkname }) }
+  const pax: Record<string, string> = {}
+  if (!plain.test(name)) pax.path = name
+  if (!plain.test(linkname)) pax.linkpath = linkname
+  return pax
 }

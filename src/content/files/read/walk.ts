@@ -42,36 +42,43 @@ export async function* walk<Item, Given>(
 ): AsyncGenerator<Given, void> {
   const { controller, detach } = linkedController(signal)
   const stack = items.toReversed().map(waiting)
+
   const askAhead = () => {
     const last = Math.max(0, stack.length - limits.readAheadBlocks)
     for (let index = stack.length - 1; index >= last; index--) {
       const next = stack[index]!
       if (next.asked) continue
       next.asked = true
+
       const cid = rules.cidOf(next.item)
       next.block = cid && reader.get(cid, { signal: controller.signal, isPassing })
       next.block?.catch(handledElsewhere)
     }
   }
+
   let itemsDone = 0
   try {
     while (stack.length > 0) {
-      if (++itemsDone > itemsInTurn) {
+      itemsDone++
+      if (itemsDone > itemsInTurn) {
         itemsDone = 0
         await new Promise(setImmediate)
       }
+
       controller.signal.throwIfAborted()
       askAhead()
-      const { item, block } = stack.pop()!
-      const given = block && (await block)
+      const { item, block: reading } = stack.pop()!
+      const block = reading && (await reading)
+
       let below: Item[] | undefined
       try {
-        const expanded = rules.expand(item, given)
+        const expanded = rules.expand(item, block)
         below = expanded.below
         if (expanded.gives) yield* expanded.gives
       } finally {
-        given?.memory?.release()
+        block?.memory?.release()
       }
+
       if (!below) continue
       itemsDone += below.length
       if (stack.length + below.length > limits.walkItemsMax)
@@ -79,6 +86,7 @@ export async function* walk<Item, Given>(
           'DAG_TOO_LARGE',
           `the DAG has more than ${limits.walkItemsMax} links to follow at one time`,
         )
+
       for (let index = below.length - 1; index >= 0; index--) stack.push(waiting(below[index]!))
     }
   } finally {

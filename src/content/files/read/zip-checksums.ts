@@ -39,13 +39,16 @@ export class ChecksummedFile {
     return this.#checksum.crc
   }
 
-  /** Yields the content from an offset on. Earlier bytes are read only if the checksum lacks them. Throws DAG_INVALID. */
+  /**
+   * Yields the content from an offset on. Earlier bytes are read only if the checksum lacks them. Throws DAG_INVALID.
+   */
   async *read(from: number, { signal }: Abortable): AsyncGenerator<Uint8Array> {
     const checksum = this.#checksum
     let offset = Math.min(from, checksum.bytes)
     const isDone = offset > 0 && offset === this.#sizeBytes
 
-    for await (const chunk of isDone ? [] : readFile(this.#reader, this.#cid, { offset, signal })) {
+    const chunks = isDone ? [] : readFile(this.#reader, this.#cid, { offset, signal })
+    for await (const chunk of chunks) {
       const unseen = chunk.subarray(checksum.bytes - offset)
       if (unseen.byteLength > 0) checksum.crc = crc32(unseen, checksum.crc)
       checksum.bytes += unseen.byteLength

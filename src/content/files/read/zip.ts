@@ -82,7 +82,9 @@ export async function* zipOf(
     const { entry } = listed
     const isFile = listed.type === 'file'
     // A range relies on the sizes that directories state, as `zipSize` does. A whole archive tolerates wrong ones.
-    const sizeBytes = isFile && !range ? fileOf(await reader.get(listed.cid, { signal })).sizeBytes : listed.sizeBytes
+    const needsRoot = isFile && !range
+    const root = needsRoot ? await reader.get(listed.cid, { signal }) : undefined
+    const sizeBytes = root ? fileOf(root).sizeBytes : listed.sizeBytes
     const file = isFile ? new ChecksummedFile(reader, listed.cid, sizeBytes ?? 0) : undefined
     setSize(entry, sizeBytes)
 
@@ -176,20 +178,28 @@ async function selected(
     const { cid, type, sizeBytes } = await resolvePath(reader, { root, path: [name] }, { signal })
     tops.push({ name, cid, type, sizeBytes })
   }
-  return (async function* () {
-    for (const top of tops) {
-      yield top
-      if (top.type !== 'directory') continue
-      for await (const entry of listDirectory(reader, top.cid, { recursive: true, signal }))
-        yield { ...entry, name: `${top.name}/${entry.name}` }
+  return withContents(reader, tops, { signal })
+}
+
+/** Yields each entry, followed by everything below it. */
+async function* withContents(reader: BlockReader, tops: Listed[], { signal }: Abortable): AsyncGenerator<Listed> {
+  for (const top of tops) {
+    yield top
+    if (top.type !== 'directory') continue
+
+    for await (const entry of listDirectory(reader, top.cid, { recursive: true, signal })) {
+      yield { ...entry, name: `${top.name}/${entry.name}` }
     }
-  })()
+  }
 }
 
 /** An entry's path in the archive. Backslashes and a drive's colon become `_`, since readers would interpret them. */
 function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
-  const root = insideOf(top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')).join('/') || 'files'
-  const path = [root, ...insideOf(name)].join('/').replaceAll('\\', '_') + (type === 'directory' ? '/' : '')
+  const safeTop = top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')
+  const root = insideOf(safeTop).join('/') || 'files'
+  const joined = [root, ...insideOf(name)].join('/').replaceAll('\\', '_')
+  const path = type === 'directory' ? `${joined}/` : joined
+
   if (Buffer.byteLength(path) > pathBytesMax)
     throw new FilesError('DAG_TOO_LARGE', 'a path in this directory is too long for ZIP')
   return path
@@ -214,7 +224,8 @@ async function storeEntry(
   file: ChecksummedFile | undefined,
   options: Abortable,
 ): Promise<void> {
-  const isUnwanted = zip.unwantedBytes >= localHeaderBytes + Buffer.byteLength(entry.getName()!) + entry.getSize()
+  const totalBytes = localHeaderBytes + Buffer.byteLength(entry.getName()!) + entry.getSize()
+  const isUnwanted = zip.unwantedBytes >= totalBytes
   const skippedBytes = isUnwanted ? entry.getSize() : 0
   const chunks = await Array.fromAsync(file?.read(skippedBytes, options) ?? [])
   entry.setCrc(file?.crc ?? 0)

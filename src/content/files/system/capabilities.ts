@@ -54,18 +54,23 @@ export async function probeCapabilities(
   const type = await fileSystemAt(directory)
   const estimate = await estimateCapabilities(directory, type)
   if (!mayWrite) return estimate
+
   const paths = ['probe', 'probe-\u00e9', 'a', 'b', 'c'].map((name) => temporaryPath(join(directory, name), random))
   const [file = '', accented = '', symlink = '', hardLink = '', clone = ''] = paths
   for (const path of paths) underWay.add(path)
+
   try {
     await fs.writeFile(file, 'probe', { flag: 'wx', mode: 0o600 })
     const modes = await storesModes(file, clone)
     const times = await timesOf(file, modes)
+    const looksLikeFat = type.type === 'unknown' && times.timeStepMs > 1 && !modes
+    const upperCaseFile = join(directory, basename(file).replace('probe', 'PROBE'))
+
     return {
       ...estimate,
-      stableInodes: type.stableInodes && !(type.type === 'unknown' && times.timeStepMs > 1 && !modes),
+      stableInodes: type.stableInodes && !looksLikeFat,
       probed: true,
-      foldsCase: await succeeds(fs.lstat(join(directory, basename(file).replace('probe', 'PROBE')))),
+      foldsCase: await succeeds(fs.lstat(upperCaseFile)),
       unicode: await unicodeOf(directory, basename(accented)),
       modes,
       ...times,
@@ -89,19 +94,26 @@ const sampleSize = 32
 
 async function estimateCapabilities(directory: string, type: FileSystemType): Promise<Capabilities> {
   const top = await fs.stat(directory)
-  const names = type.stableInodes && type.type !== 'unknown' ? [] : await fs.readdir(directory).catch(() => [])
+  const isKnownType = type.stableInodes && type.type !== 'unknown'
+  const names = isKnownType ? [] : await fs.readdir(directory).catch(() => [])
   const entries = names.slice(0, sampleSize).map((name) => fs.lstat(join(directory, name)).catch(() => top))
   const sample = [top, ...(await Promise.all(entries))]
+
   const hasRoundTimes = sample.every(({ ctimeMs }) => ctimeMs % 10 === 0)
+  const hasFiles = sample.some((entry) => entry.isFile())
   // Synthesized modes are the same for files and directories, unless the mount has a separate mask for each.
   const isUniform = sample.every(({ mode }) => (mode & 0o777) === (top.mode & 0o777))
+
   // macOS and Windows report no file system type, so recognize FAT by its round times and lack of modes. Do not trust
   // its inode numbers: they come from positions on the disk, which change and are reused.
-  const hasNoModes = !platform.hasModes || (isUniform && sample.some((entry) => entry.isFile()))
-  const stableInodes = type.stableInodes && !(type.type === 'unknown' && hasRoundTimes && hasNoModes)
+  const hasNoModes = !platform.hasModes || (isUniform && hasFiles)
+  const looksLikeFat = type.type === 'unknown' && hasRoundTimes && hasNoModes
+  const stableInodes = type.stableInodes && !looksLikeFat
+
   const isCoarse = !stableInodes && hasRoundTimes
-  const isInvented = !stableInodes && isUniform && (isCoarse || sample.some((entry) => entry.isFile()))
-  const modes = platform.hasModes && !type.type.endsWith('FAT') && !isInvented
+  const hasSynthesizedModes = !stableInodes && isUniform && (isCoarse || hasFiles)
+  const modes = platform.hasModes && !type.type.endsWith('FAT') && !hasSynthesizedModes
+
   return {
     ...type,
     stableInodes,
@@ -133,9 +145,14 @@ async function storesModes(file: string, second: string): Promise<boolean> {
 }
 
 async function unicodeOf(directory: string, name: string): Promise<Capabilities['unicode']> {
-  if (!(await succeeds(fs.writeFile(join(directory, name), '', { flag: 'wx' })))) return 'distinct'
-  if (!(await succeeds(fs.lstat(join(directory, name.normalize('NFD')))))) return 'distinct'
-  return (await fs.readdir(directory)).includes(name) ? 'equivalent' : 'rewritten'
+  const isCreated = await succeeds(fs.writeFile(join(directory, name), '', { flag: 'wx' }))
+  if (!isCreated) return 'distinct'
+
+  const isFoundDecomposed = await succeeds(fs.lstat(join(directory, name.normalize('NFD'))))
+  if (!isFoundDecomposed) return 'distinct'
+
+  const listed = await fs.readdir(directory)
+  return listed.includes(name) ? 'equivalent' : 'rewritten'
 }
 
 async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> {
@@ -143,16 +160,21 @@ async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> 
     await succeeds(fs.utimes(file, new Date(timeMs), new Date(timeMs)))
     return Math.round((await fs.lstat(file)).mtimeMs)
   }
+
   const oddMs = Date.UTC(2020, 0, 1, 0, 0, 1, 237)
   const storedMs = await stored(oddMs)
   const timeStepMs = [2_000, 1_000, 10].find((stepMs) => storedMs % stepMs === 0) ?? 1
+
   // This disk did not store the time at all. Report a range of 0 to 0, so that no time from another machine is in
   // range.
   if (Math.abs(storedMs - oddMs) > 2_000) return { timeStepMs, earliestMs: 0, latestMs: 0 }
+
   // Coarse times and no modes suggest FAT, so use FAT's known range. The range cannot be tested, because drivers report
   // cached times that they cannot store.
   if (timeStepMs > 1 && !modes) return { ...fatTimes, timeStepMs }
-  const latestMs = Math.max(await stored(exactTimes.latestMs), 2 ** 31 * 1_000 - 1_000)
+
+  const lastOf32BitsMs = (2 ** 31 - 1) * 1_000
+  const latestMs = Math.max(await stored(exactTimes.latestMs), lastOf32BitsMs)
   const earliestMs = Math.min(await stored(0), await stored(exactTimes.earliestMs), fatTimes.earliestMs)
   return { timeStepMs, earliestMs, latestMs }
 }

@@ -37,9 +37,12 @@ let eventsInTurn = 0
 
 /** Every watcher calls this for each event. */
 export function countEvent(): void {
-  if (eventsInTurn++ > 0) return
+  eventsInTurn++
+  if (eventsInTurn > 1) return
+
   setImmediate(() => {
-    if (eventsInTurn >= eventsPerTurnMax) for (const listener of overflowListeners) listener(eventsInTurn)
+    const mayHaveOverflowed = eventsInTurn >= eventsPerTurnMax
+    if (mayHaveOverflowed) for (const listener of overflowListeners) listener(eventsInTurn)
     eventsInTurn = 0
   })
 }
@@ -51,7 +54,11 @@ export const diskEvents: DiskEvents = {
         ({ dev, ino }) => `${dev}:${ino}`,
         () => '',
       )
-    return [mountTable(), ...(await Promise.all(Array.from(new Set(paths.map(dirname)), identify)))].join()
+
+    const mounts = mountTable()
+    const parents = new Set(paths.map(dirname))
+    const identities = await Promise.all(Array.from(parents, identify))
+    return [mounts, ...identities].join()
   },
 
   async watch(directories, trees, listener) {
@@ -60,14 +67,21 @@ export const diskEvents: DiskEvents = {
       countEvent()
       if (event === 'rename') listener()
     }
-    const add = (path: string): void =>
-      void watchers.adopt(watch(path, { persistent: false }, onEvent).on('error', listener), (one) => one.close())
+    const add = (path: string): void => {
+      const watcher = watch(path, { persistent: false }, onEvent).on('error', listener)
+      watchers.defer(() => watcher.close())
+    }
+
     try {
       for (const tree of trees) {
-        if ((await fileSystemAt(tree)).remote) return undefined
-        const below = (await readdir(tree, { withFileTypes: true })).filter((entry) => entry.isDirectory())
-        for (const { name } of below.slice(0, subdirectoriesWatched)) add(join(tree, name))
+        const { remote } = await fileSystemAt(tree)
+        if (remote) return undefined
+
+        const entries = await readdir(tree, { withFileTypes: true })
+        const subdirectories = entries.filter((entry) => entry.isDirectory())
+        for (const { name } of subdirectories.slice(0, subdirectoriesWatched)) add(join(tree, name))
       }
+
       for (const path of [...directories, ...trees]) add(path)
       return watchers.move()
     } catch {

@@ -50,6 +50,7 @@ async function openFile(
   how: { slots: Slots; flags: number; mode?: number; target: string },
 ): Promise<number> {
   const giveBack = await how.slots.take(1)
+
   try {
     const opening = () =>
       new Promise<number>((resolve, reject) => {
@@ -91,9 +92,11 @@ export async function openBegun(path: string, mostBytes: number): Promise<number
   const flags = fs.constants.O_RDWR | noFollow | noWait
   const descriptor = await openFile('write', path, { slots: writing, flags, target: path }).catch(useFallback)
   if (descriptor === undefined) return undefined
+
   const stats = await describeOpen(descriptor, path)
   const isOwn = stats.isFile() && stats.nlink === 1 && stats.uid === (process.getuid?.() ?? stats.uid)
   if (isOwn && stats.size <= mostBytes) return descriptor
+
   await closeFile(descriptor, path)
   return undefined
 }
@@ -102,8 +105,12 @@ export async function openBegun(path: string, mostBytes: number): Promise<number
 export async function openToSync(path: string, target: string): Promise<number> {
   const opening = (): Promise<number> =>
     openFile('write', path, { slots: writing, flags: fs.constants.O_WRONLY | noFollow, target })
+
   const stats = await describe(path)
-  if (!stats?.isFile() || stats.mode & 0o200) return await opening()
+  if (!stats?.isFile()) return await opening()
+  const isWritable = (stats.mode & 0o200) !== 0
+  if (isWritable) return await opening()
+
   const mode = stats.mode & 0o777
   await setAttributes(path, { mode: mode | 0o200 })
   return await opening().finally(() => setAttributes(path, { mode }))
@@ -134,9 +141,11 @@ function statExactly(
   stat({ bigint: false }, (error, first) => {
     const stats = first as fs.Stats | undefined
     if (!stats || !isRounded(stats.ino)) return done(error, stats)
-    stat({ bigint: true }, (_, second) =>
-      done(undefined, Object.assign(stats, { ino: exactId(stats.ino, second as fs.BigIntStats | undefined) })),
-    )
+
+    stat({ bigint: true }, (_, second) => {
+      const ino = exactId(stats.ino, second as fs.BigIntStats | undefined)
+      done(undefined, Object.assign(stats, { ino }))
+    })
   })
 }
 
@@ -167,9 +176,13 @@ export interface Mark extends Place {
 export function markAt(path: string): Mark | undefined {
   const stats = fs.lstatSync(path, { bigint: true, throwIfNoEntry: false })
   if (!stats) return undefined
+
   const mark = [stats.ino, stats.ctimeNs, stats.size].map((figure) => figure.toString(36)).join(' ')
   // Computed as Node.js does without `bigint`, so that the two values compare equal.
-  const ctimeMs = Number(stats.ctimeNs / 1_000_000_000n) * 1_000 + Number(stats.ctimeNs % 1_000_000_000n) / 1e6
+  const wholeSeconds = Number(stats.ctimeNs / 1_000_000_000n)
+  const nanoseconds = Number(stats.ctimeNs % 1_000_000_000n)
+  const ctimeMs = wholeSeconds * 1_000 + nanoseconds / 1e6
+
   return { mark, ino: fileIdOf(stats.ino), ctimeMs, isFolder: stats.isDirectory() }
 }
 
@@ -206,8 +219,9 @@ export async function readSmall(path: string, mostBytes: number): Promise<Uint8A
   const descriptor = await openToRead(path)
   try {
     const stats = await describeOpen(descriptor, path)
-    const problem = !stats.isFile() ? 'not a regular file' : stats.size > mostBytes ? 'too large' : undefined
-    if (problem) throw new FilesError('SPECIAL_FILE', `'${path}' is ${problem}`)
+    if (!stats.isFile()) throw new FilesError('SPECIAL_FILE', `'${path}' is not a regular file`)
+    if (stats.size > mostBytes) throw new FilesError('SPECIAL_FILE', `'${path}' is too large`)
+
     return (await readAt(descriptor, path, 0, stats.size)) ?? new Uint8Array(0)
   } finally {
     await closeFile(descriptor, path)
@@ -216,10 +230,11 @@ export async function readSmall(path: string, mostBytes: number): Promise<Uint8A
 
 export async function writeAt(descriptor: number, path: string, offset: number, bytes: Uint8Array): Promise<void> {
   let at = 0
-  while (at < bytes.byteLength)
+  while (at < bytes.byteLength) {
     at += await call<number>('write', path, (done) =>
       fs.write(descriptor, bytes, at, bytes.byteLength - at, offset + at, done),
     )
+  }
 }
 
 export function setLength(descriptor: number, path: string, sizeBytes: number): Promise<void> {
@@ -268,14 +283,25 @@ export function syncFile(descriptor: number, path: string): Promise<void> {
 export async function syncPath(path: string): Promise<void> {
   const writable = platform.syncNeedsWriteAccess ? await openToSync(path, path).catch(useFallback) : undefined
   const descriptor = writable ?? (await openToRead(path))
+
   try {
     await call<void>('write', path, (done) =>
-      fs.fsync(descriptor, (error) =>
-        done(['EINVAL', 'EPERM', 'EISDIR', 'EBADF'].includes(codeOf(error) ?? '') ? undefined : error),
-      ),
+      fs.fsync(descriptor, (error) => done(isSyncUnsupported(error) ? undefined : error)),
     )
   } finally {
     await closeFile(descriptor, path)
+  }
+}
+
+function isSyncUnsupported(error: unknown): boolean {
+  return ['EINVAL', 'EPERM', 'EISDIR', 'EBADF'].includes(codeOf(error) ?? '')
+}
+
+/** A callback that reports whether a path was created: false instead of an error if it exists. */
+function createdUnlessExists(done: (error: unknown, isCreated?: boolean) => void): (error: unknown) => void {
+  return (error) => {
+    if (codeOf(error) === 'EEXIST') done(undefined, false)
+    else done(error, true)
   }
 }
 
@@ -285,9 +311,7 @@ export function rename(from: string, to: string): Promise<void> {
 
 /** Creates a hard link; false if the name is taken. Throws if the file system has no hard links. */
 export function linkFile(path: string, second: string): Promise<boolean> {
-  return call<boolean>('create', second, (done) =>
-    fs.link(path, second, (error) => (codeOf(error) === 'EEXIST' ? done(undefined, false) : done(error, true))),
-  )
+  return call<boolean>('create', second, (done) => fs.link(path, second, createdUnlessExists(done)))
 }
 
 /** Moves a file or symbolic link without replacing anything; false if the target exists. */
@@ -295,14 +319,18 @@ export async function moveNew(from: string, to: string): Promise<boolean> {
   const wouldFollow = platform.linkFollowsSymlinks && (await describe(from))?.isSymbolicLink()
   const isLinked = wouldFollow ? undefined : await linkFile(from, to).catch(useFallback)
   if (isLinked === false) return false
+
   if (isLinked === undefined) {
     // No hard link is possible, so check and then rename. That leaves a short race with other programs.
     if (await describe(to)) return false
     await rename(from, to)
     return true
   }
+
   // The old name may be gone already, if another program is deleting the directory.
-  await remove(from).catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
+  await remove(from).catch((error: unknown) => {
+    if (codeOf(error) !== 'NOT_FOUND_PATH') throw error
+  })
   return true
 }
 
@@ -317,8 +345,11 @@ export function realPath(path: string): Promise<string> {
 /** Like `realPath`, for a path that may not exist yet: resolves its nearest existing ancestor and appends the rest. */
 export async function futurePath(path: string): Promise<string> {
   const full = resolve(path)
-  const above = dirname(full)
-  return await realPath(full).catch(async () => (above === full ? full : join(await futurePath(above), basename(full))))
+  const parent = dirname(full)
+  return await realPath(full).catch(async () => {
+    if (parent === full) return full
+    return join(await futurePath(parent), basename(full))
+  })
 }
 
 /** The target of a symbolic link, as raw bytes. */
@@ -330,16 +361,13 @@ export function readLink(path: string): Promise<Uint8Array> {
 export function makeLink(target: Uint8Array, path: string): Promise<void> {
   const bytes = Buffer.from(target)
   // Node.js detects whether the target is a directory only if it is given as a string.
-  return call<void>('create', path, (done) =>
-    fs.symlink(platform.hasTypedSymlinks ? bytes.toString() : bytes, path, done),
-  )
+  const typedTarget = platform.hasTypedSymlinks ? bytes.toString() : bytes
+  return call<void>('create', path, (done) => fs.symlink(typedTarget, path, done))
 }
 
 /** Creates a directory; false if the path exists. */
 export function makeFolder(path: string): Promise<boolean> {
-  return call<boolean>('create', path, (done) =>
-    fs.mkdir(path, (error) => (codeOf(error) === 'EEXIST' ? done(undefined, false) : done(error, true))),
-  )
+  return call<boolean>('create', path, (done) => fs.mkdir(path, createdUnlessExists(done)))
 }
 
 /** Removes a directory; false if it is not empty. */
@@ -373,24 +401,35 @@ export async function readFolder(path: string): Promise<{ entries: FolderEntry[]
   const listed = await whenFree(() =>
     call<fs.Dirent[]>('read', path, (done) => fs.readdir(path, { withFileTypes: true }, done)),
   )
+
   // Node.js decodes invalid UTF-8 as U+FFFD, but a valid name can contain that character too. Names with it are checked
   // below against their raw bytes.
-  const isSure = (name: string) => !name.includes('\ufffd')
-  const entries: FolderEntry[] = listed.filter(({ name }) => isSure(name))
-  const misnamed: string[] = []
-  for (const [at, entry] of platform.listsReparsePointsAsLinks ? entries.entries() : []) {
-    // The entry then stays a link, and reading it reports the error.
-    const stats = entry.isSymbolicLink() && (await describe(join(path, entry.name)).catch(() => undefined))
-    if (stats) entries[at] = Object.assign(stats, { name: entry.name })
+  const isSurelyValid = (name: string) => !name.includes('\ufffd')
+  const entries: FolderEntry[] = listed.filter(({ name }) => isSurelyValid(name))
+
+  if (platform.listsReparsePointsAsLinks) {
+    for (const [at, entry] of entries.entries()) {
+      if (!entry.isSymbolicLink()) continue
+      // If this fails, the entry stays a link, and reading it reports the error.
+      const stats = await describe(join(path, entry.name)).catch(useFallback)
+      if (stats) entries[at] = Object.assign(stats, { name: entry.name })
+    }
   }
+
+  const misnamed: string[] = []
   if (entries.length === listed.length) return { entries, misnamed }
-  for (const bytes of await call<Buffer[]>('read', path, (done) => fs.readdir(path, { encoding: 'buffer' }, done))) {
+
+  const rawNames = await call<Buffer[]>('read', path, (done) => fs.readdir(path, { encoding: 'buffer' }, done))
+  for (const bytes of rawNames) {
     const name = bytes.toString()
-    if (Buffer.compare(Buffer.from(name), bytes) !== 0) misnamed.push(name)
-    else if (!isSure(name)) {
+    const isValidUtf8 = Buffer.compare(Buffer.from(name), bytes) === 0
+    if (!isValidUtf8) {
+      misnamed.push(name)
+    } else if (!isSurelyValid(name)) {
       const stats = await describe(join(path, name))
       if (stats) entries.push(Object.assign(stats, { name }))
     }
   }
+
   return { entries, misnamed }
 }

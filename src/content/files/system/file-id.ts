@@ -21,7 +21,9 @@ export function isRounded(id: FileId | undefined): boolean {
  * The exact ID, taken from a second `stat` with bigints. Returns `rounded` if that call found another file, or none.
  */
 export function exactId(rounded: number, second: { ino: bigint } | undefined): FileId {
-  return second && Number(fileIdOf(second.ino)) === rounded ? fileIdOf(second.ino) : rounded
+  if (!second) return rounded
+  const exact = fileIdOf(second.ino)
+  return Number(exact) === rounded ? exact : rounded
 }
 
 /** False if the IDs certainly differ. A rounded ID matches every exact ID that rounds to it. */

@@ -75,6 +75,7 @@ function idOf({ ino }: fs.Stats, statAgain: () => fs.BigIntStats | undefined): F
 function describe(path: string): Described | undefined {
   const stats = fs.lstatSync(path, { throwIfNoEntry: false })
   if (!stats) return undefined
+
   const { mode, size, mtimeMs, ctimeMs, birthtimeMs, dev, nlink, blocks } = stats
   const ino = idOf(stats, () => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false }))
   return { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev, nlink, blocks }
@@ -84,6 +85,7 @@ function describe(path: string): Described | undefined {
 function write(file: NewSmallFile, bytes: Uint8Array): true {
   const { path, mode } = file
   const descriptor = fs.openSync(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode ?? 0o666)
+
   let isWritten = false
   try {
     fill(descriptor, file, bytes)
@@ -96,10 +98,13 @@ function write(file: NewSmallFile, bytes: Uint8Array): true {
 }
 
 function fill(descriptor: number, { mode, mtimeMs }: NewSmallFile, bytes: Uint8Array): void {
-  for (let at = 0; at < bytes.byteLength; ) at += fs.writeSync(descriptor, bytes, at)
+  let at = 0
+  while (at < bytes.byteLength) at += fs.writeSync(descriptor, bytes, at)
+
   // The umask may have cleared some bits at creation.
   if (mode !== undefined && (fs.fstatSync(descriptor).mode & 0o7777) !== mode)
     setAttribute(() => fs.fchmodSync(descriptor, mode))
+
   if (mtimeMs === undefined) return
   const time = mtimeMs < 0 ? new Date(mtimeMs) : mtimeMs / 1_000
   setAttribute(() => fs.futimesSync(descriptor, time, time))
@@ -116,9 +121,11 @@ function setAttribute(set: () => void): void {
 function moveAll({ moves, replaces }: Extract<Task, { do: 'move' }>): Result[] {
   const folders = new Set(replaces ? [] : moves.map(({ to }) => dirname(to)))
   const local = new Set(folders.values().filter(isLocalDisk))
-  return each(moves, ({ from, to }) =>
-    local.has(dirname(to)) && renameUnlessTaken(from, to) ? describe(to) : move(from, to, replaces),
-  )
+
+  return each(moves, ({ from, to }) => {
+    const isRenamed = local.has(dirname(to)) && renameUnlessTaken(from, to)
+    return isRenamed ? describe(to) : move(from, to, replaces)
+  })
 }
 
 function move(from: string, to: string, replaces: boolean): Described | false | undefined {
@@ -126,12 +133,14 @@ function move(from: string, to: string, replaces: boolean): Described | false | 
     fs.renameSync(from, to)
     return describe(to)
   }
+
   try {
     fs.linkSync(from, to)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false
     throw error
   }
+
   try {
     fs.unlinkSync(from)
   } catch (error) {
@@ -149,9 +158,14 @@ function read(path: string, bytes: Uint8Array): number | undefined {
   try {
     const before = fs.fstatSync(descriptor)
     if (!before.isFile() || before.size > bytes.byteLength) return undefined
+
     let at = 0
-    for (let count = 1; at < before.size && count > 0; at += count)
-      count = fs.readSync(descriptor, bytes, at, before.size - at, at)
+    while (at < before.size) {
+      const count = fs.readSync(descriptor, bytes, at, before.size - at, at)
+      if (count === 0) break
+      at += count
+    }
+
     // Check the path instead of the descriptor, to also detect a file that was replaced during the read.
     const after = describe(path)
     const ino = idOf(before, () => fs.fstatSync(descriptor, { bigint: true }))
@@ -162,15 +176,20 @@ function read(path: string, bytes: Uint8Array): number | undefined {
   }
 }
 
+/** Does the work for each item. An error becomes the result of its item. */
 function each<T>(items: readonly T[], work: (item: T, at: number) => Result): Result[] {
   return items.map((item, at) => {
     try {
       return work(item, at)
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException
-      return { code, message }
+      return failureOf(error)
     }
   })
+}
+
+function failureOf(error: unknown): Failed {
+  const { code, message } = error as NodeJS.ErrnoException
+  return { code, message }
 }
 
 const plainSync = systemFunction(
@@ -185,37 +204,65 @@ const plainSync = systemFunction(
 function syncWithOneFlush(paths: readonly string[]): Result[] {
   const fsync = plainSync()
   if (!fsync) return []
+
   using held = new DisposableStack()
-  const firsts = new Map<number, { at: number; descriptor: number }>()
+  const firstOnDevice = new Map<number, { at: number; descriptor: number }>()
   const results = each(paths, (path, at) => {
     using opened = new DisposableStack()
     const descriptor = opened.adopt(fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), fs.closeSync)
     const { dev } = fs.fstatSync(descriptor)
-    if (!firsts.has(dev)) {
-      firsts.set(dev, { at, descriptor })
+
+    if (!firstOnDevice.has(dev)) {
+      firstOnDevice.set(dev, { at, descriptor })
       held.use(opened.move())
-    } else if (fsync(descriptor) !== 0) throw new Error('fsync failed')
+    } else if (fsync(descriptor) !== 0) {
+      throw new Error('fsync failed')
+    }
     return true
   })
-  for (const { at, descriptor } of firsts.values()) [results[at]] = each([descriptor], (one) => void fs.fsyncSync(one))
+
+  for (const { at, descriptor } of firstOnDevice.values()) results[at] = flushDrive(descriptor)
   return results
 }
 
+function flushDrive(descriptor: number): Failed | undefined {
+  try {
+    fs.fsyncSync(descriptor)
+    return undefined
+  } catch (error) {
+    return failureOf(error)
+  }
+}
+
 function carryOut(task: Task): Done {
-  if (task.do === 'look') return { results: each(task.paths, describe) }
-  if (task.do === 'check use') return { results: areInUse(task.paths) }
-  if (task.do === 'check locks') return { results: areLockedBySqlite(task.paths) }
-  if (task.do === 'sync') return { results: syncWithOneFlush(task.paths) }
-  if (task.do === 'move') return { results: moveAll(task) }
-  if (task.do === 'read') return readAll(task)
+  switch (task.do) {
+    case 'look':
+      return { results: each(task.paths, describe) }
+    case 'check use':
+      return { results: areInUse(task.paths) }
+    case 'check locks':
+      return { results: areLockedBySqlite(task.paths) }
+    case 'sync':
+      return { results: syncWithOneFlush(task.paths) }
+    case 'move':
+      return { results: moveAll(task) }
+    case 'read':
+      return readAll(task)
+    case 'write':
+      return { results: writeAll(task) }
+  }
+}
+
+function writeAll({ files, bytes }: Extract<Task, { do: 'write' }>): Result[] {
   let start = 0
-  const results = each(task.files, (file) => {
-    const bytes = task.bytes.subarray(start, file.end)
+  const results = each(files, (file) => {
+    const content = bytes.subarray(start, file.end)
     start = file.end
-    return write(file, bytes)
+    return write(file, content)
   })
-  free(task.bytes)
-  return { results }
+
+  free(bytes)
+  return results
 }
 
 /** The length of a raw leaf's CID: one byte each for version, codec, hash code and digest length, then the SHA-256. */
@@ -226,19 +273,26 @@ let readBuffer = new Uint8Array(0)
 function readAll({ paths, mostBytes, hashes }: Extract<Task, { do: 'read' }>): Done {
   if (readBuffer.byteLength < paths.length * mostBytes) readBuffer = new Uint8Array(paths.length * mostBytes)
   const cids = hashes ? new Uint8Array(paths.length * cidBytes) : undefined
+
   let end = 0
   const results = each(paths, (path, at) => {
     const length = read(path, readBuffer.subarray(end, end + mostBytes))
     if (length === undefined) return undefined
-    cids?.set(Block.of(codecs.raw, readBuffer.subarray(end, end + length)).cid.bytes, at * cidBytes)
+
+    if (cids) {
+      const { cid } = Block.of(codecs.raw, readBuffer.subarray(end, end + length))
+      cids.set(cid.bytes, at * cidBytes)
+    }
     end += length
     return end
   })
+
   return { results, bytes: readBuffer.slice(0, end), cids }
 }
 
 parentPort?.on('message', (task: Task) => {
   const done = carryOut(task)
-  const moved = [done.bytes, done.cids].flatMap((each) => (each ? [each.buffer as ArrayBuffer] : []))
-  parentPort?.postMessage(done, moved)
+  const buffers = [done.bytes, done.cids].filter((array) => array !== undefined)
+  const transferred = buffers.map(({ buffer }) => buffer as ArrayBuffer)
+  parentPort?.postMessage(done, transferred)
 })

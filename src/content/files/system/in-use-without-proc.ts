@@ -16,21 +16,35 @@ export function usedByLsof(files: readonly { path: string; stats: fs.BigIntStats
   const used: string[] = []
   for (let at = 0; at < files.length; at += pathsPerCall) {
     const batch = files.slice(at, at + pathsPerCall)
+    const paths = batch.map(({ path }) => path)
+
     // Ignore the exit code, which is 1 whenever one of the files is not open. Match files by inode, because `lsof`
     // escapes the names that it prints.
-    const { stdout, error } = spawnSync('lsof', ['-w', '-n', '-P', '-Ffali', '--', ...batch.map(({ path }) => path)], {
+    const { stdout, error } = spawnSync('lsof', ['-w', '-n', '-P', '-Ffali', '--', ...paths], {
       encoding: 'utf8',
       env: { PATH: '/usr/sbin:/usr/bin:/usr/local/sbin' },
       timeout: lsofTimeoutMs,
       killSignal: 'SIGKILL',
       maxBuffer: lsofOutputBytesMax,
     })
-    const descriptors = (stdout ?? '').split(/^f/m).filter((fields) => /^(a[wu]|l\S)$/m.test(fields))
-    const inodes = new Set(descriptors.map((fields) => /^i(\d+)$/m.exec(fields)?.[1]))
-    for (const { path, stats } of batch) if (inodes.has(String(fileIdOf(stats.ino)))) used.push(path)
+
+    const inodes = inodesInUse(stdout ?? '')
+    for (const { path, stats } of batch) {
+      if (inodes.has(String(fileIdOf(stats.ino)))) used.push(path)
+    }
     if (error) break
   }
   return used
+}
+
+/**
+ * Each line of the output begins with a letter: `f` starts a descriptor, `a` is its access mode, `l` its lock and `i`
+ * its inode.
+ */
+function inodesInUse(lsofOutput: string): Set<string | undefined> {
+  const descriptors = lsofOutput.split(/^f/m)
+  const writingOrLocked = descriptors.filter((fields) => /^(a[wu]|l\S)$/m.test(fields))
+  return new Set(writingOrLocked.map((fields) => /^i(\d+)$/m.exec(fields)?.[1]))
 }
 
 /** UV_FS_O_EXLOCK, which libuv turns into a share mode of 0 on Windows. */

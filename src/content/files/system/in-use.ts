@@ -17,30 +17,43 @@ interface Candidate {
 /** For each path, whether a program is using the file. All false where the system does not report that. */
 export function areInUse(paths: readonly string[]): boolean[] {
   if (platform.openFilesFrom === 'exclusive open') return paths.map(refusesExclusiveOpen)
-  const candidates = paths.flatMap((path): Candidate[] => {
+
+  const candidates: Candidate[] = []
+  for (const path of paths) {
     const stats = attempt(() => fs.lstatSync(path, { bigint: true }))
-    return stats?.isFile() ? [{ path, stats }] : []
-  })
+    if (stats?.isFile()) candidates.push({ path, stats })
+  }
+
   const used = platform.openFilesFrom === 'lsof' ? new Set(usedByLsof(candidates)) : usedByProc(candidates)
   return paths.map((path) => used.has(path))
 }
+
+/** Matches a shared, writable mapping in /proc/PID/maps. */
+const writableMapping = / .w.s \w+ (\w+):(\w+) (\d+) /g
 
 function usedByProc(candidates: Candidate[]): Set<string> {
   const byName = Map.groupBy(candidates, ({ path }) => basename(path))
   const held = new Set(locked())
   const used = new Set<string>()
-  for (const id of candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []) {
+
+  const processIds = candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []
+  for (const id of processIds) {
     const maps = readText(`/proc/${id}/maps`)
     // Skip a process without a readable memory map. It is a kernel thread, which has no files, or belongs to another
     // user, whose descriptors are hidden too.
     if (maps === '') continue
+
     for (const path of writtenBy(id, byName)) used.add(path)
-    for (const mapped of identitiesIn(maps, / .w.s \w+ (\w+):(\w+) (\d+) /g)) held.add(mapped)
+    for (const mapped of identitiesIn(maps, writableMapping)) held.add(mapped)
   }
+
   // Read /proc/locks a second time: it is read in pieces, and can skip entries if locks change meanwhile.
   for (const identity of locked()) held.add(identity)
+
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
-  for (const { path, stats } of candidates) if (held.has(identityOf(mounts, path, stats))) used.add(path)
+  for (const { path, stats } of candidates) {
+    if (held.has(identityOf(mounts, path, stats))) used.add(path)
+  }
   return used
 }
 
@@ -62,6 +75,7 @@ export function areLockedBySqlite(paths: readonly string[]): boolean[] {
   // Read /proc/locks twice, because a single read can skip entries if locks change meanwhile.
   const held = new Set(identitiesIn(readText('/proc/locks') + readText('/proc/locks'), sqliteWriteLock))
   if (held.size === 0) return paths.map(() => false)
+
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
   return paths.map((path) => {
     const stats = attempt(() => fs.lstatSync(path, { bigint: true }))
@@ -80,17 +94,26 @@ function locked(): Generator<string> {
 function* writtenBy(id: string, byName: ReadonlyMap<string, Candidate[]>): Generator<string> {
   for (const descriptor of list(`/proc/${id}/fd`)) {
     const link = `/proc/${id}/fd/${descriptor}`
-    const named = byName.get(basename(attempt(() => fs.readlinkSync(link)) ?? ''))
+    const target = attempt(() => fs.readlinkSync(link)) ?? ''
+    const named = byName.get(basename(target))
     if (!named) continue
+
     // The mode of the link is the access mode of the descriptor.
     const isWritable = attempt(() => fs.lstatSync(link).mode & 0o200)
-    if (!isWritable && !/^lock:.* (POSIX|FLOCK|OFDLCK) /m.test(readText(`/proc/${id}/fdinfo/${descriptor}`))) continue
+    if (!isWritable && !holdsLock(id, descriptor)) continue
+
     const open = attempt(() => fs.statSync(link, { bigint: true }))
     // A pass-through mount shows the same file under another device number, so the same inode on another device also
     // matches if the mtime is equal.
-    for (const { path, stats } of named)
-      if (stats.ino === open?.ino && (stats.dev === open.dev || stats.mtimeNs === open.mtimeNs)) yield path
+    for (const { path, stats } of named) {
+      const isSameFile = stats.ino === open?.ino && (stats.dev === open.dev || stats.mtimeNs === open.mtimeNs)
+      if (isSameFile) yield path
+    }
   }
+}
+
+function holdsLock(id: string, descriptor: string): boolean {
+  return /^lock:.* (POSIX|FLOCK|OFDLCK) /m.test(readText(`/proc/${id}/fdinfo/${descriptor}`))
 }
 
 /**

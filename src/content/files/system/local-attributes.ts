@@ -30,50 +30,59 @@ const boundToContent = /^(security\.(capability|ima|evm)|com\.apple\.(decmpfs|pr
 /** The extended attributes that users and their programs set, as opposed to labels that a system puts on every file. */
 const setByUsers = /^(user\.|system\.posix_acl_|com\.apple\.(metadata:_kMDItemUserTags|ResourceFork))/
 
+/** Many file systems have no extended attributes, or refuse to change a mode. */
+function unsupported(): undefined {}
+
 async function namesAt(path: string): Promise<string[]> {
-  return (await (await library())?.listAttributes(path).catch(() => [])) ?? []
+  const xattr = await library()
+  const names = await xattr?.listAttributes(path).catch(unsupported)
+  return names ?? []
 }
 
 export async function hasExtendedAttributes(path: string): Promise<boolean> {
-  return (await namesAt(path)).some((name) => setByUsers.test(name))
+  const names = await namesAt(path)
+  return names.some((name) => setByUsers.test(name))
 }
 
 /** One attribute as text. Undefined if it is not set, or cannot be read. */
 export async function readNote(path: string, name: string): Promise<string | undefined> {
-  // Many file systems have no extended attributes.
-  return (await (await library())?.getAttribute(path, name).catch(() => undefined))?.toString()
+  const xattr = await library()
+  const value = await xattr?.getAttribute(path, name).catch(unsupported)
+  return value?.toString()
 }
 
 /** Sets or removes one attribute, where the file system allows that. */
 export async function writeNote(path: string, name: string, text: string | undefined): Promise<void> {
   const xattr = await library()
-  await (text === undefined ? xattr?.removeAttribute(path, name) : xattr?.setAttribute(path, name, text))?.catch(
-    // Many file systems have no extended attributes.
-    () => {},
-  )
+  const change = text === undefined ? xattr?.removeAttribute(path, name) : xattr?.setAttribute(path, name, text)
+  await change?.catch(unsupported)
 }
 
 /** Copies the local attributes to a new file, without changing its mode. Returns the kinds that could not be copied. */
 export async function inheritAttributes(from: string, to: string): Promise<LocalAttribute[]> {
   const [old, fresh, names] = await Promise.all([lstat(from), lstat(to), namesAt(from)])
   const lost = new Set<LocalAttribute>()
+
   if (names.length > 0) {
     const xattr = (await library())!
+
     // Make the file writable, which setting an attribute requires. Its mode is restored afterwards, which also undoes
     // any change of the mode by an ACL.
-    await chmod(to, 0o600).catch(() => {})
-    for (const name of names
-      .filter((each) => !boundToContent.test(each))
-      .sort()
-      .reverse())
+    await chmod(to, 0o600).catch(unsupported)
+
+    const inherited = names.filter((name) => !boundToContent.test(name))
+    for (const name of inherited.sort().reverse()) {
       await xattr
         .getAttribute(from, name)
         .then((value) => xattr.setAttribute(to, name, value ?? ''))
         .catch(() => lost.add('extended attributes'))
-    // A disk that refuses this has also refused the change above.
-    await chmod(to, fresh.mode & 0o777).catch(() => {})
+    }
+
+    await chmod(to, fresh.mode & 0o777).catch(unsupported)
   }
+
   if (old.gid !== fresh.gid) await lchown(to, -1, old.gid).catch(() => lost.add('group'))
   if (old.uid !== fresh.uid) await lchown(to, old.uid, -1).catch(() => lost.add('owner'))
+
   return [...lost]
 }

@@ -29,7 +29,7 @@ export interface SmallFile extends Attributes {
  */
 class FileThread {
   isOpen = true
-  readonly #worker = begin()
+  readonly #worker = startWorker()
   readonly #waiting: PromiseWithResolvers<Done>[] = []
   #cancelEnd = (): void => {}
 
@@ -41,6 +41,7 @@ class FileThread {
     this.#worker.postMessage(task, transfer)
     this.#cancelEnd()
     this.#worker.ref()
+
     const answer = Promise.withResolvers<Done>()
     this.#waiting.push(answer)
     return answer.promise
@@ -49,6 +50,7 @@ class FileThread {
   #answered(done: Done): void {
     this.#waiting.shift()?.resolve(done)
     if (this.#waiting.length > 0) return
+
     this.#worker.unref()
     this.#cancelEnd = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
   }
@@ -64,13 +66,18 @@ class FileThread {
 const threads = new Map<string, FileThread>()
 
 function perform(task: Task, transfer: ArrayBuffer[] = []): Promise<Done> {
-  const first = 'paths' in task ? task.paths[0] : 'moves' in task ? task.moves[0]?.to : task.files[0]?.path
-  const disk = diskOf(first ?? '')
+  const disk = diskOf(firstPathOf(task) ?? '')
   if (!threads.get(disk)?.isOpen) threads.set(disk, new FileThread())
   return threads.get(disk)!.perform(task, transfer)
 }
 
-function begin(): Worker {
+function firstPathOf(task: Task): string | undefined {
+  if ('paths' in task) return task.paths[0]
+  if ('moves' in task) return task.moves[0]?.to
+  return task.files[0]?.path
+}
+
+function startWorker(): Worker {
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
   return new Worker(new URL(`./file-thread.${extension}`, import.meta.url), {
     // Do not inherit the host application's flags, such as --input-type or --import. They are meant for its own code.
@@ -83,17 +90,19 @@ function begin(): Worker {
 /** `lstat` of each path; undefined for a path that does not exist. */
 export async function describeAll(paths: string[]): Promise<(Described | undefined | Error)[]> {
   const { results } = await perform({ do: 'look', paths })
-  return results.map((each, at) =>
-    isFailed(each) ? diskError(errorOf(each), 'read', paths[at]!) : (each as Described),
-  )
+  return results.map((result, at) => (isFailed(result) ? errorOf(result, 'read', paths[at]!) : (result as Described)))
 }
 
-/** Makes files durable with one flush of each drive, and skips missing ones. False if that is unavailable. Throws disk errors. */
+/**
+ * Makes files durable with one flush of each drive, and skips missing ones. False if that is unavailable. Throws disk
+ * errors.
+ */
 export async function syncWithOneFlush(files: readonly { at: string; path: string }[]): Promise<boolean> {
   const { results } = await perform({ do: 'sync', paths: files.map(({ at }) => at) })
   for (const [at, result] of results.entries()) {
-    const error = isFailed(result) && diskError(errorOf(result), 'write', files[at]!.path)
-    if (error && error.code !== 'NOT_FOUND_PATH') throw error
+    if (!isFailed(result)) continue
+    const error = errorOf(result, 'write', files[at]!.path)
+    if (error.code !== 'NOT_FOUND_PATH') throw error
   }
   return results.length === files.length
 }
@@ -130,9 +139,11 @@ async function checked(check: 'check use' | 'check locks', paths: string[]): Pro
 export async function addAll(run: AddRun, paths: string[]): Promise<(Part | undefined)[]> {
   const mostBytes = Math.min(limits.inlineBytesMax, run.profile.chunkBytes)
   const giveBack = await run.bytesInFlight.take(paths.length * mostBytes)
+
   try {
     const { results, bytes, cids } = await perform({ do: 'read', paths, mostBytes, hashes: run.profile.rawLeaves })
     const cidBytes = (cids?.byteLength ?? 0) / paths.length
+
     const parts: (Part | undefined)[] = []
     let start = 0
     for (const [at, end] of results.entries()) {
@@ -140,9 +151,11 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
         parts.push(undefined)
         continue
       }
+
       const cid = cids && cidFrom(cids.subarray(at * cidBytes, (at + 1) * cidBytes))
       const leaf = await run.putLeaf(bytes!.subarray(start, end), 0, paths[at]!, { cid })
       start = end
+
       // The file is complete: it has only one leaf, which is also its root.
       run.files++
       parts.push(leaf)
@@ -164,18 +177,22 @@ export async function writeAll(
 ): Promise<void> {
   const temporaries = files.map(({ path }) => temporaryPath(path, random))
   for (const path of temporaries) underWay.add(path)
+
   try {
     let end = 0
     const tasks = files.map(({ bytes, mode, mtimeMs }, at) => {
       end += bytes.byteLength
       return { path: temporaries[at]!, end, mode, mtimeMs }
     })
+
     const bytes = Buffer.allocUnsafeSlow(end)
     for (const [at, file] of files.entries()) bytes.set(file.bytes, tasks[at]!.end - file.bytes.byteLength)
+
     const { results } = await perform({ do: 'write', files: tasks, bytes }, [bytes.buffer])
-    const written = (each: Result, at: number) =>
-      isFailed(each) ? diskError(errorOf(each), 'write', files[at]!.path) : temporaries[at]!
-    await place(results.map(written))
+    const written = results.map((result, at) =>
+      isFailed(result) ? errorOf(result, 'write', files[at]!.path) : temporaries[at]!,
+    )
+    await place(written)
   } finally {
     for (const path of temporaries) underWay.delete(path)
   }
@@ -193,11 +210,12 @@ export async function moveAll(
   // in it that wait would delay all other files.
   if (platform.hasSharingViolations)
     return await Promise.all(moves.map(({ from, to }) => moveOne(from, to, replaces).catch((error: Error) => error)))
+
   const { results } = await perform({ do: 'move', moves, replaces })
-  return results.map((each, at) => {
-    if (isFailed(each)) return diskError(errorOf(each), 'write', moves[at]!.to)
-    if (each === undefined) return null
-    return typeof each === 'object' ? each : undefined
+  return results.map((result, at) => {
+    if (isFailed(result)) return errorOf(result, 'write', moves[at]!.to)
+    if (result === undefined) return null
+    return typeof result === 'object' ? result : undefined
   })
 }
 
@@ -211,7 +229,7 @@ function isFailed(result: Result): result is Failed {
   return typeof result === 'object' && 'message' in result
 }
 
-/** Rebuilds an Error from the plain data that the thread has sent. */
-function errorOf({ code, message }: Failed): Error {
-  return Object.assign(new Error(message), { code })
+/** Rebuilds an error from the plain data that the thread has sent. */
+function errorOf({ code, message }: Failed, doing: string, path: string): ReturnType<typeof diskError> {
+  return diskError(Object.assign(new Error(message), { code }), doing, path)
 }

@@ -7,11 +7,15 @@ import { basename } from 'node:path'
 import { noteMounts, onDisk } from '../../../base/disk-calls.ts'
 import { platform } from '../../../base/platform.ts'
 
-/** Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a directory. */
+/**
+ * Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a
+ * directory.
+ */
 export async function readMounts(): Promise<ReadonlyMap<string, string>> {
   // Read synchronously: every file save calls this several times, and the kernel answers from memory, faster than a
   // round trip to the thread pool.
-  const mounts = parseMounts(await Promise.try(() => readFileSync('/proc/self/mountinfo', 'utf8')).catch(() => ''))
+  const mountinfo = await Promise.try(() => readFileSync('/proc/self/mountinfo', 'utf8')).catch(() => '')
+  const mounts = parseMounts(mountinfo)
   if (mounts.size > 0) noteMounts(mounts)
   return mounts
 }
@@ -33,10 +37,12 @@ export function parseMounts(mountinfo: string): Map<string, string> {
 export async function mountInstanceOf(device: number): Promise<string | undefined> {
   const major = (device >>> 8) & 0xfff
   const minor = (device & 0xff) | ((device >>> 12) & 0xfff00)
+
   try {
     const name = basename(await readlink(`/sys/dev/block/${major}:${minor}`))
     const { ino } = await Promise.any(['ext4', 'xfs', 'f2fs'].map((type) => stat(`/sys/fs/${type}/${name}`)))
-    return `${(await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()} ${ino}`
+    const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
+    return `${bootId.trim()} ${ino}`
   } catch {
     return undefined
   }
@@ -83,7 +89,8 @@ const types = new Map<number, FileSystemType>([
 export async function fileSystemAt(path: string): Promise<FileSystemType> {
   // An unknown type is trusted with nothing.
   const stats = platform.hasLinuxCalls ? await onDisk(path, () => statfs(path)).catch(() => undefined) : undefined
-  return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
+  const known = stats && types.get(stats.type >>> 0)
+  return known ?? { type: 'unknown', ...unknown }
 }
 
 /**

@@ -12,7 +12,8 @@ export const stubOf = (path: string): string => path.replace(/[^/]+$/, '.$&.iclo
 
 /** The path that a stub stands for; undefined if this is not the name of a stub. */
 export function evictedBy(stub: string): string | undefined {
-  const path = stub.endsWith('.icloud') ? stub.replace(/(?<=^|\/)\.(?!\.{1,2}\.icloud$)([^/]+)\.icloud$/, '$1') : stub
+  if (!stub.endsWith('.icloud')) return undefined
+  const path = stub.replace(/(?<=^|\/)\.(?!\.{1,2}\.icloud$)([^/]+)\.icloud$/, '$1')
   return path === stub ? undefined : path
 }
 
@@ -22,17 +23,24 @@ export const stubBytesMax = 4_096
 export function evictedSize(stub: Uint8Array): number | undefined {
   const bytes = Buffer.from(stub)
   if (bytes.indexOf('bplist00') !== 0 || !bytes.includes('NSURLFileSizeKey')) return undefined
+
   const integerAt = (at: number, length: number): number =>
     bytes.subarray(at, at + length).reduce((sum, byte) => sum * 256 + byte, 0)
+
   // The trailer locates a table with the offset of each object.
   const trailer = bytes.length - 32
-  const width = integerAt(trailer + 6, 1)
+  const offsetBytes = integerAt(trailer + 6, 1)
   const count = integerAt(trailer + 8, 8)
   const table = integerAt(trailer + 24, 8)
-  if (width === 0 || table + count * width !== trailer) return undefined
-  const offsets = Array.from({ length: count }, (_, at) => integerAt(table + at * width, width))
-  const found = offsets.find((offset) => integerAt(offset, 1) >> 4 === 1)
-  return found === undefined ? undefined : integerAt(found + 1, 2 ** (bytes[found]! & 0xf))
+  if (offsetBytes === 0 || table + count * offsetBytes !== trailer) return undefined
+
+  // An object begins with a marker. Its high half is 1 for an integer, and its low half is the log2 of the length.
+  for (let index = 0; index < count; index++) {
+    const offset = integerAt(table + index * offsetBytes, offsetBytes)
+    const marker = integerAt(offset, 1)
+    if (marker >> 4 === 1) return integerAt(offset + 1, 2 ** (marker & 0xf))
+  }
+  return undefined
 }
 
 /** Devices on which some file has had allocated blocks. Some FUSE drivers report zero blocks for every file. */
@@ -46,7 +54,9 @@ const inlineBytesMax = 4_096
  */
 export function lacksBlocks({ mode, size, blocks, dev }: Allocation): boolean {
   if (blocks > 0) devicesWithBlocks.add(dev)
-  if (blocks > 0 || size === 0 || (mode & constants.S_IFMT) !== constants.S_IFREG) return false
+
+  const isFile = (mode & constants.S_IFMT) === constants.S_IFREG
+  if (blocks > 0 || size === 0 || !isFile) return false
   return platform.hasPlaceholders || devicesWithBlocks.has(dev)
 }
 
@@ -58,7 +68,9 @@ export async function isPlaceholder(path: string, { size }: Allocation): Promise
 
 /** True on macOS and Windows, and on Linux for FUSE (cloud drives) and 9P (the disks of Windows in WSL). */
 export async function mayHavePlaceholders(directory: string): Promise<boolean> {
-  return platform.hasPlaceholders || ['FUSE', '9P'].includes((await fileSystemAt(directory)).type)
+  if (platform.hasPlaceholders) return true
+  const { type } = await fileSystemAt(directory)
+  return type === 'FUSE' || type === '9P'
 }
 
 const windows = { invalid: 0xffff_ffff, offline: 0x1000, recallOnDataAccess: 0x40_0000 }
@@ -77,13 +89,16 @@ const systemCheck = systemFunction((ffi): ((path: string) => boolean) => {
       return attributes !== windows.invalid && (attributes & (windows.offline | windows.recallOnDataAccess)) !== 0
     }
   }
+
   const { functions } = ffi.dlopen(null, {
     getattrlist: { arguments: ['string', 'pointer', 'pointer', 'uint64', 'uint32'], return: 'int32' },
   })
+
   // The request is a `struct attrlist`. The answer is a 4-byte length followed by `st_flags`.
   const request = Buffer.from(Uint32Array.of(macos.bitmapCount, macos.commonFlags, 0, 0, 0, 0).buffer)
   const answer = Buffer.alloc(8)
-  return (path) =>
-    functions.getattrlist(path, request, answer, BigInt(answer.length), macos.noFollow) === 0 &&
-    (answer.readUInt32LE(4) & macos.dataless) !== 0
+  return (path) => {
+    const status = functions.getattrlist(path, request, answer, BigInt(answer.length), macos.noFollow)
+    return status === 0 && (answer.readUInt32LE(4) & macos.dataless) !== 0
+  }
 })

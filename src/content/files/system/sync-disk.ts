@@ -20,13 +20,17 @@ const shells = new Map<number, Shell>()
  * Syncs the file system that contains a directory, given by its absolute path. False if that fails or is unsupported.
  */
 export async function syncDisk(folder: string, disk: number): Promise<boolean> {
-  if (folder.includes('\n') || !(await fileSystemAt(folder)).bulkSync) return false
+  if (folder.includes('\n')) return false
+  const { bulkSync } = await fileSystemAt(folder)
+  if (!bulkSync) return false
+
   try {
     if (!shells.get(disk)?.isOpen) shells.set(disk, new Shell())
   } catch {
     // The limit on processes or open files has been reached.
     return false
   }
+
   return await shells.get(disk)!.sync(folder)
 }
 
@@ -54,8 +58,12 @@ class Shell {
   }
 
   #onOutput(letters: string): void {
-    for (const letter of letters) this.#waiting.shift()?.(letter === 'y')
+    for (const letter of letters) {
+      const answer = this.#waiting.shift()
+      answer?.(letter === 'y')
+    }
     if (this.#waiting.length > 0) return
+
     this.#output.unref()
     this.#cancelEnd = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
   }

@@ -21,26 +21,32 @@ const togetherLeast = 64
 
 /** Resolves when the bytes of all these files are durable. Missing files are skipped; other disk errors are thrown. */
 export async function syncTogether(files: readonly Written[]): Promise<void> {
-  if (platform.syncFlushesDrive && files.length > 1 && (await syncWithOneFlush(files))) return
-  if (files.length >= togetherLeast) {
-    // The files may be on several file systems, since disks can be mounted inside a directory tree.
-    const folders = [...new Set(files.map(({ at }) => dirname(at)))].map((folder) => resolve(folder))
-    const found = await Promise.all(folders.map(describe))
-    const disks = new Map(folders.map((folder, at) => [found[at]?.dev, folder]))
-    if ((await Promise.all(Array.from(disks, ([disk = 0, folder]) => syncDisk(folder, disk)))).every(Boolean)) return
-  }
+  const canFlushOnce = platform.syncFlushesDrive && files.length > 1
+  if (canFlushOnce && (await syncWithOneFlush(files))) return
+  if (files.length >= togetherLeast && (await syncFileSystems(files))) return
+
   await using lanes = new Lanes(limits.filesInFlightMax, {})
-  for (const file of files)
-    await lanes.start(() =>
-      syncOne(file).catch((error) => {
-        if (codeOf(error) !== 'NOT_FOUND_PATH') throw error
-      }),
-    )
+  for (const file of files) await lanes.start(() => syncOne(file).catch(ignoreMissing))
   await lanes.idle()
+}
+
+/** The files may be on several file systems, since disks can be mounted inside a directory tree. False if any fails. */
+async function syncFileSystems(files: readonly Written[]): Promise<boolean> {
+  const parents = new Set(files.map(({ at }) => dirname(at)))
+  const folders = Array.from(parents, (folder) => resolve(folder))
+  const stats = await Promise.all(folders.map(describe))
+  const folderByDisk = new Map(folders.map((folder, at) => [stats[at]?.dev, folder]))
+
+  const synced = await Promise.all(Array.from(folderByDisk, ([disk = 0, folder]) => syncDisk(folder, disk)))
+  return synced.every(Boolean)
 }
 
 async function syncOne({ at, path }: Written): Promise<void> {
   // Read access is enough to sync a file, except on Windows.
-  const descriptor = await (platform.syncNeedsWriteAccess ? openToSync(at, path) : openToRead(at))
+  const descriptor = platform.syncNeedsWriteAccess ? await openToSync(at, path) : await openToRead(at)
   await syncFile(descriptor, path).finally(() => closeFile(descriptor, path))
+}
+
+function ignoreMissing(error: unknown): void {
+  if (codeOf(error) !== 'NOT_FOUND_PATH') throw error
 }

@@ -13,6 +13,8 @@ export interface KeptAttributes {
 
 const modeField = 7
 const mtimeField = 8
+/** The tag of `mtimeField`, with the wire type for a nested message. */
+const mtimeTag = mtimeField * 8 + 2
 const secondsTag = 0x08
 const nanosecondsTag = 0x15
 const nsPerSecond = 1_000_000_000n
@@ -20,16 +22,24 @@ const nsPerSecond = 1_000_000_000n
 export function attributeBytes({ mode, mtimeNs }: KeptAttributes): Uint8Array {
   const pieces = mode === undefined ? [] : varintField(modeField, mode)
   if (mtimeNs !== undefined) {
-    const nanoseconds = ((mtimeNs % nsPerSecond) + nsPerSecond) % nsPerSecond
-    const time = [secondsTag, ...varint64((mtimeNs - nanoseconds) / nsPerSecond)]
-    if (nanoseconds > 0n) {
-      const fraction = Buffer.alloc(4)
-      fraction.writeUInt32LE(Number(nanoseconds))
-      time.push(nanosecondsTag, ...fraction)
-    }
-    pieces.push(Uint8Array.of(mtimeField * 8 + 2, time.length, ...time))
+    const time = timeBytes(mtimeNs)
+    pieces.push(Uint8Array.of(mtimeTag, time.length, ...time))
   }
   return Buffer.concat(pieces)
+}
+
+function timeBytes(mtimeNs: bigint): number[] {
+  // The fraction is never negative, even for a time before 1970.
+  const nanoseconds = ((mtimeNs % nsPerSecond) + nsPerSecond) % nsPerSecond
+  const seconds = (mtimeNs - nanoseconds) / nsPerSecond
+
+  const time = [secondsTag, ...varint64(seconds)]
+  if (nanoseconds > 0n) {
+    const fraction = Buffer.alloc(4)
+    fraction.writeUInt32LE(Number(nanoseconds))
+    time.push(nanosecondsTag, ...fraction)
+  }
+  return time
 }
 
 /**
@@ -51,6 +61,7 @@ export function attributesIn(data: Uint8Array): Attributes {
 
 function timeIn(bytes: Uint8Array): number | undefined {
   if (bytes[0] !== secondsTag) return undefined
+
   let seconds = 0n
   let at = 1
   for (let shift = 0n; at < bytes.byteLength; shift += 7n) {
@@ -58,6 +69,7 @@ function timeIn(bytes: Uint8Array): number | undefined {
     seconds |= BigInt(byte & 0x7f) << shift
     if (byte < 0x80) break
   }
+
   const hasFraction = bytes[at] === nanosecondsTag && bytes.byteLength >= at + 5
   const nanoseconds = hasFraction ? Buffer.from(bytes).readUInt32LE(at + 1) : 0
   return Number(BigInt.asIntN(64, seconds)) * 1_000 + nanoseconds / 1e6
@@ -66,6 +78,9 @@ function timeIn(bytes: Uint8Array): number | undefined {
 function varint64(value: bigint): number[] {
   const bytes: number[] = []
   let left = BigInt.asUintN(64, value)
-  for (; left > 0x7fn; left >>= 7n) bytes.push(Number(left & 0x7fn) | 0x80)
+  while (left > 0x7fn) {
+    bytes.push(Number(left & 0x7fn) | 0x80)
+    left >>= 7n
+  }
   return [...bytes, Number(left)]
 }

@@ -17,7 +17,8 @@ const smallest = [24, 2 ** 8, 2 ** 16, 2 ** 32]
 export function scanCborLinks(bytes: Uint8Array, skipRaw: boolean): CID[] | undefined {
   const scanner = new CborLinkScanner(bytes, skipRaw)
   try {
-    return scanner.item(0) && scanner.at === bytes.length ? scanner.links : undefined
+    const isAccepted = scanner.item(0) && scanner.at === bytes.length
+    return isAccepted ? scanner.links : undefined
   } catch {
     // A malformed CID.
     return undefined
@@ -39,28 +40,49 @@ class CborLinkScanner {
   item(depth: number): boolean {
     const first = this.#bytes[this.at]
     if (first === undefined || depth > depthMax) return false
-    if (first >= falseByte && first <= nullByte) return this.#skip(1)
+    const isBooleanOrNull = first >= falseByte && first <= nullByte
+    if (isBooleanOrNull) return this.#skip(1)
+
     const kind = first >> 5
     const count = this.#head(kind)
     if (count < 0) return false
-    if (kind === major.count) return true
-    if (kind === major.bytes || kind === major.text) return this.#skip(count)
-    if (kind === major.tag) return count === cidTag && this.#link()
-    if (kind === major.map) return this.#map(count, depth)
-    if (kind !== major.list) return false
-    for (let index = 0; index < count; index++) if (!this.item(depth + 1)) return false
+
+    switch (kind) {
+      case major.count:
+        return true
+      case major.bytes:
+      case major.text:
+        return this.#skip(count)
+      case major.tag:
+        return count === cidTag && this.#link()
+      case major.map:
+        return this.#map(count, depth)
+      case major.list:
+        return this.#list(count, depth)
+      default:
+        return false
+    }
+  }
+
+  #list(size: number, depth: number): boolean {
+    for (let index = 0; index < size; index++) if (!this.item(depth + 1)) return false
     return true
   }
 
-  /** Keys must be lowercase words in canonical order. That excludes duplicates, and keys that JavaScript would reorder. */
+  /**
+   * Keys must be lowercase words in canonical order. That excludes duplicates, and keys that JavaScript would reorder.
+   */
   #map(size: number, depth: number): boolean {
     let last = ''
     for (let index = 0; index < size; index++) {
       const length = this.#head(major.text)
       if (length < 1 || length > 32 || !this.#skip(length)) return false
+
       const key = String.fromCharCode(...this.#bytes.subarray(this.at - length, this.at))
       const isNext = key.length > last.length || (key.length === last.length && key > last)
-      if (!isNext || !/^[a-z]+$/.test(key) || !this.item(depth + 1)) return false
+      if (!isNext || !/^[a-z]+$/.test(key)) return false
+
+      if (!this.item(depth + 1)) return false
       last = key
     }
     return true
@@ -68,10 +90,12 @@ class CborLinkScanner {
 
   #link(): boolean {
     const length = this.#head(major.bytes)
+    // The CID follows a zero byte.
     const from = this.at + 1
     if (length < 1 || this.#bytes[this.at] !== 0 || !this.#skip(length)) return false
-    if (!this.#skipRaw || !isUsualRawCid(this.#bytes, from, this.at))
-      this.links.push(cidFrom(copyOf(this.#bytes, from, this.at)))
+
+    const isSkipped = this.#skipRaw && isUsualRawCid(this.#bytes, from, this.at)
+    if (!isSkipped) this.links.push(cidFrom(copyOf(this.#bytes, from, this.at)))
     return true
   }
 
@@ -79,13 +103,18 @@ class CborLinkScanner {
   #head(kind: number): number {
     const first = this.#bytes[this.at++]
     if (first === undefined || first >> 5 !== kind) return -1
+
     const small = first & 0x1f
     if (small < 24) return small
+
+    // 24 to 27 announce a number of 1, 2, 4 or 8 bytes.
     const from = this.at
     if (small > 27 || !this.#skip(1 << (small - 24))) return -1
+
     let count = 0
     for (let at = from; at < this.at; at++) count = count * 256 + this.#bytes[at]!
-    return count >= smallest[small - 24]! && count <= Number.MAX_SAFE_INTEGER ? count : -1
+    const isCanonical = count >= smallest[small - 24]!
+    return isCanonical && count <= Number.MAX_SAFE_INTEGER ? count : -1
   }
 
   #skip(length: number): boolean {

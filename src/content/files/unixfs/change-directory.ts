@@ -16,6 +16,7 @@ export async function changeDirectoryLinks(
 ): Promise<Part | undefined> {
   const node = unixfsOf(await deps.reader.get(root))
   if (node.type !== 'directory') return await changeHamt(deps, node, changes)
+
   const links = node.links.filter(({ name }) => !changes.has(name)).map(packed)
   for (const link of changes.values()) if (link) links.push(link)
   return await putDirectory(deps, links)
@@ -29,6 +30,9 @@ export async function putDirectory(
 ): Promise<Part> {
   const blocks = directoryBlocks(profile, links, more)
   let next = blocks.next()
-  for (; !next.done; next = blocks.next()) await writer.put(next.value)
+  while (!next.done) {
+    await writer.put(next.value)
+    next = blocks.next()
+  }
   return next.value
 }

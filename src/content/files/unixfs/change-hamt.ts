@@ -19,7 +19,8 @@ export type EntryChanges = ReadonlyMap<string, PackedLink | undefined>
 interface Change {
   hash: string
   name: string
-  now: PackedLink | undefined
+  /** The new link; undefined removes the entry. */
+  link: PackedLink | undefined
 }
 
 interface Changing extends ChangeHamtDeps {
@@ -44,11 +45,15 @@ export async function changeHamt(
 ): Promise<Part | undefined> {
   const links = shardLinks(deps.profile, root)
   if (!links) return undefined
-  const all = Array.from(changes, ([name, now]) => ({ hash: hashOf(deps.profile, name), name, now }))
+
+  const hashed = Array.from(changes, ([name, link]) => ({ hash: hashOf(deps.profile, name), name, link }))
   const changing = { ...deps, grownBytes: 0 }
-  const after = await changeLevel(changing, links, all, 0)
+  const after = await changeLevel(changing, links, hashed, 0)
+
   // The directory was large enough for a HAMT before, so it has to be measured only if it may have shrunk.
-  return changing.grownBytes >= 0 || (await isLarge(deps, after)) ? await putLevel(deps, after) : undefined
+  const staysSharded = changing.grownBytes >= 0 || (await isLarge(deps, after))
+  if (!staysSharded) return undefined
+  return await putLevel(deps, after)
 }
 
 async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[]): Promise<Part> {
@@ -67,19 +72,24 @@ function shardLinks(profile: Profile, node: UnixfsNode): Link[] | undefined {
 
 async function changeLevel(deps: Changing, links: Link[], changes: Change[], depth: number): Promise<Link[]> {
   const bySlot = new Map(links.map((link) => [slotIn(link.name), link]))
-  for (const [slot, some] of Map.groupBy(changes, ({ hash }) => hash.charCodeAt(depth))) {
-    const left = await changeSlot(deps, bySlot.get(slot), some, depth + 1)
-    const prefix = slot.toString(16).toUpperCase().padStart(digits, '0')
-    if (!left) bySlot.delete(slot)
-    else if ('part' in left) bySlot.set(slot, { name: prefix, cid: left.part.cid, tsize: left.part.tsize })
-    else {
-      const { name, cid, tsize } = unpacked(left.entry.entry)
-      bySlot.set(slot, { name: prefix + name, cid, tsize })
-    }
+
+  for (const [slot, slotChanges] of Map.groupBy(changes, ({ hash }) => hash.charCodeAt(depth))) {
+    const content = await changeSlot(deps, bySlot.get(slot), slotChanges, depth + 1)
+    if (content) bySlot.set(slot, linkToSlot(slot, content))
+    else bySlot.delete(slot)
   }
-  return Array.from(bySlot)
-    .sort(([one], [other]) => one - other)
-    .map(([, link]) => link)
+
+  const inSlotOrder = Array.from(bySlot).sort(([a], [b]) => a - b)
+  return inSlotOrder.map(([, link]) => link)
+}
+
+/** A link to a deeper level is named after its slot. A link to an entry has the entry's name after that. */
+function linkToSlot(slot: number, content: NonNullable<SlotContent>): Link {
+  const prefix = slot.toString(16).toUpperCase().padStart(digits, '0')
+  if ('part' in content) return { name: prefix, cid: content.part.cid, tsize: content.part.tsize }
+
+  const { name, cid, tsize } = unpacked(content.entry.entry)
+  return { name: prefix + name, cid, tsize }
 }
 
 async function changeSlot(
@@ -91,38 +101,56 @@ async function changeSlot(
   const below = link && isLevel(link) ? await linksOf(deps, link.cid) : undefined
   if (below) {
     const after = await changeLevel(deps, below, changes, depth)
-    const [only, second] = after
-    if (!only) return undefined
+    const [first] = after
+    if (!first) return undefined
+
     // A level with a single entry collapses into its parent's slot.
-    return second || isLevel(only) ? { part: await putLevel(deps, after) } : { entry: entryOf(deps.profile, only) }
+    if (after.length === 1 && !isLevel(first)) return { entry: entryOf(deps.profile, first) }
+    return { part: await putLevel(deps, after) }
   }
+
+  const entries = changedEntries(deps, link, changes)
+  const [first] = entries
+  if (!first) return undefined
+  if (entries.length === 1) return { entry: first }
+
+  // Several entries share the slot, so they need deeper levels.
+  const blocks = levelBlocks(deps.profile, entries, depth)
+  let next = blocks.next()
+  while (!next.done) {
+    await deps.writer.put(next.value)
+    next = blocks.next()
+  }
+  return { part: next.value }
+}
+
+/** Applies changes to a slot that has one entry or none, and adds to `grownBytes`. */
+function changedEntries(deps: Changing, existing: Link | undefined, changes: Change[]): Hashed[] {
   const entries = new Map<string, Hashed>()
-  if (link) {
-    const before = entryOf(deps.profile, link)
+  if (existing) {
+    const before = entryOf(deps.profile, existing)
     entries.set(before.entry.name, before)
   }
-  for (const { name, hash, now } of changes) {
-    deps.grownBytes += growth(deps.profile, entries.get(name)?.entry, now)
-    if (now) entries.set(name, { hash, entry: now })
+
+  for (const { name, hash, link } of changes) {
+    deps.grownBytes += growth(deps.profile, entries.get(name)?.entry, link)
+    if (link) entries.set(name, { hash, entry: link })
     else entries.delete(name)
   }
-  const [only, second] = entries.values()
-  if (!only || !second) return only && { entry: only }
-  const blocks = levelBlocks(deps.profile, [...entries.values()], depth)
-  let next = blocks.next()
-  for (; !next.done; next = blocks.next()) await deps.writer.put(next.value)
-  return { part: next.value }
+
+  return [...entries.values()]
 }
 
 /**
  * A lower bound on the change in size when one link replaces another. An underestimate only causes a call to `isLarge`.
  */
-function growth({ shardBy }: Profile, before: PackedLink | undefined, now: PackedLink | undefined): number {
+function growth({ shardBy }: Profile, before: PackedLink | undefined, after: PackedLink | undefined): number {
   const bytesOf = (link: PackedLink | undefined) => (link ? Buffer.byteLength(link.name) + link.cid.length : 0)
-  const grown = bytesOf(now) - bytesOf(before)
+  const grown = bytesOf(after) - bytesOf(before)
   if (shardBy === 'links-bytes' || !before) return grown
+
   // The size of a block also includes varints. If one may get shorter, treat the directory as shrunk.
-  const mayShrink = !now || grown < 0 || varintBytes(now.tsize) < varintBytes(before.tsize)
+  const mayShrink = !after || grown < 0 || varintBytes(after.tsize) < varintBytes(before.tsize)
   return mayShrink ? Number.NEGATIVE_INFINITY : grown
 }
 
@@ -134,8 +162,8 @@ function isLevel({ name }: Link): boolean {
   return name.length === digits
 }
 
-function entryOf(profile: Profile, { name: named, cid, tsize }: Link): Hashed {
-  const name = named.slice(digits)
+function entryOf(profile: Profile, { name: slotAndName, cid, tsize }: Link): Hashed {
+  const name = slotAndName.slice(digits)
   return { hash: hashOf(profile, name), entry: packed({ name, cid, tsize }) }
 }
 
@@ -146,16 +174,18 @@ function entryOf(profile: Profile, { name: named, cid, tsize }: Link): Hashed {
 async function isLarge(deps: ChangeHamtDeps, links: Link[]): Promise<boolean> {
   let bytes = 0
   const levels: CID[] = []
-  const count = (all: Link[]) => {
-    for (const link of all) {
+  const count = (level: Link[]) => {
+    for (const link of level) {
       if (isLevel(link)) levels.push(link.cid)
       else bytes += Buffer.byteLength(link.name) - digits + link.cid.bytes.byteLength
     }
   }
+
   count(links)
   for (const cid of levels) {
     if (bytes > deps.profile.shardAboveBytes) return true
     count((await linksOf(deps, cid)) ?? [])
   }
+
   return bytes > deps.profile.shardAboveBytes
 }

@@ -52,9 +52,11 @@ export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
   const cursor = new Cursor(bytes)
   const beginning = Buffer.from(begins)
   const links: Link[] = []
+
   const data = readNode(cursor, (cidAt, cidEnd, nameAt, nameEnd, tsize) => {
-    if (cursor.has(beginning, nameAt, nameEnd))
-      links.push({ cid: cidFrom(cursor.piece(cidAt, cidEnd)), name: cursor.text(nameAt, nameEnd), tsize })
+    if (!cursor.has(beginning, nameAt, nameEnd)) return
+    const cid = cidFrom(cursor.piece(cidAt, cidEnd))
+    links.push({ cid, name: cursor.text(nameAt, nameEnd), tsize })
   })
   return { data, links }
 }
@@ -64,7 +66,8 @@ export function decodePbLinks(bytes: Uint8Array, skipRaw: boolean): CID[] {
   const cursor = new Cursor(bytes)
   const cids: CID[] = []
   readNode(cursor, (cidAt, cidEnd) => {
-    if (!skipRaw || !isUsualRawCid(bytes, cidAt, cidEnd)) cids.push(cidFrom(cursor.piece(cidAt, cidEnd)))
+    if (skipRaw && isUsualRawCid(bytes, cidAt, cidEnd)) return
+    cids.push(cidFrom(cursor.piece(cidAt, cidEnd)))
   })
   return cids
 }
@@ -77,20 +80,24 @@ function readNode(cursor: Cursor, onLink: OnLink): Uint8Array | undefined {
   let data: Uint8Array | undefined
   let linksBegun = false
   let linksEnded = false
+
   while (cursor.at < cursor.length) {
     const tag = cursor.varint()
-    const end = tag === dataTag || tag === linkTag ? cursor.end() : 0
+    if (tag !== dataTag && tag !== linkTag) throw new Error('it has an unknown field')
+    const end = cursor.end()
+
     if (tag === dataTag) {
       if (data) throw new Error('it has two data fields')
       data = cursor.piece(cursor.at, end)
       linksEnded = linksBegun
-    } else if (tag === linkTag) {
+    } else {
       if (linksEnded) throw new Error('its links are not together')
       linksBegun = true
       linkAt(cursor, end, onLink)
-    } else throw new Error('it has an unknown field')
+    }
     cursor.at = end
   }
+
   return data
 }
 
@@ -107,19 +114,30 @@ function linkAt(cursor: Cursor, end: number, onLink: OnLink): void {
   let cidAt = 0
   let nameAt = 0
   let tsize: number | undefined
+
   while (cursor.at < end) {
     const tag = cursor.varint()
-    if (tag === hashTag && cidEnd === 0 && nameEnd === 0 && tsize === undefined) {
+
+    // Each field may appear once, and only before the later ones.
+    const allowsTsize = tsize === undefined
+    const allowsName = allowsTsize && nameEnd === 0
+    const allowsHash = allowsName && cidEnd === 0
+
+    if (tag === hashTag && allowsHash) {
       cidEnd = cursor.end(end)
       cidAt = cursor.at
       cursor.at = cidEnd
-    } else if (tag === nameTag && nameEnd === 0 && tsize === undefined) {
+    } else if (tag === nameTag && allowsName) {
       nameEnd = cursor.end(end)
       nameAt = cursor.at
       cursor.at = nameEnd
-    } else if (tag === tsizeTag && tsize === undefined) tsize = cursor.varint()
-    else throw new Error('one of its links has an unknown, repeated or misplaced field')
+    } else if (tag === tsizeTag && allowsTsize) {
+      tsize = cursor.varint()
+    } else {
+      throw new Error('one of its links has an unknown, repeated or misplaced field')
+    }
   }
+
   if (cursor.at > end) throw new Error('it ends inside a number')
   if (cidEnd === 0) throw new Error('one of its links has no CID')
   onLink(cidAt, cidEnd, nameAt, nameEnd, tsize ?? 0)

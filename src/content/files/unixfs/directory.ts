@@ -10,14 +10,18 @@ import { directoryBlock, type Part, partOf } from './unixfs.ts'
 /** Yields the blocks, children first, and returns the root. The entries must have distinct names, in any order. */
 export function* directoryBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
   const namesAndCids = entries.reduce((sum, { name, cid }) => sum + Buffer.byteLength(name) + cid.length, 0)
+
   // A single block would contain all names and CIDs. If those alone exceed the threshold, it need not be built.
   if (namesAndCids <= profile.shardAboveBytes) {
-    const block = directoryBlock(profile, entries.toSorted(byNameBytes).map(unpacked), more)
-    if (profile.shardBy === 'links-bytes' || block.bytes.byteLength <= profile.shardAboveBytes) {
+    const links = entries.toSorted(byNameBytes).map(unpacked)
+    const block = directoryBlock(profile, links, more)
+    const fits = profile.shardBy === 'links-bytes' || block.bytes.byteLength <= profile.shardAboveBytes
+    if (fits) {
       yield block
       return partOf(block, 0, entries)
     }
   }
+
   return yield* shardBlocks(profile, entries, more)
 }
 

@@ -28,7 +28,8 @@ export function hashOf({ shardBits }: Profile, name: string): string {
   const slots: number[] = []
   for (let bit = 0; bit + shardBits <= hashBits; bit += shardBits) {
     const twoBytes = (hash[bit >> 3]! << 8) | (hash[(bit >> 3) + 1] ?? 0)
-    slots.push((twoBytes >> (16 - shardBits - (bit & 7))) & (2 ** shardBits - 1))
+    const unusedLowBits = 16 - shardBits - (bit & 7)
+    slots.push((twoBytes >> unusedLowBits) & (2 ** shardBits - 1))
   }
   return String.fromCharCode(...slots)
 }
@@ -40,26 +41,25 @@ export function* levelBlocks(
   depth: number,
   more?: Uint8Array,
 ): Generator<Block, Part> {
-  return yield* level(
-    profile,
-    entries.toSorted((one, other) => (one.hash < other.hash ? -1 : 1)),
-    depth,
-    more,
-  )
+  const byHash = entries.toSorted((a, b) => (a.hash < b.hash ? -1 : 1))
+  return yield* level(profile, byHash, depth, more)
 }
 
 // `entries` must be sorted by hash, so that the entries of each slot are adjacent at every level.
 function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8Array): Generator<Block, Part> {
-  const links: Link[] = []
   if (depth === levelsMax(profile.shardBits))
     throw new FilesError(
       'NAME_INVALID',
       `the names '${entries[0]!.entry.name}' and '${entries[1]!.entry.name}' have the same hash, and cannot be stored in one large directory; rename one of them`,
     )
-  for (let from = 0; from < entries.length; ) {
+
+  const links: Link[] = []
+  let from = 0
+  while (from < entries.length) {
     const slot = entries[from]!.hash.charCodeAt(depth)
     let to = from + 1
     while (to < entries.length && entries[to]!.hash.charCodeAt(depth) === slot) to++
+
     const prefix = slotName(slot, profile.shardBits)
     if (to - from === 1) {
       const { name, cid, tsize } = unpacked(entries[from]!.entry)
@@ -70,6 +70,7 @@ function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8
     }
     from = to
   }
+
   const block = levelBlock(profile, links, more)
   yield block
   return partOf(block, 0, links)
@@ -77,11 +78,13 @@ function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8
 
 /** The block of a level with these links, which are in the order of their slots. */
 export function levelBlock(profile: Profile, links: Link[], more?: Uint8Array): Block {
+  // A big-endian bit field of the slots in use, without its leading zero bytes.
   const field = new Uint8Array(2 ** profile.shardBits / 8)
   for (const { name } of links) {
     const slot = slotIn(name)
     field[field.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
   }
+
   const firstUsed = field.findIndex((byte) => byte !== 0)
   return shardBlock(profile, field.subarray(firstUsed), links, more)
 }
@@ -102,8 +105,12 @@ export function nameHash(name: string): Uint8Array {
 export function slotAt(hash: Uint8Array, depth: number, slotBits: number): string | undefined {
   const start = depth * slotBits
   if (start + slotBits > hashBits) return undefined
+
   let slot = 0
-  for (let bit = start; bit < start + slotBits; bit++) slot = slot * 2 + ((hash[bit >> 3]! >> (7 - (bit & 7))) & 1)
+  for (let at = start; at < start + slotBits; at++) {
+    const bit = (hash[at >> 3]! >> (7 - (at & 7))) & 1
+    slot = slot * 2 + bit
+  }
   return slotName(slot, slotBits)
 }
 

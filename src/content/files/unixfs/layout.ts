@@ -29,9 +29,11 @@ export class FileLayout {
     const done: Block[] = []
     for (let level = 0; ; level++) {
       const parts = this.#levels[level] ?? []
-      if (level === this.#levels.length - 1 && parts.length === 1) return { root: parts[0]!, done }
       const isRoot = level === this.#levels.length - 1
-      this.#addAt(level + 1, this.#close(level, done, isRoot ? more : undefined), done)
+      if (isRoot && parts.length === 1) return { root: parts[0]!, done }
+
+      const closed = this.#close(level, done, isRoot ? more : undefined)
+      this.#addAt(level + 1, closed, done)
     }
   }
 
@@ -39,15 +41,18 @@ export class FileLayout {
   // build with the file's mode and time.
   #addAt(level: number, part: Part, done: Block[]): void {
     if (!this.#levels[level]) this.#levels[level] = []
-    if (this.#levels[level].length === this.#profile.linksMax) this.#addAt(level + 1, this.#close(level, done), done)
+    const isFull = this.#levels[level].length === this.#profile.linksMax
+    if (isFull) this.#addAt(level + 1, this.#close(level, done), done)
     this.#levels[level].push(part)
   }
 
   #close(level: number, done: Block[], more?: Uint8Array): Part {
     const parts = this.#levels[level]!
     this.#levels[level] = []
+
     const block = fileBlock(this.#profile, parts, more)
     done.push(block)
+
     const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
     return partOf(block, sizeBytes, parts)
   }

@@ -10,7 +10,10 @@ import { FilesError } from '../errors.ts'
 import { scanCborLinks } from './cbor-links.ts'
 import { decodePbLinks } from './dag-pb.ts'
 
-/** `skipRaw` leaves out links to raw blocks, which is much faster than filtering the result. Throws CODEC_UNSUPPORTED or DAG_INVALID. */
+/**
+ * `skipRaw` leaves out links to raw blocks, which is much faster than filtering the result. Throws CODEC_UNSUPPORTED or
+ * DAG_INVALID.
+ */
 export function linksOf(block: Block, { skipRaw = false }: { skipRaw?: boolean | undefined } = {}): CID[] {
   const links = decodeLinks(block, skipRaw)
   // Filter again, because the decoders skip only raw CIDs with a SHA-256 hash.
@@ -40,7 +43,8 @@ function decodeLinks(block: Block, skipRaw: boolean): CID[] {
 /** The decoded value of a dag-cbor or dag-json block; undefined for other codecs. Throws DAG_INVALID. */
 export function dataIn(block: Block): unknown {
   if (block.cid.code === codecs.dagCbor) return decodedAs(block, decodeCbor)
-  return block.cid.code === codecs.dagJson ? decodedAs(block, decodeJson) : undefined
+  if (block.cid.code === codecs.dagJson) return decodedAs(block, decodeJson)
+  return undefined
 }
 
 /** The block's value as JSON text, with links and bytes in dag-json notation. Throws DAG_INVALID. */
@@ -55,9 +59,10 @@ export function jsonTextOf(block: Block): string {
 
 /** The nesting depth of a JSON text. */
 function levelsIn(json: string): number {
+  const withoutStrings = json.replace(/\\./g, '').replace(/"[^"]*"/g, '')
+
   let level = 0
   let deepest = 0
-  const withoutStrings = json.replace(/\\./g, '').replace(/"[^"]*"/g, '')
   for (const [bracket] of withoutStrings.matchAll(/[[{\]}]/g)) {
     level += bracket === '[' || bracket === '{' ? 1 : -1
     deepest = Math.max(deepest, level)
@@ -80,15 +85,19 @@ export function decodedAs<T>(block: Block, decode: (bytes: Uint8Array) => T): T 
 function cidsIn(root: unknown): CID[] {
   const found: CID[] = []
   const waiting = [root]
+
   while (waiting.length > 0) {
     const value = waiting.pop()
     if (typeof value !== 'object' || value === null || value instanceof Uint8Array) continue
+
     const cid = CID.asCID(value)
-    if (cid) found.push(cid)
-    else {
+    if (cid) {
+      found.push(cid)
+    } else {
       const inner = Object.values(value)
       for (let index = inner.length - 1; index >= 0; index--) waiting.push(inner[index])
     }
   }
+
   return found
 }

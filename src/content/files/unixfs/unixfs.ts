@@ -37,6 +37,11 @@ export type UnixfsNode =
 const nothing = new Uint8Array(0)
 /** Field 1, `Type`, with the value `File`. */
 const fileType = Uint8Array.of(0x08, 2)
+/** The tags of field 3, `filesize`, and of field 4, `blocksizes`. */
+const fileSizeTag = 0x18
+const blockSizeTag = 0x20
+/** The multihash code of the hash function that places names in a HAMT. */
+const murmur3Code = 0x22n
 
 /**
  * Decodes a block. With `begins`, a directory has only the links with that name prefix, which is much faster. Throws
@@ -46,9 +51,11 @@ export function unixfsOf(block: Block, begins?: string): UnixfsNode {
   if (block.cid.code === codecs.raw)
     return { type: 'file', sizeBytes: block.bytes.byteLength, data: block.bytes, links: [], linkSizes: [] }
   if (block.cid.code !== codecs.dagPb) return { type: 'node', links: [] }
+
   const { data, links } = decodedAs(block, (bytes) => decodePb(bytes, begins))
   const unixfs = data && (withoutDamagedSize(data, links.length) ?? unmarshal(data))
   if (begins && !unixfs?.isDirectory()) return unixfsOf(block)
+
   switch (unixfs?.type) {
     case 'file':
     case 'raw':
@@ -82,18 +89,22 @@ function unmarshal(data: Uint8Array): UnixFS | undefined {
  * Decodes a file node whose size field is corrupt, by skipping that field; undefined for any other node. Older versions
  * of potluck wrote five junk bytes as the size of a file of 2 to 4 GiB. The sizes of its links are intact.
  */
-function withoutDamagedSize(data: Uint8Array, links: number): UnixFS | undefined {
-  if (data[0] !== fileType[0] || data[1] !== fileType[1] || data[2] !== 0x18 || data[8] !== 0x20) return undefined
+function withoutDamagedSize(data: Uint8Array, linkCount: number): UnixFS | undefined {
+  const isFile = data[0] === fileType[0] && data[1] === fileType[1]
+  const hasFiveByteSize = data[2] === fileSizeTag && data[8] === blockSizeTag
+  if (!isFile || !hasFiveByteSize) return undefined
+
   const unixfs = unmarshal(Buffer.concat([fileType, data.subarray(8)]))
   const sizeBytes = Number(unixfs?.fileSize())
   const isDamaged = sizeBytes >= 2 ** 31 && sizeBytes < 2 ** 32 && data[3] === sizeBytes % 256
-  return isDamaged && unixfs?.blockSizes.length === links ? unixfs : undefined
+  return isDamaged && unixfs?.blockSizes.length === linkCount ? unixfs : undefined
 }
 
 function fileOf(block: Block, unixfs: UnixFS, links: Link[]): UnixfsNode {
   const linkSizes = unixfs.blockSizes.map(Number)
   const data = unixfs.data ?? nothing
   const sizeBytes = linkSizes.reduce((sum, size) => sum + size, data.byteLength)
+
   if (linkSizes.length !== links.length || !Number.isSafeInteger(sizeBytes))
     throw new FilesError('DAG_INVALID', `block ${block.cid} is a file whose sizes do not fit its links`)
   return { type: 'file', sizeBytes, data, links, linkSizes }
@@ -114,7 +125,9 @@ export function leafBlock(
   { more, memory }: { more?: Uint8Array | undefined; memory?: LentMemory | undefined } = {},
 ): Block {
   if (profile.rawLeaves) return blockOf(profile, codecs.raw, bytes, memory)
-  return nodeBlock(profile, new UnixFS({ type: profile.isTrickle ? 'raw' : 'file', data: bytes }), [], more)
+
+  const type = profile.isTrickle ? 'raw' : 'file'
+  return nodeBlock(profile, new UnixFS({ type, data: bytes }), [], more)
 }
 
 /**
@@ -125,6 +138,7 @@ export function fileBlock(profile: Profile, parts: Part[], more?: Uint8Array): B
   const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
   const linkSizes = parts.flatMap((part) => varintField(4, part.sizeBytes))
   const data = Buffer.concat([fileType, ...varintField(3, sizeBytes), ...linkSizes, more ?? nothing])
+
   const links = parts.map(({ cid, tsize }) => ({ name: '', cid, tsize }))
   return blockOf(profile, codecs.dagPb, encodePb(data, links))
 }
@@ -135,7 +149,7 @@ export function directoryBlock(profile: Profile, links: Link[], more?: Uint8Arra
 
 export function shardBlock(profile: Profile, slots: Uint8Array, links: Link[], more?: Uint8Array): Block {
   const fanout = BigInt(2 ** profile.shardBits)
-  const unixfs = new UnixFS({ type: 'hamt-sharded-directory', data: slots, fanout, hashType: 0x22n })
+  const unixfs = new UnixFS({ type: 'hamt-sharded-directory', data: slots, fanout, hashType: murmur3Code })
   return nodeBlock(profile, unixfs, links, more)
 }
 
@@ -152,7 +166,9 @@ function blockOf(profile: Profile, codec: number, bytes: Uint8Array, memory?: Le
   const { cidVersion, hashCode = sha256Code, inlineBytes = -1 } = profile
   if (bytes.byteLength <= inlineBytes) return hashedBlock(codec, identity.code, bytes)
   if (hashCode !== sha256Code) return hashedBlock(codec, hashCode, bytes, memory)
-  return Block.of(codec, bytes, codec === codecs.raw ? 1 : cidVersion, memory)
+
+  const version = codec === codecs.raw ? 1 : cidVersion
+  return Block.of(codec, bytes, version, memory)
 }
 
 /** A new block with a CIDv1 of any known hash. Throws HASH_UNSUPPORTED. */

@@ -16,6 +16,7 @@ export function blockOfValue(value: unknown): Block {
   orInvalid('this value cannot be stored', () => requirePlain(value))
   const bytes = orInvalid('this value cannot be stored', () => new Uint8Array(dagCbor.encode(value)))
   if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
+
   // Check that the bytes can be decoded, because the encoder accepts some values that the decoder rejects.
   orInvalid('this value could not be read again', () => dagCbor.decode(bytes))
   return Block.of(codecs.dagCbor, bytes)
@@ -29,14 +30,18 @@ function requirePlain(value: unknown): void {
   if (typeof value === 'string' && !value.isWellFormed()) throw new Error('it has text that is not valid Unicode')
   if (typeof value !== 'object' || value === null) return
   if (Object.prototype.toString.call(value) === '[object Uint8Array]') return
+  if ('multihash' in value && CID.asCID(value)) return
+
   const prototype = Object.getPrototypeOf(value)
   const isPlain = Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null
-  if ('multihash' in value && CID.asCID(value)) return
-  if (isPlain && '/' in value && (Object.keys(value).length === 1 || 'bytes' in value))
-    throw new Error("an object with the key '/' would be taken for a link; a link is a CID object")
   if (!isPlain)
     throw new Error(`it has an instance of ${value.constructor?.name}; use plain objects, arrays and Uint8Array`)
-  for (const inner of Array.isArray(value) ? value : Object.entries(value).flat()) requirePlain(inner)
+
+  const looksLikeLink = '/' in value && (Object.keys(value).length === 1 || 'bytes' in value)
+  if (looksLikeLink) throw new Error("an object with the key '/' would be taken for a link; a link is a CID object")
+
+  const parts = Array.isArray(value) ? value : Object.entries(value).flat()
+  for (const part of parts) requirePlain(part)
 }
 
 export function valueTooLarge(): CoreError {
@@ -58,7 +63,9 @@ export function valueOfBlock(block: Block): unknown {
 
 /** Accepts a byte order mark and surrounding white space, which editors add. Throws VALUE_INVALID. */
 export function valueOfJson(bytes: Uint8Array): unknown {
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
+  const hasUtf16Mark = bytes[0] === 0xff && bytes[1] === 0xfe
+  const encoding = hasUtf16Mark ? 'utf-16le' : 'utf-8'
+
   return orInvalid('this is not DAG-JSON', () => {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes).trim()
     // Parse as plain JSON first, because its error messages give the line and the column.
@@ -75,6 +82,7 @@ function orInvalid<T>(what: string, work: () => T): T {
   try {
     return work()
   } catch (cause) {
-    throw new FilesError('VALUE_INVALID', `${what}: ${sentenceOf(cause).replace(/^CBOR \w+ error: /, '')}`, { cause })
+    const reason = sentenceOf(cause).replace(/^CBOR \w+ error: /, '')
+    throw new FilesError('VALUE_INVALID', `${what}: ${reason}`, { cause })
   }
 }

@@ -22,13 +22,21 @@ export async function hasContent(
   { signal }: Abortable,
 ): Promise<boolean> {
   if (!stats?.isFile() || stats.size !== sizeBytes) return false
-  const whole = [{ cid, offset: 0, length: sizeBytes, bytes: undefined }]
+
   const descriptor = await openToRead(path)
   try {
-    for await (const leaf of cid.code === codecs.raw ? whole : leavesOf(reader, cid, { skipRaw: true, signal })) {
+    const leaves =
+      cid.code === codecs.raw
+        ? [{ cid, offset: 0, length: sizeBytes, bytes: undefined }]
+        : leavesOf(reader, cid, { skipRaw: true, signal })
+
+    for await (const leaf of leaves) {
       if (leaf.length > limits.blockBytesMax) return false
-      const own = await readAt(descriptor, path, leaf.offset, leaf.length)
-      if (!own || !(leaf.bytes ? Buffer.compare(own, leaf.bytes) === 0 : matches(leaf.cid, own))) return false
+      const onDisk = await readAt(descriptor, path, leaf.offset, leaf.length)
+      if (!onDisk) return false
+
+      const isSame = leaf.bytes ? Buffer.compare(onDisk, leaf.bytes) === 0 : matches(leaf.cid, onDisk)
+      if (!isSame) return false
     }
     return true
   } finally {
@@ -50,8 +58,12 @@ export async function requireOverwritable(path: string, stats: Stats, { overwrit
 // Devices, pipes and sockets are never replaced, because programs all over the machine may depend on them. The same
 // applies to symbolic links into /proc or /dev, such as /dev/stdout.
 async function requireReplaceable(path: string, stats: Stats): Promise<void> {
-  const isOpenFile = stats.isSymbolicLink() && /^\/(proc|dev)\//.test(Buffer.from(await readLink(path)).toString())
-  if ((stats.isFile() || stats.isSymbolicLink()) && !isOpenFile) return
+  if (stats.isFile()) return
+  if (stats.isSymbolicLink()) {
+    const target = Buffer.from(await readLink(path)).toString()
+    if (!/^\/(proc|dev)\//.test(target)) return
+  }
+
   throw new FilesError(
     'SPECIAL_FILE',
     `cannot write '${path}': a device, pipe or socket is there, and is never replaced`,
@@ -62,12 +74,18 @@ async function requireReplaceable(path: string, stats: Stats): Promise<void> {
 export async function placeLink(path: string, target: Uint8Array, { overwrite = false }): Promise<boolean> {
   if (target.byteLength === 0 || target.includes(0))
     throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has an invalid target`)
+
   const stats = await describe(path)
-  if (stats?.isSymbolicLink() && Buffer.compare(await readLink(path), target) === 0) return false
-  if (stats && !stats.isDirectory()) await requireReplaceable(path, stats)
-  if (stats && (!overwrite || stats.isDirectory()))
-    throw diskError(Object.assign(new Error(), { code: 'EEXIST' }), 'make the link', path)
-  if (stats) await remove(path)
+  if (stats) {
+    const isIdentical = stats.isSymbolicLink() && Buffer.compare(await readLink(path), target) === 0
+    if (isIdentical) return false
+
+    if (!stats.isDirectory()) await requireReplaceable(path, stats)
+    if (!overwrite || stats.isDirectory())
+      throw diskError(Object.assign(new Error(), { code: 'EEXIST' }), 'make the link', path)
+    await remove(path)
+  }
+
   await makeLink(target, path)
   return true
 }
@@ -76,8 +94,10 @@ export async function placeLink(path: string, target: Uint8Array, { overwrite = 
 export async function foldsNames(folder: string, random: Random): Promise<boolean> {
   const probe = temporaryPath(join(folder, '\u00c9'), random)
   await writeWhole({ random }, probe, [])
+
   const twins = ['\u00e9', 'E\u0301'].map((letter) => probe.replace('\u00c9', letter))
   const found = await Promise.all(twins.map(describe))
+
   await remove(probe)
   return found.some((stats) => stats !== undefined)
 }

@@ -62,6 +62,15 @@ export async function clearEarlier(
   return { removed, foreign }
 }
 
+/** A file's name and fingerprint. */
+interface MarkedFile {
+  name: string
+  mark: string
+}
+
+/** `markAt` is synchronous, so an asynchronous call after this many yields to the event loop. */
+const marksPerTurn = 64
+
 class Clearing {
   removed = 0
   readonly foreign: string[] = []
@@ -84,21 +93,34 @@ class Clearing {
     const { reader, table } = this.#deps
     const { signal } = this.#options
     const key = keyOf(path)
-    const noted = table.get(key)
-    const before = new Map(noted ? decode(noted).files.map(({ name, mark }) => [name, mark]) : [])
-    const files: { name: string; mark: string }[] = []
-    const here = new Set<string>()
-    if (directory)
+    const note = table.get(key)
+    const notedFiles = note ? decode(note).files : []
+    const earlierMarks = new Map(notedFiles.map(({ name, mark }) => [name, mark]))
+
+    // The files of the content count as ours if this `get` or an earlier one wrote them, and they are unchanged.
+    const files: MarkedFile[] = []
+    const contentNames = new Set<string>()
+    if (directory) {
       for await (const { name, cid } of linksIn(reader, directory, { signal })) {
-        here.add(foldedName(name))
-        const found = await this.#markOf(joinNormalized(path, name))
-        if (found?.isFolder) await this.folder(joinNormalized(path, name), await reader.get(cid, { signal }))
-        else if (found && (before.get(name) === found.mark || this.#options.placed.has(found)))
+        contentNames.add(foldedName(name))
+        const entryPath = joinNormalized(path, name)
+        const found = await this.#markOf(entryPath)
+        if (!found) continue
+
+        if (found.isFolder) {
+          await this.folder(entryPath, await reader.get(cid, { signal }))
+        } else if (earlierMarks.get(name) === found.mark || this.#options.placed.has(found)) {
           files.push({ name, mark: found.mark })
+        }
       }
-    const left = this.#options.remove || before.size > 0 ? await this.#extra(path, { before, here }) : []
-    files.push(...left.filter(({ name, mark }) => before.get(name) === mark))
-    const isGone = !directory && left.length === 0 && noted !== undefined && (await removeFolder(path))
+    }
+
+    const needsListing = this.#options.remove || earlierMarks.size > 0
+    const left = needsListing ? await this.#extra(path, { earlierMarks, contentNames }) : []
+    files.push(...left.filter(({ name, mark }) => earlierMarks.get(name) === mark))
+
+    const isObsolete = !directory && left.length === 0 && note !== undefined
+    const isGone = isObsolete && (await removeFolder(path))
     await this.#note(isGone ? { delete: key } : { put: key, value: encode({ path, files }) })
     return isGone
   }
@@ -109,26 +131,40 @@ class Clearing {
    */
   async #extra(
     path: string,
-    { before, here }: { before: ReadonlyMap<string, string>; here: ReadonlySet<string> },
-  ): Promise<{ name: string; mark: string }[]> {
-    const left: { name: string; mark: string }[] = []
-    for (const { name } of (await readFolder(path)).entries) {
-      if (here.has(foldedName(name)) || isTemporary(name)) continue
-      const inner = joinNormalized(path, name)
-      const found = await this.#markOf(inner)
+    { earlierMarks, contentNames }: { earlierMarks: ReadonlyMap<string, string>; contentNames: ReadonlySet<string> },
+  ): Promise<MarkedFile[]> {
+    const left: MarkedFile[] = []
+    const { entries } = await readFolder(path)
+
+    for (const { name } of entries) {
+      if (contentNames.has(foldedName(name)) || isTemporary(name)) continue
+      const entryPath = joinNormalized(path, name)
+      const found = await this.#markOf(entryPath)
       if (!found) continue
-      const isOurs = found.isFolder ? this.#deps.table.get(keyOf(inner)) !== undefined : before.get(name) === found.mark
-      if (this.#options.remove && isOurs && (await this.#remove(inner, found))) continue
-      if (this.#options.remove && !isOurs && this.foreign.length < fileIoLimits.foreignFilesReportedMax)
-        this.foreign.push(inner)
+
+      const isOurs = found.isFolder ? this.#hasNote(entryPath) : earlierMarks.get(name) === found.mark
+      if (this.#options.remove) {
+        if (!isOurs) this.#reportForeign(entryPath)
+        else if (await this.#remove(entryPath, found)) continue
+      }
       left.push({ name, mark: found.mark })
     }
+
     return left
+  }
+
+  #hasNote(path: string): boolean {
+    return this.#deps.table.get(keyOf(path)) !== undefined
+  }
+
+  #reportForeign(path: string): void {
+    if (this.foreign.length < fileIoLimits.foreignFilesReportedMax) this.foreign.push(path)
   }
 
   /** Returns false for a directory that could not be emptied. */
   async #remove(path: string, { isFolder }: Mark): Promise<boolean> {
     if (isFolder) return await this.folder(path, undefined)
+
     await remove(path)
     this.removed++
     return true
@@ -138,8 +174,11 @@ class Clearing {
   async end(): Promise<void> {
     const { table, random } = this.#deps
     const from = Buffer.from(random.bytes(8)).toString('hex')
-    for (const [key, value] of table.range({ from, limit: 2 * this.#folders + 10 }))
-      if (!(await describe(decode(value).path))?.isDirectory()) this.#notes.push({ delete: key })
+    for (const [key, value] of table.range({ from, limit: 2 * this.#folders + 10 })) {
+      const stats = await describe(decode(value).path)
+      if (!stats?.isDirectory()) this.#notes.push({ delete: key })
+    }
+
     await table.write(this.#notes)
   }
 
@@ -147,13 +186,15 @@ class Clearing {
     this.#folders++
     this.#notes.push(operation)
     if (this.#notes.length < fileIoLimits.folderNotesTogether) return
+
     await this.#deps.table.write(this.#notes)
     this.#notes = []
   }
 
   async #markOf(path: string): Promise<Mark | undefined> {
-    // `markAt` is synchronous, so make an asynchronous call now and then to yield to the event loop.
-    if (++this.#marksRead % 64 === 0) await describe(path)
+    this.#marksRead++
+    if (this.#marksRead % marksPerTurn === 0) await describe(path)
+
     this.#options.signal?.throwIfAborted()
     return markAt(path)
   }

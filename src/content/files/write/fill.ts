@@ -24,28 +24,35 @@ export async function fillFrom(
   file: NewFile,
   { onWritten, isKept, skipsLacking, ...options }: FillOptions = {},
 ): Promise<void> {
+  await using lanes = new Lanes(fileIoLimits.leavesInFlightMax, options)
+  const { signal } = lanes
+
   const use = async (cid: CID, work: (block: Block) => Promise<void>) => {
     if (reader.use) await reader.use(cid, work, { signal, isKept, skipsLacking })
     else await work(await reader.get(cid, { signal }))
   }
+
   const write = async (leaf: Leaf) => {
-    const { cid, offset, length, bytes } = leaf
-    if (bytes) await file.write(offset, bytes)
-    else if (!(await file.has(leaf)))
-      await use(cid, async (block) => {
-        if (block.bytes.byteLength !== length)
-          throw new FilesError('DAG_INVALID', `block ${cid} does not contain the expected ${length} bytes of file data`)
-        await file.write(offset, block.bytes, { isAligned: block.memory !== undefined })
-      })
+    if (leaf.bytes) await file.write(leaf.offset, leaf.bytes)
+    else if (!(await file.has(leaf))) await use(leaf.cid, (block) => writeRawLeaf(file, leaf, block))
     onWritten?.(leaf)
   }
-  await using lanes = new Lanes(fileIoLimits.leavesInFlightMax, options)
-  const { signal } = lanes
-  if (root.code === codecs.dagPb) file.sizeBytes = fileOf(await reader.get(root, { signal })).sizeBytes
+
+  if (root.code === codecs.dagPb) {
+    const rootBlock = await reader.get(root, { signal })
+    file.sizeBytes = fileOf(rootBlock).sizeBytes
+  }
+
   const bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
   for await (const leaf of leavesOf(reader, root, { skipRaw: true, signal })) {
     const giveBack = await bytesInFlight.take(leaf.length)
     await lanes.start(() => write(leaf).finally(giveBack))
   }
   await lanes.idle()
+}
+
+async function writeRawLeaf(file: NewFile, { cid, offset, length }: Leaf, block: Block): Promise<void> {
+  if (block.bytes.byteLength !== length)
+    throw new FilesError('DAG_INVALID', `block ${cid} does not contain the expected ${length} bytes of file data`)
+  await file.write(offset, block.bytes, { isAligned: block.memory !== undefined })
 }

@@ -19,23 +19,26 @@ export interface LargeFile {
 
 /** Throws what `fillFrom` and `fillWhole` throw. After a failure, the temporary file is kept if it can be resumed. */
 export async function writeLarge(
-  { reader, random, pieces: noted }: { reader: BlockReader; random: Random; pieces: WrittenPieces | undefined },
+  { reader, random, pieces: writtenPieces }: { reader: BlockReader; random: Random; pieces: WrittenPieces | undefined },
   { cid: root, sizeBytes, path, earlier }: LargeFile,
   options: WholeOptions,
   filling: FillOptions,
 ): Promise<void> {
   const begun = earlier && { path: earlier.path, sizeBytes }
   let pieces: PiecesOfFile | undefined
+
   const fill = async (file: NewFile) => {
-    pieces = noted?.begin({ root, path: file.temporary, target: path }, file.isBegun ? earlier : undefined)
+    const resumed = file.isBegun ? earlier : undefined
+    pieces = writtenPieces?.begin({ root, path: file.temporary, target: path }, resumed)
+
     const onWritten = (leaf: Leaf) => {
       pieces?.wrote(leaf)
       filling.onWritten?.(leaf)
     }
     await fillFrom(reader, root, file, { ...filling, isKept: !pieces, onWritten })
   }
-  const staysAfter = (error: unknown) =>
-    pieces?.areAny === true && !['DISK_FULL', 'DAG_INVALID'].includes(codeOf(error) ?? '')
+  const staysAfter = (error: unknown) => pieces?.areAny === true && isResumableAfter(error)
+
   try {
     await fillWhole({ random }, path, fill, { ...options, begun, staysAfter })
     await pieces?.placed()
@@ -43,4 +46,9 @@ export async function writeLarge(
     await pieces?.end()
     throw error
   }
+}
+
+function isResumableAfter(error: unknown): boolean {
+  const code = codeOf(error)
+  return code !== 'DISK_FULL' && code !== 'DAG_INVALID'
 }

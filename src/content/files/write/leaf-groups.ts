@@ -46,8 +46,10 @@ export function isGrouped({ cid, tsize }: Link): boolean {
  * A block's links, except for the raw leaves of large files and for grouped files, which are written as they arrive.
  */
 export const linksBesidesPieces: LinksOf = (block) => {
-  const node = block.cid.code === codecs.dagPb ? unixfsOf(block) : undefined
-  if (node?.type !== 'file' && node?.type !== 'directory' && node?.type !== 'shard') return linksOf(block)
+  if (block.cid.code !== codecs.dagPb) return linksOf(block)
+  const node = unixfsOf(block)
+  if (node.type === 'symlink' || node.type === 'node') return linksOf(block)
+
   const isPiece = node.type === 'file' ? ({ cid }: Link) => cid.code === codecs.raw : isGrouped
   return node.links.filter((link) => !isPiece(link)).map(({ cid }) => cid)
 }
@@ -79,7 +81,12 @@ export class LeafGroups implements AsyncDisposable {
     const files = this.#files
     this.#files = []
     this.#bytes = 0
-    if (files.length > 0) await this.#lanes.start(async () => await this.#fetchAndWrite(await this.#missing(files)))
+    if (files.length === 0) return
+
+    await this.#lanes.start(async () => {
+      const missing = await this.#missing(files)
+      await this.#fetchAndWrite(missing)
+    })
   }
 
   /** Resolves when all requested files are written. An unavailable file throws only after the others are done. */
@@ -87,6 +94,7 @@ export class LeafGroups implements AsyncDisposable {
     const { reader, write } = this.#deps
     const { signal } = this.#lanes
     await this.#lanes.idle()
+
     let failure: unknown
     for (const file of this.#postponed) {
       const block = await reader.get(file.cid, { signal }).catch((error: unknown) => {
@@ -95,6 +103,7 @@ export class LeafGroups implements AsyncDisposable {
       })
       if (block) await write(file, block)
     }
+
     if (failure) throw failure
   }
 
@@ -116,28 +125,43 @@ export class LeafGroups implements AsyncDisposable {
   async #fetchAndWrite(files: LeafFile[]): Promise<void> {
     const { reader, isKept, write } = this.#deps
     const { signal } = this.#lanes
+
     const mayPostpone = this.#postponed.length < limits.fetchFrontierMax
     const asked = mayPostpone ? files.filter(({ cid }) => this.#seen.add(cid)) : files
     const sizes = new Map(asked.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
+
     const blocks = new Map<CID, Block>()
     const onLeaf = (cid: CID, { bytes, memory }: Block) => {
       // Use the requested CID, because the block may have been fetched under a CID with another codec.
       if (bytes.byteLength <= sizes.get(cid)!) blocks.set(cid, Block.known(cid, bytes, memory).lasting())
     }
+
     try {
       await reader.fetchAll?.([...sizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayPostpone })
     } finally {
       // Write the blocks that arrived even if the rest failed, so that they need not be fetched again.
-      for (const file of files) if (blocks.has(file.cid)) await write(file, blocks.get(file.cid)!)
+      for (const file of files) {
+        const block = blocks.get(file.cid)
+        if (block) await write(file, block)
+      }
     }
+
     const rest = files.filter(({ cid }) => !blocks.has(cid))
-    if (!mayPostpone) for (const file of rest) await write(file, await reader.get(file.cid, { signal }))
-    else if (rest.length > 0) {
-      this.#postponed.push(...rest)
-      const cids = rest.map(({ cid }) => cid)
-      // Errors can be ignored here, because `end` reads these blocks and reports them.
-      const fetching = reader.fetchAll?.(cids, { signal: this.#over.signal }).catch(handledElsewhere)
-      this.#fetching = Promise.all([this.#fetching, fetching])
+    if (mayPostpone) {
+      this.#postpone(rest)
+      return
     }
+    for (const file of rest) await write(file, await reader.get(file.cid, { signal }))
+  }
+
+  /** Starts fetching files into the store, from which `end` writes them. */
+  #postpone(files: LeafFile[]): void {
+    if (files.length === 0) return
+    this.#postponed.push(...files)
+
+    const cids = files.map(({ cid }) => cid)
+    // Errors can be ignored here, because `end` reads these blocks and reports them.
+    const fetching = this.#deps.reader.fetchAll?.(cids, { signal: this.#over.signal }).catch(handledElsewhere)
+    this.#fetching = Promise.all([this.#fetching, fetching])
   }
 }

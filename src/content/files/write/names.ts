@@ -6,7 +6,8 @@ import { FilesError } from '../errors.ts'
 
 /** Throws NAME_INVALID unless the name is valid for a directory entry on this platform. */
 export function requireEntryName(name: string, platform: NodeJS.Platform): void {
-  const problem = problemOf(name) ?? (platform === 'win32' ? windowsProblemOf(name) : undefined)
+  let problem = problemOf(name)
+  if (platform === 'win32') problem ??= windowsProblemOf(name)
   if (problem) throw new FilesError('NAME_INVALID', `the name ${shown(name)} cannot be used here: ${problem}`)
 }
 

@@ -36,14 +36,17 @@ export class NewFile {
 
   /** True if an earlier attempt has written this block already, as verified by its hash. */
   async has({ cid, offset, length }: { cid: CID; offset: number; length: number }): Promise<boolean> {
-    const bytes = this.isBegun ? await readAt(this.#descriptor, this.#path, offset, length) : undefined
+    if (!this.isBegun) return false
+    const bytes = await readAt(this.#descriptor, this.#path, offset, length)
     return bytes !== undefined && matches(cid, bytes)
   }
 
   /** The caller must not change the bytes until this resolves. `isAligned` means that their buffer is page-aligned. */
   async write(offset: number, bytes: Uint8Array, { isAligned = false } = {}): Promise<void> {
     if (this.#ended) throw new FilesError('DISK_FAILED', `'${this.#path}' is no longer open for writing`)
-    const write = this.#write(offset, bytes, isAligned && offset % pageBytes === 0 && bytes.byteLength >= directBytes)
+
+    const mayBeDirect = isAligned && offset % pageBytes === 0 && bytes.byteLength >= directBytes
+    const write = this.#write(offset, bytes, mayBeDirect)
     this.#writes.add(write)
     try {
       await write
@@ -64,28 +67,34 @@ export class NewFile {
     if (direct !== undefined) await closeFile(direct, this.#path)
   }
 
+  /** Writes the runs of bytes between the holes. */
   async #write(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
+    const { sizeBytes } = this
     let start = 0
-    for (
-      let at = 0;
-      this.sizeBytes !== undefined && !this.isBegun && at + zeros.byteLength <= bytes.byteLength;
-      at += zeros.byteLength
-    ) {
-      if (bytes[at] !== 0 || !zeros.equals(bytes.subarray(at, at + zeros.byteLength))) continue
-      if (at > start) await this.#writeRun(offset + start, bytes.subarray(start, at), mayBeDirect)
-      start = at + zeros.byteLength
-      this.#extended ??= setLength(this.#descriptor, this.#path, this.sizeBytes)
-      await this.#extended
+
+    if (sizeBytes !== undefined && !this.isBegun) {
+      for (let at = 0; at + zeros.byteLength <= bytes.byteLength; at += zeros.byteLength) {
+        const isHole = bytes[at] === 0 && zeros.equals(bytes.subarray(at, at + zeros.byteLength))
+        if (!isHole) continue
+
+        if (at > start) await this.#writeRun(offset + start, bytes.subarray(start, at), mayBeDirect)
+        start = at + zeros.byteLength
+        this.#extended ??= setLength(this.#descriptor, this.#path, sizeBytes)
+        await this.#extended
+      }
     }
+
     await this.#writeRun(offset + start, bytes.subarray(start), mayBeDirect)
   }
 
   async #writeRun(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
     if (mayBeDirect) this.#direct ??= openDirect(this.temporary)
     const direct = mayBeDirect ? await this.#direct : undefined
+    if (direct === undefined) return await writeAt(this.#descriptor, this.#path, offset, bytes)
+
     // A partial last page gets a buffered write, since padding it for direct I/O would make the file too long.
-    const pages = direct === undefined ? 0 : bytes.byteLength - (bytes.byteLength % pageBytes)
-    if (direct !== undefined) await writeAt(direct, this.#path, offset, bytes.subarray(0, pages))
-    await writeAt(this.#descriptor, this.#path, offset + pages, bytes.subarray(pages))
+    const wholePagesBytes = bytes.byteLength - (bytes.byteLength % pageBytes)
+    await writeAt(direct, this.#path, offset, bytes.subarray(0, wholePagesBytes))
+    await writeAt(this.#descriptor, this.#path, offset + wholePagesBytes, bytes.subarray(wholePagesBytes))
   }
 }

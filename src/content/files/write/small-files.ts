@@ -8,7 +8,7 @@ import { remove } from '../system/disk.ts'
 import { moveAll, type SmallFile, writeAll } from '../system/many-files.ts'
 import { syncTogether } from '../system/sync-together.ts'
 import type { Place } from './placed.ts'
-import { writeWhole } from './temporary.ts'
+import { leaveForLater, writeWhole } from './temporary.ts'
 
 export interface Gathered extends SmallFile {
   /** Moves the file to its final path. Used only if the batch is small, or the batched write or move has failed. */
@@ -43,10 +43,12 @@ export class SmallFiles {
 
   /** Queues a file, which is at its path after the next `place`. Throws if an earlier batch has failed. */
   async write(file: Gathered): Promise<void> {
-    while (this.#isFull && !this.#failure)
+    while (this.#isFull && !this.#failure) {
       if (this.#placing.size < 2) this.#begin()
       else await Promise.race(this.#placing)
+    }
     this.#throwFailure()
+
     this.#waiting.push(file)
     this.#waitingBytes += file.bytes.byteLength
   }
@@ -74,6 +76,7 @@ export class SmallFiles {
       })
       .finally(() => this.#placing.delete(placing))
     this.#placing.add(placing)
+
     this.#waiting = []
     this.#waitingBytes = 0
   }
@@ -86,9 +89,10 @@ export class SmallFiles {
 async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> {
   // A file that fails in the batch, as with too many open files, is retried individually, which reports the error.
   const left = files.length < manyFiles ? files : await placeTogether(deps, files)
+
   const failures: unknown[] = []
   await using lanes = new Lanes(limits.filesInFlightMax, {})
-  for (const { path, bytes, onPlaced, ...options } of left)
+  for (const { path, bytes, onPlaced, ...options } of left) {
     await lanes.start(() =>
       writeWhole(deps, path, [bytes], options).then(
         () => onPlaced?.(undefined),
@@ -97,6 +101,8 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
         },
       ),
     )
+  }
+
   await lanes.idle()
   if (failures.length > 0) throw failures[0]
 }
@@ -105,21 +111,23 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
 async function placeTogether(deps: SmallFilesDeps, files: Gathered[]): Promise<Gathered[]> {
   const left: Gathered[] = []
   await writeAll(deps, files, async (written) => {
-    const here = files.flatMap((file, at) => {
+    const moves: { file: Gathered; from: string; to: string }[] = []
+    for (const [at, file] of files.entries()) {
       const from = written[at]
-      if (typeof from === 'string') return [{ file, from }]
-      left.push(file)
-      return []
-    })
-    const moves = here.map(({ file, from }) => ({ from, to: file.path }))
+      if (typeof from === 'string') moves.push({ file, from, to: file.path })
+      else left.push(file)
+    }
+
+    const renames = moves.map(({ from, to }) => ({ from, to }))
     const syncing = syncTogether(moves.map(({ from, to }) => ({ at: from, path: to })))
-    const moved = await syncing.then(() => moveAll(moves, deps)).catch(() => [])
-    for (const [at, { file, from }] of here.entries()) {
-      const now = moved[at]
-      if (now && !(now instanceof Error)) file.onPlaced?.(now)
-      else {
-        // A temporary file that stays is removed as a leftover by a later write to its directory.
-        await remove(from).catch(() => {})
+    const moved = await syncing.then(() => moveAll(renames, deps)).catch(() => [])
+
+    for (const [at, { file, from }] of moves.entries()) {
+      const stats = moved[at]
+      if (stats && !(stats instanceof Error)) {
+        file.onPlaced?.(stats)
+      } else {
+        await remove(from).catch(leaveForLater)
         left.push(file)
       }
     }

@@ -60,10 +60,12 @@ export async function fillWhole(
 ): Promise<void> {
   const temporary = temporaryPath(path, random)
   underWay.add(temporary)
+
   try {
     const earlier = begun === undefined ? undefined : await takeOver(begun, temporary)
     const descriptor = earlier ?? (await createNew(temporary, path, attributes))
     const file = new NewFile(descriptor, temporary, path, { isBegun: earlier !== undefined })
+
     try {
       await fill(file)
       await file.end()
@@ -73,6 +75,7 @@ export async function fillWhole(
       await file.end()
       await closeFile(descriptor, path)
     }
+
     await place(temporary, path)
   } catch (error) {
     if (!staysAfter?.(error)) await remove(temporary).catch(keepFirstError)
@@ -88,15 +91,21 @@ async function takeOver(
   temporary: string,
 ): Promise<number | undefined> {
   const descriptor = await rename(path, temporary).then(() => openBegun(temporary, sizeBytes), useFallback)
-  // A temporary file that stays is removed as a leftover by a later write to its directory.
-  if (descriptor === undefined) await remove(temporary).catch(() => {})
+  if (descriptor === undefined) await remove(temporary).catch(leaveForLater)
   return descriptor
 }
+
+/**
+ * A temporary file that cannot be removed may be another user's. It only takes up space, and the next write to its
+ * directory tries again.
+ */
+export function leaveForLater(): void {}
 
 /** Writes consecutive pieces with a few writes in flight, so that the next piece is verified while the disk works. */
 async function writeAll(file: NewFile, pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void> {
   const writes: Promise<void>[] = []
   let offset = 0
+
   for await (const bytes of pieces) {
     const write = file.write(offset, bytes)
     write.catch(handledElsewhere)
@@ -104,22 +113,27 @@ async function writeAll(file: NewFile, pieces: AsyncIterable<Uint8Array> | Itera
     offset += bytes.byteLength
     if (writes.length > fileIoLimits.fileChunksAhead) await writes.shift()
   }
+
   await Promise.all(writes)
 }
 
-const pattern = /^\..*\.potluck-(\d+)-[0-9a-f]{16}$/s
+/** Matches the name of a temporary file, and captures the process ID of its writer. */
+const temporaryName = /^\..*\.potluck-(\d+)-[0-9a-f]{16}$/s
 
 /** A temporary path beside the target. It contains the target's name, shortened to fit, so that users recognize it. */
 export function temporaryPath(path: string, random: Random): string {
-  const suffix = `.potluck-${process.pid}-${Buffer.from(random.bytes(8)).toString('hex')}`
+  const randomHex = Buffer.from(random.bytes(8)).toString('hex')
+  const suffix = `.potluck-${process.pid}-${randomHex}`
+  const nameBytesMax = limits.nameBytesMax - suffix.length - 1
+
   let name = basename(path)
-  while (Buffer.byteLength(name) + suffix.length + 1 > limits.nameBytesMax) name = [...name].slice(0, -8).join('')
+  while (Buffer.byteLength(name) > nameBytesMax) name = [...name].slice(0, -8).join('')
   return joinNormalized(dirname(path), `.${name}${suffix}`)
 }
 
 /** True if the name has the form that `temporaryPath` gives. */
 export function isTemporary(path: string): boolean {
-  return path.includes('.potluck-') && pattern.test(basename(path))
+  return path.includes('.potluck-') && temporaryName.test(basename(path))
 }
 
 /**
@@ -129,6 +143,7 @@ export function isTemporary(path: string): boolean {
 export async function removeLeftovers(folder: string, except: ReadonlySet<string> = new Set()): Promise<string[]> {
   const names: string[] = []
   const { entries } = await readFolder(folder)
+
   // Recognize the files that this process is writing by their random suffixes alone, because a file system may change
   // the case or Unicode form of the rest of a name.
   let active: Set<string> | undefined
@@ -136,14 +151,20 @@ export async function removeLeftovers(folder: string, except: ReadonlySet<string
     active ??= new Set(underWay.values().map((path) => path.slice(-16)))
     return active.has(name.slice(-16))
   }
+
   for (const entry of entries) {
-    const writer = entry.isFile() || entry.isSymbolicLink() ? pattern.exec(entry.name)?.[1] : undefined
+    const mayBeTemporary = entry.isFile() || entry.isSymbolicLink()
+    const writerId = mayBeTemporary ? temporaryName.exec(entry.name)?.[1] : undefined
+    if (writerId === undefined) {
+      names.push(entry.name)
+      continue
+    }
+
     const path = join(folder, entry.name)
-    if (writer === undefined) names.push(entry.name)
-    else if (!isActive(entry.name) && !except.has(path) && !isOtherProcess(Number(writer)))
-      // The leftover may be another user's. It only takes up space, and the next call tries again.
-      await remove(path).catch(() => {})
+    const isNeeded = isActive(entry.name) || except.has(path) || isOtherProcess(Number(writerId))
+    if (!isNeeded) await remove(path).catch(leaveForLater)
   }
+
   return names
 }
 

@@ -91,6 +91,7 @@ interface WriteDeps {
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
   const small = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
   await using whole = deps.pieces?.below(resolve(targetPath))
+
   try {
     await using lanes = new Lanes(limits.filesInFlightMax, options)
     const root = await deps.reader.get(cid, { signal: lanes.signal })
@@ -113,6 +114,12 @@ interface Place {
   fresh: boolean
 }
 
+interface LongNames {
+  /** The path of the first entry whose name is too long. */
+  first: string
+  count: number
+}
+
 class Writing implements AsyncDisposable {
   readonly #reader: BlockReader
   readonly #random: Random
@@ -129,18 +136,19 @@ class Writing implements AsyncDisposable {
   readonly #symlinks: { path: string; target: Uint8Array }[] = []
   #totalBytes: number | undefined
   /** Attributes of directories. They are set last, because writing into a directory changes its time. */
-  readonly #late: { path: string; attributes: Attributes }[] = []
+  readonly #folderAttributes: { path: string; attributes: Attributes }[] = []
   /** Files postponed because they replace existing ones; undefined when such files are written at once. */
   #replacing: Entry[] | undefined
   /** Large files postponed because no peer had one of their blocks; undefined when such files are not postponed. */
   #lacking: Entry[] | undefined
   /** Entries whose names are too long for this disk. They fail the run only after all else is written. */
-  #tooLong: { first: string; count: number } | undefined
+  #tooLong: LongNames | undefined
   #target = ''
   #sizeBytes = 0
   #files = 0
   #kept = 0
-  #folds: boolean | undefined
+  /** Whether the disk treats names that differ only in case or Unicode form as one. Tested when it first matters. */
+  #foldsNames: boolean | undefined
 
   constructor(
     { reader, random, small, pieces, whole }: WriteDeps & { small: SmallFiles; whole: WholeFiles | undefined },
@@ -157,6 +165,7 @@ class Writing implements AsyncDisposable {
     this.#whole = whole
     this.#lacking = pieces && []
     this.#replacing = pieces && options.overwrite ? [] : undefined
+
     const isThere = (file: LeafFile) => this.#skipsFetch(file)
     const write = (file: LeafFile, block: Block) => this.#file(block, file.path, file)
     this.#groups = new LeafGroups({ reader, isKept: !pieces, isThere, write }, lanes)
@@ -171,6 +180,7 @@ class Writing implements AsyncDisposable {
     const node = unixfsOf(root)
     if (node.type === 'node')
       throw new FilesError('NOT_FILE', `${root.cid} is neither a file nor a directory; export it as a CAR instead`)
+
     if (node.type === 'directory' || node.type === 'shard') {
       // The target itself may be a symbolic link to a directory, because the user chose it and not the DAG.
       const fresh = await makeFolders(path)
@@ -183,22 +193,19 @@ class Writing implements AsyncDisposable {
       await this.#removeLeftovers(dirname(path))
       await this.#entry(root, node, path, { fresh: false })
     }
+
     await this.#fillFolders()
     await this.#groups.end()
     await this.#writeLacking()
     await this.#replace()
+
     await this.#small.place()
     for (const { path, target } of this.#symlinks) await this.#symlink(path, target)
+
     // Children before parents, because a parent's mode may deny access to its contents.
-    for (const { path, attributes } of this.#late.reverse()) await setAttributes(path, attributes)
-    if (this.#tooLong) {
-      const { first, count } = this.#tooLong
-      const which = `'${first}'${count > 1 ? ` and ${count - 1} more` : ''}`
-      throw new FilesError(
-        'NAME_INVALID',
-        `cannot write ${which}: the name is too long for this disk; everything else was written`,
-      )
-    }
+    for (const { path, attributes } of this.#folderAttributes.reverse()) await setAttributes(path, attributes)
+
+    if (this.#tooLong) throw longNamesError(this.#tooLong)
     return { path, sizeBytes: this.#sizeBytes, files: this.#files, kept: this.#kept }
   }
 
@@ -207,13 +214,15 @@ class Writing implements AsyncDisposable {
       const folder = this.#folders.pop()
       if (folder) {
         const fresh = await this.#enter(folder.path)
-        await this.#fill(await this.#reader.get(folder.cid, { signal: this.#lanes.signal }), folder.path, { fresh })
-      } else {
-        await this.#groups.send()
-        // Wait for the entries in flight before finishing, because they may turn out to be more directories to fill.
-        await this.#lanes.idle()
-        if (this.#folders.length === 0) return
+        const directory = await this.#reader.get(folder.cid, { signal: this.#lanes.signal })
+        await this.#fill(directory, folder.path, { fresh })
+        continue
       }
+
+      await this.#groups.send()
+      // Wait for the entries in flight before finishing, because they may turn out to be more directories to fill.
+      await this.#lanes.idle()
+      if (this.#folders.length === 0) return
     }
   }
 
@@ -239,8 +248,12 @@ class Writing implements AsyncDisposable {
 
   async #writeAll(files: Entry[]): Promise<void> {
     const { signal } = this.#lanes
-    for (const { cid, path } of files)
-      await this.#lanes.start(async () => this.#file(await this.#reader.get(cid, { signal }), path, { fresh: false }))
+    for (const { cid, path } of files) {
+      await this.#lanes.start(async () => {
+        const root = await this.#reader.get(cid, { signal })
+        return this.#file(root, path, { fresh: false })
+      })
+    }
     await this.#lanes.idle()
   }
 
@@ -250,64 +263,74 @@ class Writing implements AsyncDisposable {
    */
   async #enter(path: string): Promise<boolean> {
     if (await makeFolder(path)) return true
+
     const stats = await describe(path)
-    if (!stats?.isDirectory())
-      throw new FilesError(
-        'TARGET_EXISTS',
-        `cannot create the directory '${path}': ${stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'} is in its place`,
-      )
-    return false
+    if (stats?.isDirectory()) return false
+
+    const obstacle = stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'
+    throw new FilesError('TARGET_EXISTS', `cannot create the directory '${path}': ${obstacle} is in its place`)
   }
 
   #removeLeftovers(folder: string): Promise<string[]> {
-    return removeLeftovers(folder, new Set(Array.from(this.#begun.values(), ({ path }) => path)))
+    const resumable = new Set(Array.from(this.#begun.values(), ({ path }) => path))
+    return removeLeftovers(folder, resumable)
   }
 
   async #attributesOf(block: Block | undefined, path: string, entry: Attributed): Promise<Attributes> {
     const { preserveMode, preserveMtime, attributesAt, limitAttributes } = this.#options
     if (!preserveMode && !preserveMtime) return {}
+
     const names = path.slice(this.#target.length).split(sep).filter(Boolean)
-    const { mode, mtimeMs } = (await attributesAt?.(names)) ?? (block ? attributesOf(block) : {})
+    const storedOutside = await attributesAt?.(names)
+    const { mode, mtimeMs } = storedOutside ?? (block ? attributesOf(block) : {})
+
     const wanted = { mode: preserveMode ? mode : undefined, mtimeMs: preserveMtime ? mtimeMs : undefined }
     return limitAttributes?.(wanted, entry) ?? wanted
   }
 
   async #fill(directory: Block, path: string, { fresh }: Place): Promise<void> {
     const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
-    if (attributes.mode !== undefined || attributes.mtimeMs !== undefined) this.#late.push({ path, attributes })
-    const there = new Set(fresh ? [] : (await this.#removeLeftovers(path)).map(foldedName))
+    const hasAttributes = attributes.mode !== undefined || attributes.mtimeMs !== undefined
+    if (hasAttributes) this.#folderAttributes.push({ path, attributes })
+
+    const namesOnDisk = fresh ? [] : await this.#removeLeftovers(path)
+    const foldedOnDisk = new Set(namesOnDisk.map(foldedName))
     const names = new Set<string>()
-    const folded = new Set<string>()
+    const foldedNames = new Set<string>()
+
     for await (const link of linksIn(this.#reader, directory, { signal: this.#lanes.signal })) {
       const { name, cid, tsize } = link
       requireEntryName(name, platform.name)
-      if (
-        Buffer.byteLength(name) > limits.nameBytesMax &&
-        (await describe(joinNormalized(path, name)).catch(codeOf)) === 'NAME_INVALID'
-      ) {
-        this.#tooLong ??= { first: joinNormalized(path, name), count: 0 }
+      const entryPath = joinNormalized(path, name)
+
+      const mayBeTooLong = Buffer.byteLength(name) > limits.nameBytesMax
+      if (mayBeTooLong && (await describe(entryPath).catch(codeOf)) === 'NAME_INVALID') {
+        this.#tooLong ??= { first: entryPath, count: 0 }
         this.#tooLong.count++
         continue
       }
+
       // Reject duplicate names, and names that this file system treats as equal, because one entry would be lost.
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `directory ${directory.cid} has two entries ${JSON.stringify(name)}`)
-      const alike = foldedName(name)
-      if (folded.has(alike)) this.#folds ??= await foldsNames(path, this.#random)
-      if (folded.has(alike) && this.#folds)
-        throw new FilesError(
-          'NAME_INVALID',
-          `'${join(path, name)}' and another file have names that this disk treats as the same, such as names that differ only in case`,
-        )
+      const folded = foldedName(name)
+      if (foldedNames.has(folded)) {
+        this.#foldsNames ??= await foldsNames(path, this.#random)
+        if (this.#foldsNames) throw sameNameError(join(path, name))
+      }
       names.add(name)
-      folded.add(alike)
-      const entry = { cid, path: joinNormalized(path, name), sizeBytes: tsize, fresh: !there.has(alike) }
-      if (!isGrouped(link))
+      foldedNames.add(folded)
+
+      const entry = { cid, path: entryPath, sizeBytes: tsize, fresh: !foldedOnDisk.has(folded) }
+      if (isGrouped(link)) {
+        const isGroupFull = this.#groups.add(entry)
+        if (isGroupFull) await this.#groups.send()
+      } else {
         await this.#lanes.start(async () => {
           const block = await this.#reader.get(cid, { signal: this.#lanes.signal })
           await this.#entry(block, unixfsOf(block), entry.path, entry)
         })
-      else if (this.#groups.add(entry)) await this.#groups.send()
+      }
     }
   }
 
@@ -315,6 +338,7 @@ class Writing implements AsyncDisposable {
     switch (node.type) {
       case 'file':
         return await this.#file(block, path, place)
+
       case 'directory':
       case 'shard':
         if (this.#folders.length >= limits.walkItemsMax)
@@ -324,6 +348,7 @@ class Writing implements AsyncDisposable {
           )
         this.#folders.push({ cid: block.cid, path })
         return
+
       case 'symlink':
         if (this.#symlinks.length >= fileIoLimits.exportSymlinksMax)
           throw new FilesError(
@@ -332,6 +357,7 @@ class Writing implements AsyncDisposable {
           )
         this.#symlinks.push({ path, target: node.target })
         return
+
       case 'node':
         throw new FilesError('NOT_FILE', `${block.cid}, which would be '${path}', is neither a file nor a directory`)
     }
@@ -340,25 +366,38 @@ class Writing implements AsyncDisposable {
   async #file(root: Block, path: string, place: Place): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
     const attributes = await this.#attributesOf(root, path, { isFolder: false, wasThere: false })
+
     // A single-block file is in memory already. A larger one needs a share of the memory budget for its read-ahead.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
     try {
-      const put = { place: (temporary: string) => this.#place(temporary, path, { cid: root.cid, sizeBytes }) }
+      const moveIntoPlace = (temporary: string) => this.#place(temporary, path, { cid: root.cid, sizeBytes })
+
       if (!place.fresh && (await this.#isThere(root.cid, path, sizeBytes))) {
         await setAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
         this.#kept++
         this.#reportProgress(sizeBytes, path)
-      } else if (!place.fresh && this.#replacing && (await describe(path))) {
+        this.#files++
+        return
+      }
+
+      if (!place.fresh && this.#replacing && (await describe(path))) {
         this.#replacing.push({ cid: root.cid, path })
         return
-      } else if (links.length === 0) {
-        const onPlaced = (place: PlaceOnDisk | undefined) => {
-          if (place) this.#options.placed?.add(place)
-          this.#whole?.add({ cid: root.cid, path, sizeBytes })
-        }
-        await this.#small.write({ path, bytes: data, ...attributes, ...put, onPlaced })
-        this.#reportProgress(sizeBytes, path)
-      } else if (!(await this.#fillFile({ cid: root.cid, sizeBytes, path }, { ...attributes, ...put }))) return
+      }
+
+      const file = { cid: root.cid, path, sizeBytes }
+      if (links.length > 0) {
+        const isWritten = await this.#fillFile(file, { ...attributes, place: moveIntoPlace })
+        if (isWritten) this.#files++
+        return
+      }
+
+      const onPlaced = (placeOnDisk: PlaceOnDisk | undefined) => {
+        if (placeOnDisk) this.#options.placed?.add(placeOnDisk)
+        this.#whole?.add(file)
+      }
+      await this.#small.write({ path, bytes: data, ...attributes, place: moveIntoPlace, onPlaced })
+      this.#reportProgress(sizeBytes, path)
       this.#files++
     } finally {
       giveBack?.()
@@ -374,13 +413,17 @@ class Writing implements AsyncDisposable {
       writtenBytes += length
       this.#reportProgress(length, path)
     }
+
     const deps = { reader: this.#reader, random: this.#random, pieces: this.#pieces }
     const filling = { signal: this.#lanes.signal, skipsLacking: lacking !== undefined, onWritten }
     try {
-      await writeLarge(deps, { ...file, earlier: this.#begun.get(partialFileKey(cid, path)) }, options, filling)
+      const earlier = this.#begun.get(partialFileKey(cid, path))
+      await writeLarge(deps, { ...file, earlier }, options, filling)
       return true
     } catch (error) {
-      if (!lacking || lacking.length >= limits.fetchFrontierMax || codeOf(error) !== 'NO_PROVIDERS') throw error
+      const hasRoom = lacking !== undefined && lacking.length < limits.fetchFrontierMax
+      if (!hasRoom || codeOf(error) !== 'NO_PROVIDERS') throw error
+
       lacking.push(file)
       this.#sizeBytes -= writtenBytes
       return false
@@ -392,10 +435,14 @@ class Writing implements AsyncDisposable {
    * TARGET_EXISTS is thrown if it has other content.
    */
   async #place(temporary: string, path: string, file: { cid: CID; sizeBytes: number }): Promise<void> {
-    if (this.#options.overwrite) await rename(temporary, path)
-    else
-      while (!(await moveNew(temporary, path)))
+    if (this.#options.overwrite) {
+      await rename(temporary, path)
+    } else {
+      while (!(await moveNew(temporary, path))) {
         if (await this.#isThere(file.cid, path, file.sizeBytes)) return await remove(temporary)
+      }
+    }
+
     this.#notePlaced(path)
   }
 
@@ -404,7 +451,9 @@ class Writing implements AsyncDisposable {
     if (mark) this.#options.placed?.add(mark)
   }
 
-  /** True if the file is there with this content; throws TARGET_EXISTS if something else is, and may not be replaced. */
+  /**
+   * True if the file is there with this content; throws TARGET_EXISTS if something else is, and may not be replaced.
+   */
   async #isThere(root: CID, path: string, sizeBytes: number): Promise<boolean> {
     const stats = await describe(path)
     if (!stats) return false
@@ -420,8 +469,10 @@ class Writing implements AsyncDisposable {
       if (stats) this.#replacing?.push(file)
       return stats !== undefined && this.#replacing !== undefined
     }
+
     await setAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
     if (!this.#pieces?.isRecorded(file)) this.#whole?.add(file)
+
     this.#kept++
     this.#files++
     this.#reportProgress(file.sizeBytes, file.path)
@@ -445,4 +496,19 @@ class Writing implements AsyncDisposable {
       note: path,
     })
   }
+}
+
+function longNamesError({ first, count }: LongNames): FilesError {
+  const others = count > 1 ? ` and ${count - 1} more` : ''
+  return new FilesError(
+    'NAME_INVALID',
+    `cannot write '${first}'${others}: the name is too long for this disk; everything else was written`,
+  )
+}
+
+function sameNameError(path: string): FilesError {
+  return new FilesError(
+    'NAME_INVALID',
+    `'${path}' and another file have names that this disk treats as the same, such as names that differ only in case`,
+  )
 }

@@ -82,9 +82,12 @@ export class WrittenPieces implements Worker {
     for (;;) {
       const rows = [...table.range({ from: pieces, to: afterPieces, limit: fileIoLimits.folderNotesTogether })]
       if (rows.length === 0) break
-      await references.add(rows.flatMap(([key, value]) => legacyPiece(table, key, value) ?? []))
+
+      const located = rows.map(([key, value]) => legacyPiece(table, key, value))
+      await references.add(located.filter((file) => file !== undefined))
       await table.write(rows.map(([key]) => ({ delete: key })))
     }
+
     const complete = this.#notes().filter(isWhole)
     if (complete.length > 0) await table.write(complete.map(({ key }) => ({ delete: key })))
   }
@@ -92,9 +95,10 @@ export class WrittenPieces implements Worker {
   /** The partial files that are not being written now, keyed by `partialFileKey`. */
   halfWritten(): Map<string, HalfWritten> {
     const found = new Map<string, HalfWritten>()
-    for (const { key, ...note } of this.#notes())
-      if (!isWhole(note) && !underWay.has(note.path))
-        found.set(partialFileKey(note.root, note.target), { fileId: key.slice(files.length), path: note.path })
+    for (const { key, ...note } of this.#notes()) {
+      if (isWhole(note) || underWay.has(note.path)) continue
+      found.set(partialFileKey(note.root, note.target), { fileId: key.slice(files.length), path: note.path })
+    }
     return found
   }
 
@@ -120,13 +124,17 @@ export class WrittenPieces implements Worker {
     const { table, references, clock } = this.#deps
     for (const { key, ...note } of this.#notes()) {
       if (isWhole(note) || underWay.has(note.path)) continue
+
       const isAbandoned = clock.nowMs() - note.wroteMs > times.trashMs
       if (isAbandoned && isTemporary(note.path))
         await remove(note.path).catch(logged(this.#deps.log, 'delete a temporary file'))
-      if (!isAbandoned && !(await isMissing(note))) continue
+
+      const isObsolete = isAbandoned || (await isMissing(note))
+      if (!isObsolete) continue
       await references.forget([note.path])
       await table.write([{ delete: key }])
     }
+
     await references.tidy({ signal })
     return whileActive(fileIoTimes.piecesTidyMs)
   }
@@ -154,14 +162,16 @@ export class PiecesOfFile {
   constructor(deps: WrittenPiecesDeps, file: Names, earlier?: HalfWritten) {
     this.#deps = deps
     this.#file = file
-    this.#key = files + (earlier?.fileId ?? Buffer.from(deps.random.bytes(idCharacters / 2)).toString('hex'))
+    const fileId = earlier?.fileId ?? Buffer.from(deps.random.bytes(idCharacters / 2)).toString('hex')
+    this.#key = files + fileId
     this.#areAny = earlier !== undefined
     this.#notedMs = deps.clock.monotonicMs()
     if (!earlier) return
+
     // The resumed file has been renamed. Record that now, or a crash in the first second would lose all earlier
     // progress.
     this.#note()
-    this.#then(() => deps.references.move(earlier.path, file.path))
+    this.#enqueue(() => deps.references.move(earlier.path, file.path))
   }
 
   /** True if any block has been written, in this attempt or an earlier one. */
@@ -173,6 +183,7 @@ export class PiecesOfFile {
     // Only raw blocks are exact byte ranges of the file.
     if (cid.code === codecs.raw) this.#waiting.push({ cid, offset, length })
     this.#areAny = true
+
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs - this.#notedMs < fileIoTimes.piecesNotedMs) return
     this.#notedMs = nowMs
@@ -184,12 +195,14 @@ export class PiecesOfFile {
     const { table, references } = this.#deps
     const { path, target } = this.#file
     const blocks = this.#waiting.splice(0)
-    this.#then(async () => {
-      await (this.#isNoted ? references.move(path, target) : references.forget([target]))
-      await Promise.all([
-        references.add([{ path: target, blocks }]),
-        this.#isNoted && table.write([{ delete: this.#key }]),
-      ])
+
+    this.#enqueue(async () => {
+      if (this.#isNoted) await references.move(path, target)
+      else await references.forget([target])
+
+      const adding = references.add([{ path: target, blocks }])
+      const deletingNote = this.#isNoted ? table.write([{ delete: this.#key }]) : undefined
+      await Promise.all([adding, deletingNote])
     })
     await this.#noting
   }
@@ -205,13 +218,13 @@ export class PiecesOfFile {
     const blocks = this.#waiting.splice(0)
     const value = encode({ ...this.#file, pieces: 0, wroteMs: Math.round(clock.nowMs()) })
     this.#isNoted = true
-    this.#then(() =>
+    this.#enqueue(() =>
       Promise.all([table.write([{ put: this.#key, value }]), references.add([{ path: this.#file.path, blocks }])]),
     )
   }
 
   // Queues a write after the earlier ones. A failure only causes pieces to be fetched again.
-  #then(work: () => Promise<unknown>): void {
+  #enqueue(work: () => Promise<unknown>): void {
     this.#noting = this.#noting.then(work).catch(logged(this.#deps.log, 'record the locations of written blocks'))
   }
 }
@@ -256,17 +269,23 @@ export class WholeFiles implements AsyncDisposable {
 
 /** Decodes the block location in an earlier release's `piece/` row. Undefined if its `file/` row is missing. */
 function legacyPiece(table: Table, key: string, value: Uint8Array): ReferencedFile | undefined {
-  const note = table.get(files + Buffer.from(value.subarray(0, idCharacters)).toString('latin1'))
+  const fileId = Buffer.from(value.subarray(0, idCharacters)).toString('latin1')
+  const note = table.get(files + fileId)
   if (!note) return undefined
+
   const offset = readVarint(value, idCharacters)
   const length = readVarint(value, offset.next)
-  const cid = CID.createV1(codecs.raw, Digest.decode(Buffer.from(key.slice(pieces.length), 'hex')))
-  const path = decode(note).path + Buffer.from(value.subarray(length.next)).toString()
-  return { path, blocks: [{ cid, offset: offset.value, length: length.value }] }
+  const pathSuffix = Buffer.from(value.subarray(length.next)).toString()
+
+  const multihash = Digest.decode(Buffer.from(key.slice(pieces.length), 'hex'))
+  const cid = CID.createV1(codecs.raw, multihash)
+  return { path: decode(note).path + pathSuffix, blocks: [{ cid, offset: offset.value, length: length.value }] }
 }
 
+/** False if the path cannot be examined, because the file may still be there. */
 async function isMissing({ path }: Note): Promise<boolean> {
-  return (await describe(path).catch(() => 'there')) === undefined
+  const stats = await describe(path).catch(() => 'unknown')
+  return stats === undefined
 }
 
 /** Identifies a partial file by its content and its target path. */
