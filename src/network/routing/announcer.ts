@@ -75,6 +75,7 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   const phase = startOf(prefixOf(positionOfPeer(deps.self)))
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
+
   let batch: Batch | undefined
   const add = async (key: Uint8Array) => {
     const position = positionOf(key)
@@ -89,9 +90,15 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
     // more coarsely, or the backlog would have a separate due time for every second.
     const periodMs = Math.floor(nowMs / routingTimes.newRootMs) * routingTimes.newRootMs
     const batchMs = deps.dht.size() > 0 ? Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs : periodMs
-    if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, periodMs + 2 * routingTimes.newRootMs))
-    else if (await roots.add(key, position, batchMs)) worker.wake()
+
+    if (newRoots.hasRoom) {
+      const fallbackDueMs = periodMs + 2 * routingTimes.newRootMs
+      await newRoots.add(position, roots.add(key, position, fallbackDueMs))
+    } else if (await roots.add(key, position, batchMs)) {
+      worker.wake()
+    }
   }
+
   return {
     worker,
     newRoots,
@@ -123,14 +130,18 @@ async function probe(
   options: Abortable,
 ): Promise<Findability> {
   if (roots.total === 0) return 'empty'
-  if (!dht.listsSelf || dht.size() === 0 || (cluster && roots.total > routingLimits.clusterRootsMax)) return 'unknown'
-  const sample = [random.bytes(32), undefined].flatMap((position) => roots.after(position, '', 16))
+  if (!dht.listsSelf || dht.size() === 0) return 'unknown'
+  if (cluster && roots.total > routingLimits.clusterRootsMax) return 'unknown'
+
+  // The random position may be after the last root, so sample the first roots too.
+  const sample = [...roots.after(random.bytes(32), '', 16), ...roots.after(undefined, '', 16)]
   const root = sample.find(({ attempt, key }) => attempt !== 1 && isSha256Key(key))
   if (!root) return 'waiting'
+
   try {
-    return (await withDeadline(clock, probeMs, 'a lookup', (signal) => dht.listsSelf!(root.key, { signal }), options))
-      ? 'found'
-      : 'missing'
+    const lookUp = (signal: AbortSignal) => dht.listsSelf!(root.key, { signal })
+    const isListed = await withDeadline(clock, probeMs, 'a lookup', lookUp, options)
+    return isListed ? 'found' : 'missing'
   } catch {
     options.signal?.throwIfAborted()
     return 'unknown'
@@ -163,14 +174,15 @@ class AnnouncingWorker extends WakeableWorker {
     const nowMs = clock.nowMs()
     const first = this.#roots.firstDue(nowMs)
     if (!first) {
-      const dueMs = this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY
+      const waitMs = (this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY) - nowMs
       // While the peer is idle, a renewal may be delayed, since records live long enough. Roots that await a retry or
       // are due soon are not delayed.
-      return whileActive(Math.min(dueMs - nowMs, routingTimes.announcePollMs), {
-        unless: this.#roots.waiting > 0 || dueMs - nowMs <= routingTimes.announceRetryMostMs,
-      })
+      const isUrgent = this.#roots.waiting > 0 || waitMs <= routingTimes.announceRetryMostMs
+      return whileActive(Math.min(waitMs, routingTimes.announcePollMs), { unless: isUrgent })
     }
+
     if (dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
+
     try {
       this.#doing = 'looking for servers'
       const region = await this.#regionAround(first, signal)
@@ -194,8 +206,10 @@ class AnnouncingWorker extends WakeableWorker {
     const known = this.#explored
     const isFresh = known && clock.monotonicMs() - known.atMs < routingTimes.regionFreshMs
     if (isFresh && isWithin(position, known.region.prefix)) return known.region
+
     const isAlone = (prefix: string) => this.#roots.dueWithin(prefix, clock.nowMs(), 2).length < 2
     const region = await explore(this.#deps, key, isAlone, { signal })
+
     // Cache the region for the next roots, unless it covers only this root (its prefix is then a whole position).
     // A lone member explores again for each batch, so that a hub that has just connected gets the next one.
     if (!cluster && region.prefix.length <= routingLimits.exploreBitsMax)
@@ -206,17 +220,20 @@ class AnnouncingWorker extends WakeableWorker {
   async #announce(roots: Root[], region: Region, signal: AbortSignal): Promise<void> {
     this.#doing = `announcing ${counted(roots.length, 'root')}`
     const options = { atATime: routingLimits.sweepServersInFlight, phase: this.#phase, signal }
-    const told = await sendProviderRecords(this.#deps, { roots, region }, options)
+    const sent = await sendProviderRecords(this.#deps, { roots, region }, options)
+
     // Remove the failed servers, so that the region's remaining roots use the next nearest ones. If at least half
     // failed, drop the cached region, so that it is explored again.
-    for (const server of told.failed) region.servers.delete(server.peer)
-    if (2 * told.failed.length >= told.servers) this.#explored = undefined
-    await this.#roots.update(told.roots)
+    for (const server of sent.failed) region.servers.delete(server.peer)
+    if (2 * sent.failed.length >= sent.servers) this.#explored = undefined
+
+    await this.#roots.update(sent.roots)
   }
 
   #next(): string {
     const { dht, clock } = this.#deps
     const nowMs = clock.nowMs()
+
     if (this.#roots.firstDue(nowMs)) return dht.size() === 0 ? 'waiting for a server of the DHT' : 'next region now'
     const dueMs = this.#roots.nextDueMs(nowMs)
     return dueMs === undefined ? 'nothing is due' : `next region in ${formatTime(dueMs - nowMs)}`

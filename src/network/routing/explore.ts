@@ -44,14 +44,17 @@ export async function explore(
 ): Promise<Region> {
   const exploration = new Exploration(deps)
   const { servers } = exploration
+
   let prefix = await exploration.lookUp(key, options)
   while (prefix !== '' && countWithin(servers.values(), prefix) < limits.dhtReplicas) {
     const wider = prefix.slice(0, -1)
-    if (prefix.length > routingLimits.exploreBitsMax || isAlone(wider))
-      return { prefix: prefixOf(positionOf(key)), slot: wider, servers }
+    const stopsHere = prefix.length > routingLimits.exploreBitsMax || isAlone(wider)
+    if (stopsHere) return { prefix: prefixOf(positionOf(key)), slot: wider, servers }
+
     await exploration.cover(siblingOf(prefix), options)
     prefix = wider
   }
+
   return { prefix, slot: prefix, servers }
 }
 
@@ -70,6 +73,7 @@ class Exploration {
     this.#lookups++
     const lookUp = (signal: AbortSignal) => dht.closest(key, { signal })
     const found = await withDeadline(clock, times.lookUpMs, 'asking the DHT for its servers', lookUp, options)
+
     const servers = found
       .filter(({ peer }) => peer !== self)
       .map((info) => ({ ...info, position: positionOfPeer(info.peer) }))
@@ -77,6 +81,7 @@ class Exploration {
       this.servers.set(server.peer, server)
       this.#deps.known?.set(server.peer, server)
     }
+
     // A short answer may be due to silent servers. It is the whole network only if the routing table is small too.
     const whole = found.length < limits.dhtReplicas && dht.size() < limits.dhtReplicas
     return coveredBy(positionOf(key), servers, whole)

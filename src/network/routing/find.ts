@@ -36,24 +36,30 @@ export interface SearchDeps {
 export function providerSearch(deps: SearchDeps): FindProviders {
   return async function* findProviders(cid, { signal, skips } = {}) {
     signal?.throwIfAborted()
+
     const peers = new Set<PeerId>()
     if (deps.store.has(cid)) {
       peers.add(deps.self)
       yield { peer: deps.self, addresses: deps.network.addresses().map(withoutPeerId), via: 'own' }
     }
+
     const { controller, detach } = linkedController(signal)
     const cancel = deps.clock.timer(times.lookUpMs, () =>
       controller.abort(new Error('the search for providers timed out')),
     )
+
     try {
       for await (const provider of search(deps, cid, controller.signal, skips)) {
         yield provider
+
         // Holders from the cluster's records do not count toward `providersMax`. Content split into groups may have
         // more holders than that, and a fetch needs all of them.
         if (provider.via === 'ring') continue
         // Count distinct peers, so that duplicates from several sources do not use up the limit.
-        if (peers.add(provider.peer).size === limits.providersMax) return
+        peers.add(provider.peer)
+        if (peers.size === limits.providersMax) return
       }
+
       signal?.throwIfAborted()
     } finally {
       cancel()
@@ -72,54 +78,85 @@ async function* search(
   signal: AbortSignal,
   skips: Searching['skips'],
 ): AsyncGenerator<Provider> {
-  const found: Provider[] = []
-  const isNew = newOnly(deps.self)
-  let searching = 0
-  let isFound = false
-  let news = Promise.withResolvers<void>()
+  const results = new Results(deps, cid, signal, skips)
   const joining = deps.dht.joining?.({ signal })
-  const ask = async (via: FoundVia, source: () => AsyncIterable<PeerInfo>, after?: Promise<void>) => {
-    searching++
-    let named = 0
+  signal.addEventListener('abort', () => results.wake(), { once: true })
+
+  const askConnected = () => deps.askConnected(cid, { signal })
+  const direct = [
+    results.collect('ring', () => deps.holders(cid, { signal })),
+    results.collect('peers', askConnected),
+    results.collect('dht', () => deps.dht.findProviders(cid, { signal, skips }), joining),
+  ]
+  if (joining) direct.push(results.collect('peers', askConnected, joining))
+
+  if (deps.hubs?.isWorthAsking) {
+    void results.collect('hub', () => {
+      const isFoundDirectly = Promise.all(direct).then(() => results.hasFound)
+      return askHubs(deps, cid, isFoundDirectly, signal)
+    })
+  }
+
+  while (!signal.aborted) {
+    for (let next = results.queue.shift(); next; next = results.queue.shift()) yield next
+    if (results.openSources === 0) return
+
+    await results.changed.promise
+    results.changed = Promise.withResolvers()
+  }
+}
+
+/** Merges the providers that the sources of one search name. */
+class Results {
+  /** Providers that have not been yielded yet. */
+  readonly queue: Provider[] = []
+  openSources = 0
+  hasFound = false
+  /** Resolves when a provider arrives or a source ends. The reader then replaces it. */
+  changed = Promise.withResolvers<void>()
+  readonly #log: Log
+  readonly #cid: CID
+  readonly #signal: AbortSignal
+  readonly #skips: Searching['skips']
+  readonly #isNew: (provider: Provider) => boolean
+
+  constructor({ self, log }: SearchDeps, cid: CID, signal: AbortSignal, skips: Searching['skips']) {
+    this.#log = log
+    this.#cid = cid
+    this.#signal = signal
+    this.#skips = skips
+    this.#isNew = newOnly(self)
+  }
+
+  wake(): void {
+    this.changed.resolve()
+  }
+
+  /** Queues the new providers of one source, which is started once `after` resolves. Never rejects. */
+  async collect(via: FoundVia, source: () => AsyncIterable<PeerInfo>, after?: Promise<void>): Promise<void> {
+    const countMax = via === 'ring' ? limits.membersMax : limits.providersMax
+    let count = 0
+    this.openSources++
+
     try {
       if (after) await after
       for await (const { peer, addresses } of source()) {
-        if (signal.aborted || named === (via === 'ring' ? limits.membersMax : limits.providersMax)) break
+        if (this.#signal.aborted || count === countMax) break
         const provider: Provider = { peer, addresses: addresses.slice(0, limits.addressesPerPeerMax), via }
-        if (skips?.(peer) || !isNew(provider)) continue
-        named++
-        found.push(provider)
-        isFound = true
-        news.resolve()
+        if (this.#skips?.(peer) || !this.#isNew(provider)) continue
+
+        count++
+        this.queue.push(provider)
+        this.hasFound = true
+        this.wake()
       }
     } catch (error) {
-      if (!signal.aborted)
-        deps.log.debug(`the search for providers of ${cid} failed at the source '${via}': ${sentenceOf(error)}`)
+      if (!this.#signal.aborted)
+        this.#log.debug(`the search for providers of ${this.#cid} failed at the source '${via}': ${sentenceOf(error)}`)
     }
-    searching--
-    news.resolve()
-  }
-  signal.addEventListener('abort', () => news.resolve(), { once: true })
-  const first = [
-    ask('ring', () => deps.holders(cid, { signal })),
-    ask('peers', () => deps.askConnected(cid, { signal })),
-    ask('dht', () => deps.dht.findProviders(cid, { signal, skips }), joining),
-    ...(joining ? [ask('peers', () => deps.askConnected(cid, { signal }), joining)] : []),
-  ]
-  if (deps.hubs?.isWorthAsking)
-    void ask('hub', () =>
-      askHubs(
-        deps,
-        cid,
-        Promise.all(first).then(() => isFound),
-        signal,
-      ),
-    )
-  while (!signal.aborted) {
-    for (let next = found.shift(); next; next = found.shift()) yield next
-    if (searching === 0) return
-    await news.promise
-    news = Promise.withResolvers()
+
+    this.openSources--
+    this.wake()
   }
 }
 
@@ -128,6 +165,7 @@ async function* askHubs(deps: SearchDeps, cid: CID, others: Promise<boolean>, si
   const { controller, detach } = linkedController(signal)
   const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(waitCancelled)
   await Promise.race([headStart, others.then((isFound) => (isFound ? headStart : undefined))])
+
   detach()
   controller.abort()
   if (!signal.aborted && deps.hubs) yield* deps.hubs.providers(cid, { signal })
@@ -135,13 +173,15 @@ async function* askHubs(deps: SearchDeps, cid: CID, others: Promise<boolean>, si
 
 /** A filter that passes each provider once per source, and once more if it first came without addresses. */
 function newOnly(self: PeerId): (provider: Provider) => boolean {
-  const dialable = new Map<string, boolean>()
+  const hadAddresses = new Map<string, boolean>()
   return ({ peer, addresses, via }) => {
     if (peer === self) return false
+
     const key = `${via} ${peer}`
-    const known = dialable.get(key)
-    if (known || (known === false && addresses.length === 0)) return false
-    dialable.set(key, addresses.length > 0)
+    const isRepeat = hadAddresses.has(key) && (hadAddresses.get(key) || addresses.length === 0)
+    if (isRepeat) return false
+
+    hadAddresses.set(key, addresses.length > 0)
     return true
   }
 }

@@ -26,6 +26,9 @@ const pause = { firstMs: 15_000, mostMs: 120_000 }
 const regionRate = { perSecond: 1 / 20, burst: 32 }
 /** Minimum time between full resends, so that servers that drop every record are not sent all of them in each pass. */
 const resendMs = 600_000
+const sleepMostMs = 3_600_000
+/** The pause between two steps of a pass. */
+const stepPauseMs = 1
 
 export interface Following {
   servers: ServerWatch
@@ -71,12 +74,14 @@ export class Follower extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, dht, servers, followName } = this.#deps
+
     if (!this.#pass) {
       const waitMs = (this.#dueMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs()
-      if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, 3_600_000) }
+      if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, sleepMostMs) }
       this.#dueMs = undefined
       this.#quietPasses++
     }
+
     try {
       // Without servers, skip the pass: the first one that connects schedules another.
       if (dht.size() > 0) {
@@ -88,10 +93,14 @@ export class Follower extends WakeableWorker {
       this.#schedule()
       throw error
     }
+
     // Schedule another pass if a server is not connected, because no event would report its loss.
-    if (this.#pass?.servers.values().some((peer) => !servers.isConnected(peer))) this.#schedule()
+    const hasDisconnected = this.#pass?.servers.values().some((peer) => !servers.isConnected(peer))
+    if (hasDisconnected) this.#schedule()
+
     // If the pass ended for lack of servers, its current region may be unfinished. Make the next pass check it again.
     if (dht.size() === 0 && this.#pass?.region) this.#checked.delete(this.#pass.region.prefix)
+
     this.#pass = undefined
     return { next: 'now' }
   }
@@ -107,30 +116,35 @@ export class Follower extends WakeableWorker {
     const { roots } = this.#deps
     const [first, second] = roots.after(pass.after, '', 2)
     if (!first) return undefined
+
     if (!pass.region || !isWithin(first.position, pass.region.prefix)) {
       const waitMs = this.#lookups.waitMs(1)
       if (waitMs > 0) return Math.ceil(waitMs)
       this.#lookups.take(1)
+
       const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
       pass.region = await explore(this.#deps, first.key, isAlone, { signal })
       for (const peer of pass.region.servers.keys()) pass.servers.add(peer)
+
       const { prefix } = pass.region
-      const names = [roots.updates, ...[...pass.region.servers.keys()].sort()].join()
+      const serverIds = [...pass.region.servers.keys()].sort()
+      const state = [roots.updates, ...serverIds].join()
       pass.isLost = await this.#isLost(first, pass.region, signal)
-      if (!pass.isLost && this.#checked.get(prefix) === names) {
+
+      const isUnchanged = !pass.isLost && this.#checked.get(prefix) === state
+      if (isUnchanged) {
         pass.after = lastPositionIn(prefix)
-        return 1
+        return stepPauseMs
       }
-      this.#checked.set(prefix, names)
+      this.#checked.set(prefix, state)
     }
-    const some = roots.after(pass.after, pass.region.prefix, limits.announcedAtOnce)
-    await this.#announceMissing(
-      pass.isLost ? some.map((root) => ({ ...root, holders: [] })) : some,
-      pass.region,
-      signal,
-    )
-    pass.after = (some.at(-1) ?? first).position
-    return 1
+
+    const stored = roots.after(pass.after, pass.region.prefix, limits.announcedAtOnce)
+    const batch = pass.isLost ? stored.map((root) => ({ ...root, holders: [] })) : stored
+    await this.#announceMissing(batch, pass.region, signal)
+
+    pass.after = (batch.at(-1) ?? first).position
+    return stepPauseMs
   }
 
   /**
@@ -139,39 +153,39 @@ export class Follower extends WakeableWorker {
    */
   async #isLost({ key, position, holders }: Root, { prefix, servers }: Region, signal: AbortSignal): Promise<boolean> {
     const { dht, clock } = this.#deps
-    const wasResent = clock.monotonicMs() - (this.#resentAtMs.get(prefix) ?? Number.NEGATIVE_INFINITY) < resendMs
-    if (
-      !dht.listsSelf ||
-      wasResent ||
-      !isSha256Key(key) ||
-      lacksHolders(holders, nearest([...servers.values()], position))
-    )
-      return false
-    const lookUp = (each: AbortSignal): Promise<boolean> => dht.listsSelf!(key, { signal: each })
-    if (await withDeadline(clock, times.lookUpMs, 'checking an announcement in the DHT', lookUp, { signal }))
-      return false
+    const resentAtMs = this.#resentAtMs.get(prefix) ?? Number.NEGATIVE_INFINITY
+    const wasResent = clock.monotonicMs() - resentAtMs < resendMs
+    if (!dht.listsSelf || wasResent || !isSha256Key(key)) return false
+    if (lacksHolders(holders, nearest([...servers.values()], position))) return false
+
+    const lookUp = (deadline: AbortSignal): Promise<boolean> => dht.listsSelf!(key, { signal: deadline })
+    const isListed = await withDeadline(clock, times.lookUpMs, 'checking an announcement in the DHT', lookUp, {
+      signal,
+    })
+    if (isListed) return false
+
     this.#resentAtMs.set(prefix, clock.monotonicMs())
     return true
   }
 
-  async #announceMissing(some: Root[], region: Region, signal: AbortSignal): Promise<void> {
+  async #announceMissing(batch: Root[], region: Region, signal: AbortSignal): Promise<void> {
     const { roots, phase, clock } = this.#deps
     const servers = [...region.servers.values()]
     // Leave new and due roots to announcer.ts. Include roots whose announcement failed, because announcer.ts might not
     // retry them for an hour.
     const isOurs = ({ attempt, dueMs }: Root): boolean => attempt !== 1 && dueMs > clock.nowMs()
-    const short = some.filter((root) => isOurs(root) && lacksHolders(root.holders, nearest(servers, root.position)))
-    if (short.length === 0) return
-    const told = await sendProviderRecords(
-      this.#deps,
-      { roots: short, region },
-      { atATime: routingLimits.sweepServersInFlight, phase, signal },
-    )
+    const lacking = batch.filter((root) => isOurs(root) && lacksHolders(root.holders, nearest(servers, root.position)))
+    if (lacking.length === 0) return
+
+    const options = { atATime: routingLimits.sweepServersInFlight, phase, signal }
+    const sent = await sendProviderRecords(this.#deps, { roots: lacking, region }, options)
+
     // Store the new holders but keep the due times, because the records on the earlier holders were not renewed.
-    await roots.noteHolders(told.roots)
-    this.#announced += told.records
-    if (told.records > 0) this.#quietPasses = 0
-    if (told.failed.length === 0) return
+    await roots.noteHolders(sent.roots)
+    this.#announced += sent.records
+    if (sent.records > 0) this.#quietPasses = 0
+    if (sent.failed.length === 0) return
+
     this.#checked.delete(region.prefix)
     this.#schedule()
   }

@@ -23,7 +23,7 @@ export interface HubClientDeps {
 }
 
 const json = 'application/json'
-const lines = 'application/x-ndjson'
+const ndjson = 'application/x-ndjson'
 /**
  * Asks for peers that potluck can dial and fetch from, and for those whose addresses or protocols the hub does not
  * know.
@@ -51,10 +51,14 @@ async function* ask(
   const { controller, detach } = linkedController(signal)
   const late = new BaseError('TIMED_OUT', 'it took too long')
   const cancel = deps.clock.timer(routingTimes.hubMs, () => controller.abort(late))
+
   try {
+    const headers: Record<string, string> = { accept: `${ndjson}, ${json};q=0.9` }
     const token = deps.token()
+    if (token !== undefined) headers.authorization = `Bearer ${token}`
+
     const response = await deps.fetch(`${hub}/routing/v1/${path}`, {
-      headers: { accept: `${lines}, ${json};q=0.9`, ...(token !== undefined && { authorization: `Bearer ${token}` }) },
+      headers,
       // Following a redirect could leak the token.
       redirect: 'manual',
       signal: controller.signal,
@@ -74,19 +78,28 @@ async function* ask(
 async function* peersIn(response: Response, list: 'Providers' | 'Peers', isAddress: IsAddress) {
   if (response.status === 404) return
   if (response.status !== 200) throw refusal(response)
-  const type = (response.headers.get('content-type') ?? 'nothing').split(';', 1)[0]!.trim().toLowerCase()
-  if (type !== json && type !== lines) throw garbage(`it sends ${type.slice(0, 80)}`)
+
+  const contentType = response.headers.get('content-type') ?? 'nothing'
+  const type = contentType.split(';', 1)[0]!.trim().toLowerCase()
+  if (type !== json && type !== ndjson) throw garbage(`it sends ${type.slice(0, 80)}`)
+
   const body = bounded(response.body ?? [])
-  const records = type === lines ? recordLines(body) : recordsOf(await textOf(body), list)
-  let read = 0
-  let good = 0
+  const records = type === ndjson ? recordLines(body) : recordsOf(await textOf(body), list)
+
+  let recordCount = 0
+  let hasPeer = false
   for await (const record of records) {
     const info = peerOfRecord(record, isAddress)
-    if (info) yield info
-    good += info ? 1 : 0
-    if (++read === limits.hubRecordsMax) break
+    if (info) {
+      yield info
+      hasPeer = true
+    }
+
+    recordCount++
+    if (recordCount === limits.hubRecordsMax) break
   }
-  if (read > 0 && good === 0) throw garbage('none of its records names a peer')
+
+  if (recordCount > 0 && !hasPeer) throw garbage('none of its records names a peer')
 }
 
 async function* bounded(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -103,14 +116,18 @@ async function textOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {
 }
 
 function refusal({ status, headers }: Response): RoutingError {
-  const to = headers.get('location')?.slice(0, 120)
   if (status === 401 || status === 403)
     return failed(
       `refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and ${inviteAdvice.neededByHub}`,
     )
   if (status === 429) return failed('is limiting the rate of requests; try again later')
-  if (status >= 300 && status < 400)
-    return failed(`has moved${to ? ` to ${to}` : ''}: set that as its URL if you trust it`)
+
+  if (status >= 300 && status < 400) {
+    const location = headers.get('location')?.slice(0, 120)
+    const where = location ? ` to ${location}` : ''
+    return failed(`has moved${where}: set that as its URL if you trust it`)
+  }
+
   if (status >= 500) return failed(`reports a server error (status ${status})`)
   return garbage(`it answers with status ${status}`)
 }

@@ -35,16 +35,21 @@ export function hubFailure(hub: string, error: unknown): RoutingError {
 
 function whatIsWrong(error: unknown): string {
   if (error instanceof RoutingError) return error.message
-  const code = codeOf(deepest(error)) ?? ''
-  if (Object.hasOwn(certificates, code) || /CERT/.test(code))
-    return `has an invalid certificate: ${certificates[code] ?? `OpenSSL says ${code}`}; no query was sent`
+
+  const cause = deepest(error)
+  const code = codeOf(cause) ?? ''
+
+  if (Object.hasOwn(certificates, code) || /CERT/.test(code)) {
+    const reason = certificates[code] ?? `OpenSSL says ${code}`
+    return `has an invalid certificate: ${reason}; no query was sent`
+  }
   if (/SSL|TLS|EPROTO/.test(code)) return `does not speak TLS there (${code}): was http:// meant?`
-  if ((deepest(error) as Error | null)?.name === 'HTTPParserError')
-    return 'does not speak HTTP there: is the port right?'
+  if ((cause as Error | null)?.name === 'HTTPParserError') return 'does not speak HTTP there: is the port right?'
   // `fetch` blocks the well-known ports of other protocols.
-  if (sentenceOf(deepest(error)) === 'bad port')
+  if (sentenceOf(cause) === 'bad port')
     return 'is not reachable: Node.js blocks HTTP requests to that port; is the port right?'
-  return `is not reachable: ${others[code] ?? sentenceOf(deepest(error))}`
+
+  return `is not reachable: ${others[code] ?? sentenceOf(cause)}`
 }
 
 // The innermost cause. A host name with several addresses fails with one error for each; the first is used.

@@ -65,32 +65,36 @@ export class HubIndex {
   /** Yields providers from all hubs as they arrive. A hub's failure is logged, and never thrown. */
   async *providers(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const asked = new Set<string>()
-    yield* merged(this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, asked, { signal })))
+    const answers = this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, asked, { signal }))
+    yield* merged(answers)
   }
 
   /** Tests every hub by looking up this peer, and returns the status of each. */
   async check({ signal }: Abortable = {}): Promise<HubState[]> {
-    const { clock, network } = this.#deps
-    const hubs = new Map((await Promise.all(this.#hubs({ signal }))).map((hub) => [hub?.url, hub]))
-    const states = [...hubs.values()]
-      .filter((hub) => hub !== undefined)
-      .map(async (hub): Promise<HubState> => {
-        const startedMs = clock.monotonicMs()
-        try {
-          const own = await Array.fromAsync(hubPeers(this.#deps, hub.url, network.self, { signal }))
-          this.#deps.onSelf?.(own.flatMap(({ peer, addresses }) => (peer === network.self ? addresses : [])))
-          const tookMs = clock.monotonicMs() - startedMs
-          return {
-            ...hub,
-            isWell: true,
-            sentence: `the hub ${hub.url} answers in ${formatTime(tookMs)}${this.#inClear(hub)}`,
-          }
-        } catch (error) {
-          signal?.throwIfAborted()
-          return { ...hub, isWell: false, sentence: sentenceOf(error) }
-        }
-      })
+    const found = await Promise.all(this.#hubs({ signal }))
+    const byUrl = new Map<string, Hub>()
+    for (const hub of found) if (hub) byUrl.set(hub.url, hub)
+
+    const states = Array.from(byUrl.values(), (hub) => this.#checkHub(hub, { signal }))
     return await Promise.all(states)
+  }
+
+  async #checkHub(hub: Hub, { signal }: Abortable): Promise<HubState> {
+    const { clock, network } = this.#deps
+    const startedMs = clock.monotonicMs()
+
+    try {
+      const named = await Array.fromAsync(hubPeers(this.#deps, hub.url, network.self, { signal }))
+      const own = named.filter(({ peer }) => peer === network.self)
+      this.#deps.onSelf?.(own.flatMap(({ addresses }) => addresses))
+
+      const tookMs = clock.monotonicMs() - startedMs
+      const sentence = `the hub ${hub.url} answers in ${formatTime(tookMs)}${this.#clearTextWarning(hub)}`
+      return { ...hub, isWell: true, sentence }
+    } catch (error) {
+      signal?.throwIfAborted()
+      return { ...hub, isWell: false, sentence: sentenceOf(error) }
+    }
   }
 
   async *#ask(
@@ -101,14 +105,19 @@ export class HubIndex {
   ): AsyncGenerator<PeerInfo> {
     const { neighborhood, clock, log } = this.#deps
     const url = (await finding)?.url
-    if (url === undefined || asked.has(url) || (this.#restUntilMs.get(url) ?? 0) > clock.monotonicMs()) return
+    if (url === undefined || asked.has(url)) return
+    const isResting = (this.#restUntilMs.get(url) ?? 0) > clock.monotonicMs()
+    if (isResting) return
+
     asked.add(url)
     try {
       const believes = await neighborhood?.believesHub(url)
-      for await (const { peer, addresses } of hubProviders(this.#deps, url, cid, { signal }))
+      for await (const { peer, addresses } of hubProviders(this.#deps, url, cid, { signal })) {
         yield { peer, addresses: believes ? addresses.filter(believes) : addresses }
+      }
     } catch (error) {
       if (signal?.aborted) return
+
       log.debug(sentenceOf(error))
       this.#restUntilMs.set(url, clock.monotonicMs() + routingTimes.hubRestMs)
       // Forget the cached ports, because the hub may have restarted on another one.
@@ -119,12 +128,12 @@ export class HubIndex {
   /** One promise per hub, which resolves once its URL is known. Configured hubs come first. */
   #hubs({ signal }: Abortable): Promise<Hub | undefined>[] {
     const configured = this.configured.map(async (url): Promise<Hub> => ({ url, from: 'config' }))
-    const learnt = this.#connectedHubs().map(async (connected): Promise<Hub | undefined> => {
+    const discovered = this.#connectedHubs().map(async (connected): Promise<Hub | undefined> => {
       const port = await this.#portOf(connected.peer, { signal })
       const url = port && hubUrl(connected, port, this.#kind)
       return url ? { url, from: 'connection' } : undefined
     })
-    return [...configured, ...learnt].slice(0, limits.hubsMax)
+    return [...configured, ...discovered].slice(0, limits.hubsMax)
   }
 
   #connectedHubs() {
@@ -136,6 +145,7 @@ export class HubIndex {
   async #portOf(peer: PeerId, { signal }: Abortable): Promise<number | undefined> {
     const known = this.#ports.get(peer)
     if (known !== undefined) return known
+
     try {
       const port = await askHubPort(this.#deps, peer, { signal })
       // Do not cache a missing port: a hub that has just started may serve its index in a moment.
@@ -147,7 +157,7 @@ export class HubIndex {
     }
   }
 
-  #inClear({ url, from }: Hub): string {
+  #clearTextWarning({ url, from }: Hub): string {
     if (this.#kind === 'open' || from === 'connection' || url.startsWith('https://')) return ''
     return '; over http:// others on the network can read the queries and the token: use https:// unless you trust the network'
   }

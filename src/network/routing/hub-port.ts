@@ -36,11 +36,13 @@ export async function askHubPort(
   const ask = async (signal: AbortSignal) => {
     const channel = await network.open(peer, [hubProtocol], { signal })
     try {
-      return await new ByteReader((each) => channel.read(each)).varint({ signal })
+      const reader = new ByteReader((readOptions) => channel.read(readOptions))
+      return await reader.varint({ signal })
     } finally {
       channel.abort(new Error('the query for the port has ended'))
     }
   }
+
   const port = await withDeadline(clock, times.askMs, `asking ${peer} for its HTTP port`, ask, options)
   if (port > portMax) throw garbage(`it says that its port is ${port}`)
   return port === 0 ? undefined : port
@@ -53,8 +55,11 @@ export async function askHubPort(
  */
 export function hubUrl({ remote }: Pick<Connected, 'remote'>, port: number, network: 'private' | 'open') {
   const [, family, host = ''] = /^\/(ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/\d+$/.exec(remote) ?? []
-  if (family === undefined || (network === 'private' && !localHost.test(host))) return undefined
-  return `http://${family === 'ip6' ? `[${host}]` : host}:${port}`
+  if (family === undefined) return undefined
+  if (network === 'private' && !localHost.test(host)) return undefined
+
+  const hostInUrl = family === 'ip6' ? `[${host}]` : host
+  return `http://${hostInUrl}:${port}`
 }
 
 /** Loopback, private, unique local and link-local addresses. */

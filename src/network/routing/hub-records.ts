@@ -16,6 +16,7 @@ export type IsAddress = (text: string) => boolean
 export function recordsOf(text: string, list: 'Providers' | 'Peers'): unknown[] {
   const document = parse(text)
   const records = (document as Record<string, unknown> | null)?.[list]
+
   // Some servers say null for an empty list.
   if (records === null || (records === undefined && isEmptyObject(document))) return []
   if (!Array.isArray(records)) throw garbage(`it sends JSON without a list of ${list}`)
@@ -26,12 +27,14 @@ export function recordsOf(text: string, list: 'Providers' | 'Peers'): unknown[] 
 export async function* recordLines(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<unknown> {
   const decoder = new TextDecoder()
   let rest = ''
+
   for await (const piece of pieces) {
     const lines = (rest + decoder.decode(piece, { stream: true })).split('\n')
     rest = lines.pop() ?? ''
     for (const line of lines) if (line.trim() !== '') yield parseLine(line)
     if (rest.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends an unterminated record')
   }
+
   if (rest.trim() !== '') yield parseLine(rest)
 }
 
@@ -40,17 +43,26 @@ export function peerOfRecord(record: unknown, isAddress: IsAddress): PeerInfo | 
   const { ID: id, Addrs: addresses } = (record ?? {}) as Record<string, unknown>
   const peer = typeof id === 'string' ? readPeerId(id) : undefined
   if (!peer) return undefined
+
   const texts = Array.isArray(addresses) ? addresses.slice(0, limits.addressesPerPeerMax) : []
-  const bare = texts.flatMap((text) => (typeof text === 'string' ? (bareFor(peer, text, isAddress) ?? []) : []))
-  return { peer, addresses: [...new Set(bare)] }
+  const valid = new Set<string>()
+  for (const text of texts) {
+    if (typeof text !== 'string') continue
+    const bare = bareFor(peer, text, isAddress)
+    if (bare !== undefined) valid.add(bare)
+  }
+
+  return { peer, addresses: [...valid] }
 }
 
 // Removes the `/p2p/…` suffix, and rejects the address if the suffix names a different peer.
 function bareFor(peer: PeerId, text: string, isAddress: IsAddress): string | undefined {
   if (text.length > limits.addressCharactersMax) return undefined
   if (!isAddress(text) && !httpsUrlOf(text)) return undefined
+
   const [, bare = text, named] = /^(.*)\/p2p\/([^/]+)$/.exec(text) ?? []
-  return named === undefined || readPeerId(named) === peer ? bare : undefined
+  const namesOther = named !== undefined && readPeerId(named) !== peer
+  return namesOther ? undefined : bare
 }
 
 function parseLine(line: string): unknown {

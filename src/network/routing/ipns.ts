@@ -16,7 +16,6 @@ import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { formatIpnsName, ipnsKeyOf } from '../../core/ipns-name.ts'
 import {
   compareIpnsRecords,
-  descending,
   type IpnsRecord,
   makeIpnsRecord,
   validUntil,
@@ -66,14 +65,24 @@ interface Own {
  */
 function reconciled(own: Own, known: IpnsRecord): Own {
   const { value, publishedAtMs } = known
-  if (known.sequence <= own.sequence && (value === own.value || publishedAtMs === (own.publishedAtMs ?? 0))) return own
-  const isOwnLater =
-    publishedAtMs === undefined
-      ? own.isPending || own.sequence > known.sequence
-      : (own.publishedAtMs ?? 0) > publishedAtMs
-  if (isOwnLater) return own.sequence > known.sequence ? own : { ...own, sequence: known.sequence + 1n }
+  const ownPublishedAtMs = own.publishedAtMs ?? 0
+  const isSamePublication = value === own.value || publishedAtMs === ownPublishedAtMs
+  if (known.sequence <= own.sequence && isSamePublication) return own
+
+  const hasHigherSequence = own.sequence > known.sequence
+  const isOwnLater = publishedAtMs === undefined ? own.isPending || hasHigherSequence : ownPublishedAtMs > publishedAtMs
+  if (isOwnLater) return hasHigherSequence ? own : { ...own, sequence: known.sequence + 1n }
+
   const sequence = known.sequence > own.sequence ? known.sequence : own.sequence + 1n
-  return { value, sequence, lifetimeMs: own.lifetimeMs, ...(publishedAtMs !== undefined && { publishedAtMs }) }
+  const adopted: Own = { value, sequence, lifetimeMs: own.lifetimeMs }
+  if (publishedAtMs !== undefined) adopted.publishedAtMs = publishedAtMs
+  return adopted
+}
+
+/** The sequence number that follows both. If both are missing, this is the first record of the name. */
+function nextSequence(own = -1n, known = -1n): bigint {
+  const last = own > known ? own : known
+  return last + 1n
 }
 
 export class Ipns extends WakeableWorker {
@@ -90,6 +99,7 @@ export class Ipns extends WakeableWorker {
   constructor(deps: IpnsDeps) {
     super()
     this.#deps = deps
+
     const row = deps.table.get(deps.signer.self)
     const own = row && ownOf(row)
     if (own && deps.mayRenew?.(own.value) !== false) this.#own = own
@@ -101,28 +111,31 @@ export class Ipns extends WakeableWorker {
   }
 
   /**
-   * Points this peer's name at `/ipfs/…` or `/ipns/…`. Resolves when that is durable and the servers of the DHT that can be reached
-   * have it. Throws LIFETIME_INVALID, IPNS_INVALID and what the table throws.
+   * Points this peer's name at `/ipfs/…` or `/ipns/…`. Resolves when that is durable and the reachable DHT servers have
+   * it. Throws LIFETIME_INVALID, IPNS_INVALID and what the table throws.
    */
   publish(
     value: string,
     { lifetimeMs = routingTimes.ipnsLifetimeMs, signal }: Abortable & { lifetimeMs?: number } = {},
   ) {
     requireLifetime(lifetimeMs)
+
     return this.#turns.run(async (): Promise<Publication> => {
       const known = await this.#newest(this.#deps.signer.self, { signal }).catch((error) => {
         signal?.throwIfAborted()
         this.#deps.log.debug(`publishing without checking the current record in the DHT: ${sentenceOf(error)}`)
         return undefined
       })
-      // Both may be missing: then this is the first record of the name.
-      const [last] = [this.#own?.sequence ?? -1n, known?.sequence ?? -1n].toSorted(descending)
+
+      const sequence = nextSequence(this.#own?.sequence, known?.sequence)
       // The new value must count as later even if the clock was set back.
       const earlierMs = Math.max(this.#own?.publishedAtMs ?? 0, known?.publishedAtMs ?? 0)
       const publishedAtMs = Math.max(Math.floor(this.#deps.clock.nowMs()), earlierMs + 1)
-      const own = { value, sequence: last! + 1n, lifetimeMs, publishedAtMs, isPending: true }
+      const own = { value, sequence, lifetimeMs, publishedAtMs, isPending: true }
+
       const record = await this.#sign(own)
       await this.#store(own)
+
       this.#published = undefined
       // The value is stored, so the worker publishes it even if this attempt fails.
       this.wake()
@@ -134,6 +147,7 @@ export class Ipns extends WakeableWorker {
   async resolve(peer: PeerId, { signal }: Abortable = {}): Promise<IpnsRecord> {
     const record = await this.#newest(peer, { signal })
     if (record) return record
+
     const alone = this.#deps.dht.size() === 0 ? ', and no other peer is reachable to ask' : ''
     const why = `no record was found for /ipns/${formatIpnsName(peer)}${alone}: its publisher may have been offline for too long`
     throw new RoutingError('IPNS_NOT_FOUND', why, { retryable: true })
@@ -146,10 +160,12 @@ export class Ipns extends WakeableWorker {
   async republish(name: PeerId, bytes: Uint8Array, { signal }: Abortable = {}): Promise<void> {
     const { dht, signer, clock } = this.#deps
     const given = await verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
+
     // If no other record is found, the given one is the newest.
     const known = await this.#newest(name, { signal }).catch(() => undefined)
     signal?.throwIfAborted()
     const newest = known && compareIpnsRecords(known, given) < 0 ? known : given
+
     this.#seen.set(name, newest)
     await dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
   }
@@ -161,8 +177,11 @@ export class Ipns extends WakeableWorker {
   async follow(signal: AbortSignal): Promise<PeerId[]> {
     const { dht, signer } = this.#deps
     if (!this.#own) return []
-    const peers = (await dht.closest(ipnsKeyOf(signer.self), { signal })).map(({ peer }) => peer)
+
+    const closest = await dht.closest(ipnsKeyOf(signer.self), { signal })
+    const peers = closest.map(({ peer }) => peer)
     const servers = peers.map((peer) => ({ position: positionOfPeer(peer) }))
+
     await this.#turns.run(async () => {
       // Always republish if only a few servers have the record, since all of them may have lost it in a restart.
       const isWidespread = 4 * (this.#published?.servers ?? 0) >= 3 * limits.dhtReplicas
@@ -184,9 +203,11 @@ export class Ipns extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { dht } = this.#deps
     if (!this.#own) return later(routingTimes.announcePollMs)
+
     const waitMs = this.#waitMs()
     if (waitMs > 0) return later(waitMs)
     if (dht.size() === 0) return later(routingTimes.serversPollMs)
+
     await this.#turns.run(async () => {
       if (this.#waitMs() === 0) await this.#renew({ signal })
     })
@@ -195,12 +216,19 @@ export class Ipns extends WakeableWorker {
 
   async #renew(options: Abortable): Promise<void> {
     const { dht, signer, clock } = this.#deps
-    const verify = (bytes: Uint8Array): Promise<IpnsRecord | never[]> =>
-      verifyIpnsRecord(bytes, signer.self, { signer, nowMs: clock.nowMs() }).catch(() => [])
-    const known = await Promise.all((await dht.getValues(ipnsKeyOf(signer.self), options)).map(verify))
-    const own = known.flat().reduce(reconciled, this.#own!)
+    // An invalid or expired record has no say in what is published.
+    const verify = (bytes: Uint8Array): Promise<IpnsRecord | undefined> =>
+      verifyIpnsRecord(bytes, signer.self, { signer, nowMs: clock.nowMs() }).catch(() => undefined)
+    const values = await dht.getValues(ipnsKeyOf(signer.self), options)
+    const verified = await Promise.all(values.map(verify))
+
+    let own = this.#own!
+    for (const known of verified) if (known) own = reconciled(own, known)
+
     if (own !== this.#own) await this.#store(own)
-    await this.#put(await this.#sign(own), own, options)
+
+    const record = await this.#sign(own)
+    await this.#put(record, own, options)
   }
 
   async #store(own: Own): Promise<void> {
@@ -226,6 +254,7 @@ export class Ipns extends WakeableWorker {
     const { dht, signer, clock } = this.#deps
     const servers = await dht.putValue(ipnsKeyOf(signer.self), record.bytes, options)
     if (servers > 0 && own.isPending) await this.#store({ ...own, isPending: false })
+
     const everyMs =
       servers === 0 ? routingTimes.announceRetryFirstMs : Math.min(routingTimes.ipnsEveryMs, own.lifetimeMs / 3)
     const atMs = clock.nowMs()
@@ -238,7 +267,11 @@ export class Ipns extends WakeableWorker {
     const values = await dht.getValues(ipnsKeyOf(peer), options)
     const seen = this.#seen.get(peer)
     if (seen) values.push(seen.bytes)
-    if (this.#own && peer === signer.self) values.push((await this.#sign(this.#own)).bytes)
+    if (this.#own && peer === signer.self) {
+      const ownRecord = await this.#sign(this.#own)
+      values.push(ownRecord.bytes)
+    }
+
     const good: IpnsRecord[] = []
     let expired: unknown
     for (const bytes of values) {
@@ -249,9 +282,11 @@ export class Ipns extends WakeableWorker {
         else log.debug(`ignored an invalid IPNS record of ${peer}: ${sentenceOf(error)}`)
       }
     }
+
     // Another lookup may have found a newer record during verification.
     const latest = this.#seen.get(peer)
     if (latest && latest !== seen) good.push(latest)
+
     const [newest] = good.sort(compareIpnsRecords)
     if (newest) this.#seen.set(peer, newest)
     else if (expired) throw expired
@@ -262,7 +297,8 @@ export class Ipns extends WakeableWorker {
 /** Throws LIFETIME_INVALID. */
 function requireLifetime(lifetimeMs: number): void {
   const least = routingTimes.ipnsLifetimeMinMs
-  if (!(lifetimeMs >= least && lifetimeMs <= routingTimes.ipnsLifetimeMostMs))
+  const isValid = lifetimeMs >= least && lifetimeMs <= routingTimes.ipnsLifetimeMostMs
+  if (!isValid)
     throw new RoutingError(
       'LIFETIME_INVALID',
       `an IPNS record must be valid for ${formatTime(least)} at least and 100 years at most`,

@@ -34,8 +34,10 @@ export function siblingOf(prefix: Prefix): Prefix {
 }
 
 export function isWithin(position: Uint8Array, prefix: Prefix): boolean {
-  for (let bit = 0; bit < prefix.length; bit++) {
-    if (((position[bit >> 3]! >> (7 - (bit & 7))) & 1) !== (prefix[bit] === '1' ? 1 : 0)) return false
+  for (let at = 0; at < prefix.length; at++) {
+    const bit = (position[at >> 3]! >> (7 - (at & 7))) & 1
+    const wanted = prefix[at] === '1' ? 1 : 0
+    if (bit !== wanted) return false
   }
   return true
 }
@@ -50,7 +52,8 @@ export function hexRange(prefix: Prefix): { from: string; to: string } {
 }
 
 export function lastPositionIn(prefix: Prefix): Uint8Array {
-  return Uint8Array.from(prefix.padEnd(256, '1').match(/.{8}/g)!, (bits) => Number.parseInt(bits, 2))
+  const octets = prefix.padEnd(256, '1').match(/.{8}/g)!
+  return Uint8Array.from(octets, (bits) => Number.parseInt(bits, 2))
 }
 
 /** Where a subtree begins, as a part of the keyspace: 0 <= start < 1. */

@@ -8,7 +8,7 @@ import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { counted } from '../../core/units.ts'
-import { type ExploreDeps, explore } from './explore.ts'
+import { type ExploreDeps, explore, type Region } from './explore.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 import type { Roots } from './roots.ts'
 import { type SendDeps, sendProviderRecords } from './send-records.ts'
@@ -43,15 +43,15 @@ export class NewRoots extends WakeableWorker {
   }
 
   status(): string {
-    return this.#waiting.length === 0
-      ? 'no new root waits to be announced'
-      : `${counted(this.#waiting.length, 'new root waits', 'new roots wait')}`
+    if (this.#waiting.length === 0) return 'no new root waits to be announced'
+    return counted(this.#waiting.length, 'new root waits', 'new roots wait')
   }
 
   /** Whether another root may be queued: there is a DHT server, and neither the queue nor the rate is at its limit. */
   get hasRoom(): boolean {
-    const recent = (this.#spentUntilMs - this.#deps.clock.monotonicMs()) / newRootEveryMs
-    return this.#deps.dht.size() > 0 && Math.max(this.#waiting.length, Math.ceil(recent)) < routingLimits.newRootsMax
+    const recentRoots = Math.ceil((this.#spentUntilMs - this.#deps.clock.monotonicMs()) / newRootEveryMs)
+    const load = Math.max(this.#waiting.length, recentRoots)
+    return this.#deps.dht.size() > 0 && load < routingLimits.newRootsMax
   }
 
   /** Queues a root while it is being written to the table. Settles like `added`, the promise of that write. */
@@ -65,12 +65,15 @@ export class NewRoots extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const next = this.#waiting.shift()
     if (!next) return { next: 'later', delayMs: routingTimes.announcePollMs }
+
     await next.added
     const root = this.#roots.find(next.position)
     // Skip the root if its write failed, or if it was withdrawn or already announced.
     if (!root || root.attempt === 0) return { next: 'now' }
+
     try {
-      await this.#roots.update(await this.#announce(root, signal))
+      const announced = await this.#announce(root, signal)
+      await this.#roots.update(announced)
     } catch (error) {
       // A shutdown does not count as a failed attempt.
       if (signal.aborted) this.#waiting.unshift(next)
@@ -87,17 +90,13 @@ export class NewRoots extends WakeableWorker {
    */
   async #announce(root: Root, signal: AbortSignal): Promise<Root[]> {
     const options = { atATime: limits.dhtReplicas, phase: this.#phase, signal, told: new Set<PeerId>() }
-    const servers = new Map(
-      nearest([...this.#known.values()], root.position)
-        .slice(0, earlyServers)
-        .map((server) => [server.peer, server]),
-    )
-    const early = sendProviderRecords(this.#deps, { roots: [root], region: { prefix: '', slot: '', servers } }, options)
+    const sendTo = (region: Region) => sendProviderRecords(this.#deps, { roots: [root], region }, options)
+
+    const cached = nearest([...this.#known.values()], root.position).slice(0, earlyServers)
+    const early = sendTo({ prefix: '', slot: '', servers: new Map(cached.map((server) => [server.peer, server])) })
     const exploring = explore(this.#deps, root.key, () => true, { signal })
-    const [{ failed }, { roots }] = await Promise.all([
-      early,
-      exploring.then((region) => sendProviderRecords(this.#deps, { roots: [root], region }, options)),
-    ])
+    const [{ failed }, { roots }] = await Promise.all([early, exploring.then(sendTo)])
+
     for (const { peer } of failed) this.#known.delete(peer)
     return roots
   }

@@ -29,6 +29,7 @@ export class Roots {
   constructor(table: Table, { keepsHolders = false } = {}) {
     this.#keepsHolders = keepsHolders
     this.#table = table
+
     const counts = table.get(countsRow)
     const { total, waiting } = counts ? JSON.parse(Buffer.from(counts).toString()) : { total: 0, waiting: 0 }
     this.#total = total
@@ -57,11 +58,10 @@ export class Roots {
   remove(position: Uint8Array): Promise<void> {
     return this.#inTurn(async () => {
       const present = this.find(position)
-      if (present)
-        await this.#write([...dropRoot(present), { delete: heldRow(position) }], {
-          total: -1,
-          waiting: present.attempt > 0 ? -1 : 0,
-        })
+      if (!present) return
+
+      const operations = [...dropRoot(present), { delete: heldRow(position) }]
+      await this.#write(operations, { total: -1, waiting: isWaiting(present) ? -1 : 0 })
     })
   }
 
@@ -73,9 +73,13 @@ export class Roots {
       for (const root of roots) {
         const present = this.find(root.position)
         if (!present) continue
-        operations.push(...dropRoot(present), ...putRoot(root), ...(this.#keepsHolders ? putHolders(root) : []))
-        waiting += (root.attempt > 0 ? 1 : 0) - (present.attempt > 0 ? 1 : 0)
+
+        operations.push(...dropRoot(present), ...putRoot(root))
+        if (this.#keepsHolders) operations.push(...putHolders(root))
+        if (isWaiting(present)) waiting--
+        if (isWaiting(root)) waiting++
       }
+
       await this.#write(operations, { total: 0, waiting })
       this.updates++
     })
@@ -83,26 +87,37 @@ export class Roots {
 
   /** Stores which servers have these roots, without changing their due times. */
   noteHolders(roots: Root[]): Promise<void> {
-    return this.#inTurn(() =>
-      this.#table.write(roots.filter(({ position }) => this.find(position)).flatMap(putHolders)),
-    )
+    return this.#inTurn(() => {
+      const present = roots.filter(({ position }) => this.find(position))
+      return this.#table.write(present.flatMap(putHolders))
+    })
   }
 
   /** Up to `limit` roots of a subtree that follow `position`, each with the DHT servers that have it (`holders`). */
   after(position: Uint8Array | undefined, prefix: Prefix, limit: number): Root[] {
     const { from, to } = hexRange(prefix)
+    // Start at the subtree's first row, or at the first one after `position` if that is later.
     const next = position ? `${hexOf(position)}0` : ''
-    const rows = [...this.#table.range({ from: `root/${[next, from].sort()[1]}`, to: `root/${to}`, limit })]
-    const roots = rows.flatMap(([row]) => this.find(Buffer.from(row.slice('root/'.length), 'hex')) ?? [])
-    return roots.map((root) => {
+    const isNextLater = next > from
+    const start = isNextLater ? next : from
+    const rows = [...this.#table.range({ from: `root/${start}`, to: `root/${to}`, limit })]
+
+    const roots: Root[] = []
+    for (const [row] of rows) {
+      const root = this.find(Buffer.from(row.slice('root/'.length), 'hex'))
+      if (!root) continue
       const held = this.#table.get(heldRow(root.position))
-      return { ...root, holders: held && decode<number[]>(held) }
-    })
+      roots.push({ ...root, holders: held && decode<number[]>(held) })
+    }
+    return roots
   }
 
   /** The root that has been due for longest. */
   firstDue(nowMs: number): Root | undefined {
-    for (const dueMs of this.#dueTimes(nowMs)) for (const root of this.#dueAt(dueMs, '', 1)) return root
+    for (const dueMs of this.#dueTimes(nowMs)) {
+      const [root] = this.#dueAt(dueMs, '', 1)
+      if (root) return root
+    }
     return undefined
   }
 
@@ -136,10 +151,15 @@ export class Roots {
     }
   }
 
+  /** The earliest due time in a span, if any. */
   #firstTime(from: number, to: number): number | undefined {
-    const bounds = { from: `due/${stamp(from)}`, to: to === Number.POSITIVE_INFINITY ? 'due/g' : `due/${stamp(to)}` }
-    for (const [row] of this.#table.range({ ...bounds, limit: 1 })) return Number.parseInt(row.slice(4, 16), 16)
-    return undefined
+    // 'g' follows the last hexadecimal digit.
+    const end = to === Number.POSITIVE_INFINITY ? 'g' : stamp(to)
+    const [first] = this.#table.range({ from: `due/${stamp(from)}`, to: `due/${end}`, limit: 1 })
+    if (!first) return undefined
+
+    const [row] = first
+    return Number.parseInt(row.slice('due/'.length, 'due/'.length + stampDigits), 16)
   }
 
   *#dueAt(dueMs: number, prefix: Prefix, limit: number): Generator<Root> {
@@ -152,6 +172,7 @@ export class Roots {
   find(position: Uint8Array): Root | undefined {
     const dueMs = this.#table.get(rootRow(position))
     if (!dueMs) return undefined
+
     const time = Buffer.from(dueMs).toString()
     const value = this.#table.get(`due/${time}/${hexOf(position)}`)
     return value && rootOf(Number.parseInt(time, 16), hexOf(position), value)
@@ -161,14 +182,16 @@ export class Roots {
     const roots: Root[] = []
     const done = this.#inTurn(async () => {
       if (this.#adding?.roots === roots) this.#adding = undefined
+
       const added = new Map<string, Root>()
-      for (const root of roots) if (!this.#table.get(rootRow(root.position))) added.set(rootRow(root.position), root)
+      for (const root of roots) {
+        const row = rootRow(root.position)
+        if (!this.#table.get(row)) added.set(row, root)
+      }
       if (added.size === 0) return false
-      await this.#write(
-        [...added.values()].flatMap(putRoot),
-        { total: added.size, waiting: added.size },
-        { isDeferred: true },
-      )
+
+      const operations = [...added.values()].flatMap(putRoot)
+      await this.#write(operations, { total: added.size, waiting: added.size }, { isDeferred: true })
       return true
     })
     return { roots, done }
@@ -181,10 +204,9 @@ export class Roots {
   ): Promise<void> {
     const total = this.#total + changed.total
     const waiting = this.#waiting + changed.waiting
-    await this.#table.write(
-      [...operations, { put: countsRow, value: Buffer.from(JSON.stringify({ total, waiting })) }],
-      options,
-    )
+    const counts = Buffer.from(JSON.stringify({ total, waiting }))
+    await this.#table.write([...operations, { put: countsRow, value: counts }], options)
+
     this.#total = total
     this.#waiting = waiting
   }
@@ -196,9 +218,15 @@ export class Roots {
   }
 }
 
+function isWaiting({ attempt }: Root): boolean {
+  return attempt > 0
+}
+
 // Twelve hex digits last for 8,900 years, and the fixed width makes keys sort by time.
+const stampDigits = 12
+
 function stamp(timeMs: number): string {
-  return Math.floor(timeMs).toString(16).padStart(12, '0')
+  return Math.floor(timeMs).toString(16).padStart(stampDigits, '0')
 }
 
 function rootRow(position: Uint8Array): string {
@@ -229,5 +257,6 @@ function dropRoot(root: Root): TableOperation[] {
 }
 
 function rootOf(dueMs: number, positionHex: string, value: Uint8Array): Root {
-  return { dueMs, position: Uint8Array.from(Buffer.from(positionHex, 'hex')), attempt: value[0]!, key: value.slice(1) }
+  const position = Uint8Array.from(Buffer.from(positionHex, 'hex'))
+  return { dueMs, position, attempt: value[0]!, key: value.slice(1) }
 }

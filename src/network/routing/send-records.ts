@@ -46,20 +46,23 @@ export async function sendProviderRecords(
   { atATime, phase, signal, told = new Set() }: SendOptions,
 ): Promise<SendResult> {
   const { rootsOf, wanted } = assign(roots, [...region.servers.values()], region.spread)
-  const reached = new Map<Root, number[]>(roots.map((root) => [root, []]))
+  const holdersOf = new Map<Root, number[]>(roots.map((root) => [root, []]))
   let records = 0
   const failed: Server[] = []
-  await eachOf(rootsOf, atATime, async ([server, roots]) => {
+
+  await eachOf(rootsOf, atATime, async ([server, assigned]) => {
     const tag = tagOf(server)
-    const keys = roots.filter(({ holders }) => !holders?.includes(tag)).map(({ key }) => key)
-    const add = (signal: AbortSignal) => dht.addProviders(server, keys, { signal })
+    const lacking = assigned.filter(({ holders }) => !holders?.includes(tag))
+    const keys = lacking.map(({ key }) => key)
+    const add = (deadline: AbortSignal) => dht.addProviders(server, keys, { signal: deadline })
+
     try {
       if (keys.length > 0 && !told.has(server.peer)) {
         told.add(server.peer)
         await withDeadline(clock, routingTimes.announceServerMs, `announcing to ${server.peer}`, add, { signal })
         records += keys.length
       }
-      for (const root of roots) reached.get(root)!.push(tag)
+      for (const root of assigned) holdersOf.get(root)!.push(tag)
     } catch (error) {
       signal.throwIfAborted()
       log.debug(
@@ -69,14 +72,14 @@ export async function sendProviderRecords(
       told.delete(server.peer)
     }
   })
+
   const nowMs = clock.nowMs()
   const isOptional = region.spread?.replicas === 0
   const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, phase, nowMs), isOptional }
+  const rescheduled: Root[] = []
+  for (const [root, holders] of holdersOf)
+    rescheduled.push({ ...afterAnnouncing(root, holders.length, announced), holders })
+
   log.debug(`announced ${counted(roots.length, 'root')} to ${counted(rootsOf.size - failed.length, 'server')}`)
-  return {
-    roots: Array.from(reached, ([root, holders]) => ({ ...afterAnnouncing(root, holders.length, announced), holders })),
-    servers: rootsOf.size,
-    failed,
-    records,
-  }
+  return { roots: rescheduled, servers: rootsOf.size, failed, records }
 }

@@ -38,7 +38,8 @@ export function lacksHolders(
   holders: readonly number[] | undefined,
   servers: readonly Pick<Server, 'position'>[],
 ): boolean {
-  return 4 * servers.filter((server) => !holders?.includes(tagOf(server))).length > servers.length
+  const lacking = servers.filter((server) => !holders?.includes(tagOf(server)))
+  return 4 * lacking.length > servers.length
 }
 
 /**
@@ -97,7 +98,9 @@ export function assign(roots: Root[], servers: Server[], { replicas, indexes }: 
       else rootsOf.set(server, [root])
     }
   }
-  return { rootsOf, wanted: replicas > 0 ? Math.min(servers.length, replicas) : indexes.length }
+
+  const wanted = replicas > 0 ? Math.min(servers.length, replicas) : indexes.length
+  return { rootsOf, wanted }
 }
 
 /**
@@ -108,7 +111,8 @@ export function assign(roots: Root[], servers: Server[], { replicas, indexes }: 
 export function nextSlotMs(prefix: Prefix, phase: number, nowMs: number): number {
   const cycleMs = routingTimes.announceEveryMs
   const slotMs = Math.floor(((startOf(prefix) + phase) % 1) * cycleMs)
-  return (Math.floor((nowMs - slotMs) / cycleMs) + 1) * cycleMs + slotMs
+  const nextCycle = Math.floor((nowMs - slotMs) / cycleMs) + 1
+  return nextCycle * cycleMs + slotMs
 }
 
 /** The time of an announcement, the number of servers assigned to each root, and the region's next renewal time. */
