@@ -11,7 +11,8 @@ export interface Awaiting {
 }
 
 interface Waiting {
-  impatient: (() => void)[]
+  /** The `onLacking` callbacks that have not been called. */
+  onLacking: (() => void)[]
   listeners: { cid: CID; listener: Listener }[]
   isKept: boolean
 }
@@ -21,9 +22,9 @@ export class Arrivals {
 
   add(cid: CID, listener: Listener, { isKept = true, onLacking }: Awaiting): void {
     const name = keyOfBlock(cid)
-    const waiting = this.#waiting.get(name) ?? { impatient: [], listeners: [], isKept: false }
+    const waiting = this.#waiting.get(name) ?? { onLacking: [], listeners: [], isKept: false }
     waiting.listeners.push({ cid, listener })
-    if (onLacking) waiting.impatient.push(onLacking)
+    if (onLacking) waiting.onLacking.push(onLacking)
     waiting.isKept ||= isKept
     this.#waiting.set(name, waiting)
   }
@@ -33,7 +34,9 @@ export class Arrivals {
   }
 
   lacking(cid: CID): void {
-    for (const tell of this.#waiting.get(keyOfBlock(cid))?.impatient.splice(0) ?? []) tell()
+    const waiting = this.#waiting.get(keyOfBlock(cid))
+    if (!waiting) return
+    for (const onLacking of waiting.onLacking.splice(0)) onLacking()
   }
 
   /**
@@ -42,9 +45,13 @@ export class Arrivals {
    */
   deliver(block: Block): void {
     const name = keyOfBlock(block.cid)
-    const { listeners = [] } = this.#waiting.get(name) ?? {}
+    const waiting = this.#waiting.get(name)
+    if (!waiting) return
     this.#waiting.delete(name)
-    for (const { cid, listener } of listeners)
-      listener(cid === block.cid ? block : Block.known(cid, block.bytes, block.memory))
+
+    for (const { cid, listener } of waiting.listeners) {
+      const asRequested = cid === block.cid ? block : Block.known(cid, block.bytes, block.memory)
+      listener(asRequested)
+    }
   }
 }

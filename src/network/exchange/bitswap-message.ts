@@ -1,7 +1,4 @@
 // The messages of Bitswap 1.2, to and from bytes. https://specs.ipfs.tech/bitswap-protocol/
-//
-//   Message  wantlist 1 {entries 1, full 2}, payload 3 {prefix 1, data 2}, presences 4 {cid 1, type 2}, pendingBytes 5
-//   Entry    block 1, priority 2, cancel 3, wantType 4 (0 block, 1 have), sendDontHave 5
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { readVarint, varintBytes } from '../../base/frames.ts'
@@ -11,6 +8,14 @@ import { ExchangeError } from './errors.ts'
 import { exchangeLimits } from './limits.ts'
 
 export const bitswapProtocol = '/ipfs/bitswap/1.2.0'
+
+// The field numbers of the protobuf messages. `wantType` is 0 for a block and 1 for its presence. The `type` of a
+// presence is 0 if the peer has the block, and 1 if not.
+const messageField = { wantlist: 1, payload: 3, presences: 4 } as const
+const wantlistField = { entries: 1, full: 2 } as const
+const entryField = { block: 1, priority: 2, cancel: 3, wantType: 4, sendDontHave: 5 } as const
+const payloadField = { prefix: 1, data: 2 } as const
+const presenceField = { cid: 1, type: 2 } as const
 
 export interface WantEntry {
   cid: CID
@@ -36,24 +41,25 @@ export interface Part {
 }
 
 export function wantPart({ cid, cancel, type, sendDontHave }: WantEntry): Part {
-  const entry = [
-    ...bytesField(1, cid.bytes),
-    ...varintField(2, 1),
-    ...(cancel ? varintField(3, 1) : []),
-    ...(type === 'have' ? varintField(4, 1) : []),
-    ...(sendDontHave ? varintField(5, 1) : []),
-  ]
-  return { ...part(bytesField(1, ...entry)), isWant: true }
+  const entry = [...bytesField(entryField.block, cid.bytes), ...varintField(entryField.priority, 1)]
+  if (cancel) entry.push(...varintField(entryField.cancel, 1))
+  if (type === 'have') entry.push(...varintField(entryField.wantType, 1))
+  if (sendDontHave) entry.push(...varintField(entryField.sendDontHave, 1))
+
+  return { ...part(bytesField(wantlistField.entries, ...entry)), isWant: true }
 }
 
 export function blockPart(cid: CID, bytes: Uint8Array): Part {
   const { version, code, multihash } = cid
   const prefix = Buffer.concat([version, code, multihash.code, multihash.digest.byteLength].map(varintBytes))
-  return part(bytesField(3, ...bytesField(1, prefix), ...bytesField(2, bytes)))
+  const payload = [...bytesField(payloadField.prefix, prefix), ...bytesField(payloadField.data, bytes)]
+  return part(bytesField(messageField.payload, ...payload))
 }
 
 export function presencePart(cid: CID, have: boolean): Part {
-  return part(bytesField(4, ...bytesField(1, cid.bytes), ...varintField(2, have ? 0 : 1)))
+  const type = have ? 0 : 1
+  const presence = [...bytesField(presenceField.cid, cid.bytes), ...varintField(presenceField.type, type)]
+  return part(bytesField(messageField.presences, ...presence))
 }
 
 /**
@@ -63,7 +69,9 @@ export function presencePart(cid: CID, have: boolean): Part {
 export function messageOf(parts: Part[]): Uint8Array[] {
   const wants = parts.filter(({ isWant }) => isWant).flatMap(({ pieces }) => pieces)
   const others = parts.filter(({ isWant }) => !isWant).flatMap(({ pieces }) => pieces)
-  const body = [...(wants.length > 0 ? bytesField(1, Buffer.concat(wants)) : []), ...others]
+
+  const wantlist = wants.length > 0 ? bytesField(messageField.wantlist, Buffer.concat(wants)) : []
+  const body = [...wantlist, ...others]
   return [varintBytes(part(body).sizeBytes), ...body]
 }
 
@@ -78,11 +86,15 @@ function part(pieces: Uint8Array[]): Part {
 export function* readMessage(message: Uint8Array): Generator<MessageItem> {
   try {
     for (const { number, bytes } of fields(message)) {
-      if (number === 1) yield* wantsIn(bytes)
-      const block = number === 3 ? blockIn(bytes) : undefined
-      if (block) yield { block }
-      const presence = number === 4 ? presenceIn(bytes) : undefined
-      if (presence) yield { presence }
+      if (number === messageField.wantlist) {
+        yield* wantsIn(bytes)
+      } else if (number === messageField.payload) {
+        const block = blockIn(bytes)
+        if (block) yield { block }
+      } else if (number === messageField.presences) {
+        const presence = presenceIn(bytes)
+        if (presence) yield { presence }
+      }
     }
   } catch (error) {
     throw unreadable(error)
@@ -93,8 +105,12 @@ export function* readMessage(message: Uint8Array): Generator<MessageItem> {
 export function isFull(message: Uint8Array): boolean {
   let full = false
   try {
-    for (const { number, bytes } of fields(message))
-      if (number === 1) for (const field of fields(bytes)) if (field.number === 2) full = field.value === 1
+    for (const { number, bytes } of fields(message)) {
+      if (number !== messageField.wantlist) continue
+      for (const field of fields(bytes)) {
+        if (field.number === wantlistField.full) full = field.value === 1
+      }
+    }
   } catch (error) {
     throw unreadable(error)
   }
@@ -108,15 +124,17 @@ function unreadable(cause: unknown): unknown {
 
 function* wantsIn(wantlist: Uint8Array): Generator<MessageItem> {
   for (const { number, bytes: entry } of fields(wantlist)) {
-    if (number !== 1) continue
+    if (number !== wantlistField.entries) continue
+
     let cid: CID | undefined
-    const want = { cancel: false, type: 'block' as 'block' | 'have', sendDontHave: false }
+    const want: Omit<WantEntry, 'cid'> = { cancel: false, type: 'block', sendDontHave: false }
     for (const field of fields(entry)) {
-      if (field.number === 1) cid = cidOf(field.bytes)
-      else if (field.number === 3) want.cancel = field.value === 1
-      else if (field.number === 4) want.type = field.value === 1 ? 'have' : 'block'
-      else if (field.number === 5) want.sendDontHave = field.value === 1
+      if (field.number === entryField.block) cid = cidOf(field.bytes)
+      else if (field.number === entryField.cancel) want.cancel = field.value === 1
+      else if (field.number === entryField.wantType) want.type = field.value === 1 ? 'have' : 'block'
+      else if (field.number === entryField.sendDontHave) want.sendDontHave = field.value === 1
     }
+
     if (cid) yield { want: { cid, ...want } }
   }
 }
@@ -125,19 +143,23 @@ function blockIn(bytes: Uint8Array): { cid: CID; bytes: Uint8Array } | undefined
   let prefix: Uint8Array | undefined
   let data: Uint8Array = new Uint8Array(0)
   for (const field of fields(bytes)) {
-    if (field.number === 1) prefix = field.bytes
-    else if (field.number === 2) data = field.bytes
+    if (field.number === payloadField.prefix) prefix = field.bytes
+    else if (field.number === payloadField.data) data = field.bytes
   }
   if (!prefix) return undefined
+
+  // The prefix is a CID without its digest: version, codec, hash function and digest length.
   const numbers: number[] = []
   for (let at = 0; at < prefix.byteLength && numbers.length < 4; ) {
     const { value, next } = readVarint(prefix, at)
     numbers.push(value)
     at = next
   }
+
   const [version, codec = 0, hash = 0] = numbers
   const digest = digestOf(hash, data)
   if (!digest || (version !== 0 && version !== 1)) return undefined
+
   // Copy the bytes, because a view would keep the whole message in memory.
   return { cid: CID.create(version, codec, createDigest(hash, digest)), bytes: data.slice() }
 }
@@ -146,8 +168,8 @@ function presenceIn(bytes: Uint8Array): Presence | undefined {
   let cid: CID | undefined
   let have = true
   for (const field of fields(bytes)) {
-    if (field.number === 1) cid = cidOf(field.bytes)
-    else if (field.number === 2) have = field.value === 0
+    if (field.number === presenceField.cid) cid = cidOf(field.bytes)
+    else if (field.number === presenceField.type) have = field.value === 0
   }
   return cid && { cid, have }
 }

@@ -53,7 +53,7 @@ const itemsPerTurn = 1_000
 
 interface Answer {
   cid: CID
-  tells: 'block' | 'have' | 'lack'
+  kind: 'block' | 'have' | 'lack'
 }
 
 export class BitswapPeer {
@@ -91,16 +91,20 @@ export class BitswapPeer {
   /** Resolves when every item of the message has been handled. Answers may still be queued. */
   async receive(message: Uint8Array): Promise<void> {
     const { signal } = this.#dropped
-    if (isFull(message)) for (const name of [...this.#unmet.keys()]) this.#removeUnmet(name)
+    if (isFull(message)) this.#clearUnmet()
+
     let count = 0
     for (const item of readMessage(message)) {
-      if (++count % itemsPerTurn === 0) await sleep(this.#deps.clock, 0, signal)
+      count++
+      if (count % itemsPerTurn === 0) await sleep(this.#deps.clock, 0, signal)
+
       while (this.#answers.size >= exchangeLimits.bitswapWantsMax) {
         this.#pump()
         await abortable(this.#room.promise, signal)
       }
       await this.#handleItem(item)
     }
+
     this.#pump()
   }
 
@@ -137,7 +141,8 @@ export class BitswapPeer {
   withdraw(supplier: BitswapSupplier): void {
     this.#suppliers.delete(supplier)
     for (const [name, { cid, suppliers }] of this.#waiting) {
-      if (!suppliers.delete(supplier) || suppliers.size > 0) continue
+      const wasWaiting = suppliers.delete(supplier)
+      if (!wasWaiting || suppliers.size > 0) continue
       this.#waiting.delete(name)
       this.#wantlist.remove(cid, { isReceived: false })
     }
@@ -150,12 +155,15 @@ export class BitswapPeer {
       reason instanceof Error ? reason : new ExchangeError('CLOSED', 'the Bitswap exchange with the peer has ended')
     this.#dropped.abort(error)
     this.#dropped = new AbortController()
+
     this.#answers.clear()
     this.#wantlist = new Wantlist()
     this.#repeatWhenSilent()
-    for (const name of [...this.#unmet.keys()]) this.#removeUnmet(name)
+    this.#clearUnmet()
+
     this.#channel?.abort(error)
     this.#channel = undefined
+
     const suppliers = new Set([...this.#waiting.values()].flatMap((waiting) => [...waiting.suppliers]))
     this.#waiting.clear()
     for (const supplier of suppliers) supplier.reportGone(reason)
@@ -164,19 +172,27 @@ export class BitswapPeer {
   async #handleItem(item: MessageItem): Promise<void> {
     if ('want' in item) return this.#handleWant(item.want)
     if ('block' in item) return await this.#answered(item.block.cid, item.block.bytes)
+
     const { cid, have } = item.presence
     const name = keyOfBlock(cid)
-    if (have) for (const supplier of this.#waiting.get(name)?.suppliers ?? []) supplier.reportHave(cid)
-    else if (this.#waiting.has(name)) await this.#answered(cid, undefined)
+    if (have) {
+      const suppliers = this.#waiting.get(name)?.suppliers ?? []
+      for (const supplier of suppliers) supplier.reportHave(cid)
+    } else if (this.#waiting.has(name)) {
+      await this.#answered(cid, undefined)
+    }
   }
 
   #handleWant(want: WantEntry): void {
     const name = keyOfBlock(want.cid)
     this.#removeUnmet(name)
-    if (want.cancel) this.#answers.delete(name)
-    else if (this.#offers(want.cid)) this.#answer(want)
-    else {
-      if (want.sendDontHave) this.#answers.set(name, { cid: want.cid, tells: 'lack' })
+
+    if (want.cancel) {
+      this.#answers.delete(name)
+    } else if (this.#offers(want.cid)) {
+      this.#answer(want)
+    } else {
+      if (want.sendDontHave) this.#answers.set(name, { cid: want.cid, kind: 'lack' })
       if (this.#deps.unmet.tryTake(this.peer, 1)) this.#unmet.set(name, want)
     }
   }
@@ -187,13 +203,21 @@ export class BitswapPeer {
 
   #answer({ cid, type }: WantEntry): void {
     const name = keyOfBlock(cid)
-    const inPlace = (this.#deps.store.sizeOf(cid) ?? 0) <= inlineAnswerBytes
-    const sendsBlock = type === 'block' || inPlace || this.#answers.get(name)?.tells === 'block'
-    this.#answers.set(name, { cid, tells: sendsBlock ? 'block' : 'have' })
+    const isSmall = (this.#deps.store.sizeOf(cid) ?? 0) <= inlineAnswerBytes
+    const sendsBlock = type === 'block' || isSmall || this.#answers.get(name)?.kind === 'block'
+    this.#answers.set(name, { cid, kind: sendsBlock ? 'block' : 'have' })
   }
 
   #removeUnmet(name: string): void {
     if (this.#unmet.delete(name)) this.#deps.unmet.giveBack(this.peer, 1)
+  }
+
+  #clearUnmet(): void {
+    for (const name of [...this.#unmet.keys()]) this.#removeUnmet(name)
+  }
+
+  get #hasUnsent(): boolean {
+    return this.#wantlist.unsent.size > 0 || this.#answers.size > 0
   }
 
   /** Keeps a timer while any want is listed. */
@@ -219,17 +243,20 @@ export class BitswapPeer {
       for (const supplier of this.#suppliers) supplier.reportNoise()
       return
     }
+
     this.#waiting.delete(name)
     this.#wantlist.remove(waiting.cid, { isReceived: bytes !== undefined })
     for (const supplier of waiting.suppliers) await supplier.reportAnswer(waiting.cid, bytes)
   }
 
+  /** Starts sending the queued wants and answers, unless that is already in progress. */
   #pump(): void {
     this.#wantlist.refill()
     this.#repeatWhenSilent()
 
-    if (this.#pumping || this.#wantlist.unsent.size + this.#answers.size === 0) return
+    if (this.#pumping || !this.#hasUnsent) return
     this.#pumping = true
+
     const { signal } = this.#dropped
     this.#sendAll(signal)
       .catch((error) => {
@@ -244,17 +271,19 @@ export class BitswapPeer {
 
   async #sendAll(signal: AbortSignal): Promise<void> {
     const { network, clock, held } = this.#deps
-    while (!signal.aborted && this.#wantlist.unsent.size + this.#answers.size > 0) {
+    while (!signal.aborted && this.#hasUnsent) {
       using share = held.outbound.share(this.peer)
       const parts = await this.#nextParts(share, signal)
+
       this.#room.resolve()
       this.#room = Promise.withResolvers()
       if (parts.length === 0) continue
+
       this.#channel ??= await withDeadline(
         clock,
         times.stallMs,
         `opening a stream to ${this.peer}`,
-        (each) => network.open(this.peer, [bitswapProtocol], { signal: each }),
+        (deadline) => network.open(this.peer, [bitswapProtocol], { signal: deadline }),
         { signal },
       )
       await this.#channel.write(messageOf(parts), { signal })
@@ -275,27 +304,28 @@ export class BitswapPeer {
       parts.push(part)
       sizeBytes += part.sizeBytes
     }
+
     for (const [name, want] of this.#wantlist.unsent) {
       if (sizeBytes >= messageBytes) break
       this.#wantlist.unsent.delete(name)
       add(wantPart(want))
     }
+
     for (const [name, answer] of this.#answers) {
       if (sizeBytes >= messageBytes) break
-      const blockBytes = answer.tells === 'block' ? (this.#deps.store.sizeOf(answer.cid) ?? 0) : 0
+      const blockBytes = answer.kind === 'block' ? (this.#deps.store.sizeOf(answer.cid) ?? 0) : 0
       if (!share.tryTake(blockBytes)) {
         if (parts.length > 0) break
         await share.take(blockBytes, { signal })
       }
+
       // The peer may have canceled the want in the meantime.
       if (this.#answers.get(name) !== answer) continue
       this.#answers.delete(name)
-      add(
-        answer.tells === 'block'
-          ? await this.#blockPart(answer.cid)
-          : presencePart(answer.cid, answer.tells === 'have'),
-      )
+      if (answer.kind === 'block') add(await this.#blockPart(answer.cid))
+      else add(presencePart(answer.cid, answer.kind === 'have'))
     }
+
     return parts
   }
 

@@ -32,14 +32,17 @@ export class Bitswap implements AsyncDisposable {
   static async open(deps: Omit<BitswapDeps, 'unmet'> & { log: Log }): Promise<Bitswap> {
     const bitswap = new Bitswap(deps)
     const { network } = deps
+
     const options = { streamsMax: exchangeLimits.bitswapStreamsMax }
-    bitswap.#scope.defer(await network.handle(bitswapProtocol, options, (channel) => bitswap.#serve(channel)))
-    bitswap.#scope.defer(
-      network.onPeer(({ peer, connected }) => {
-        if (!connected)
-          bitswap.#drop(peer, new ExchangeError('PEER_BROKEN', 'the peer disconnected', { retryable: true }))
-      }),
-    )
+    const stopServing = await network.handle(bitswapProtocol, options, (channel) => bitswap.#serve(channel))
+    bitswap.#scope.defer(stopServing)
+
+    const stopListening = network.onPeer(({ peer, connected }) => {
+      if (connected) return
+      bitswap.#drop(peer, new ExchangeError('PEER_BROKEN', 'the peer disconnected', { retryable: true }))
+    })
+    bitswap.#scope.defer(stopListening)
+
     return bitswap
   }
 
@@ -55,6 +58,7 @@ export class Bitswap implements AsyncDisposable {
       onHave: () => resolve(true),
       onGone: reject,
     }
+
     const supplier = new BitswapSupplier(this.#peer(peer), events)
     supplier.ask([cid], 'have')
     try {
@@ -77,6 +81,7 @@ export class Bitswap implements AsyncDisposable {
     const onBytes = (bytes: number) => this.#peers.get(peer)?.receiving(bytes)
     const incoming = new Incoming(channel, { clock, budget: held.inbound, onBytes })
     const receive = (message: Uint8Array) => this.#peer(peer).receive(message)
+
     try {
       while (await incoming.next(exchangeLimits.bitswapMessageBytesMax, receive)) this.#watchWants()
       await channel.close()
@@ -98,7 +103,10 @@ export class Bitswap implements AsyncDisposable {
   }
 
   #watchWants(): void {
-    if (this.#cancelTimer || ![...this.#peers.values()].some((peer) => peer.hasUnmetWants)) return
+    if (this.#cancelTimer) return
+    const hasUnmetWants = this.#peers.values().some((peer) => peer.hasUnmetWants)
+    if (!hasUnmetWants) return
+
     this.#cancelTimer = this.#deps.clock.timer(meetWantsEveryMs, () => {
       this.#cancelTimer = undefined
       for (const peer of this.#peers.values()) peer.meetWants()

@@ -26,6 +26,9 @@ export interface Asked {
   cid: CID
 }
 
+/** Answered requests are removed from the list in batches of this size, since each removal copies the rest. */
+const answeredKeptMax = 1_024
+
 export class BlocksSupplier implements Supplier {
   readonly #channel: Channel
   readonly #events: SupplierEvents
@@ -48,9 +51,9 @@ export class BlocksSupplier implements Supplier {
 
   ask(cids: CID[], question: Question = 'want'): void {
     for (let at = 0; at < cids.length; at += exchangeLimits.blocksRequestWantsMax) {
-      const some = cids.slice(at, at + exchangeLimits.blocksRequestWantsMax)
-      for (const cid of some) this.#requests.push({ question, cid })
-      this.#channel.write([encodeQuestion(question, some)]).catch((error) => this.#fail(error))
+      const batch = cids.slice(at, at + exchangeLimits.blocksRequestWantsMax)
+      for (const cid of batch) this.#requests.push({ question, cid })
+      this.#channel.write([encodeQuestion(question, batch)]).catch((error) => this.#fail(error))
     }
   }
 
@@ -70,32 +73,31 @@ export class BlocksSupplier implements Supplier {
       return pieces
     }
     const reader = new ByteReader(pull, { frees: this.#channel.copies })
+
     try {
       while (!(await reader.atEnd())) {
-        const size = await reader.varint()
-        if (size === waitingSign && this.#events.onWaiting) {
+        const head = await reader.varint()
+        if (head === waitingSign && this.#events.onWaiting) {
           this.#events.onWaiting()
           continue
         }
 
-        const asked = this.#requests[this.#answered++]
-        if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent data that was not requested')
-        const { question, cid } = asked
-        if (this.#answered > 1024) this.#forgetAnswered()
-        if (question === 'share' && size >= referralBase) {
-          this.#referrals.push(await readReferral(reader, size))
+        const { question, cid } = this.#nextRequest()
+        if (question === 'share' && head >= referralBase) {
+          this.#referrals.push(await readReferral(reader, head))
           if (reader.buffered === 0) this.#reportReferrals()
           continue
         }
 
         this.#reportReferrals()
-        if (size > limits.blockBytesMax + 1)
-          throw new ExchangeError('PEER_BROKEN', 'the peer announced a block that is too large')
-        if (question === 'have') this.#receivePresence(reader, { cid, sizeBytes: size > 0 ? size - 1 : undefined })
-        else if (size === 0) await this.#events.onAnswer(cid, undefined)
-        else await this.#receiveBlock(reader, cid, size - 1)
+
+        const sizeBytes = blockSizeIn(head)
+        if (question === 'have') this.#receivePresence(reader, { cid, sizeBytes })
+        else if (sizeBytes === undefined) await this.#events.onAnswer(cid, undefined)
+        else await this.#receiveBlock(reader, cid, sizeBytes)
         if (this.#closed) return
       }
+
       this.#fail(new ExchangeError('PEER_BROKEN', 'the peer closed the stream', { retryable: true }))
     } catch (error) {
       this.#fail(error)
@@ -110,7 +112,8 @@ export class BlocksSupplier implements Supplier {
   /** Buffers the answer to a `have` query, so that answers that arrive together are reported in one call. */
   #receivePresence(reader: ByteReader, presence: Presence): void {
     this.#presences.push(presence)
-    if (reader.buffered > 0 && this.#requests[this.#answered]?.question === 'have') return
+    const isMoreBuffered = reader.buffered > 0 && this.#requests[this.#answered]?.question === 'have'
+    if (isMoreBuffered) return
     this.#events.onPresence?.(this.#presences.splice(0))
   }
 
@@ -124,9 +127,17 @@ export class BlocksSupplier implements Supplier {
     }
   }
 
-  #forgetAnswered(): void {
-    this.#requests = this.#requests.slice(this.#answered)
-    this.#answered = 0
+  /** Takes the request that the next answer belongs to. Throws PEER_BROKEN if there is none. */
+  #nextRequest(): Asked {
+    const asked = this.#requests[this.#answered]
+    if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent data that was not requested')
+
+    this.#answered++
+    if (this.#answered > answeredKeptMax) {
+      this.#requests = this.#requests.slice(this.#answered)
+      this.#answered = 0
+    }
+    return asked
   }
 
   #fail(reason: unknown): void {
@@ -134,6 +145,13 @@ export class BlocksSupplier implements Supplier {
     this.close()
     this.#events.onGone(reason)
   }
+}
+
+/** The size that the first varint of an answer announces; undefined if the peer lacks the block. Throws PEER_BROKEN. */
+function blockSizeIn(head: number): number | undefined {
+  if (head > limits.blockBytesMax + 1)
+    throw new ExchangeError('PEER_BROKEN', 'the peer announced a block that is too large')
+  return head === 0 ? undefined : head - 1
 }
 
 async function readReferral(reader: ByteReader, head: number): Promise<Referral> {
@@ -156,7 +174,8 @@ export async function timeSample(
   options: Abortable & { clock: Clock },
 ): Promise<number> {
   const { clock } = options
-  const reader = new ByteReader((each) => channel.read(each))
+
+  const reader = new ByteReader((readOptions) => channel.read(readOptions))
   try {
     const askedMs = clock.monotonicMs()
     await channel.write([encodeSample(bytes)], options)
@@ -164,7 +183,9 @@ export async function timeSample(
 
     const firstMs = clock.monotonicMs()
     await reader.exact(bytes - 1, options)
-    return clock.monotonicMs() - firstMs + (firstMs - askedMs) / 4
+    const transferMs = clock.monotonicMs() - firstMs
+    const firstByteMs = firstMs - askedMs
+    return transferMs + firstByteMs / 4
   } finally {
     channel.abort(new ExchangeError('CLOSED', 'the sample has ended'))
   }
@@ -174,8 +195,9 @@ export async function timeSample(
 export async function askHave(channel: Channel, cid: CID, options: Abortable): Promise<boolean> {
   try {
     await channel.write([encodeQuestion('have', [cid])], options)
-    const size = await new ByteReader((each) => channel.read(each)).varint(options)
-    return size > 0
+    const reader = new ByteReader((readOptions) => channel.read(readOptions))
+    const head = await reader.varint(options)
+    return head > 0
   } finally {
     channel.abort(new ExchangeError('CLOSED', 'the query for a block has ended'))
   }

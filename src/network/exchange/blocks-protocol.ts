@@ -77,7 +77,8 @@ export function decodeRefusal(frame: Uint8Array): Refusal | undefined {
 
   const tag = readVarint(frame, 1)
   const forMs = readVarint(frame, tag.next)
-  return { tag: tag.value, forMs: forMs.value, isSlow: readVarint(frame, forMs.next).value === 1 }
+  const isSlow = readVarint(frame, forMs.next)
+  return { tag: tag.value, forMs: forMs.value, isSlow: isSlow.value === 1 }
 }
 
 export function encodeSample(bytes: number): Uint8Array {
@@ -103,6 +104,7 @@ export function encodeQuestion(question: Question, cids: CID[]): Uint8Array {
   const sizeBytes = cids.reduce((sum, { bytes }) => sum + bytes.byteLength, 1)
   if (cids.length > exchangeLimits.blocksRequestWantsMax || sizeBytes > questionBytesMax)
     throw new RangeError(`cannot ask for ${cids.length} blocks in ${sizeBytes} bytes at once`)
+
   return frameOf([Uint8Array.of(kinds[question]), ...cids.map((cid) => cid.bytes)])
 }
 
@@ -122,6 +124,7 @@ function* cidsIn(bytes: Uint8Array): Generator<CID> {
   for (let count = 0; rest.byteLength > 0; count++) {
     if (count === exchangeLimits.blocksRequestWantsMax)
       throw new ExchangeError('PEER_BROKEN', 'the peer asked for too many blocks at once')
+
     const [cid, remainder] = decodeCid(rest)
     yield cid
     rest = remainder

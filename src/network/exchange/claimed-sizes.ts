@@ -9,13 +9,14 @@ const tsizeField = 3
 
 /** The size of the block plus the DAG below it; undefined if the block does not declare it or cannot be decoded. */
 export function claimedDagBytes({ cid, bytes }: Block): number | undefined {
-  if (cid.code !== codecs.dagPb) return cid.code === codecs.raw ? bytes.byteLength : undefined
+  if (cid.code === codecs.raw) return bytes.byteLength
+  if (cid.code !== codecs.dagPb) return undefined
+
   let total = bytes.byteLength
   try {
     for (const field of fields(bytes)) {
       if (field.number !== linkField) continue
-      let size: number | undefined
-      for (const { number, value } of fields(field.bytes)) if (number === tsizeField) size = value
+      const size = tsizeOf(field.bytes)
       if (size === undefined) return undefined
       total += size
     }
@@ -23,4 +24,10 @@ export function claimedDagBytes({ cid, bytes }: Block): number | undefined {
     return undefined
   }
   return total
+}
+
+function tsizeOf(link: Uint8Array): number | undefined {
+  let size: number | undefined
+  for (const { number, value } of fields(link)) if (number === tsizeField) size = value
+  return size
 }

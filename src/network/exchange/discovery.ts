@@ -70,13 +70,17 @@ export class Discovery {
     const { clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
     for (const hint of hints) this.#found(hint)
     if (hints.some(({ peer }) => peer !== this.#deps.self)) await this.#waitForHints()
+
     let pauseMs = 0
     for (let againMs = searchAgainFirstMs; !signal.aborted; againMs = Math.min(againMs * 2, searchAgainMostMs)) {
       onSearch()
       await this.#searchRoot()
       onSearched()
-      do await sleep(clock, Math.max(againMs, pauseMs), signal).catch(waitCancelled)
-      while (!signal.aborted && !needsMore())
+
+      do {
+        await sleep(clock, Math.max(againMs, pauseMs), signal).catch(waitCancelled)
+      } while (!signal.aborted && !needsMore())
+
       for (const [want, { isOver }] of this.#lookups) if (isOver) this.#lookups.delete(want)
       pauseMs = onRepeat()
     }
@@ -103,6 +107,7 @@ export class Discovery {
     const lookUp = async (peer: PeerId): Promise<void> => {
       for await (const provider of findAddresses(peer, { signal })) this.#found(provider)
     }
+
     for (const peer of unreached) {
       if (this.#relocating === exchangeLimits.addressLookupsMax) return
       if (this.#relocated.has(peer)) continue
@@ -139,11 +144,17 @@ export class Discovery {
       stop.abort(new Error('the block has been found'))
       this.#lookups.delete(want)
     }
+
     if (lacked.length === 0) return
     const lacksAll = wants.lacksAll(lacked)
-    for (const member of members()) if (member.peer !== self && !lacksAll(member.peer)) onFound(member)
+    for (const member of members()) {
+      if (member.peer !== self && !lacksAll(member.peer)) onFound(member)
+    }
+
     for (let free = exchangeLimits.blockLookupsMax - this.#lookups.size; free > 0; free--) {
-      const want = lacked[Math.floor(spreadFraction(this.#lookupCount++) * lacked.length)]!
+      const index = Math.floor(spreadFraction(this.#lookupCount) * lacked.length)
+      this.#lookupCount++
+      const want = lacked[index]!
       if (!this.#lookups.has(want) && !want.cid.equals(root)) void this.#lookUp(want)
     }
   }
@@ -152,6 +163,7 @@ export class Discovery {
     const { controller, detach } = linkedController(this.#deps.signal)
     const lookup = { stop: controller, isOver: false }
     this.#lookups.set(want, lookup)
+
     await this.#search(want.cid, controller.signal)
     lookup.isOver = true
     detach()

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import * as networkAdvice from '../../advice/network.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FetchReport } from '../../core/ports.ts'
-import { formatSize, formatTime } from '../../core/units.ts'
+import { counted, formatSize, formatTime } from '../../core/units.ts'
 import { ExchangeError } from './errors.ts'
 import type { Want } from './wants.ts'
 
@@ -26,33 +26,47 @@ export interface FetchFailure {
 }
 
 export function noProvidersError(failure: FetchFailure): ExchangeError {
-  const { cid, want, lines, lackers, failed, unreached, lost, report } = failure
-  const wrong = lines.flatMap((peer) => (want?.wrongAt.has(peer) ? [`${peer}: ${want.wrongAt.get(peer)}`] : []))
-  const lacking = lackers.length - wrong.length
+  const { cid, report } = failure
+  const message = `no reachable peer supplied ${cid}: ${providerOutcomes(failure)}.${resumeHint(report)} ${networkAdvice.checkProvider}`
+  return new ExchangeError('NO_PROVIDERS', message, { retryable: true })
+}
+
+/** The most peers that a message names for each outcome. */
+const namedMax = 3
+
+/** For example, "of 3 providers 2 lack it and 1 sent nothing (…)". */
+function providerOutcomes({ want, lines, lackers, failed, unreached, lost }: FetchFailure): string {
+  const corrupt: string[] = []
+  for (const peer of lines) {
+    if (want?.wrongAt.has(peer)) corrupt.push(`${peer}: ${want.wrongAt.get(peer)}`)
+  }
+  const lacking = lackers.length - corrupt.length
   const silent = lines.filter((peer) => !lackers.includes(peer))
-  const useless = [...failed, ...wrong]
-  const counts: [count: number, what: string][] = [
-    [lacking, lacking === 1 ? 'lacks it' : 'lack it'],
-    [silent.length, `sent nothing (${silent.slice(0, 3).join(', ')})`],
-    [
-      useless.length,
-      `${unreached === useless.length ? 'could not be reached' : 'failed'} (${useless.slice(0, 3).join('; ')})`,
-    ],
-  ]
-  const told = counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
+  const useless = [...failed, ...corrupt]
+
   const found = lacking + silent.length + useless.length
-  const nobody = lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
-  const who = found === 0 ? nobody : `of ${found} ${found === 1 ? 'provider' : 'providers'} ${told.join(' and ')}`
-  const blocks = `${report.blocks} ${report.blocks === 1 ? 'block' : 'blocks'} (${formatSize(report.bytes)})`
-  const kept =
-    report.blocks > 0 ? ` ${blocks} fetched so far will be reused: run the same command again to resume.` : ''
-  const why = `no reachable peer supplied ${cid}: ${who}.${kept} ${networkAdvice.checkProvider}`
-  return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
+  if (found === 0) return lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
+
+  const outcomes: string[] = []
+  if (lacking > 0) outcomes.push(counted(lacking, 'lacks it', 'lack it'))
+  if (silent.length > 0) outcomes.push(`${silent.length} sent nothing (${silent.slice(0, namedMax).join(', ')})`)
+  if (useless.length > 0) {
+    const verb = unreached === useless.length ? 'could not be reached' : 'failed'
+    outcomes.push(`${useless.length} ${verb} (${useless.slice(0, namedMax).join('; ')})`)
+  }
+
+  return `of ${counted(found, 'provider')} ${outcomes.join(' and ')}`
+}
+
+/** A sentence with a leading space, or nothing if no block has been fetched. */
+function resumeHint({ blocks, bytes }: FetchReport): string {
+  if (blocks === 0) return ''
+  return ` ${counted(blocks, 'block')} (${formatSize(bytes)}) fetched so far will be reused: run the same command again to resume.`
 }
 
 /** The progress note of a stalled fetch: the number of suppliers or the last one lost, and the time remaining. */
 export function waiting({ found, lost, leftMs }: { found: number; lost: string | undefined; leftMs: number }): string {
   const left = `giving up in ${formatTime(leftMs)}`
-  if (found > 0) return `${found} ${found === 1 ? 'provider' : 'providers'} found, but no data is arriving, ${left}`
+  if (found > 0) return `${counted(found, 'provider')} found, but no data is arriving, ${left}`
   return lost ? `lost ${lost}; looking for others, ${left}` : `no provider found yet, ${left}`
 }

@@ -23,64 +23,127 @@ export interface DagsDeps {
 /** Fetches the missing blocks below `roots`. Errors of the store and of `until` propagate. */
 export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: DagOptions): Promise<void> {
   const { store, writer, tally } = deps
-  const { signal, rereads = false, isKept = true, linksOf = deps.linksOf, onLeaf, shortcuts } = options
+  const { signal, rereads = false, isKept = true, onLeaf, shortcuts } = options
   // A single block is not worth remembering.
   const rawRoots = new Set(shortcuts && roots.filter(({ code }) => code === codecs.raw))
-  const frontier = new Frontier(roots, { linksOf })
-  let open = 0
-  let active = 0
-  let moved = Promise.withResolvers<void>()
-  const take = (cid: CID, block: Block) => {
-    if (cid.code === codecs.raw) return onLeaf?.(cid, block)
-    if (roots.length === 1 && cid === roots[0]) tally.begin(block)
-    frontier.expand(block.lasting())
-  }
-  const want = (cid: CID) => {
-    let state: 'active' | 'unavailable' | 'over' = 'active'
-    const end = (block?: Block) => {
-      if (state === 'over') return
-      if (state === 'active') active--
-      state = 'over'
-      open--
-      if (block) take(cid, block)
-      if (open === 0 || cid.code !== codecs.raw || active === limits.fetchFrontierMax / 2) moved.resolve()
-    }
-    // Keep waiting for an unavailable block, but stop counting it as active, so that the rest of the DAG can be
-    // fetched. At most `unavailableMax` blocks are treated this way.
-    const setAside = () => {
-      if (state !== 'active' || open - active >= exchangeLimits.unavailableMax) return
-      state = 'unavailable'
-      if (--active === limits.fetchFrontierMax / 2) moved.resolve()
-    }
-    open++
-    active++
-    deps.want(cid, end, { isKept, onLacking: options.skipsLacking ? end : setAside })
-  }
-  const isCopied = (cid: CID) => options.copiesReferences === true && store.isReference?.(cid) === true
-  const readHere = async (cid: CID) => {
-    const block = await readLocalBlock(deps, cid, signal, { isPassing: true, isKept, isCopied: isCopied(cid) })
-    if (block) take(cid, block)
-    block?.memory?.release()
-    return block !== undefined
-  }
+  const walk = new FetchWalk(deps, roots, options)
+
   for (;;) {
-    while (active < limits.fetchFrontierMax) {
+    while (walk.hasRoom) {
       signal?.throwIfAborted()
-      const cid = frontier.next()
+      const cid = walk.frontier.next()
       if (!cid) break
       requireKnownHash(cid)
       if (!rawRoots.has(cid) && shortcuts?.skips(cid)) continue
-      const isListed = isKept && !isCopied(cid) && writer.touch(cid)
+
+      const isListed = isKept && !walk.isCopied(cid) && writer.touch(cid)
       const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
-      const isDerived = isListed && rereads && !onLeaf && isSealed(cid) && (await store.canDerive?.(cid)) === true
-      if ((isListed && !needsBytes) || isDerived || ((isListed || store.has(cid)) && (await readHere(cid))))
-        tally.foundLocally(store.sizeOf(cid) ?? 0)
-      else want(cid)
+      const mayDerive = isListed && rereads && !onLeaf && isSealed(cid)
+      const isDerived = mayDerive && (await store.canDerive?.(cid)) === true
+
+      let isLocal = (isListed && !needsBytes) || isDerived
+      if (!isLocal && (isListed || store.has(cid))) isLocal = await walk.readLocal(cid)
+
+      if (isLocal) tally.foundLocally(store.sizeOf(cid) ?? 0)
+      else walk.request(cid)
     }
-    if (open === 0) break
-    await deps.until(moved.promise)
-    moved = Promise.withResolvers<void>()
+
+    if (walk.isIdle) break
+    await deps.until(walk.moved.promise)
+    walk.moved = Promise.withResolvers<void>()
   }
+
   if (isKept) await writer.flush({ signal })
   shortcuts?.done(roots)
+}
+
+/** The walk goes on when the active requests have fallen to this number. */
+const refillAt = limits.fetchFrontierMax / 2
+
+/** The state of one `fetchDags`: the links that are known, and the blocks that are requested. */
+class FetchWalk {
+  readonly frontier: Frontier
+  /** Resolves when the walk can go on. The walk then replaces it. */
+  moved = Promise.withResolvers<void>()
+  readonly #deps: DagsDeps
+  readonly #roots: readonly CID[]
+  readonly #options: DagOptions
+  readonly #isKept: boolean
+  /** The requests that have not ended. */
+  #open = 0
+  /** The open requests, except those that are set aside as unavailable. */
+  #active = 0
+
+  constructor(deps: DagsDeps, roots: readonly CID[], options: DagOptions) {
+    this.#deps = deps
+    this.#roots = roots
+    this.#options = options
+    this.#isKept = options.isKept ?? true
+    this.frontier = new Frontier(roots, { linksOf: options.linksOf ?? deps.linksOf })
+  }
+
+  get hasRoom(): boolean {
+    return this.#active < limits.fetchFrontierMax
+  }
+
+  get isIdle(): boolean {
+    return this.#open === 0
+  }
+
+  /** True if the block is stored as a reference to a user's file, and this fetch must copy it into the store. */
+  isCopied(cid: CID): boolean {
+    return this.#options.copiesReferences === true && this.#deps.store.isReference?.(cid) === true
+  }
+
+  /** Reads a block from the store and visits it; false if it cannot be read. */
+  async readLocal(cid: CID): Promise<boolean> {
+    const how = { isPassing: true, isKept: this.#isKept, isCopied: this.isCopied(cid) }
+    const block = await readLocalBlock(this.#deps, cid, this.#options.signal, how)
+    if (!block) return false
+
+    this.#visit(cid, block)
+    block.memory?.release()
+    return true
+  }
+
+  request(cid: CID): void {
+    let state: 'active' | 'unavailable' | 'over' = 'active'
+
+    const end = (block?: Block) => {
+      if (state === 'over') return
+      if (state === 'active') this.#active--
+      state = 'over'
+      this.#open--
+
+      if (block) this.#visit(cid, block)
+      const mayHaveLinks = cid.code !== codecs.raw
+      if (this.isIdle || mayHaveLinks || this.#active === refillAt) this.moved.resolve()
+    }
+
+    // Keep waiting for an unavailable block, but stop counting it as active, so that the rest of the DAG can be
+    // fetched. At most `unavailableMax` blocks are treated this way.
+    const setAside = () => {
+      const unavailable = this.#open - this.#active
+      if (state !== 'active' || unavailable >= exchangeLimits.unavailableMax) return
+
+      state = 'unavailable'
+      this.#active--
+      if (this.#active === refillAt) this.moved.resolve()
+    }
+
+    this.#open++
+    this.#active++
+    this.#deps.want(cid, end, { isKept: this.#isKept, onLacking: this.#options.skipsLacking ? end : setAside })
+  }
+
+  #visit(cid: CID, block: Block): void {
+    if (cid.code === codecs.raw) {
+      this.#options.onLeaf?.(cid, block)
+      return
+    }
+
+    const isOnlyRoot = this.#roots.length === 1 && cid === this.#roots[0]
+    if (isOnlyRoot) this.#deps.tally.begin(block)
+    this.frontier.expand(block.lasting())
+  }
 }

@@ -89,9 +89,11 @@ export class Session implements FetchSession {
   constructor(deps: SessionDeps, root: CID, options: FetchOptions) {
     this.#deps = deps
     this.#options = { ...options, patienceMs: options.patienceMs ?? times.lookUpMs }
+
     const { controller, detach } = linkedController(options.signal)
     this.#stop = controller
     this.#detach = detach
+
     this.#stalls = new StallTracker(deps)
     this.#suppliers = new Suppliers(
       {
@@ -117,15 +119,19 @@ export class Session implements FetchSession {
   async get(cid: CID, { signal, isPassing }: Abortable & Passing = {}): Promise<Block> {
     requireKnownHash(cid)
     signal?.throwIfAborted()
-    return (await readLocalBlock(this.#deps, cid, signal)) ?? (await this.#fetch(cid, { signal, isPassing }))
+
+    const local = await readLocalBlock(this.#deps, cid, signal)
+    return local ?? (await this.#fetch(cid, { signal, isPassing }))
   }
 
   async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
     const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
     signal?.throwIfAborted()
-    const here = await readLocalBlock(this.#deps, cid, signal, { isKept })
-    if (here) return await work(here)
+
+    const local = await readLocalBlock(this.#deps, cid, signal, { isKept })
+    if (local) return await work(local)
+
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     let isSkipped = false
     const skip = () => {
@@ -137,6 +143,7 @@ export class Session implements FetchSession {
       block.memory?.hold()
       resolve(work(block).finally(() => block.memory?.release()))
     }
+
     this.want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined })
     await this.until(promise, signal)
   }
@@ -171,6 +178,7 @@ export class Session implements FetchSession {
       resolve(isPassing ? block : block.lasting())
     }
     this.want(cid, take, { urgent: true })
+
     try {
       return await this.until(promise, signal)
     } catch (error) {
@@ -185,6 +193,7 @@ export class Session implements FetchSession {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     awaited.then(resolve, reject)
     if (this.#failure) reject(this.#failure.reason)
+
     this.#waiting.add(reject)
     try {
       return await abortable(promise, signal)
@@ -209,8 +218,10 @@ export class Session implements FetchSession {
       if (!signal.aborted && !store.has(cid)) await keeper.flush()
       return await store.get(cid, { signal })
     }
+
     const block = await read().catch(missingBlock)
-    if (!signal.aborted) await (block ? this.#take(block, from) : this.#ask(cid, how))
+    if (signal.aborted) return
+    await (block ? this.#take(block, from) : this.#ask(cid, how))
   }
 
   #ask(cid: CID, how: { urgent?: boolean }): void {
@@ -221,6 +232,7 @@ export class Session implements FetchSession {
       this.#searching = this.#suppliers.search()
       this.#watch()
     }
+
     this.#dispatch()
   }
 
@@ -242,57 +254,89 @@ export class Session implements FetchSession {
   #sendRequests(window: SupplierWindow): void {
     if (this.#wants.size === 0 || this.#stop.signal.aborted || !this.#suppliers.has(window)) return
     if (this.#suppliers.isSilent(window)) return
+
     const { peer } = window.supplier
     if (this.#wants.owedBy(peer) === 0) window.lastAnswerMs = this.#deps.clock.monotonicMs()
+
     // Under a download limit, ask for a block's size before requesting it. An estimate can be off by a factor of 1,000,
     // and requested blocks arrive at the full speed of the link.
     const { isDownloadLimited } = this.#deps.pacing
     this.#wants.needsSizes = isDownloadLimited
     if (isDownloadLimited) this.#suppliers.track(window)
+
     // Ask which blocks the supplier has before requesting any. It answers in order, so blocks would delay the replies.
     const queries = this.#wants.queries(peer)
     if (queries.length > 0) window.supplier.query?.(queries)
-    const out = this.#wants.outWith(peer)
-    if (!this.#wants.mayHaveAny(peer)) return
-    const room = window.room(out, this.#wants.busySuppliers + (out === 0 ? 1 : 0))
-    const most = room === 0 ? 0 : this.#pace.most(room, window.guessBytes)
+
+    if (this.#wants.mayHaveAny(peer)) this.#requestBlocks(window, isDownloadLimited)
+  }
+
+  /** Requests as many blocks as the supplier's window and the rate limit allow. */
+  #requestBlocks(window: SupplierWindow, isDownloadLimited: boolean): void {
+    const { peer } = window.supplier
+    const outstanding = this.#wants.outWith(peer)
+    const isIdle = outstanding === 0
+    const sharers = this.#wants.busySuppliers + (isIdle ? 1 : 0)
+
+    const room = window.room(outstanding, sharers)
+    if (room === 0) return
+    const most = this.#pace.most(room, window.guessBytes)
     if (most === 0) return
-    const assigned =
-      isDownloadLimited && window.supplier.query
-        ? this.#wants.assign(peer, room, most * window.guessBytes)
-        : this.#wants.assign(peer, most)
+
+    const knowsSizes = isDownloadLimited && window.supplier.query
+    const assigned = knowsSizes
+      ? this.#wants.assign(peer, room, most * window.guessBytes)
+      : this.#wants.assign(peer, most)
+    const own = this.#leaveToSiblings(peer, assigned)
+
+    const maySteal = assigned.length === 0 && isIdle && !window.isDoubtful
+    const cids = maySteal ? this.#steal(window, most) : own
+    if (cids.length === 0) return
+
+    const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
+    this.#pace.spend(window.ask(cids, sizeOf))
+  }
+
+  /** Waits for the blocks that another fetch has already requested. Returns the rest. */
+  #leaveToSiblings(peer: PeerId, assigned: CID[]): CID[] {
     const { coming = [], own = [] } = Object.groupBy(assigned, (cid) =>
       this.#deps.siblings.isComing(cid, this.#sibling) ? 'coming' : 'own',
     )
+
     for (const cid of coming) this.#wants.await(peer, cid)
     if (coming.length > 0) this.#dispatch()
-    const cids = assigned.length === 0 && out === 0 && !window.isDoubtful ? this.#steal(window, most) : own
-    const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
-    if (cids.length > 0) this.#pace.spend(window.ask(cids, sizeOf))
+    return own
   }
 
   /** Picks blocks to request from an idle supplier although they are already outstanding at others. */
   #steal(idle: SupplierWindow, most: number): CID[] {
     const { isTotal, moreAskers, withoutBlockMs } = this.#stalls
+
     // While other suppliers deliver, a block requested only from silent ones counts as not requested.
-    const windows = isTotal ? [] : this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
-    const silent = new Set(windows.map(({ supplier }) => supplier.peer))
+    const silentWindows = isTotal ? [] : this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
+    const silent = new Set(silentWindows.map(({ supplier }) => supplier.peer))
+
     // Under a download limit, do not duplicate requests while data is arriving. The second copy of a block would only
     // take bandwidth from the first.
     const isLimited = this.#deps.pacing.isDownloadLimited && !isTotal
+
     // A background fetch duplicates requests only once no block has arrived for `askMoreMs`. A repair consists of many
     // short fetches, and would otherwise receive the last blocks of each twice. The same delay applies to a supplier
     // that is often late, or a series of files from equally fast suppliers would cause the same waste.
     const mayWait = (this.#options.background || idle.isOftenLate) && withoutBlockMs < exchangeLimits.askMoreMs
+
     const few = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
     return this.#wants.steal(idle.supplier.peer, { most, few, moreAskers, silent })
   }
 
   #progressed(window: SupplierWindow, bytes: number): void {
     if (this.#wants.outWith(window.supplier.peer) > 0) this.#pace.received(bytes)
+
     const isGood = this.#stalls.countBytes(bytes, this.#suppliers.size)
     if (isGood && bytes > 0) this.#options.onMoving?.()
-    if (!window.progressed(bytes) || !isGood) return
+
+    const hasProgressed = window.progressed(bytes)
+    if (!hasProgressed || !isGood) return
     this.#stalls.notePartialBlock(window.supplier.peer)
     window.lastAnswerMs = this.#deps.clock.monotonicMs()
   }
@@ -306,8 +350,11 @@ export class Session implements FetchSession {
   ): Promise<void> {
     const { peer } = window.supplier
     if (this.#stop.signal.aborted || !this.#suppliers.has(window)) return
-    this.#pace.correct((bytes?.byteLength ?? 0) - window.answered())
+
+    const guessedBytes = window.answered()
+    this.#pace.correct((bytes?.byteLength ?? 0) - guessedBytes)
     window.lastAnswerMs = this.#deps.clock.monotonicMs()
+
     if (!bytes) {
       this.#stalls.discardPartialBlock(peer)
       this.#wants.missing(peer, cid)
@@ -316,6 +363,7 @@ export class Session implements FetchSession {
       this.#dispatch()
       return
     }
+
     let block: Block
     try {
       block = helped?.block ?? Block.verify(cid, bytes, memory)
@@ -326,6 +374,7 @@ export class Session implements FetchSession {
       this.#suppliers.drop(window, sentenceOf(error))
       return
     }
+
     const from = helped?.from ?? peer
     const isFirst = this.#wants.received(cid)
     window.received(bytes.byteLength, { isFirst })
@@ -337,6 +386,7 @@ export class Session implements FetchSession {
     if (!this.#suppliers.has(window)) return
     window.lastAnswerMs = this.#deps.clock.monotonicMs()
     this.#stalls.discardPartialBlock(window.supplier.peer)
+
     for (const { cid, sizeBytes } of answers) {
       this.#wants.presence(window.supplier.peer, sizeBytes)
       if (sizeBytes === undefined) this.#suppliers.missed(window, cid)
@@ -347,7 +397,9 @@ export class Session implements FetchSession {
   async #take(block: Block, from: PeerId): Promise<void> {
     this.#stalls.reset()
     this.#options.onMoving?.()
+
     this.#tally.received(block.bytes.byteLength, from)
+
     try {
       if (this.#arrivals.isKept(block.cid)) {
         this.#sibling.unflushed.add(block.cid, from)
@@ -357,6 +409,7 @@ export class Session implements FetchSession {
     } catch (error) {
       this.#fail(error)
     }
+
     this.#options.onProgress?.(this.#tally.progress(this.#suppliers.size))
   }
 
@@ -372,8 +425,10 @@ export class Session implements FetchSession {
       onNoise: () => this.#stalls.discardPartialBlock(provider.peer),
       onGone: (reason) => window && this.#suppliers.drop(window, sentenceOf(reason)),
     }
+
     const supplier = await this.#deps.connect(provider, events, { signal })
     if (signal.aborted) return supplier.close()
+
     window = new SupplierWindow(supplier, this.#deps.clock.monotonicMs())
     this.#suppliers.add(window)
     this.#sendRequests(window)
@@ -384,11 +439,15 @@ export class Session implements FetchSession {
     this.#cancelCheck = this.#deps.clock.timer(checkEveryMs, () => {
       this.#suppliers.tick()
       this.#deps.siblings.review(this.#sibling)
-      if (this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers) this.#stalls.reset()
+
+      const isExcused = this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers
+      if (isExcused) this.#stalls.reset()
       if (this.#isHeld()) this.#options.onMoving?.()
+
       const silentMs = this.#stalls.withoutProgressMs
       if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
       else if (silentMs > quietMs) this.#reportWaiting(silentMs)
+
       // Flush on every tick, so that a crash loses only about a second of transfer, however slow the link.
       void this.#sibling.unflushed.advance()
       if (!this.#stop.signal.aborted) this.#watch()
@@ -397,7 +456,8 @@ export class Session implements FetchSession {
 
   /** True while no block is requested because the fetch waits for its rate limit or for another fetch. */
   #isHeld(): boolean {
-    return (this.#pace.isHeld || this.#wants.awaited().length > 0) && this.#wants.busySuppliers === 0
+    const isWaiting = this.#pace.isHeld || this.#wants.awaited().length > 0
+    return isWaiting && this.#wants.busySuppliers === 0
   }
 
   #reportWaiting(silentMs: number): void {
@@ -408,9 +468,11 @@ export class Session implements FetchSession {
   #fail(reason: unknown): void {
     this.#failure ??= { reason }
     for (const reject of this.#waiting) reject(reason)
+
     this.#deps.siblings.leave(this.#sibling)
     this.#pace.close()
     this.#detach()
+
     this.#cancelCheck?.()
     this.#stop.abort(reason)
     this.#suppliers.close()

@@ -33,14 +33,17 @@ export class Frontier {
     for (;;) {
       while (this.#levels.at(-1)?.length === 0) this.#levels.pop()
       const cid = this.#levels.at(-1)?.pop()
-      if (cid) this.#waiting--
-      if (!cid || cid.code === codecs.raw) return cid
+      if (!cid) return undefined
+      this.#waiting--
+      if (cid.code === codecs.raw) return cid
+
       // Nodes that are fetched concurrently each add a level too, so the number of levels alone is not an error.
       if (this.#levels.length > limits.dagDepthMax && this.#waiting > limits.walkItemsMax)
         throw new ExchangeError(
           'PEER_BROKEN',
           `the DAG above ${cid} has more than ${limits.walkItemsMax} links to follow at one time`,
         )
+
       const name = cid.toString()
       if (this.#seen.has(name)) continue
       this.#seen.add(name)

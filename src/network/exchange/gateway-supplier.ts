@@ -46,10 +46,8 @@ export class GatewaySupplier implements Supplier {
       const cid = this.#queue.shift()!
       const url = this.#urls[0]!
       try {
-        await this.#events.onAnswer(
-          cid,
-          await this.#gateways.block(url, `${cid}`, { signal, onBytes: this.#events.onBytes }),
-        )
+        const bytes = await this.#gateways.block(url, `${cid}`, { signal, onBytes: this.#events.onBytes })
+        await this.#events.onAnswer(cid, bytes)
       } catch (error) {
         this.#queue.unshift(cid)
         this.#onFailure(url, error)

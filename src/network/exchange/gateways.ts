@@ -79,9 +79,13 @@ export class Gateways {
     if (busyStatuses.has(status)) {
       const { firstMs, mostMs } = exchangeLimits.gatewayRetry
       const askedMs = Number(retryAfter) * 1_000 || 0
-      this.#busyUntilMs.set(url, clock.monotonicMs() + Math.min(Math.max(askedMs, firstMs), mostMs))
+      const busyMs = Math.min(Math.max(askedMs, firstMs), mostMs)
+      this.#busyUntilMs.set(url, clock.monotonicMs() + busyMs)
     }
-    return { status, bytes: await this.#read(body, status === 200 ? options : { signal }) }
+
+    // The body of an error does not count as progress.
+    const bytes = await this.#read(body, status === 200 ? options : { signal })
+    return { status, bytes }
   }
 
   /** Stops just beyond the largest block, so that the fetch rejects the answer like any wrong one. */

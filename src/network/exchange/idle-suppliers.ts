@@ -67,17 +67,20 @@ export class IdleSuppliers implements Disposable {
     const close = (): void => this.#close(supplier)
     const isWorthIt = supplier.isIdle && this.#extendSeries(supplier.peer) >= exchangeLimits.seriesFetchesMin
     const hasRoom = this.#idle.size < exchangeLimits.idleStreamsMax && !this.#isAwaited(supplier.peer)
-    if (this.#isClosed || !isWorthIt || !hasRoom) close()
-    else {
-      supplier.handTo({ onAnswer: close, onGone: close })
-      this.#idle.set(supplier, this.#clock.timer(exchangeLimits.idleStreamMs, close))
+    if (this.#isClosed || !isWorthIt || !hasRoom) {
+      close()
+      return
     }
+
+    supplier.handTo({ onAnswer: close, onGone: close })
+    this.#idle.set(supplier, this.#clock.timer(exchangeLimits.idleStreamMs, close))
   }
 
   #extendSeries(peer: PeerId): number {
     const last = this.#series.get(peer)
     const atMs = this.#clock.monotonicMs()
-    const length = last && atMs - last.atMs < exchangeLimits.idleStreamMs ? last.length + 1 : 1
+    const continues = last && atMs - last.atMs < exchangeLimits.idleStreamMs
+    const length = continues ? last.length + 1 : 1
     this.#series.set(peer, { length, atMs })
     return length
   }
@@ -88,7 +91,8 @@ export class IdleSuppliers implements Disposable {
   }
 
   #remove(supplier: MovingSupplier): void {
-    this.#idle.get(supplier)?.()
+    const cancelTimeout = this.#idle.get(supplier)
+    cancelTimeout?.()
     this.#idle.delete(supplier)
   }
 }

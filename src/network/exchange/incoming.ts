@@ -46,11 +46,14 @@ export class Incoming {
    * the message exceeds `bytesMax`.
    */
   async next(bytesMax: number, handle: (message: Uint8Array) => Promise<void>): Promise<boolean> {
-    if (++this.#messages % messagesAtATime === 0) await sleep(this.#clock, 0, this.#channel.gone)
+    this.#messages++
+    if (this.#messages % messagesAtATime === 0) await sleep(this.#clock, 0, this.#channel.gone)
+
     if (await this.#reader.atEnd()) return false
     const length = await this.#reader.varint()
     if (length > bytesMax)
       throw new ExchangeError('PEER_BROKEN', `the peer sent a message of ${length} bytes; the limit is ${bytesMax}`)
+
     using share = this.#budget.share(this.#channel.peer)
     await share.take(length, { signal: this.#channel.gone })
     await handle(await this.#readBody(length))
@@ -59,15 +62,18 @@ export class Incoming {
 
   async #readBody(length: number): Promise<Uint8Array> {
     if (this.#reader.buffered >= length) return await this.#reader.exact(length)
-    let before = this.#receivedBytes
+
+    let checkedBytes = this.#receivedBytes
     let cancel = () => {}
     const watch = () => {
       cancel = this.#clock.timer(times.stallMs, () => {
-        if (this.#receivedBytes - before < limits.stallBytes) return this.#giveUp()
-        before = this.#receivedBytes
+        const isStalled = this.#receivedBytes - checkedBytes < limits.stallBytes
+        if (isStalled) return this.#giveUp()
+        checkedBytes = this.#receivedBytes
         watch()
       })
     }
+
     watch()
     try {
       return await this.#reader.exact(length)

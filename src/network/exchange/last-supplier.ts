@@ -43,13 +43,18 @@ export class LastSupplier implements AsyncDisposable {
   searched({ blocks, bytes, sources }: FetchReport): void {
     const [peer] = Object.keys(sources) as PeerId[]
     if (!peer || blocks !== 1 || bytes > exchangeLimits.smallReadBytesMax) return
+
     const last = this.#series
     const atMs = this.#deps.clock.monotonicMs()
     const continues = last?.peer === peer && atMs - last.atMs < exchangeLimits.idleStreamMs
     this.#series = { peer, length: continues ? last.length + 1 : 1, atMs }
-    if (this.#stream || this.#isClosed || this.#series.length < exchangeLimits.guessAfterReads) return
+
+    const isLongEnough = this.#series.length >= exchangeLimits.guessAfterReads
+    if (this.#stream || this.#isClosed || !isLongEnough) return
+
     const stream = new SharedStream(this.#deps.clock, peer, () => {
-      this.#stream = this.#series = undefined
+      this.#series = undefined
+      this.#stream = undefined
     })
     this.#stream = stream
     stream.open(this.#deps.connect)
@@ -61,11 +66,14 @@ export class LastSupplier implements AsyncDisposable {
     const stream = this.#stream
     const known = this.#uncached.get(key)
     if (known) return Block.known(cid, known.bytes)
+
     if (!stream || !this.#deps.mayAsk(stream.peer, cid)) return undefined
     const block = await abortable(stream.get(cid), signal)
     if (!block || this.#isClosed || this.#uncached.has(key)) return block
+
     this.#uncached.set(key, block)
     this.#uncachedBytes += block.bytes.byteLength
+
     this.#caching ??= this.#cacheAll()
     if (this.#uncachedBytes > exchangeLimits.uncachedBytesMax) await abortable(this.#caching, signal)
     return block
@@ -123,6 +131,7 @@ class SharedStream {
       this.#supplier = supplier
       // A supplier without `query` uses Bitswap, whose answers can arrive in any order, so it cannot be used here.
       if (this.#hasEnded || !supplier?.query) return end()
+
       this.#setTimer()
       this.#send()
     }, end)
@@ -130,14 +139,18 @@ class SharedStream {
 
   get(cid: CID): Promise<Block | undefined> {
     const { promise, resolve } = Promise.withResolvers<Block | undefined>()
-    if (this.#waiting.push(resolve) === 1) this.#setTimer()
-    if (this.#unsent.push(cid) === 1) queueMicrotask(() => this.#send())
+    this.#waiting.push(resolve)
+    if (this.#waiting.length === 1) this.#setTimer()
+
+    this.#unsent.push(cid)
+    if (this.#unsent.length === 1) queueMicrotask(() => this.#send())
     return promise
   }
 
   end(): void {
     if (!this.#hasEnded) this.#onEnd()
     this.#hasEnded = true
+
     this.#cancelTimer()
     this.#supplier?.close()
     this.#supplier = undefined
@@ -150,7 +163,9 @@ class SharedStream {
 
   #answered(cid: CID, bytes: Uint8Array | undefined): void {
     const block = bytes && Block.matching(cid, new Uint8Array(bytes))
-    this.#waiting.shift()?.(block)
+    const resolve = this.#waiting.shift()
+    resolve?.(block)
+
     if (block && !this.#hasEnded) this.#setTimer()
     else this.end()
   }

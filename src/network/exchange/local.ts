@@ -20,6 +20,7 @@ export async function readLocalBlock(
     if (block && isKept) await writer.put(block, { signal })
     return block
   }
+
   try {
     return await store.get(cid, { signal, isPassing })
   } catch (error) {
@@ -27,6 +28,7 @@ export async function readLocalBlock(
     // NOT_FOUND may mean that the block is not flushed yet, so flush and retry. After any other error, treat the block
     // as missing, so that it is fetched.
     if (codeOf(error) !== 'NOT_FOUND') return undefined
+
     await writer.flush({ signal })
     return await store.get(cid, { signal }).catch(missingBlock)
   }

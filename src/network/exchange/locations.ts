@@ -41,26 +41,30 @@ class RunQueue<W extends Locatable> {
   readonly #others = new Set<Run<W>>()
 
   add(run: Run<W>): void {
-    ;(run.isUrgent ? this.#urgent : this.#others).add(run)
+    const runs = run.isUrgent ? this.#urgent : this.#others
+    runs.add(run)
   }
 
   /**
-   * Returns up to `most` wants that the `take` callback accepts, and stops once their known sizes reach `mostBytes`.
+   * Returns up to `most` wants that `accepts` accepts, and stops once their known sizes reach `mostBytes`.
    * Runs that have been fully examined leave the queue.
    */
-  take(most: number, take: (want: W) => boolean, mostBytes = Number.POSITIVE_INFINITY): W[] {
+  take(most: number, accepts: (want: W) => boolean, mostBytes = Number.POSITIVE_INFINITY): W[] {
     const taken: W[] = []
     let bytes = 0
-    for (const runs of [this.#urgent, this.#others])
+
+    for (const runs of [this.#urgent, this.#others]) {
       for (const run of runs) {
         for (const want of run.wants) {
           if (taken.length >= most || bytes >= mostBytes) return taken
-          if (!take(want)) continue
+          if (!accepts(want)) continue
           taken.push(want)
           bytes += want.sizeBytes ?? 0
         }
         runs.delete(run)
       }
+    }
+
     return taken
   }
 }
@@ -100,6 +104,7 @@ export class SupplierLocations<W extends Locatable> {
   mayHaveAny(peer: PeerSet): boolean {
     const holding = this.#tracked.get(peer)?.holding
     if (!holding) return false
+
     for (const run of holding) {
       if (run.wants.values().some((want) => holders(want, peer) !== 0n)) return true
       holding.delete(run)
@@ -114,6 +119,7 @@ export class SupplierLocations<W extends Locatable> {
   nextRun(isUrgent: boolean): Run<W> {
     const previous = this.#last
     if (previous.added < exchangeLimits.runBlocks) return previous
+
     this.#last = new Run()
     if (isUrgent && !previous.isMixed) this.#last.likely = previous.likely
     return this.#last
@@ -139,6 +145,7 @@ export class SupplierLocations<W extends Locatable> {
 
   track(peer: PeerSet): void {
     if (this.#tracked.has(peer)) return
+
     const tracked: Tracked<W> = { toQuery: new RunQueue(), offered: new RunQueue(), holding: new Set(), pending: [] }
     this.#tracked.set(peer, tracked)
     for (const run of this.#runs) this.#enqueue(run, peer, tracked)
@@ -157,14 +164,15 @@ export class SupplierLocations<W extends Locatable> {
   queries(peer: PeerSet): W[] {
     const tracked = this.#tracked.get(peer)
     if (!tracked || tracked.pending.length > exchangeLimits.queriesMax / 2) return []
-    const wants = tracked.toQuery.take(exchangeLimits.queriesMax - tracked.pending.length, (want) => {
-      const { run } = want
-      const isUnknown = run.isMixed || (this.#lacksSize(want) && run.likely & peer)
-      if (isUnknown ? (want.queriedAt | want.missingAt) & peer : !needsSample(run, peer)) return false
-      run.sampled |= peer
+
+    const room = exchangeLimits.queriesMax - tracked.pending.length
+    const wants = tracked.toQuery.take(room, (want) => {
+      if (!this.#needsQuery(want, peer)) return false
+      want.run.sampled |= peer
       want.queriedAt |= peer
       return true
     })
+
     tracked.pending.push(...wants)
     return wants
   }
@@ -185,6 +193,7 @@ export class SupplierLocations<W extends Locatable> {
     want.heldAt |= peer
     run.likely |= peer
     if (run.unlikely & peer) this.#mix(run)
+
     const tracked = this.#tracked.get(peer)
     if (tracked) this.#enqueue(run, peer, tracked)
   }
@@ -194,20 +203,34 @@ export class SupplierLocations<W extends Locatable> {
     const { run } = want
     want.missingAt |= peer
     run.unlikely |= peer
-    if (run.likely & peer || (suppliers & ~run.unlikely) === 0n) this.#mix(run)
+
+    const isPartlyHeld = (run.likely & peer) !== 0n
+    if (isPartlyHeld || isStranded(run, suppliers)) this.#mix(run)
   }
 
   /** Marks a run as mixed if each of these suppliers lacks one of its blocks. Does nothing without suppliers. */
   mixStranded(suppliers: PeerSet): void {
     if (suppliers === 0n) return
-    for (const run of this.#runs) if ((suppliers & ~run.unlikely) === 0n) this.#mix(run)
+    for (const run of this.#runs) if (isStranded(run, suppliers)) this.#mix(run)
   }
 
   /** Forgets which suppliers have or lack a block. Only the suppliers in `stillMissing` remain marked as lacking it. */
   reset(want: W, stillMissing: PeerSet): void {
     const { run } = want
-    Object.assign(want, { missingAt: stillMissing, heldAt: 0n, queriedAt: 0n })
-    if (!run.isMixed) Object.assign(run, { unlikely: 0n, sampled: 0n })
+    want.missingAt = stillMissing
+    want.heldAt = 0n
+    want.queriedAt = 0n
+
+    if (run.isMixed) return
+    run.unlikely = 0n
+    run.sampled = 0n
+  }
+
+  #needsQuery(want: W, peer: PeerSet): boolean {
+    const { run } = want
+    const isQueriedByBlock = run.isMixed || (this.#lacksSize(want) && (run.likely & peer) !== 0n)
+    if (!isQueriedByBlock) return needsSample(run, peer)
+    return ((want.queriedAt | want.missingAt) & peer) === 0n
   }
 
   #lacksSize({ sizeBytes }: W): boolean {
@@ -230,7 +253,13 @@ export class SupplierLocations<W extends Locatable> {
 
 /** The subset of `peers` that is likely to have the block. */
 export function holders({ run, heldAt, missingAt }: Locatable, peers: PeerSet): PeerSet {
-  return (run.isMixed ? heldAt : run.likely) & ~missingAt & peers
+  const likely = run.isMixed ? heldAt : run.likely
+  return likely & ~missingAt & peers
+}
+
+/** True if each of the suppliers lacks a block of the run. */
+function isStranded<W>(run: Run<W>, suppliers: PeerSet): boolean {
+  return (suppliers & ~run.unlikely) === 0n
 }
 
 function needsSample<W>(run: Run<W>, peer: PeerSet): boolean {

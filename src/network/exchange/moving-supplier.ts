@@ -68,18 +68,16 @@ export class MovingSupplier implements Supplier {
   async #move(): Promise<void> {
     if (this.#moving) return
     this.#moving = true
+
     try {
       const channel = await this.#deps.reopen({ signal: this.#stop.signal })
       if (this.#stop.signal.aborted) return channel.abort(this.#stop.signal.reason)
+
       const before = this.#current
       this.#current = this.#supplierOn(channel)
       before.close()
 
-      // Shared requests are repeated as plain ones, which keeps all requests for blocks in their order.
-      const open = Object.groupBy(this.#outstanding.splice(0), ({ question }) =>
-        question === 'have' ? 'have' : 'want',
-      )
-      for (const question of ['have', 'want'] as const) this.ask(open[question]?.map(({ cid }) => cid) ?? [], question)
+      this.#repeatOutstanding()
     } catch {
       // Keep using the current stream.
     } finally {
@@ -87,8 +85,22 @@ export class MovingSupplier implements Supplier {
     }
   }
 
+  /** Shared requests are repeated as plain ones, which keeps all requests for blocks in their order. */
+  #repeatOutstanding(): void {
+    const queries: CID[] = []
+    const wants: CID[] = []
+    for (const { question, cid } of this.#outstanding.splice(0)) {
+      if (question === 'have') queries.push(cid)
+      else wants.push(cid)
+    }
+
+    this.ask(queries, 'have')
+    this.ask(wants, 'want')
+  }
+
   #supplierOn(channel: Channel): BlocksSupplier {
     const isCurrent = () => supplier === this.#current
+
     const supplier: BlocksSupplier = new BlocksSupplier(channel, {
       onAnswer: async (cid, bytes, memory) => {
         if (!isCurrent()) return
@@ -106,7 +118,9 @@ export class MovingSupplier implements Supplier {
         this.#events.onReferrals?.(referrals)
       },
       lend: (cid, sizeBytes) => this.#events.lend?.(cid, sizeBytes),
-      onBytes: (bytes) => isCurrent() && this.#events.onBytes?.(bytes),
+      onBytes: (bytes) => {
+        if (isCurrent()) this.#events.onBytes?.(bytes)
+      },
       onGone: (reason) => {
         if (!isCurrent()) return
         this.#stopListening()

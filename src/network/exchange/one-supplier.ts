@@ -43,8 +43,10 @@ export function sessionWith(
       yield { peer: supplier.peer, addresses: [], via: 'peers' }
     },
     members: () => [],
-    connect: async (_provider, events, connecting) =>
-      new BlocksSupplier(new ThrottledChannel(await supplier.open(connecting), throttles), observed(events)),
+    connect: async (_provider, events, connecting) => {
+      const channel = await supplier.open(connecting)
+      return new BlocksSupplier(new ThrottledChannel(channel, throttles), observed(events))
+    },
     pacing: new Pacing({ download: throttles.download, clock }, { bytesPerSecond: undefined }),
     siblings: new Siblings(),
   }

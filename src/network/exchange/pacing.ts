@@ -29,8 +29,10 @@ export interface Bucket {
 /** The bucket refilled up to `nowMs`. At an unlimited rate it has neither credit nor debt. Pure. */
 export function filled({ bytes, atMs }: Bucket, nowMs: number, bytesPerSecond: number, savedMs = saveMs): Bucket {
   if (bytesPerSecond === Number.POSITIVE_INFINITY) return { bytes: 0, atMs: nowMs }
+
   const gained = (bytesPerSecond * (nowMs - atMs)) / 1_000
-  return { bytes: Math.min(bytes + gained, (bytesPerSecond * savedMs) / 1_000), atMs: nowMs }
+  const capacity = (bytesPerSecond * savedMs) / 1_000
+  return { bytes: Math.min(bytes + gained, capacity), atMs: nowMs }
 }
 
 type Download = Pick<Throttle, 'bytesPerSecond' | 'backlogBytes' | 'isLimited'>
@@ -84,8 +86,10 @@ export class Pacing {
   most(pace: Pace, blocks: number, guessBytes: number): number {
     const bytes = this.#allowance(pace)
     if (bytes === Number.POSITIVE_INFINITY) return blocks
+
     const isTurn = this.#waiting.size === 0 || this.#turn === pace
     if (isTurn && bytes > 0) return Math.min(blocks, Math.ceil(bytes / guessBytes))
+
     this.#waiting.add(pace)
     this.#scheduleWake()
     return 0
@@ -116,8 +120,10 @@ export class Pacing {
   #allowance({ isBackground }: Pace): number {
     const isBudgeted = isBackground && this.#fillBackground() !== Number.POSITIVE_INFINITY
     const budgetBytes = isBudgeted ? this.#bucket.bytes : Number.POSITIVE_INFINITY
+
     const { isLimited, bytesPerSecond, backlogBytes } = this.#download
     if (!isLimited) return budgetBytes
+
     const aheadBytes = (bytesPerSecond * exchangeLimits.requestAheadMs) / 1_000
     return Math.min(budgetBytes, this.#fillDownload().bytes, aheadBytes - backlogBytes)
   }
@@ -129,6 +135,7 @@ export class Pacing {
     return this.#downloadBucket
   }
 
+  /** Refills the background bucket, and returns its current rate. */
   #fillBackground(): number {
     const nowMs = this.#clock.monotonicMs()
     const bytesPerSecond = Math.min(this.#backgroundRate, this.#rateBesideForeground(nowMs))
@@ -138,12 +145,11 @@ export class Pacing {
 
   #rateBesideForeground(nowMs: number): number {
     if (nowMs - this.#foreground.atMs > exchangeLimits.foregroundQuietMs) return Number.POSITIVE_INFINITY
+
     const foregroundBytesPerSecond = (this.#recentBytes(nowMs) * 1_000) / meterMs
     const ofLimit = this.#download.bytesPerSecond / exchangeLimits.backgroundPartOfLimit
-    return Math.max(
-      Math.min(exchangeLimits.backgroundBytesPerSecond, ofLimit),
-      foregroundBytesPerSecond / exchangeLimits.backgroundPart,
-    )
+    const leastBytesPerSecond = Math.min(exchangeLimits.backgroundBytesPerSecond, ofLimit)
+    return Math.max(leastBytesPerSecond, foregroundBytesPerSecond / exchangeLimits.backgroundPart)
   }
 
   #recentBytes(nowMs: number): number {
@@ -155,11 +161,14 @@ export class Pacing {
     const bytesPerSecond = this.#fillBackground()
     const nowMs = this.#clock.monotonicMs()
     const untilPaidMs = Math.max(0, (-this.#bucket.bytes / bytesPerSecond) * 1_000) + paceEveryMs
+
     // A rate that is derived from foreground fetches can change at any moment, so check again within `reviewMs`. At the
     // configured rate, wait until the bucket is no longer overdrawn.
     const waitMs = bytesPerSecond === this.#backgroundRate ? untilPaidMs : Math.min(untilPaidMs, reviewMs)
-    const dueMs = nowMs + (this.#download.isLimited ? paceEveryMs : waitMs)
+    const delayMs = this.#download.isLimited ? paceEveryMs : waitMs
+    const dueMs = nowMs + delayMs
     if (this.#timer && this.#timer.dueMs <= dueMs) return
+
     this.#stopTimer()
     const cancel = this.#clock.timer(dueMs - nowMs, () => {
       this.#timer = undefined
@@ -174,11 +183,13 @@ export class Pacing {
       // A foreground fetch that waits for the download limit still counts as active.
       if (!pace.isBackground) this.foregroundReceived(0)
       if (this.#allowance(pace) <= 0) continue
+
       this.#waiting.delete(pace)
       this.#turn = pace
       pace.wake()
       this.#turn = undefined
     }
+
     if (this.#waiting.size > 0) this.#scheduleWake()
   }
 

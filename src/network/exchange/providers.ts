@@ -53,7 +53,8 @@ export class Providers {
   /** How many suppliers must be dropped before the waiting providers can be dialed. */
   get excess(): number {
     const wanted = Math.min(this.#waiting.size, limits.fetchPeersMax)
-    return Math.max(0, this.#deps.suppliers().length + this.#dialing.size + wanted - exchangeLimits.suppliersMax)
+    const needed = this.#deps.suppliers().length + this.#dialing.size + wanted
+    return Math.max(0, needed - exchangeLimits.suppliersMax)
   }
 
   /** The providers that have failed, each with the reason. */
@@ -98,15 +99,18 @@ export class Providers {
    */
   dialMore(): void {
     if (this.#waiting.size === 0) return
+
     const suppliers = this.#deps.suppliers()
     const complete = suppliers.filter(({ lacks }) => !lacks)
     const useful = complete.filter(({ isSilent }) => !isSilent).length
+
     for (const provider of this.#waiting.values()) {
       const isEnough =
         useful + this.#recentDials() >= limits.fetchPeersMax ||
         complete.length + this.#dialing.size >= exchangeLimits.fetchPeersTriedMax ||
         suppliers.length + this.#dialing.size >= exchangeLimits.suppliersMax
       if (isEnough || this.#isClosed) return
+
       this.#waiting.delete(provider.peer)
       this.#dialing.set(provider.peer, this.#deps.clock.monotonicMs())
       void this.#dial(provider)
@@ -128,6 +132,7 @@ export class Providers {
     } catch (error) {
       this.#dialing.delete(peer)
       if (this.#isClosed) return
+
       this.#deps.log.debug(`cannot fetch blocks from ${peer}: ${sentenceOf(error)}`)
       this.#unreached.set(peer, sentenceOf(error))
 
@@ -135,11 +140,13 @@ export class Providers {
       if (hasMoved) this.found(provider)
       else this.refuse(peer, sentenceOf(error))
     }
+
     this.#deps.onDialed()
   }
 
   #recentDials(): number {
     const nowMs = this.#deps.clock.monotonicMs()
-    return [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < exchangeLimits.firstAnswerMs).length
+    const recent = [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < exchangeLimits.firstAnswerMs)
+    return recent.length
   }
 }

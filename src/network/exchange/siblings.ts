@@ -23,8 +23,8 @@ export interface Sibling {
 /** The blocks that a fetch has recently written, with their senders. They may not be visible in the store yet. */
 export class Unflushed {
   readonly #writer: Pick<BlockWriter, 'flush'>
-  #now = new Map<string, PeerId>()
-  #before = new Map<string, PeerId>()
+  #recent = new Map<string, PeerId>()
+  #older = new Map<string, PeerId>()
   #isFlushing = false
 
   constructor(writer: Pick<BlockWriter, 'flush'>) {
@@ -32,11 +32,11 @@ export class Unflushed {
   }
 
   add(cid: CID, from: PeerId): void {
-    this.#now.set(keyOfBlock(cid), from)
+    this.#recent.set(keyOfBlock(cid), from)
   }
 
   senderOf(key: string): PeerId | undefined {
-    return this.#now.get(key) ?? this.#before.get(key)
+    return this.#recent.get(key) ?? this.#older.get(key)
   }
 
   /** Flushes the writer. Never rejects, since the writer's next `put` reports a failure. */
@@ -47,8 +47,10 @@ export class Unflushed {
   /** Flushes, and forgets the blocks that the previous call flushed. */
   async advance(): Promise<void> {
     if (this.#isFlushing) return await this.flush()
-    this.#before = this.#now
-    this.#now = new Map()
+
+    this.#older = this.#recent
+    this.#recent = new Map()
+
     this.#isFlushing = true
     await this.flush()
     this.#isFlushing = false
@@ -64,28 +66,35 @@ export class Siblings {
   readonly #all = new Set<Sibling>()
 
   /** Registers a fetch. Beyond `siblingsMax` it is left out, and requests all its blocks itself. */
-  join(one: Sibling): void {
-    if (this.#all.size < exchangeLimits.siblingsMax) this.#all.add(one)
+  join(sibling: Sibling): void {
+    if (this.#all.size < exchangeLimits.siblingsMax) this.#all.add(sibling)
   }
 
-  leave(one: Sibling): void {
-    if (this.#all.delete(one)) for (const other of this.#all) this.review(other)
+  leave(sibling: Sibling): void {
+    if (!this.#all.delete(sibling)) return
+    for (const other of this.#all) this.review(other)
   }
 
   /** True if another fetch has asked for the block, and is expected to get it. */
   isComing(cid: CID, to: Sibling): boolean {
     if (this.#all.size < 2 || !this.#all.has(to)) return false
+
     const key = keyOfBlock(cid)
-    for (const other of this.#all) if (other !== to && other.wants.isOut(key) && other.isMoving()) return true
+    for (const other of this.#all) {
+      if (other !== to && other.wants.isOut(key) && other.isMoving()) return true
+    }
     return false
   }
 
   /** Finds a fetch other than `to` that has just stored the block. Returns its `Unflushed` and the block's sender. */
   keeperOf(cid: CID, to: Sibling): Kept | undefined {
-    if (this.#all.size === Number(this.#all.has(to))) return undefined
+    const others = this.#all.has(to) ? this.#all.size - 1 : this.#all.size
+    if (others === 0) return undefined
+
     const key = keyOfBlock(cid)
     for (const { unflushed } of this.#all) {
-      const from = unflushed === to.unflushed ? undefined : unflushed.senderOf(key)
+      if (unflushed === to.unflushed) continue
+      const from = unflushed.senderOf(key)
       if (from) return { keeper: unflushed, from }
     }
     return undefined
@@ -93,21 +102,29 @@ export class Siblings {
 
   /** Passes a verified block to every fetch that still wants it. */
   share(block: Block, from: PeerId): Promise<void>[] {
-    const key = this.#all.size > 0 ? keyOfBlock(block.cid) : ''
+    if (this.#all.size === 0) return []
+
+    const key = keyOfBlock(block.cid)
     const takers = [...this.#all].filter(({ wants }) => wants.has(key))
-    const lasting = takers.length > 0 ? block.lasting() : block
+    if (takers.length === 0) return []
+
+    const lasting = block.lasting()
     return takers.map((other) => other.take(lasting, from))
   }
 
   /** Called when a supplier lacks a block. Fetches that were waiting for it now request it themselves. */
   missed(cid: CID): void {
-    if (this.#all.size > 1) for (const other of this.#all) if (other.wants.resume(cid)) other.wake()
+    if (this.#all.size < 2) return
+    for (const other of this.#all) {
+      const wasWaiting = other.wants.resume(cid)
+      if (wasWaiting) other.wake()
+    }
   }
 
   /** Requeues the blocks that a fetch awaits from other fetches, if none is expected to receive them any more. */
-  review(one: Sibling): void {
-    const stranded = one.wants.awaited().filter((cid) => !this.isComing(cid, one))
-    for (const cid of stranded) one.wants.resume(cid)
-    if (stranded.length > 0) one.wake()
+  review(sibling: Sibling): void {
+    const stranded = sibling.wants.awaited().filter((cid) => !this.isComing(cid, sibling))
+    for (const cid of stranded) sibling.wants.resume(cid)
+    if (stranded.length > 0) sibling.wake()
   }
 }

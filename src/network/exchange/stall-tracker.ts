@@ -34,7 +34,8 @@ export class StallTracker {
   countBytes(bytes: number, suppliers: number): boolean {
     this.#lastByteMs = this.#clock.monotonicMs()
     this.#bytesSinceBlock += bytes
-    return this.#bytesSinceBlock <= Math.max(exchangeLimits.fetchBytesMax, suppliers * limits.blockBytesMax)
+    const outstandingBytesMax = Math.max(exchangeLimits.fetchBytesMax, suppliers * limits.blockBytesMax)
+    return this.#bytesSinceBlock <= outstandingBytesMax
   }
 
   /** Records that a supplier has sent a substantial part of a block. */
@@ -61,8 +62,10 @@ export class StallTracker {
    * grows only slowly while bytes arrive: our own link may be the bottleneck, and must not be filled with duplicates.
    */
   get moreAskers(): number {
-    const doublings = Math.floor((this.#clock.monotonicMs() - this.#lastByteMs) / exchangeLimits.askMoreMs)
-    return Math.max(2 ** doublings - 1, Math.floor(this.withoutBlockMs / exchangeLimits.takeOverMs))
+    const withoutByteMs = this.#clock.monotonicMs() - this.#lastByteMs
+    const doublings = Math.floor(withoutByteMs / exchangeLimits.askMoreMs)
+    const takeOvers = Math.floor(this.withoutBlockMs / exchangeLimits.takeOverMs)
+    return Math.max(2 ** doublings - 1, takeOvers)
   }
 
   get withoutProgressMs(): number {

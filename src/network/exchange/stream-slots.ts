@@ -19,6 +19,7 @@ export interface SlottedNetwork extends Network {
 export function withStreamSlots(network: Network, onWait: (peer: PeerId) => void): SlottedNetwork {
   const byPeer = new Map<PeerId, { slots: Slots; users: number }>()
   const isAwaited = (peer: PeerId): boolean => (byPeer.get(peer)?.users ?? 0) > exchangeLimits.blocksStreamsMax
+
   return {
     ...delegating(network),
     isAwaited,
@@ -28,13 +29,17 @@ export function withStreamSlots(network: Network, onWait: (peer: PeerId) => void
       const entry = byPeer.get(peer) ?? { slots: new Slots(exchangeLimits.blocksStreamsMax), users: 0 }
       byPeer.set(peer, entry)
       entry.users++
+
       const taking = entry.slots.take(1)
       if (isAwaited(peer)) onWait(peer)
+
       const release = async (): Promise<void> => {
         const giveBack = await taking
         giveBack()
-        if (--entry.users === 0) byPeer.delete(peer)
+        entry.users--
+        if (entry.users === 0) byPeer.delete(peer)
       }
+
       try {
         await abortable(taking, options?.signal)
         const channel = await network.open(target, protocols, options)

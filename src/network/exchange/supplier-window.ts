@@ -38,8 +38,10 @@ export class SupplierWindow {
   /** How many more blocks to request when `out` are outstanding; 0 until a quarter of the window is free. */
   room(out: number, suppliers: number): number {
     const windowBytes = Math.min(this.#windowBytes, exchangeLimits.fetchBytesMax / suppliers)
-    const most = Math.max(1, Math.min(exchangeLimits.fetchWindowBlocks, Math.floor(windowBytes / this.#guessBytes)))
+    const fitting = Math.floor(windowBytes / this.#guessBytes)
+    const most = Math.max(1, Math.min(exchangeLimits.fetchWindowBlocks, fitting))
     const free = most - out
+
     // Request in batches, instead of one block per answer.
     return free >= Math.ceil(most / 4) ? free : 0
   }
@@ -64,10 +66,8 @@ export class SupplierWindow {
 
   /** True if the supplier has outstanding requests (`out`) and its next answer is overdue. */
   isSilent(out: number, nowMs: number): boolean {
-    return (
-      out > 0 &&
-      nowMs - this.lastAnswerMs >= (this.#hasDelivered ? exchangeLimits.nextAnswerMs : exchangeLimits.firstAnswerMs)
-    )
+    const patienceMs = this.#hasDelivered ? exchangeLimits.nextAnswerMs : exchangeLimits.firstAnswerMs
+    return out > 0 && nowMs - this.lastAnswerMs >= patienceMs
   }
 
   /** The size of the outstanding requests, as estimated when they were sent. */
@@ -99,15 +99,21 @@ export class SupplierWindow {
   progressed(bytes: number): boolean {
     this.#partBytes += bytes
     if (this.#partBytes < limits.stallBytes) return false
+
     this.#partBytes = 0
     this.#hasDelivered = true
     return true
   }
 
   received(sizeBytes: number, { isFirst }: { isFirst: boolean }): void {
-    this.#lateBlocks = Math.max(0, this.#lateBlocks + (isFirst ? -1 / lateBlocks.offsetBy : 1))
+    const lateChange = isFirst ? -1 / lateBlocks.offsetBy : 1
+    this.#lateBlocks = Math.max(0, this.#lateBlocks + lateChange)
     this.#hasDelivered = true
+
+    // The estimate is a moving average.
     this.#guessBytes += (Math.max(sizeBytes, 512) - this.#guessBytes) / 8
+
+    // The window doubles each time that a whole one has been received.
     this.#receivedBytes += sizeBytes
     if (this.#receivedBytes < this.#windowBytes) return
     this.#receivedBytes = 0

@@ -47,6 +47,7 @@ export class Suppliers {
   constructor(deps: SuppliersDeps, options: FetchOptions) {
     this.#deps = deps
     this.#options = options
+
     this.#providers = new Providers({
       ...deps,
       connect: (provider) => this.#connect(provider),
@@ -56,6 +57,7 @@ export class Suppliers {
         this.#reviewSoon()
       },
     })
+
     this.#discovery = new Discovery({
       ...deps,
       onFound: (provider) => {
@@ -117,24 +119,31 @@ export class Suppliers {
   missed(window: SupplierWindow, cid: CID): void {
     // At the first miss, start asking each supplier that has not delivered yet which blocks it has. Requesting a block
     // from one supplier after another would cost a round trip each.
-    if (!this.#hasMissed) for (const other of this.lines) if (!other.hasDelivered) this.track(other)
+    if (!this.#hasMissed) {
+      for (const other of this.lines) if (!other.hasDelivered) this.track(other)
+    }
     this.#hasMissed = true
+
     if (!window.lacks) {
       window.lacks = true
       this.track(window)
       this.#providers.dialMore()
       this.#reviewSoon()
     }
+
     if (!this.#cancelReview && this.#deps.wants.isLacked(cid)) this.#reviewSoon()
   }
 
   drop(window: SupplierWindow, reason: string): void {
     const { peer } = window.supplier
     if (!this.has(window)) return
+
     this.#deps.log.debug(`stopped fetching blocks from ${peer}: ${reason}`)
     if (this.#isProvider(window)) this.#lost = `${peer}: ${reason}`
+
     this.#remove(window)
     this.#providers.refuse(peer, reason)
+
     this.#discovery.hurry()
     this.#reviewSoon()
     this.#deps.onChange()
@@ -144,37 +153,40 @@ export class Suppliers {
   tick(): void {
     const { wants, clock } = this.#deps
     this.#hasSearched ||= this.#isSearching
+
     for (const window of this.lines) {
       const silentMs = clock.monotonicMs() - window.lastAnswerMs
-      if (wants.owedBy(window.supplier.peer) > 0 && silentMs > times.stallMs)
-        this.drop(window, `it sent nothing for ${formatTime(silentMs)}`)
+      const isStalled = wants.owedBy(window.supplier.peer) > 0 && silentMs > times.stallMs
+      if (isStalled) this.drop(window, `it sent nothing for ${formatTime(silentMs)}`)
     }
+
     this.#review()
   }
 
   waitingNote(leftMs: number): string {
-    return waiting({ found: this.lines.filter((window) => this.#isProvider(window)).length, lost: this.#lost, leftMs })
+    const found = this.lines.filter((window) => this.#isProvider(window)).length
+    return waiting({ found, lost: this.#lost, leftMs })
   }
 
   failure(report: FetchReport): ExchangeError {
     const { wants, root } = this.#deps
     const lines = peersOf(this.lines.filter((window) => this.#isProvider(window)))
+
+    // Name a block that all suppliers lack, or else one that all providers among them lack, or else the root.
     const want = wants.lackedBy(this.#windows.keys())[0] ?? wants.lackedBy(lines)[0] ?? wants.get(root)
+    const cid = want?.cid ?? root
     const lackers = want ? lines.filter(wants.lacksAll([want])) : []
-    const failed = [...new Map([...this.#providers.failed, ...this.#providers.unreached])]
-      .filter(([peer]) => this.#discovery.isProvider(peer))
-      .map(([peer, reason]) => `${peer}: ${reason}`)
-    const unreached = [...this.#providers.unreached.keys()].filter((peer) => this.#discovery.isProvider(peer)).length
-    return noProvidersError({
-      unreached,
-      cid: want?.cid ?? root,
-      want,
-      lines,
-      lackers,
-      failed,
-      lost: this.#lost,
-      report,
-    })
+
+    const reasons = new Map([...this.#providers.failed, ...this.#providers.unreached])
+    const failed: string[] = []
+    let unreached = 0
+    for (const [peer, reason] of reasons) {
+      if (!this.#discovery.isProvider(peer)) continue
+      failed.push(`${peer}: ${reason}`)
+      if (this.#providers.unreached.has(peer)) unreached++
+    }
+
+    return noProvidersError({ cid, want, lines, lackers, failed, unreached, lost: this.#lost, report })
   }
 
   close(): void {
@@ -217,25 +229,33 @@ export class Suppliers {
   #review(): void {
     const { wants, onUnavailable, onChange } = this.#deps
     if (wants.size === 0) return
+
     const responsive = this.lines.filter((window) => !this.isSilent(window))
     wants.relyOn(peersOf(responsive))
+
     // A busy supplier answers queries only after it has sent the requested blocks. If it is known to have only part of
     // the content, widen the search without waiting for its answers.
     const prompt = responsive.filter((window) => !window.lacks || wants.outWith(window.supplier.peer) === 0)
     const isHeldBySome = wants.heldBy(peersOf(responsive))
     const lacked = wants.lackedBy(peersOf(prompt)).filter((want) => !isHeldBySome(want))
+
     if (lacked.length > 0) {
       const { failed, unreached } = this.#providers
       this.#discovery.relocate(failed.keys().filter((peer) => unreached.has(peer)))
       this.#retireIdle()
     }
+
     this.#providers.dialMore()
     if (lacked.length > 0 && this.#providers.isSettled) this.#discovery.hurry()
+
     if (this.#hasSearched && this.#providers.isSettled) {
       this.#discovery.widen(lacked)
-      if (this.#providers.isSettled && this.size > 0)
+      // Widening may have started new dials.
+      if (this.#providers.isSettled && this.size > 0) {
         for (const { cid } of lacked) if (wants.isLacked(cid)) onUnavailable(cid)
+      }
     }
+
     onChange()
   }
 
@@ -253,6 +273,7 @@ export class Suppliers {
     const { wants, silence } = this.#deps
     if (wants.size === 0) return false
     if (this.size === 0) return !this.#providers.isDialing
+
     // Search again if no block has arrived for a while: all suppliers may be stalling, and a better provider may have
     // appeared.
     if (silence.withoutBlockMs > searchAgainMostMs) return true
@@ -265,7 +286,9 @@ export class Suppliers {
     const queries = this.#deps.wants.askAgain() * this.size
     this.#providers.clearFailures()
     this.#deps.onChange()
-    return Math.min((queries / exchangeLimits.repeatedQueriesPerSecond) * 1_000, times.lookUpMs / 2)
+
+    const delayMs = (queries / exchangeLimits.repeatedQueriesPerSecond) * 1_000
+    return Math.min(delayMs, times.lookUpMs / 2)
   }
 }
 

@@ -3,6 +3,7 @@ import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FetchReport } from '../../core/ports.ts'
 import type { Progress } from '../../core/progress.ts'
+import { counted } from '../../core/units.ts'
 import { claimedDagBytes } from './claimed-sizes.ts'
 
 export class FetchTally {
@@ -34,6 +35,6 @@ export class FetchTally {
     const done = this.#doneBytes
     // The declared size is inexact: repeated blocks are fetched only once, and the DAG's author may have lied.
     const total = this.#totalBytes === undefined ? undefined : Math.max(this.#totalBytes, done)
-    return { phase: 'fetching', done, total, unit: 'bytes', note: `from ${peers} ${peers === 1 ? 'peer' : 'peers'}` }
+    return { phase: 'fetching', done, total, unit: 'bytes', note: `from ${counted(peers, 'peer')}` }
   }
 }

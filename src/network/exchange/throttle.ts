@@ -53,10 +53,12 @@ export class Throttle {
   async take(bytes: number, signal: AbortSignal): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
     const request = { bytes, grant: resolve }
+
     if (this.#requests.size === 0)
       this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#clock.monotonicMs() - exchangeLimits.burstMs)
     this.#requests.add(request)
     if (this.#requests.size === 1) this.#serve()
+
     try {
       await abortable(promise, signal)
     } finally {
@@ -72,6 +74,7 @@ export class Throttle {
     const { promise, resolve: start } = Promise.withResolvers<void>()
     this.#transfers.add(start)
     this.#startTransfers()
+
     try {
       await abortable(promise, signal)
       await run()
@@ -89,6 +92,7 @@ export class Throttle {
   #serve(): void {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
+
     const nowMs = this.#clock.monotonicMs()
     for (const request of this.#requests) {
       const costMs = (request.bytes * 1_000) / this.#bytesPerSecond
@@ -98,6 +102,7 @@ export class Throttle {
         this.#cancelTimer = this.#clock.timer(Math.ceil(dueMs - nowMs), () => this.#serve())
         return
       }
+
       this.#busyUntilMs = dueMs
       this.#requests.delete(request)
       request.grant()

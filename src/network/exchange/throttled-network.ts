@@ -54,7 +54,10 @@ export class ThrottledChannel implements Channel {
 
   write(pieces: Uint8Array[], options: Abortable = {}): Promise<void> {
     if (!this.#writing && !this.#throttles.upload.isLimited) return this.#channel.write(pieces, options)
-    const written = (this.#writing ?? Promise.resolve()).then(() => this.#writeSlices(pieces, options))
+
+    const previous = this.#writing ?? Promise.resolve()
+    const written = previous.then(() => this.#writeSlices(pieces, options))
+
     const finish = () => {
       if (this.#writing === writing) this.#writing = undefined
     }
@@ -65,14 +68,17 @@ export class ThrottledChannel implements Channel {
 
   async read(options: Abortable = {}): Promise<Uint8Array[] | undefined> {
     const { download } = this.#throttles
+
     if (!this.#backlog) {
       const pieces = await this.#channel.read(options)
       if (!pieces || !download.isLimited) return pieces
+
       const slices = inParts(pieces, () => download.sliceBytes)
       this.#backlog = { slices, bytes: sizeOf(pieces), aborted: new AbortController() }
       this.gone.addEventListener('abort', this.#report)
       this.#report()
     }
+
     const backlog = this.#backlog
     const slice = backlog.slices.next().value ?? []
     const { signal } = backlog.aborted
@@ -83,6 +89,7 @@ export class ThrottledChannel implements Channel {
       this.abort(error as Error)
       throw error
     }
+
     backlog.bytes -= sizeOf(slice)
     if (backlog.bytes === 0) this.#backlog = undefined
     this.#report()
@@ -106,14 +113,18 @@ export class ThrottledChannel implements Channel {
     const { upload } = this.#throttles
     const { controller, detach } = linkedController(signal)
     controller.signal.addEventListener('abort', () => this.abort(controller.signal.reason))
+
     const send = async () => {
       for (const slice of inParts(pieces, () => upload.sliceBytes)) {
         await upload.take(sizeOf(slice), this.gone)
         await this.#channel.write(slice)
       }
     }
+
     try {
-      await (sizeOf(pieces) > limits.stallBytes ? upload.transfer(send, this.gone) : send())
+      const isLarge = sizeOf(pieces) > limits.stallBytes
+      if (isLarge) await upload.transfer(send, this.gone)
+      else await send()
     } finally {
       detach()
     }

@@ -110,7 +110,8 @@ export class Wants {
   mayHaveAny(peer: PeerId): boolean {
     const bit = this.#bit(peer)
     if (this.#locations.isTracked(bit)) return this.#locations.mayHaveAny(bit)
-    return !(this.#lackers & bit) || this.#wants.values().some(({ missingAt }) => !(missingAt & bit))
+    if (!(this.#lackers & bit)) return true
+    return this.#wants.values().some(({ missingAt }) => !(missingAt & bit))
   }
 
   /** Adds a supplier. Until `track` is called, it is assumed to have everything. */
@@ -129,6 +130,7 @@ export class Wants {
     const known = this.#wants.get(name)
     const want = known ?? this.#create(cid, urgent)
     this.#wants.set(name, want)
+
     if (urgent && this.#queue.delete(want)) this.#urgent.add(want)
     want.run.isUrgent ||= urgent
     this.#locations.publish(want.run)
@@ -141,14 +143,18 @@ export class Wants {
    */
   assign(peer: PeerId, most: number, mostBytes = Number.POSITIVE_INFINITY): CID[] {
     const bit = this.#bit(peer)
-    if (this.#locations.isTracked(bit))
-      return this.#locations.offers(bit, most, mostBytes, isWaiting).map((want) => this.#assignTo(want, peer))
+    if (this.#locations.isTracked(bit)) {
+      const offered = this.#locations.offers(bit, most, mostBytes, isWaiting)
+      return offered.map((want) => this.#assignTo(want, peer))
+    }
+
     const assigned: CID[] = []
-    for (const queue of [this.#urgent, this.#queue])
+    for (const queue of [this.#urgent, this.#queue]) {
       for (const want of queue) {
         if (assigned.length >= most) return assigned
         if (!(want.missingAt & bit)) assigned.push(this.#assignTo(want, peer))
       }
+    }
     return assigned
   }
 
@@ -161,6 +167,7 @@ export class Wants {
     const bit = this.#bit(peer)
     const want = this.#locations.answered(bit)
     if (!want) return
+
     want.sizeBytes ??= sizeBytes
     if (sizeBytes !== undefined) this.#locations.held(bit, want)
     else this.#locations.missing(bit, want, this.#suppliers)
@@ -175,17 +182,23 @@ export class Wants {
     const stolen: CID[] = []
     const bit = this.#bit(peer)
     const isTracked = this.#locations.isTracked(bit)
+
     for (const [other, wants] of this.#outstanding) {
       if (other === peer) continue
       for (const want of [...wants].reverse()) {
         if (stolen.length >= most) return stolen
-        if (isTracked ? !holders(want, bit) : want.missingAt & bit) continue
-        if (want.askedOf.includes(peer)) continue
+
+        const mayHave = isTracked ? holders(want, bit) !== 0n : (want.missingAt & bit) === 0n
+        if (!mayHave || want.askedOf.includes(peer)) continue
+
         const askers = want.askedOf.filter((asked) => !silent.has(asked)).length
-        if (askers >= askersMax + moreAskers || (askers > 0 && stolen.length >= few)) continue
+        if (askers >= askersMax + moreAskers) continue
+        if (askers > 0 && stolen.length >= few) continue
+
         stolen.push(this.#assignTo(want, peer))
       }
     }
+
     return stolen
   }
 
@@ -194,6 +207,7 @@ export class Wants {
     const name = keyOfBlock(cid)
     const want = this.#wants.get(name)
     if (!want) return false
+
     this.#wants.delete(name)
     this.#dequeue(want)
     this.#awaited.delete(want)
@@ -206,8 +220,10 @@ export class Wants {
   missing(peer: PeerId, cid: CID): void {
     const want = this.get(cid)
     if (!want) return
+
     this.resume(cid)
     this.#outstanding.get(peer)?.delete(want)
+
     this.#lackers |= this.#bit(peer)
     this.#locations.missing(this.#bit(peer), want, this.#suppliers)
     this.#requeue(want, peer)
@@ -239,7 +255,9 @@ export class Wants {
   askAgain(): number {
     const wants = [...this.#wants.values()].filter((want) => want.missingAt !== 0n && !this.isLocated(want))
     for (const want of wants) this.#locations.reset(want, this.#setOf(want.wrongAt.keys()))
-    for (const run of new Set(wants.map(({ run }) => run))) this.#locations.publish(run)
+
+    const runs = new Set(wants.map(({ run }) => run))
+    for (const run of runs) this.#locations.publish(run)
     return wants.length
   }
 
@@ -275,7 +293,8 @@ export class Wants {
 
   /** Returns a predicate: whether a given peer is known to lack the blocks of all these wants. */
   lacksAll(wants: readonly Want[]): (peer: PeerId) => boolean {
-    const common = wants.reduce((peers, { missingAt }) => peers & missingAt, -1n)
+    const everyPeer: PeerSet = -1n
+    const common = wants.reduce((peers, { missingAt }) => peers & missingAt, everyPeer)
     return (peer) => (common & (this.#bits.get(peer) ?? 0n)) !== 0n
   }
 
@@ -291,15 +310,20 @@ export class Wants {
       queriedAt: 0n,
       sizeBytes: undefined,
     }
+
     this.#locations.add(want)
-    ;(isUrgent ? this.#urgent : this.#queue).add(want)
+    const queue = isUrgent ? this.#urgent : this.#queue
+    queue.add(want)
     return want
   }
 
   #assignTo(want: Want, peer: PeerId): CID {
     this.#dequeue(want)
     want.askedOf = want.askedOf.concat(peer)
-    this.#outstanding.set(peer, (this.#outstanding.get(peer) ?? new Set<Want>()).add(want))
+
+    const outstanding = this.#outstanding.get(peer) ?? new Set<Want>()
+    outstanding.add(want)
+    this.#outstanding.set(peer, outstanding)
     return want.cid
   }
 
