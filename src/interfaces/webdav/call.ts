@@ -55,7 +55,7 @@ export class DavCall {
   /** Throws 400 unless the Depth header has one of these values. The default is `infinity`. */
   depth<T extends '0' | '1' | 'infinity'>(...allowed: T[]): T {
     const given = this.header('depth')?.toLowerCase() ?? 'infinity'
-    const depth = allowed.find((one) => one === given)
+    const depth = allowed.find((value) => value === given)
     if (!depth) throw new Refusal(400, `the Depth of this request must be ${allowed.join(' or ')}`)
     return depth
   }
@@ -69,8 +69,10 @@ export class DavCall {
   async locate(use: Use, path: Path = this.path): Promise<Resource> {
     const folder = await this.services.served.open(this.grant, folderOf(path), use, { signal: this.signal })
     if (folder.isPrivate) this.response.setHeader('cache-control', 'no-store')
+
     if (use === 'write') requireOutsideRules(path.slice(1))
     else await folder.completeness.require(this.signal, path.slice(1))
+
     return await resourceIn(folder, path.slice(1))
   }
 
@@ -103,6 +105,7 @@ export class DavCall {
   async xml(name: string): Promise<XmlElement | undefined> {
     const root = await readXml(this.body(), davLimits.xml)
     if (!root) return undefined
+
     if (root.name !== name || root.namespace !== dav) throw new Refusal(400, `the body must be a DAV:${name} element`)
     if (hasLongNamespace(root))
       throw new Refusal(413, `a namespace has more than ${davLimits.namespaceCharactersMax} characters`)

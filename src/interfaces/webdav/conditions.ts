@@ -16,24 +16,50 @@ export function failedCondition(
   current: Validators | undefined,
   isRead: boolean,
 ): 304 | 412 | undefined {
-  const matches = (list: string, { isWeak }: { isWeak: boolean }): boolean =>
-    current !== undefined &&
-    list.split(/\s*,\s*/).some((tag) => tag === '*' || tag === current.etag || (isWeak && tag === `W/${current.etag}`))
-  const since = (date = ''): 'same' | 'changed' | undefined => {
-    const dateMs = Date.parse(date)
-    if (!current || Number.isNaN(dateMs)) return undefined
-    // For a write, also accept `fileTime`: the client may have taken its date from a listing, which shows that time.
-    if (dateMs === Number(current.modified) || (!isRead && dateMs === Number(current.fileTime))) return 'same'
-    // Any other date before `written` counts as changed, since it may belong to an earlier version that is no longer
-    // kept.
-    return dateMs >= Math.max(Number(current.modified), Number(current.written)) ? 'same' : 'changed'
-  }
   const { 'if-match': match, 'if-none-match': noneMatch } = headers
-  if (match === undefined ? since(headers['if-unmodified-since']) === 'changed' : !matches(match, { isWeak: false }))
+
+  // A date counts only if the request has no entity tag for the same question.
+  if (match !== undefined) {
+    if (!matchesEtag(match, current, { isWeak: false })) return 412
+  } else if (stateSince(headers['if-unmodified-since'], current, isRead) === 'changed') {
     return 412
-  if (noneMatch === undefined) return isRead && since(headers['if-modified-since']) === 'same' ? 304 : undefined
-  if (!matches(noneMatch, { isWeak: true })) return undefined
-  return isRead ? 304 : 412
+  }
+
+  if (noneMatch !== undefined) {
+    if (matchesEtag(noneMatch, current, { isWeak: true })) return isRead ? 304 : 412
+  } else if (isRead && stateSince(headers['if-modified-since'], current, isRead) === 'same') {
+    return 304
+  }
+
+  return undefined
+}
+
+/** Whether the resource exists, and a comma-separated list has its ETag or `*`. */
+function matchesEtag(list: string, current: Validators | undefined, { isWeak }: { isWeak: boolean }): boolean {
+  if (!current) return false
+
+  const accepted = ['*', current.etag]
+  if (isWeak) accepted.push(`W/${current.etag}`)
+  return list.split(/\s*,\s*/).some((tag) => accepted.includes(tag))
+}
+
+/** Whether the resource has changed since a header's date. Undefined without a resource or a valid date. */
+function stateSince(
+  date: string | undefined,
+  current: Validators | undefined,
+  isRead: boolean,
+): 'same' | 'changed' | undefined {
+  const dateMs = Date.parse(date ?? '')
+  if (!current || Number.isNaN(dateMs)) return undefined
+
+  if (dateMs === Number(current.modified)) return 'same'
+  // For a write, also accept `fileTime`: the client may have taken its date from a listing, which shows that time.
+  if (!isRead && dateMs === Number(current.fileTime)) return 'same'
+
+  // Any other date before `written` counts as changed, since it may belong to an earlier version that is no longer
+  // kept.
+  const latestMs = Math.max(Number(current.modified), Number(current.written))
+  return dateMs >= latestMs ? 'same' : 'changed'
 }
 
 /**
@@ -42,11 +68,15 @@ export function failedCondition(
  */
 export async function requireConditions(call: DavCall, resource: Resource): Promise<void> {
   if (call.lists.length > 0 && !(await ifHolds(call, resource))) throw new Refusal(412, 'the If header does not hold')
+
   const current = resource.entry && (await validatorsOf(resource))
   const { headers, method } = call.request
-  const status = failedCondition(headers, current, method === 'GET' || method === 'HEAD')
-  if (status)
-    throw new Refusal(status, 'a conditional header does not hold', { headers: current ? { etag: current.etag } : {} })
+  const isRead = method === 'GET' || method === 'HEAD'
+  const status = failedCondition(headers, current, isRead)
+  if (!status) return
+
+  const etagHeader = current ? { etag: current.etag } : {}
+  throw new Refusal(status, 'a conditional header does not hold', { headers: etagHeader })
 }
 
 /** Throws 423 unless the request has the tokens of all locks that the change affects. */
@@ -59,12 +89,16 @@ export function requireUnlocked(call: DavCall, resource: Resource, change: Chang
   )
 }
 
-async function ifHolds(call: DavCall, own: Resource): Promise<boolean> {
+async function ifHolds(call: DavCall, target: Resource): Promise<boolean> {
   for (const list of call.lists) {
-    const resource = list.url === undefined ? own : await tagged(call, list.url)
-    const tokens = resource ? call.services.locks.covering(placeOf(resource)).map(({ token }) => token) : []
-    if (holds(list, { etag: resource?.entry && etagOf(resource.entry), tokens })) return true
+    const resource = list.url === undefined ? target : await tagged(call, list.url)
+    const locks = resource ? call.services.locks.covering(placeOf(resource)) : []
+    const tokens = locks.map(({ token }) => token)
+    const etag = resource?.entry && etagOf(resource.entry)
+
+    if (holds(list, { etag, tokens })) return true
   }
+
   return false
 }
 

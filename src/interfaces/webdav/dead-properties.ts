@@ -29,7 +29,9 @@ export class DeadProperties {
   }
 
   get(place: Path): DeadProperty[] {
-    const value = place.length > davLimits.propertyLevelsMax ? undefined : this.#table.get(keyOf(place))
+    if (place.length > davLimits.propertyLevelsMax) return []
+
+    const value = this.#table.get(keyOf(place))
     return value ? JSON.parse(Buffer.from(value).toString()) : []
   }
 
@@ -41,15 +43,19 @@ export class DeadProperties {
   /** Replaces all properties of a resource. Throws 507 if that would exceed a limit. */
   async set(place: Path, properties: readonly DeadProperty[]): Promise<void> {
     if (properties.length === 0 && this.get(place).length === 0) return
+
     const value = properties.length > 0 ? Buffer.from(JSON.stringify(properties)) : undefined
     if (value && value.length > davLimits.propertyBytesMax)
       throw new Refusal(507, `the properties of a resource are limited to ${davLimits.propertyBytesMax} bytes`)
-    await this.#prepare(new Map([[keyOf(place), value]]))()
+
+    const write = this.#prepare(new Map([[keyOf(place), value]]))
+    await write()
   }
 
   /** Deletes the properties of a resource and of all below it. */
   async remove(place: Path): Promise<void> {
-    await this.#prepare(this.#deleting(place))()
+    const write = this.#prepare(this.#deleting(place))
+    await write()
   }
 
   /**
@@ -59,9 +65,15 @@ export class DeadProperties {
   prepareTransfer(from: Path, to: Path, how: { isDeep: boolean; removesSource: boolean }): () => Promise<void> {
     const source = keyOf(from)
     const target = keyOf(to)
-    const rows: Rows = new Map([...this.#deleting(to), ...(how.removesSource ? this.#deleting(from) : [])])
-    for (const [key, value] of this.#range(source))
+
+    const rows = this.#deleting(to)
+    if (how.removesSource) {
+      for (const key of this.#deleting(from).keys()) rows.set(key, undefined)
+    }
+    for (const [key, value] of this.#range(source)) {
       if (how.isDeep || key === source) rows.set(target + key.slice(source.length), value)
+    }
+
     return this.#prepare(rows)
   }
 
@@ -70,18 +82,16 @@ export class DeadProperties {
   }
 
   #range(prefix: string, limit?: number): Iterable<[string, Uint8Array]> {
-    return prefix.length > keyCharactersMax
-      ? []
-      : this.#table.range({ from: prefix, to: `${prefix}~`, ...(limit && { limit }) })
+    if (prefix.length > keyCharactersMax) return []
+    return this.#table.range({ from: prefix, to: `${prefix}~`, ...(limit && { limit }) })
   }
 
   /** Checks the limits, and returns the function that writes the rows. All rows must belong to one folder. */
   #prepare(rows: Rows): () => Promise<void> {
     const folder = rows.keys().next().value?.slice(0, levelCharacters)
     if (folder === undefined) return async () => {}
-    let usedBytes = this.#usedBytes.get(folder) ?? 0
-    if (!this.#usedBytes.has(folder)) for (const [key, value] of this.#range(folder)) usedBytes += sizeOf(key, value)
-    this.#usedBytes.set(folder, usedBytes)
+
+    const usedBytes = this.#usedBytesOf(folder)
     let addedBytes = 0
     const operations: TableOperation[] = []
     for (const [key, value] of rows) {
@@ -89,12 +99,24 @@ export class DeadProperties {
       addedBytes += sizeOf(key, value) - sizeOf(key, this.#table.get(key))
       operations.push(value ? { put: key, value } : { delete: key })
     }
+
     if (addedBytes > 0 && usedBytes + addedBytes > davLimits.folderPropertyBytesMax)
       throw new Refusal(507, `the properties of a folder are limited to ${davLimits.folderPropertyBytesMax} bytes`)
+
     return async () => {
       await this.#table.write(operations)
       this.#usedBytes.set(folder, usedBytes + addedBytes)
     }
+  }
+
+  #usedBytesOf(folder: string): number {
+    const known = this.#usedBytes.get(folder)
+    if (known !== undefined) return known
+
+    let usedBytes = 0
+    for (const [key, value] of this.#range(folder)) usedBytes += sizeOf(key, value)
+    this.#usedBytes.set(folder, usedBytes)
+    return usedBytes
   }
 }
 

@@ -15,19 +15,23 @@ export function mediaTypeOf(name: string): string {
 export async function get(call: DavCall): Promise<void> {
   const { response, signal } = call
   if (call.path.length === 0) return describeCollection(call)
+
   const resource = await call.locate('read')
   const entry = requireEntry(resource)
   await requireConditions(call, resource)
+
   const { etag, modified } = await validatorsOf(resource)
   const validators = { etag, 'last-modified': modified.toUTCString() }
   if (entry.item.type !== 'file') return describeCollection(call, validators)
+
   const { cid, sizeBytes } = entry.item
   const ifRange = call.header('if-range')
-  const isRanged =
-    call.request.method === 'GET' && (ifRange === undefined || Object.values(validators).includes(ifRange))
+  const isUnchanged = ifRange === undefined || Object.values(validators).includes(ifRange)
+  const isRanged = call.request.method === 'GET' && isUnchanged
   const range = isRanged ? rangeOf(call.header('range'), sizeBytes) : undefined
   if (range === 'none')
     throw new Refusal(416, 'the range is outside the file', { headers: { 'content-range': `bytes */${sizeBytes}` } })
+
   const { offset, length } = range ?? { offset: 0, length: sizeBytes }
   const status = range ? 206 : 200
   const headers = {
@@ -38,6 +42,7 @@ export async function get(call: DavCall): Promise<void> {
     ...(range && { 'content-range': `bytes ${offset}-${offset + length - 1}/${sizeBytes}` }),
   }
   if (call.request.method === 'HEAD' || length === 0) return call.end(status, headers)
+
   let sentBytes = 0
   for await (const bytes of call.services.served.read(resource.folder, cid, { offset, length, signal })) {
     // Send the headers only with the first bytes, so that unavailable content can still get an error status.
@@ -45,6 +50,7 @@ export async function get(call: DavCall): Promise<void> {
     sentBytes += bytes.length
     await call.write(bytes)
   }
+
   if (sentBytes !== length)
     throw new Refusal(502, 'the content of the file does not have the size that the folder lists for it')
   response.end()

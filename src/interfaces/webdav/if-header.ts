@@ -19,45 +19,73 @@ export interface ConditionList {
 const malformed = (): Refusal => new Refusal(400, 'the If header is malformed')
 
 export function parseIf(header: string): ConditionList[] {
-  let rest = header.trim()
-  const take = (pattern: RegExp): string | undefined => {
-    const found = pattern.exec(rest)
-    if (found) rest = rest.slice(found[0].length).trimStart()
-    return found ? (found[1] ?? found[0]) : undefined
-  }
+  const scanner = new HeaderScanner(header)
   const lists: ConditionList[] = []
-  let count = 0
+  let conditionCount = 0
+
   do {
-    const tag = take(/^<([^<>]+)>/)
+    const url = scanner.take(/^<([^<>]+)>/)
     const previous = lists.at(-1)
     // A list may name a resource only if the first list does. A list that names none inherits the previous one's.
-    if (!take(/^\(/) || (tag && previous && !previous.url)) throw malformed()
+    if (url && previous && !previous.url) throw malformed()
+    if (!scanner.take(/^\(/)) throw malformed()
+
     const conditions: Condition[] = []
     do {
-      if (++count > davLimits.conditionsMax)
+      conditionCount++
+      if (conditionCount > davLimits.conditionsMax)
         throw new Refusal(400, `the If header has more than ${davLimits.conditionsMax} conditions`)
-      const isNegated = take(/^not(?=[\s<[])/i) !== undefined
-      const etag = take(/^\[\s*((?:W\/)?"[^"]*")\s*\]/)
-      // Windows may omit the angle brackets.
-      const value = etag ?? take(/^<([^<>\s]+)>/) ?? take(/^[a-z]+:[^<>\s()[\]]+/i)
-      if (value === undefined) throw malformed()
-      conditions.push({ kind: etag ? 'etag' : 'token', value, isNegated })
-    } while (!take(/^\)/))
-    lists.push({ url: tag ?? previous?.url, conditions })
-  } while (rest !== '')
+      conditions.push(takeCondition(scanner))
+    } while (!scanner.take(/^\)/))
+
+    lists.push({ url: url ?? previous?.url, conditions })
+  } while (!scanner.isAtEnd)
+
   return lists
 }
 
+function takeCondition(scanner: HeaderScanner): Condition {
+  const isNegated = scanner.take(/^not(?=[\s<[])/i) !== undefined
+
+  const etag = scanner.take(/^\[\s*((?:W\/)?"[^"]*")\s*\]/)
+  if (etag) return { kind: 'etag', value: etag, isNegated }
+
+  // Windows may omit the angle brackets.
+  const token = scanner.take(/^<([^<>\s]+)>/) ?? scanner.take(/^[a-z]+:[^<>\s()[\]]+/i)
+  if (token === undefined) throw malformed()
+  return { kind: 'token', value: token, isNegated }
+}
+
+class HeaderScanner {
+  #rest: string
+
+  constructor(text: string) {
+    this.#rest = text.trim()
+  }
+
+  get isAtEnd(): boolean {
+    return this.#rest === ''
+  }
+
+  /** Consumes a match and the spaces after it. Returns its first group, or the whole match if it has none. */
+  take(pattern: RegExp): string | undefined {
+    const found = pattern.exec(this.#rest)
+    if (!found) return undefined
+
+    this.#rest = this.#rest.slice(found[0].length).trimStart()
+    return found[1] ?? found[0]
+  }
+}
+
 export function holds({ conditions }: ConditionList, state: { etag: string | undefined; tokens: string[] }): boolean {
-  return conditions.every(
-    ({ kind, value, isNegated }) =>
-      isNegated !== (kind === 'etag' ? value === state.etag : state.tokens.includes(value)),
-  )
+  return conditions.every(({ kind, value, isNegated }) => {
+    const matches = kind === 'etag' ? value === state.etag : state.tokens.includes(value)
+    return isNegated ? !matches : matches
+  })
 }
 
 /** A lock token counts as submitted wherever it appears in the If header, even negated. */
 export function tokensIn(lists: readonly ConditionList[]): Set<string> {
-  return new Set(
-    lists.flatMap(({ conditions }) => conditions.flatMap(({ kind, value }) => (kind === 'token' ? value : []))),
-  )
+  const conditions = lists.flatMap((list) => list.conditions)
+  return new Set(conditions.filter(({ kind }) => kind === 'token').map(({ value }) => value))
 }

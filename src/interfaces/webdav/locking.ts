@@ -15,13 +15,16 @@ export async function lock(call: DavCall): Promise<void> {
   const { locks } = call.services
   const info = await call.xml('lockinfo')
   if (!info) return await refresh(call)
+
   const asked = { ...parseLockInfo(info), keyId: call.grant.id, isDeep: call.depth('0', 'infinity') === 'infinity' }
+
   // `change` waits for writes that have already passed their lock check, so none completes after the lock is granted.
-  const [granted, isNew] = await call.change(async (resource): Promise<[Lock, boolean]> => {
+  const { granted, isNew } = await call.change(async (resource) => {
     const { entry } = resource
     if (!entry) requireCreatable(resource)
     await requireConditions(call, resource)
     if (!entry) requireUnlocked(call, resource, 'name')
+
     const href = hrefOf(call.path, entry?.item.type === 'folder')
     const granted = locks.acquire({ ...asked, place: placeOf(resource), href }, secondsOf(call))
     try {
@@ -30,10 +33,13 @@ export async function lock(call: DavCall): Promise<void> {
       locks.release(granted)
       throw error
     }
-    return [granted, !entry]
+
+    return { granted, isNew: !entry }
   })
+
   // Release the lock if the client has disconnected: it never got the token, so it could not unlock.
   if (call.signal.aborted) return locks.release(granted)
+
   call.response.setHeader('lock-token', `<${granted.token}>`)
   sendLock(call, isNew ? 201 : 200, granted)
 }
@@ -42,10 +48,13 @@ export async function unlock(call: DavCall): Promise<void> {
   const { locks } = call.services
   const token = call.header('lock-token')?.replace(/^<|>$/g, '')
   if (!token) throw new Refusal(400, 'the Lock-Token header is missing')
-  const held = locks.covering(placeOf(await call.locate('write'))).find((one) => one.token === token)
+
+  const resource = await call.locate('write')
+  const held = locks.covering(placeOf(resource)).find((candidate) => candidate.token === token)
   if (!held)
     throw new Refusal(409, 'there is no such lock here', { condition: element('D:lock-token-matches-request-uri') })
   if (held.keyId !== call.grant.id) throw new Refusal(403, 'the lock was made with another access key')
+
   locks.release(held)
   call.end(204)
 }
@@ -54,6 +63,7 @@ async function refresh(call: DavCall): Promise<void> {
   const { locks } = call.services
   const tokens = tokensIn(call.lists)
   if (tokens.size === 0) throw new Refusal(400, 'a LOCK needs a body, or a lock token in its If header')
+
   const resource = await call.locate('write')
   await requireConditions(call, resource)
   const held = locks
@@ -61,6 +71,7 @@ async function refresh(call: DavCall): Promise<void> {
     .find(({ token, keyId }) => tokens.has(token) && keyId === call.grant.id)
   if (!held)
     throw new Refusal(412, 'there is no such lock here', { condition: element('D:lock-token-matches-request-uri') })
+
   locks.refresh(held, secondsOf(call))
   sendLock(call, 200, held)
 }
@@ -68,9 +79,11 @@ async function refresh(call: DavCall): Promise<void> {
 function parseLockInfo(info: XmlElement): Pick<LockRequest, 'isExclusive' | 'owner'> {
   const has = (parent: string, name: string): boolean =>
     childrenOf(childrenOf(info, parent, dav)[0], name, dav).length > 0
+
   const isExclusive = has('lockscope', 'exclusive')
   if (!has('locktype', 'write') || isExclusive === has('lockscope', 'shared'))
     throw new Refusal(400, 'a lock must be an exclusive or a shared write lock')
+
   const [owner] = childrenOf(info, 'owner', dav).map(serialize)
   if (Buffer.byteLength(owner?.xml ?? '') > davLimits.lockOwnerBytesMax)
     throw new Refusal(413, `the owner of a lock is limited to ${davLimits.lockOwnerBytesMax} bytes`)

@@ -39,6 +39,7 @@ export class DavLocks {
   /** The locks on a resource, and the deep ones on its ancestors. */
   covering(place: Path): Lock[] {
     if (this.#byPlace.size === 0) return []
+
     const nowMs = this.#clock.monotonicMs()
     return place
       .flatMap((_, level) => this.#byPlace.get(place.slice(0, level + 1).join('/')) ?? [])
@@ -47,8 +48,14 @@ export class DavLocks {
 
   /** Throws 423 unless every locked resource that the change affects has a lock for which `isHeld` is true. */
   requireHeld(place: Path, change: Change, isHeld: (lock: Lock) => boolean): void {
-    const others = change === 'name' ? [place.slice(0, -1), ...this.#within(place).map((lock) => lock.place)] : []
-    for (const affected of [place, ...others]) {
+    const affectedPlaces = [place]
+    if (change === 'name') {
+      const parent = place.slice(0, -1)
+      const lockedBelow = this.#within(place).map((lock) => lock.place)
+      affectedPlaces.push(parent, ...lockedBelow)
+    }
+
+    for (const affected of affectedPlaces) {
       const locks = this.covering(affected)
       if (locks[0] && !locks.some(isHeld)) throw locked('lock-token-submitted', locks[0])
     }
@@ -57,20 +64,23 @@ export class DavLocks {
   /** Throws 423 if the lock conflicts with an existing one, and 507 if there are too many locks. */
   acquire(request: LockRequest, seconds: number): Lock {
     const { place, keyId, isDeep, isExclusive } = request
-    const overlapping = [...this.covering(place), ...(isDeep ? this.#within(place) : [])]
+    const overlapping = this.covering(place)
+    if (isDeep) overlapping.push(...this.#within(place))
     const conflicting = overlapping.find((lock) => isExclusive || lock.isExclusive)
     if (conflicting) throw locked('no-conflicting-lock', conflicting)
+
     const all = this.#within([])
-    const beside = this.#byPlace.get(place.join('/')) ?? []
-    if (
+    const ofPath = this.#byPlace.get(place.join('/')) ?? []
+    const ofKey = all.filter((lock) => lock.keyId === keyId)
+    const isFull =
       all.length >= davLimits.locksMax ||
-      beside.length >= davLimits.locksOfPathMax ||
-      all.filter((lock) => lock.keyId === keyId).length >= davLimits.locksOfKeyMax
-    )
-      throw new Refusal(507, 'there are too many locks; release some, or wait until they expire')
+      ofPath.length >= davLimits.locksOfPathMax ||
+      ofKey.length >= davLimits.locksOfKeyMax
+    if (isFull) throw new Refusal(507, 'there are too many locks; release some, or wait until they expire')
+
     const lock = { ...request, token: `urn:uuid:${this.#uuid()}`, untilMs: 0 }
     this.refresh(lock, seconds)
-    this.#byPlace.set(place.join('/'), [...beside, lock])
+    this.#byPlace.set(place.join('/'), [...ofPath, lock])
     return lock
   }
 
@@ -87,16 +97,21 @@ export class DavLocks {
 
   /** Releases the locks on everything below a resource and, with `andOwn`, those on the resource itself. */
   releaseBelow(place: Path, { andOwn }: { andOwn: boolean }): void {
-    for (const lock of this.#within(place)) if (andOwn || lock.place.length > place.length) this.release(lock)
+    for (const lock of this.#within(place)) {
+      const isBelow = lock.place.length > place.length
+      if (andOwn || isBelow) this.release(lock)
+    }
   }
 
   /** The `activelock` element. */
   describe({ isExclusive, isDeep, owner, untilMs, token, href }: Lock): Markup {
+    const secondsLeft = Math.max(1, Math.round((untilMs - this.#clock.monotonicMs()) / 1000))
+
     return element('D:activelock', [
       lockKind(isExclusive),
       element('D:depth', isDeep ? 'infinity' : '0'),
       owner,
-      element('D:timeout', `Second-${Math.max(1, Math.round((untilMs - this.#clock.monotonicMs()) / 1000))}`),
+      element('D:timeout', `Second-${secondsLeft}`),
       element('D:locktoken', element('D:href', token)),
       element('D:lockroot', element('D:href', href)),
     ])
@@ -106,11 +121,14 @@ export class DavLocks {
   #within(place: Path): Lock[] {
     const nowMs = this.#clock.monotonicMs()
     const found: Lock[] = []
-    for (const locks of this.#byPlace.values())
+
+    for (const locks of this.#byPlace.values()) {
       for (const lock of locks) {
         if (lock.untilMs <= nowMs) this.release(lock)
         else if (isWithin(lock.place, place)) found.push(lock)
       }
+    }
+
     return found
   }
 

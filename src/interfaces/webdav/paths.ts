@@ -10,6 +10,7 @@ const absoluteUrl = /^https?:\/\/([^/?#]*)/i
 export function parsePath(url: string): Path {
   const [path = ''] = url.replace(absoluteUrl, '/').split('?', 1)
   if (!path.startsWith('/') || url.includes('#')) throw new Refusal(400, 'a URL must be absolute and have no fragment')
+
   const names = path.split('/').filter(Boolean).map(decodeName)
   if (names.length > limits.pathDepthMax) throw new Refusal(414, `a path has at most ${limits.pathDepthMax} levels`)
   return names
@@ -23,7 +24,9 @@ function decodeName(segment: string): string {
   } catch {
     throw new Refusal(400, 'a path must be percent-encoded UTF-8')
   }
-  if (name === '.' || name === '..' || name.includes('/') || name.includes('\0'))
+
+  const isDotSegment = name === '.' || name === '..'
+  if (isDotSegment || name.includes('/') || name.includes('\0'))
     throw new Refusal(400, "a name cannot be '.' or '..', or contain a slash or a NUL")
   return name
 }
@@ -33,9 +36,14 @@ function decodeName(segment: string): string {
  * a proxy may change them.
  */
 export function isOnServer(url: string, hosts: readonly (string | undefined)[]): boolean {
-  const plain = (host: string): string => host.toLowerCase().replace(/^.*@|:(80|443)$/g, '')
   const host = absoluteUrl.exec(url)?.[1]
-  return host === undefined ? url.startsWith('/') : hosts.some((own) => own !== undefined && plain(own) === plain(host))
+  if (host === undefined) return url.startsWith('/')
+
+  return hosts.some((own) => own !== undefined && plainHost(own) === plainHost(host))
+}
+
+function plainHost(host: string): string {
+  return host.toLowerCase().replace(/^.*@|:(80|443)$/g, '')
 }
 
 /** Percent-encodes a path as a URL path, which is safe in XML and in headers. */

@@ -29,10 +29,7 @@ const supportedLock = [true, false].map((isExclusive) => element('D:lockentry', 
 const live = new Map<string, (resource: Described) => Content>([
   ['resourcetype', ({ isCollection }) => (isCollection ? element('D:collection') : '')],
   ['displayname', ({ path }) => path.at(-1) ?? ''],
-  [
-    'getcontentlength',
-    ({ entry, isCollection }) => (entry?.item.type === 'file' ? entry.item.sizeBytes : isCollection ? undefined : 0),
-  ],
+  ['getcontentlength', contentLengthOf],
   ['getcontenttype', ({ path, isCollection }) => (isCollection ? undefined : mediaTypeOf(path.at(-1)!))],
   ['getetag', ({ entry }) => entry && etagOf(entry)],
   ['getlastmodified', ({ entry }) => entry && modifiedOf(entry).toUTCString()],
@@ -43,6 +40,11 @@ const live = new Map<string, (resource: Described) => Content>([
   ['quota-available-bytes', ({ quota }) => quota?.availableBytes],
   ['quota-used-bytes', ({ quota }) => quota?.usedBytes],
 ])
+
+function contentLengthOf({ entry, isCollection }: Described): number | undefined {
+  if (entry?.item.type === 'file') return entry.item.sizeBytes
+  return isCollection ? undefined : 0
+}
 
 /** Quota properties are given only when asked for by name (RFC 4331). */
 export function isQuota({ namespace, name }: XmlName): boolean {
@@ -55,9 +57,8 @@ export function isProtected({ namespace, name }: XmlName): boolean {
 
 /** Windows and rclone set a file's modification time through these properties. */
 export function isModificationTime({ namespace, name }: XmlName): boolean {
-  return namespace === dav
-    ? name === 'lastmodified'
-    : namespace === windowsNamespace && name === 'Win32LastModifiedTime'
+  if (namespace === dav) return name === 'lastmodified'
+  return namespace === windowsNamespace && name === 'Win32LastModifiedTime'
 }
 
 export function isSameName(a: XmlName, b: XmlName): boolean {
@@ -67,31 +68,47 @@ export function isSameName(a: XmlName, b: XmlName): boolean {
 const usualNames = Array.from(live.keys(), (name) => ({ namespace: dav, name })).filter((name) => !isQuota(name))
 
 export function responseTo(query: Query, resource: Described): Markup {
-  const { path, isCollection, dead = [] } = resource
   const asked = query.kind === 'propname' ? [] : query.names
-  const usual =
-    query.kind === 'prop' ? [] : [...usualNames.filter((name) => !dead.some((one) => isSameName(one, name))), ...dead]
-  const [found, missing]: [Markup[], Markup[]] = [[], []]
-  for (const name of usual) {
-    const value = asked.some((one) => isSameName(one, name)) ? undefined : propertyOf(resource, name)
+  const implied = query.kind === 'prop' ? [] : allNamesOf(resource)
+  const found: Markup[] = []
+  const missing: Markup[] = []
+
+  // A property is reported as missing only if it was asked for by name.
+  for (const name of implied) {
+    if (hasName(asked, name)) continue
+    const value = propertyOf(resource, name)
     if (value) found.push(query.kind === 'propname' ? emptyElement(name) : value)
   }
+
   for (const name of asked) {
     const value = propertyOf(resource, name)
-    ;(value ? found : missing).push(value ?? emptyElement(name))
+    if (value) found.push(value)
+    else missing.push(emptyElement(name))
   }
+
   return element('D:response', [
-    element('D:href', hrefOf(path, isCollection)),
+    element('D:href', hrefOf(resource.path, resource.isCollection)),
     (found.length > 0 || missing.length === 0) && propstat(200, found),
     missing.length > 0 && propstat(404, missing),
   ])
 }
 
+/** The names that `allprop` and `propname` cover. A stored property replaces a computed one of the same name. */
+function allNamesOf({ dead = [] }: Described): XmlName[] {
+  return [...usualNames.filter((name) => !hasName(dead, name)), ...dead]
+}
+
+function hasName(names: readonly XmlName[], name: XmlName): boolean {
+  return names.some((other) => isSameName(other, name))
+}
+
 function propertyOf(resource: Described, { namespace, name }: XmlName): Markup | undefined {
-  const dead = resource.dead?.find((one) => isSameName(one, { namespace, name }))
+  const dead = resource.dead?.find((property) => isSameName(property, { namespace, name }))
   if (dead) return dead
+
   if (resource.entry && isModificationTime({ namespace, name }))
     return serialize({ namespace, name, attributes: [], children: [modifiedOf(resource.entry).toUTCString()] })
+
   const value = namespace === dav ? live.get(name)?.(resource) : undefined
   return value === undefined ? undefined : element(`D:${name}`, value)
 }

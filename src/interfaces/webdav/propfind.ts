@@ -14,34 +14,41 @@ import { type Entry, entriesIn, placeOf, requireEntry } from './resources.ts'
 export async function propfind(call: DavCall): Promise<void> {
   const query = queryOf(await call.xml('propfind'))
   const wantsQuota = query.kind !== 'propname' && query.names.some(isQuota)
-  await sendResponses(call, query, call.path.length === 0 ? inRoot(call, wantsQuota) : inFolder(call, wantsQuota))
+
+  const resources = call.path.length === 0 ? inRoot(call, wantsQuota) : inFolder(call, wantsQuota)
+  await sendResponses(call, query, resources)
 }
 
 /** Answers as if the path were an empty file. Used for `finderMarkers` in server.ts. */
 export async function propfindEmptyFile(call: DavCall): Promise<void> {
-  await sendResponses(call, queryOf(await call.xml('propfind')), [{ path: call.path, isCollection: false }])
+  const query = queryOf(await call.xml('propfind'))
+  await sendResponses(call, query, [{ path: call.path, isCollection: false }])
 }
 
 function queryOf(root: XmlElement | undefined): Query {
-  const has = (name: string): XmlElement | undefined => childrenOf(root, name, dav)[0]
-  if (!root || has('allprop')) return { kind: 'allprop', names: childrenOf(has('include')) }
-  if (has('propname')) return { kind: 'propname' }
-  if (has('prop')) return { kind: 'prop', names: childrenOf(has('prop')) }
+  const child = (name: string): XmlElement | undefined => childrenOf(root, name, dav)[0]
+
+  if (!root || child('allprop')) return { kind: 'allprop', names: childrenOf(child('include')) }
+  if (child('propname')) return { kind: 'propname' }
+  if (child('prop')) return { kind: 'prop', names: childrenOf(child('prop')) }
   throw new Refusal(400, 'a propfind needs prop, allprop or propname')
 }
 
 async function sendResponses(call: DavCall, query: Query, all: AsyncIterable<Described> | Described[]): Promise<void> {
   const { response, signal } = call
   const breaks = new Breaks(call.services.clock)
+
   let text = `${xmlDeclaration}<D:multistatus xmlns:D="${dav}">`
   for await (const resource of all) {
     text += `${responseTo(query, resource).xml}\n`
     if (text.length < davLimits.listingChunkCharacters) continue
+
     if (!response.headersSent) response.writeHead(207, { 'content-type': xmlType })
     await call.write(text)
     await breaks.due({ signal })
     text = ''
   }
+
   text += '</D:multistatus>'
   if (!response.headersSent)
     response.writeHead(207, { 'content-type': xmlType, 'content-length': Buffer.byteLength(text) })
@@ -54,17 +61,20 @@ function listsEntries(call: DavCall, isCollection: boolean): boolean {
   const depth = call.header('depth') === undefined ? '1' : call.depth('0', '1', 'infinity')
   if (isCollection && depth === 'infinity')
     throw new Refusal(403, 'the Depth must be 0 or 1', { condition: element('D:propfind-finite-depth') })
+
   return isCollection && depth === '1'
 }
 
 async function* inRoot(call: DavCall, wantsQuota: boolean): AsyncGenerator<Described> {
   const { served, space } = call.services
   const names = listsEntries(call, true) ? await served.names(call.grant, { signal: call.signal }) : []
+
   const disk = wantsQuota ? await served.diskSpace() : undefined
   const quota = disk && {
     availableBytes: await space.availableBytes(undefined),
     usedBytes: disk.totalBytes - disk.freeBytes,
   }
+
   yield { path: [], isCollection: true, quota }
   for (const name of names) yield { path: [name], isCollection: true }
 }
@@ -75,25 +85,28 @@ async function* inFolder(call: DavCall, wantsQuota: boolean): AsyncGenerator<Des
   const own = requireEntry(resource)
   const isListed = listsEntries(call, own.item.type === 'folder')
   await requireConditions(call, resource)
+
   const availableBytes = wantsQuota ? await space.availableBytes(resource.folder) : undefined
   const hasDead = properties.hasAny(placeOf(resource))
   const describe = (below: Path, entry: Entry): Described => {
     const place = [...placeOf(resource), ...below]
     const isCollection = entry.item.type === 'folder'
+    const hasQuota = isCollection && availableBytes !== undefined
     return {
       path: [...call.path, ...below],
       isCollection,
       entry,
       activeLocks: locks.covering(place).map((lock) => locks.describe(lock)),
       dead: hasDead ? properties.get(place) : [],
-      quota:
-        isCollection && availableBytes !== undefined
-          ? { availableBytes, usedBytes: entry.below?.bytes ?? 0 }
-          : undefined,
+      quota: hasQuota ? { availableBytes, usedBytes: entry.below?.bytes ?? 0 } : undefined,
     }
   }
+
   yield describe([], own)
   if (!isListed) return
-  for await (const child of entriesIn(resource.folder, own.below))
-    if (child.item.type !== 'link' && !isMarkerIn(resource.names, child)) yield describe([child.name], child)
+
+  for await (const child of entriesIn(resource.folder, own.below)) {
+    const isHidden = child.item.type === 'link' || isMarkerIn(resource.names, child)
+    if (!isHidden) yield describe([child.name], child)
+  }
 }

@@ -1,6 +1,6 @@
 // PROPPATCH. Either all of its instructions are carried out, or none, except that Windows properties over the size
 // limit are silently dropped.
-import { childrenOf, element, serialize, textOf, type XmlElement } from '../http/xml.ts'
+import { childrenOf, element, type Markup, serialize, textOf, type XmlElement } from '../http/xml.ts'
 import { type DavCall, dav, sendXml } from './call.ts'
 import { requireConditions, requireUnlocked } from './conditions.ts'
 import { hrefOf } from './paths.ts'
@@ -14,35 +14,51 @@ interface Instruction {
 }
 
 export async function proppatch(call: DavCall): Promise<void> {
-  const instructions = childrenOf(await call.xml('propertyupdate'), undefined, dav)
-    .filter(({ name }) => name === 'set' || name === 'remove')
-    .flatMap((one) =>
-      childrenOf(childrenOf(one, 'prop', dav)[0]).map((property) => ({ property, isSet: one.name === 'set' })),
-    )
+  const instructions = instructionsIn(await call.xml('propertyupdate'))
   if (instructions.length === 0) throw new Refusal(400, 'a propertyupdate must set or remove a property')
+
   const content = await call.change(async (resource) => {
     const { item } = requireEntry(resource)
     await requireConditions(call, resource)
     requireUnlocked(call, resource, 'content')
+
     const isRefused = instructions.some(problemOf)
     const status = isRefused ? 424 : await apply(call, resource, instructions)
-    const byStatus = Map.groupBy(instructions, (one) => problemOf(one) ?? status)
-    return [
-      element('D:href', hrefOf(call.path, item.type === 'folder')),
-      Array.from(byStatus, ([status, some]) =>
-        propstat(
-          status,
-          some.map(({ property }) => emptyElement(property)),
-        ),
-      ),
-    ]
+
+    return [element('D:href', hrefOf(call.path, item.type === 'folder')), propstatsOf(instructions, status)]
   })
+
   sendXml(call.response, 207, 'D:multistatus', element('D:response', content))
+}
+
+function instructionsIn(update: XmlElement | undefined): Instruction[] {
+  const instructions: Instruction[] = []
+
+  for (const action of childrenOf(update, undefined, dav)) {
+    if (action.name !== 'set' && action.name !== 'remove') continue
+
+    const [prop] = childrenOf(action, 'prop', dav)
+    for (const property of childrenOf(prop)) instructions.push({ property, isSet: action.name === 'set' })
+  }
+
+  return instructions
+}
+
+/** Groups the properties by their status. `commonStatus` applies to those that have no problem of their own. */
+function propstatsOf(instructions: readonly Instruction[], commonStatus: number): Markup[] {
+  const byStatus = Map.groupBy(instructions, (instruction) => problemOf(instruction) ?? commonStatus)
+
+  return Array.from(byStatus, ([status, group]) => {
+    const names = group.map(({ property }) => emptyElement(property))
+    return propstat(status, names)
+  })
 }
 
 function problemOf({ property, isSet }: Instruction): 403 | 409 | undefined {
   if (isProtected(property)) return 403
-  return isSet && isModificationTime(property) && timeOf(property) === undefined ? 409 : undefined
+
+  const setsInvalidTime = isSet && isModificationTime(property) && timeOf(property) === undefined
+  return setsInvalidTime ? 409 : undefined
 }
 
 function timeOf(property: XmlElement): number | undefined {
@@ -52,13 +68,17 @@ function timeOf(property: XmlElement): number | undefined {
 async function apply(call: DavCall, resource: Resource, instructions: readonly Instruction[]): Promise<200 | 507> {
   const { properties } = call.services
   const { item } = requireEntry(resource)
+
   let dead = properties.get(placeOf(resource))
   let mtimeMs: number | undefined
   for (const { property, isSet } of instructions) {
-    dead = dead.filter((one) => !isSameName(one, property))
-    if (isSet && isModificationTime(property)) mtimeMs = timeOf(property)
-    else if (isSet) dead.push({ namespace: property.namespace, name: property.name, xml: serialize(property).xml })
+    dead = dead.filter((stored) => !isSameName(stored, property))
+    if (!isSet) continue
+
+    if (isModificationTime(property)) mtimeMs = timeOf(property)
+    else dead.push({ namespace: property.namespace, name: property.name, xml: serialize(property).xml })
   }
+
   try {
     await properties.set(placeOf(resource), dead)
   } catch (error) {
@@ -67,8 +87,10 @@ async function apply(call: DavCall, resource: Resource, instructions: readonly I
     // copies, and an error would fail the whole copy.
     if (instructions.some(({ property }) => property.namespace !== windowsNamespace)) return 507
   }
+
   // Ignore a modification time for a directory, because folders store one only for files.
   if (mtimeMs !== undefined && item.type === 'file')
     await resource.folder.state.put([{ names: resource.names, item: { ...item, mtimeMs } }], { signal: call.signal })
+
   return 200
 }

@@ -30,7 +30,9 @@ const statuses: Record<string, number> = {
 export function refusalOf(error: unknown): Refusal {
   if (error instanceof Refusal) return error
   if (error instanceof XmlError) return new Refusal(error.code === 'XML_TOO_LARGE' ? 413 : 400, error.message)
+
   const { code, message, http } = describeError(error)
   // Report content that cannot be fetched as 503: after a 404, a sync client would delete its own copy.
-  return new Refusal(statuses[code] ?? (http === 404 ? 503 : http), message)
+  const usualStatus = http === 404 ? 503 : http
+  return new Refusal(statuses[code] ?? usualStatus, message)
 }

@@ -33,14 +33,16 @@ export async function resourceIn(folder: OpenFolder, path: Path): Promise<Resour
   const names: string[] = []
   let entry: Entry | undefined = { item: directoryItem, below: state.top, entries: [], row: '' }
   let parent: Entry | undefined
+
   for (const name of path) {
     parent = entry
     const spellings = [...new Set([name, name.normalize('NFC'), name.normalize('NFD')])]
     const found: Map<string, Shown> = await nodes.shownAtAll(parent?.below, spellings)
-    const stored = spellings.find((one) => found.has(one)) ?? name.normalize('NFC')
+    const stored = spellings.find((spelling) => found.has(spelling)) ?? name.normalize('NFC')
     names.push(stored)
     entry = found.get(stored)
   }
+
   return { folder, names, entry: entry?.item.type === 'link' ? undefined : entry, parent }
 }
 
@@ -56,17 +58,19 @@ export async function* entriesIn(folder: OpenFolder, directory: Directory | unde
     entangled.push(...rows.filter((row) => isEntangled(...row)))
     yield* shownIn(rows.filter((row) => !isEntangled(...row)))
   }
+
   yield* shownIn(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
 /** The ETag is a CID, so it is the same on every member. A directory's ETag changes whenever anything below it does. */
 export function etagOf({ item, below }: Entry): string {
-  return `"${item.type === 'folder' ? (below?.names ?? 'empty') : item.cid}"`
+  if (item.type !== 'folder') return `"${item.cid}"`
+  return `"${below?.names ?? 'empty'}"`
 }
 
 export function modifiedOf({ item, below, entries }: Entry): Date {
-  const atMs = item.type === 'file' ? item.mtimeMs : Math.max(below?.latestMs ?? 0, ...entries.map((one) => one.atMs))
-  return httpDate(atMs)
+  if (item.type === 'file') return httpDate(item.mtimeMs)
+  return httpDate(Math.max(below?.latestMs ?? 0, ...entries.map(({ atMs }) => atMs)))
 }
 
 /** Rounds a time down to whole seconds, and caps it at `lastMs`. */
@@ -76,7 +80,8 @@ export function httpDate(atMs: number): Date {
 
 /** Parses seconds since 1970, or an HTTP date, into milliseconds. Undefined if invalid or after `lastMs`. */
 export function parseTime(text: string): number | undefined {
-  const atMs = /^-?\d+(\.\d+)?$/.test(text) ? Math.round(Number(text) * 1000) : Date.parse(text)
+  const isSeconds = /^-?\d+(\.\d+)?$/.test(text)
+  const atMs = isSeconds ? Math.round(Number(text) * 1000) : Date.parse(text)
   return atMs <= lastMs ? fileTimeOf(atMs) : undefined
 }
 
@@ -109,7 +114,10 @@ export function keepingParent({ names, parent }: Resource): Put[] {
 export async function remove(resource: Resource, signal: AbortSignal): Promise<void> {
   const { folder, names, entry } = resource
   const isDirectory = entry?.item.type === 'folder'
-  const puts = [...keepingParent(resource), ...(isDirectory ? [] : [{ names, item: undefined }])]
+
+  const puts = keepingParent(resource)
+  if (!isDirectory) puts.push({ names, item: undefined })
   if (puts.length > 0) await folder.state.put(puts, { signal })
+
   if (isDirectory) await folder.state.restore(names, undefined, { signal })
 }

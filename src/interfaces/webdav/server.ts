@@ -77,21 +77,28 @@ export function openWebdav(
   }
   const logins = new FailedLogins(clock)
   const backlog = new Backlog(clock)
+
   const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const gone = new AbortController()
     response.once('close', () => gone.abort())
     response.setHeaders(everyAnswer)
+
     try {
       await served.run({ signal: gone.signal }, async (signal) => {
         // Close the connection on abort, or a client that stalls would keep the peer from stopping.
-        signal.addEventListener('abort', () => response.writableEnded || request.socket.destroy())
+        signal.addEventListener('abort', () => {
+          if (!response.writableEnded) request.socket.destroy()
+        })
+
         const grant = await authenticate(peer, logins, request)
         backlog.admit(response)
 
         using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())
-        if (request.method === 'OPTIONS')
+        if (request.method === 'OPTIONS') {
           response.writeHead(200, { allow, dav: '1, 2', 'ms-author-via': 'DAV', 'content-length': 0 }).end()
-        else await dispatch(new DavCall({ services, request, response, grant, signal }))
+        } else {
+          await dispatch(new DavCall({ services, request, response, grant, signal }))
+        }
       })
     } catch (error) {
       if (gone.signal.aborted || request.socket.destroyed) return
@@ -103,6 +110,7 @@ export function openWebdav(
       dropBody(request)
     }
   }
+
   const options = { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings, clock, log }
   return openExposed((request, response) => void handle(request, response).catch(() => response.destroy()), options)
 }
@@ -111,17 +119,20 @@ async function authenticate(peer: LocalPeer, logins: FailedLogins, request: Inco
   const encoded = /^basic +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1]
   // Do not count this as a failed login: clients normally send their first request without credentials.
   if (encoded === undefined) throw unauthorized()
+
   const credentials = Buffer.from(encoded, 'base64').toString()
   // Split at the last colon, because a key's name may contain one and its secret cannot.
   const colon = credentials.lastIndexOf(':')
   const user = credentials.slice(0, Math.max(0, colon))
   const secret = credentials.slice(colon + 1)
+
   const id = idOf(secret)
   const waitMs = logins.waitMs(request, id)
   if (waitMs > 0)
     throw new Refusal(429, 'too many failed logins; try again later', {
       headers: { 'retry-after': Math.ceil(waitMs / 1000) },
     })
+
   const grant = await peer.keys.bySecret(secret)
   const isAccepted = grant !== undefined && (user === grant.id || user === grant.name)
   logins.note(request, id, isAccepted)
@@ -140,28 +151,38 @@ async function dispatch(call: DavCall): Promise<void> {
   const { path, request } = call
   const method = methods.get(request.method ?? '')
   if (!method) throw new Refusal(405, 'this method is not supported', { headers: { allow } })
+
   const isMarker =
     path.length <= 2 && finderMarkers.has(path.at(-1) ?? '') && call.header('user-agent')?.includes('WebDAVFS')
   if (isMarker && method === get) return call.end(200)
   if (isMarker && method === propfind) return await propfindEmptyFile(call)
+
   await method(call).catch((error: unknown) => {
     const isNewFolder = (method === mkcol || method === put) && refusalOf(error).status === 404
     if (!isNewFolder) throw error
-    throw new Refusal(
-      path.length === 1 ? 403 : 409,
-      `there is no folder '${path[0]}'; '${commands.folderCreate()}' makes one`,
-    )
+
+    const status = path.length === 1 ? 403 : 409
+    throw new Refusal(status, `there is no folder '${path[0]}'; '${commands.folderCreate()}' makes one`)
   })
 }
 
 function refuse(response: ServerResponse, { status, message, condition, headers }: Refusal): void {
   // Break the connection, so that the client does not mistake a partial response for a complete one.
-  if (response.headersSent) return void response.destroy()
+  if (response.headersSent) {
+    response.destroy()
+    return
+  }
+
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value)
-  if (status === 304) return void response.writeHead(status).end()
-  if (condition) return void sendXml(response, status, 'D:error', condition)
-  const text = `${message}\n`
-  response
-    .writeHead(status, { 'content-type': 'text/plain; charset=utf-8', 'content-length': Buffer.byteLength(text) })
-    .end(text)
+
+  if (status === 304) {
+    response.writeHead(status).end()
+  } else if (condition) {
+    sendXml(response, status, 'D:error', condition)
+  } else {
+    const text = `${message}\n`
+    response
+      .writeHead(status, { 'content-type': 'text/plain; charset=utf-8', 'content-length': Buffer.byteLength(text) })
+      .end(text)
+  }
 }

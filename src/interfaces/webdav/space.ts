@@ -20,6 +20,7 @@ export class Space {
   async availableBytes(folder: OpenFolder | undefined): Promise<number> {
     const { freeBytes } = await this.#peer.served.diskSpace()
     if (folder?.options.path !== undefined) return freeBytes
+
     const nowMs = this.#clock.monotonicMs()
     if (!this.#cluster || nowMs >= this.#cluster.untilMs)
       this.#cluster = { freeBytes: this.#clusterBytes(), untilMs: nowMs + davLimits.spaceCachedMs }
@@ -29,9 +30,9 @@ export class Space {
   /** The cluster's free space. An unreachable member counts with its full capacity, so that writes work offline. */
   async #clusterBytes(): Promise<number> {
     const members = await Array.fromAsync(this.#peer.members()).catch(() => [])
-    const giving = members.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
-    if (giving.length === 0) return Number.POSITIVE_INFINITY
-    return giving.reduce((sum, { free, capacity }) => sum + (free ?? capacity), 0)
+    const storing = members.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
+    if (storing.length === 0) return Number.POSITIVE_INFINITY
+    return storing.reduce((sum, { free, capacity }) => sum + (free ?? capacity), 0)
   }
 }
 

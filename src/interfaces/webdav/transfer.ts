@@ -32,103 +32,139 @@ interface Transfer {
   readonly overwrites: boolean
 }
 
-/** An entry, and its path relative to the source. */
-type Found = readonly [below: Path, Entry]
+/** An entry to transfer. */
+interface Found {
+  /** Relative to the source. */
+  readonly path: Path
+  readonly entry: Entry
+}
 
 export async function transfer(call: DavCall): Promise<void> {
   const destination = call.header('destination')
   if (!destination) throw new Refusal(400, 'the Destination header is missing')
   const to = call.pathOf(destination)
   if (!to) throw new Refusal(502, 'the destination is not on this server')
+
   const overwrite = call.header('overwrite')?.toUpperCase() ?? 'T'
   if (overwrite !== 'T' && overwrite !== 'F') throw new Refusal(400, 'Overwrite must be T or F')
+
   const isMove = call.request.method === 'MOVE'
   const source = isMove ? await call.locateToRemove() : await call.locate('read')
   const isDirectory = requireEntry(source).item.type === 'folder'
-  const isDeep = !isDirectory || (isMove ? call.depth('infinity') : call.depth('0', 'infinity')) === 'infinity'
+  const isDeep = !isDirectory || directoryDepth(call, isMove) === 'infinity'
+
   const target = await call.locate('write', to).catch((error: unknown) => {
     throw refusalOf(error).status === 404 ? new Refusal(409, 'the folder of the destination does not exist') : error
   })
+
   const asked = { call, to, isMove, isDeep, overwrites: overwrite === 'T' }
   const isSameFolder = source.folder.options.id === target.folder.options.id
   const hasReplaced = isSameFolder ? await withinFolder(asked) : await betweenFolders(asked, source, target)
   call.end(hasReplaced ? 204 : 201)
 }
 
+/** A directory can be copied without its entries, but not moved without them. */
+function directoryDepth(call: DavCall, isMove: boolean): '0' | 'infinity' {
+  return isMove ? call.depth('infinity') : call.depth('0', 'infinity')
+}
+
 function withinFolder(asked: Transfer): Promise<boolean> {
   const { call, to, isMove, isDeep } = asked
   const { locks, properties } = call.services
+
   return call.change(async (source) => {
     const { state } = source.folder
     const target = await resourceIn(source.folder, to.slice(1))
     if (isWithin(target.names, source.names) || isWithin(source.names, target.names))
       throw new Refusal(403, 'source and destination must not be the same, or contain each other')
+
     const found = await plan(asked, source, target)
     const writeProperties = properties.prepareTransfer(placeOf(source), placeOf(target), {
       isDeep,
       removesSource: isMove,
     })
     await clear(call, requireEntry(source), target)
-    const isDirectoryMove = isMove && source.entry?.item.type === 'folder'
+
     const paths = { from: source.names, to: target.names }
-    const puts: Put[] = isDirectoryMove
-      ? (await planMove(state.nodes, state.state.top, paths)).puts
-      : found.map(([below, { item }]) => ({ names: [...target.names, ...below], item }))
-    if (isMove && !isDirectoryMove) {
+    let puts: Put[]
+    if (isMove && source.entry?.item.type === 'folder') {
+      const move = await planMove(state.nodes, state.state.top, paths)
+      puts = [...keepingParent(source), ...move.puts]
+    } else if (isMove) {
       const shown = await state.nodes.shownAt(state.state.top, source.names)
-      puts[0]!.from = shown && { path: source.names.join('/'), tag: tagOf(shown) }
-      puts.unshift({ names: source.names, item: undefined })
+      const from = shown && { path: source.names.join('/'), tag: tagOf(shown) }
+      const removal = { names: source.names, item: undefined }
+      const arrival = { names: target.names, item: requireEntry(source).item, from }
+      puts = [...keepingParent(source), removal, arrival]
+    } else {
+      puts = found.map(({ path, entry }) => ({ names: [...target.names, ...path], item: entry.item }))
     }
-    await state.put([...(isMove ? keepingParent(source) : []), ...puts], { signal: call.signal })
+    await state.put(puts, { signal: call.signal })
+
     if (isMove) locks.releaseBelow(placeOf(source), { andOwn: true })
     await writeProperties()
     return target.entry !== undefined
   })
 }
 
-async function betweenFolders(asked: Transfer, source: Resource, first: Resource): Promise<boolean> {
+async function betweenFolders(asked: Transfer, source: Resource, destination: Resource): Promise<boolean> {
   const { call, to, isMove, isDeep } = asked
   const { served, properties, space } = call.services
   const { signal } = call
-  const found = await plan(asked, source, first)
-  if (isMove && found.some(([, { item }]) => item.type === 'link'))
+
+  const found = await plan(asked, source, destination)
+  if (isMove && found.some(({ entry }) => entry.item.type === 'link'))
     throw new Refusal(403, 'a directory with symbolic links cannot be moved to another folder')
-  const sizeBytes = found.reduce((sum, [, { item }]) => sum + (item.type === 'file' ? item.sizeBytes : 0), 0)
-  requireRoom(sizeBytes, await space.availableBytes(first.folder))
+  requireRoom(totalBytes(found), await space.availableBytes(destination.folder))
+
   let hasReplaced = false
-  for (let at = 0; at < found.length; at += davLimits.transferBatchItems) {
+  for (let start = 0; start < found.length; start += davLimits.transferBatchItems) {
     await using leases = new Scope()
-    const batch: [Path, Entry['item']][] = []
-    for (const [below, { item }] of found.slice(at, at + davLimits.transferBatchItems)) {
-      if (item.type === 'folder') batch.push([below, item])
+    const batch: { path: Path; item: Entry['item'] }[] = []
+    for (const { path, entry } of found.slice(start, start + davLimits.transferBatchItems)) {
+      const { item } = entry
+      if (item.type === 'folder') batch.push({ path, item })
       if (item.type !== 'file') continue
+
       const content = served.read(source.folder, item.cid, { signal })
-      const { cid, dagBytes, sizeBytes } = leases.use(await served.ingest(first.folder, content, { signal }))
-      batch.push([below, { ...item, cid, dagBytes, sizeBytes }])
+      const { cid, dagBytes, sizeBytes } = leases.use(await served.ingest(destination.folder, content, { signal }))
+      batch.push({ path, item: { ...item, cid, dagBytes, sizeBytes } })
     }
+
     await call.change(async (target) => {
-      const puts = batch.map(([below, item]) => ({ names: [...target.names, ...below], item }))
-      if (at > 0) {
+      const puts = batch.map(({ path, item }) => ({ names: [...target.names, ...path], item }))
+
+      const isFirstBatch = start === 0
+      if (!isFirstBatch) {
         requireUnlocked(call, target, 'name')
         // A file that another client has written there meanwhile is not overwritten; the two files conflict.
-        return await target.folder.state.put(
-          puts.map((put) => ({ ...put, before: null })),
-          { signal },
-        )
+        const creations = puts.map((put) => ({ ...put, before: null }))
+        return await target.folder.state.put(creations, { signal })
       }
+
       requireTarget(asked, target)
       hasReplaced = target.entry !== undefined
       const writeProperties = properties.prepareTransfer(placeOf(source), placeOf(target), {
         isDeep,
         removesSource: false,
       })
+
       await clear(call, requireEntry(source), target)
       await target.folder.state.put(puts, { signal })
       await writeProperties()
     }, to)
   }
+
   if (isMove) await removeCopied(call, found)
   return hasReplaced
+}
+
+function totalBytes(found: readonly Found[]): number {
+  let sizeBytes = 0
+  for (const { entry } of found) {
+    if (entry.item.type === 'file') sizeBytes += entry.item.sizeBytes
+  }
+  return sizeBytes
 }
 
 /** Deletes the source of a move, except for entries that were changed or added during the copy. */
@@ -136,13 +172,17 @@ function removeCopied(call: DavCall, found: readonly Found[]): Promise<void> {
   const { locks, properties } = call.services
   return call.change(async (source) => {
     requireUnlocked(call, source, 'name')
+
     const { state } = source.folder
-    const copied = new Map(found.map(([below, entry]) => [[...source.names, ...below].join('/'), tagOf(entry)]))
-    const current = await state.nodes.shownAtAll(state.state.top, [...copied.keys()])
-    const unchanged = [...current].filter(([path, shown]) => tagOf(shown) === copied.get(path))
-    const puts = unchanged.map(([path]) => ({ names: path.split('/'), item: undefined }))
-    await state.put([...keepingParent(source), ...puts], { signal: call.signal })
-    if (await state.nodes.shownAt(state.state.top, source.names)) return
+    const copiedTags = new Map(found.map(({ path, entry }) => [[...source.names, ...path].join('/'), tagOf(entry)]))
+    const current = await state.nodes.shownAtAll(state.state.top, [...copiedTags.keys()])
+    const unchanged = [...current].filter(([path, shown]) => tagOf(shown) === copiedTags.get(path))
+
+    const removals = unchanged.map(([path]) => ({ names: path.split('/'), item: undefined }))
+    await state.put([...keepingParent(source), ...removals], { signal: call.signal })
+
+    const remaining = await state.nodes.shownAt(state.state.top, source.names)
+    if (remaining) return
     locks.releaseBelow(placeOf(source), { andOwn: true })
     await properties.remove(placeOf(source))
   })
@@ -151,22 +191,28 @@ function removeCopied(call: DavCall, found: readonly Found[]): Promise<void> {
 /** Makes all checks, and lists what is transferred, with each directory before its entries. */
 async function plan(asked: Transfer, source: Resource, target: Resource): Promise<Found[]> {
   const { call, isMove, isDeep } = asked
-  const entry = requireEntry(source)
+  const top = requireEntry(source)
   if (isMove) requireBelowTop(source)
   await requireConditions(call, source)
   if (isMove) requireUnlocked(call, source, 'name')
   requireTarget(asked, target)
-  const found: Found[] = [[[], entry]]
+
+  const found: Found[] = [{ path: [], entry: top }]
   if (!isDeep) return found
-  if ((entry.below?.items ?? 0) > davLimits.transferItemsMax)
+  if ((top.below?.items ?? 0) > davLimits.transferItemsMax)
     throw new Refusal(507, `at most ${davLimits.transferItemsMax} entries can be copied or moved in one request`)
+
   // The loop also visits the entries that it adds.
-  for (const [below, { below: directory }] of found) {
-    if (target.names.length + below.length >= limits.pathDepthMax)
+  for (const { path, entry } of found) {
+    if (target.names.length + path.length >= limits.pathDepthMax)
       throw new Refusal(403, `a path has at most ${limits.pathDepthMax} levels`)
-    if (directory)
-      for await (const child of entriesIn(source.folder, directory)) found.push([[...below, child.name], child])
+    if (!entry.below) continue
+
+    for await (const child of entriesIn(source.folder, entry.below)) {
+      found.push({ path: [...path, child.name], entry: child })
+    }
   }
+
   return found
 }
 
@@ -182,7 +228,9 @@ function requireTarget({ call, overwrites }: Transfer, target: Resource): void {
  * overwrites the destination in one change, so that readers never find it missing.
  */
 async function clear(call: DavCall, source: Entry, target: Resource): Promise<void> {
-  if (!target.entry || (source.item.type === 'file' && target.entry.item.type === 'file')) return
+  const replacesFile = source.item.type === 'file' && target.entry?.item.type === 'file'
+  if (!target.entry || replacesFile) return
+
   await remove(target, call.signal)
   call.services.locks.releaseBelow(placeOf(target), { andOwn: false })
 }

@@ -26,13 +26,16 @@ interface Write {
 export function lastModifiedAfter(writes: readonly Write[]): Date {
   let dateMs = 0
   let latestMs = Number.NEGATIVE_INFINITY
+  // The latest date that earlier, different content has had.
   let takenMs = Number.NEGATIVE_INFINITY
-  for (const [at, { content, mtimeMs, atMs }] of writes.entries()) {
-    if (content !== writes[at - 1]?.content) takenMs = latestMs
+
+  for (const [index, { content, mtimeMs, atMs }] of writes.entries()) {
+    if (content !== writes[index - 1]?.content) takenMs = latestMs
     dateMs = Number(httpDate(mtimeMs))
     if (dateMs <= takenMs) dateMs = Number(httpDate(Math.max(atMs, takenMs + 1_000)))
     latestMs = Math.max(latestMs, dateMs)
   }
+
   return new Date(dateMs)
 }
 
@@ -42,10 +45,15 @@ export async function validatorsOf(resource: Resource): Promise<Validators> {
   const etag = etagOf(entry)
   const fileTime = modifiedOf(entry)
   if (entry.item.type !== 'file') return { etag, fileTime, modified: fileTime, written: fileTime }
+
   const row = await resource.folder.state.nodes.row(resource.parent?.below?.names, entry.row)
   const current = { item: entry.item, atMs: Math.max(...entry.entries.map(({ atMs }) => atMs)) }
-  const writes = [...(row?.past.toReversed() ?? []), current].flatMap(({ item, atMs }) =>
-    item.type === 'file' ? [{ content: contentKey(item), mtimeMs: item.mtimeMs, atMs }] : [],
-  )
+  const past = row?.past.toReversed() ?? []
+
+  const writes: Write[] = []
+  for (const { item, atMs } of [...past, current]) {
+    if (item.type === 'file') writes.push({ content: contentKey(item), mtimeMs: item.mtimeMs, atMs })
+  }
+
   return { etag, fileTime, modified: lastModifiedAfter(writes), written: httpDate(current.atMs) }
 }

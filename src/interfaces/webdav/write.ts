@@ -25,22 +25,28 @@ export async function put(call: DavCall): Promise<void> {
     throw new Refusal(400, 'a PUT must send the whole file')
   if ((call.header('content-encoding') ?? 'identity') !== 'identity')
     throw new Refusal(415, 'a PUT with a Content-Encoding is not supported')
+
   const givenTime = call.header('x-oc-mtime')
   const mtimeMs = givenTime === undefined ? undefined : parseTime(givenTime)
   if (givenTime !== undefined && mtimeMs === undefined) throw new Refusal(400, 'X-OC-Mtime must be seconds since 1970')
+
   const before = await call.locate('write')
   await requireWritable(call, before)
   const availableBytes = await space.availableBytes(before.folder)
-  requireRoom(Number(call.header('content-length') ?? call.header('x-expected-entity-length') ?? 0), availableBytes)
+  const announcedBytes = Number(call.header('content-length') ?? call.header('x-expected-entity-length') ?? 0)
+  requireRoom(announcedBytes, availableBytes)
+
   await using content = await served.ingest(before.folder, checkedBody(call, availableBytes), { signal: call.signal })
   const isNew = await call.change(async (resource) => {
     // Check again, because conditions and locks may have changed during the upload.
     await requireWritable(call, resource)
     if (resource.folder.options.id !== before.folder.options.id)
       throw new Refusal(409, 'another folder took this name during the upload; the file was not saved')
+
     await store(call, resource, fileItem(call, resource, content, mtimeMs))
     return !resource.entry
   })
+
   call.end(isNew ? 201 : 204, { etag: `"${content.cid}"`, ...(givenTime && { 'x-oc-mtime': 'accepted' }) })
 }
 
@@ -69,12 +75,14 @@ async function* checkedBody(call: DavCall, availableBytes: number): AsyncGenerat
   const checksum = checksumOf(call)
   const hash = checksum && createHash(checksum.algorithm)
   let sizeBytes = 0
+
   for await (const bytes of call.body()) {
     sizeBytes += bytes.length
     requireRoom(sizeBytes, availableBytes)
     hash?.update(bytes)
     yield bytes
   }
+
   // Finder uses chunked encoding, and declares the size in this header instead of Content-Length.
   if (Number(call.header('x-expected-entity-length') ?? sizeBytes) !== sizeBytes)
     throw new Refusal(400, 'the body does not have the size in X-Expected-Entity-Length')
@@ -85,19 +93,23 @@ async function* checkedBody(call: DavCall, availableBytes: number): AsyncGenerat
 function checksumOf(call: DavCall): { algorithm: string; digest: Buffer } | undefined {
   const md5 = call.header('content-md5')
   if (md5) return { algorithm: 'md5', digest: Buffer.from(md5, 'base64') }
+
   const [, algorithm, hex = ''] = /^(md5|sha1|sha256):(\S*)/i.exec(call.header('oc-checksum') ?? '') ?? []
   return algorithm ? { algorithm, digest: Buffer.from(hex, 'hex') } : undefined
 }
 
 export async function mkcol(call: DavCall): Promise<void> {
   for await (const _ of call.body()) throw new Refusal(415, 'MKCOL takes no body')
+
   const exists = new Refusal(405, 'the file or directory exists already', { headers: { allow } })
   if (call.path.length === 0) throw exists
+
   await call.change(async (resource) => {
     if (resource.entry) throw exists
     requireCreatable(resource)
     await requireConditions(call, resource)
     requireUnlocked(call, resource, 'name')
+
     await store(call, resource, directoryItem)
   })
   call.end(201)
@@ -109,9 +121,11 @@ export async function erase(call: DavCall): Promise<void> {
 
   await call.change(async (resource) => {
     requireBelowTop(resource)
-    if (requireEntry(resource).item.type === 'folder') call.depth('infinity')
+    const isDirectory = requireEntry(resource).item.type === 'folder'
+    if (isDirectory) call.depth('infinity')
     await requireConditions(call, resource)
     requireUnlocked(call, resource, 'name')
+
     await remove(resource, call.signal)
     locks.releaseBelow(placeOf(resource), { andOwn: true })
     await properties.remove(placeOf(resource))
