@@ -19,7 +19,8 @@ export const privateAcl: Reply = {
  * router has already refused every value that is not equivalent to `private`.
  */
 export async function acceptPrivateAcl(call: S3Call): Promise<Reply> {
-  if ((await readDocument(call.body(), 'AccessControlPolicy')) || !call.request.headers.has('x-amz-acl'))
+  const document = await readDocument(call.body(), 'AccessControlPolicy')
+  if (document || !call.request.headers.has('x-amz-acl'))
     throw notImplemented('an ACL other than the canned one called private')
   return {}
 }

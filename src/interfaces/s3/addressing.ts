@@ -23,10 +23,12 @@ export class Addressing {
     const host = hostOf(header)
     const domain = this.#settings()['s3.domain']
     const local = [...this.#ownLabels(), 's3', 'potluck'].map((label) => `${label}.localhost`)
+
     // Use the longest matching domain, so that `photos.s3.localhost` names the bucket `photos`, not `photos.s3`.
     const domains = [domain, ...local, 'localhost'].filter(Boolean).sort((a, b) => b.length - a.length)
-    const base = domains.find((one) => host === one || host.endsWith(`.${one}`))
+    const base = domains.find((candidate) => host === candidate || host.endsWith(`.${candidate}`))
     if (base === undefined || base === host) return undefined
+
     // Slice the original header to preserve case, since a folder's name may have capitals.
     return header.slice(0, host.length - base.length - 1)
   }
@@ -39,22 +41,38 @@ export class Addressing {
   async requireUnambiguous(request: S3Request, buckets: () => Promise<string[]>): Promise<void> {
     const host = hostOf(request.sentHeaders.get('host') ?? '')
     if (request.hostBucket !== undefined || host === this.#settings()['s3.domain']) return
-    const dots = Array.from(host.matchAll(/\./g), ({ index }) => index)
-    const suspects = dots.filter((at) => this.#isOwn(host.slice(at + 1))).map((at) => host.slice(0, at))
-    const existing = request.bucket === '' || suspects.length === 0 ? [] : await buckets()
+
+    const suspects = this.#possibleBuckets(host)
+    const mayBeAmbiguous = request.bucket !== '' && suspects.length > 0
+    const existing = mayBeAmbiguous ? await buckets() : []
     const meant = existing.find((name) => name !== request.bucket && suspects.includes(name.toLowerCase()))
-    if (meant === undefined) return void this.#endpoints.set(host, true)
+    if (meant === undefined) {
+      this.#endpoints.set(host, true)
+      return
+    }
+
+    const forVirtualHosts = commands.configS3Domain(host.slice(meant.length + 1))
+    const forPaths = commands.configS3Domain(host)
     throw new S3Error(
       'InvalidRequest',
-      `the host names the bucket '${meant}' and the path '${request.bucket}'; run '${commands.configS3Domain(host.slice(meant.length + 1))}' for virtual-hosted URLs, or '${commands.configS3Domain(host)}' for path-style URLs`,
+      `the host names the bucket '${meant}' and the path '${request.bucket}'; run '${forVirtualHosts}' for virtual-hosted URLs, or '${forPaths}' for path-style URLs`,
     )
+  }
+
+  /** Each beginning of the host that is followed by a dot and a name of this machine. */
+  #possibleBuckets(host: string): string[] {
+    const names: string[] = []
+    for (const { index } of host.matchAll(/\./g)) {
+      if (this.#isOwn(host.slice(index + 1))) names.push(host.slice(0, index))
+    }
+    return names
   }
 
   #isOwn(host: string): boolean {
     const isAddress = /^\d+(\.\d+){3}$/.test(host)
-    return (
-      host === 'localhost' || isAddress || this.#ownLabels().includes(firstLabel(host)) || !!this.#endpoints.get(host)
-    )
+    if (host === 'localhost' || isAddress) return true
+
+    return this.#ownLabels().includes(firstLabel(host)) || this.#endpoints.get(host) !== undefined
   }
 
   #ownLabels(): string[] {

@@ -55,6 +55,7 @@ export function encodeAttributes(attributes: Attributes): Uint8Array {
   const value = { format: 's3', ...attributes } as const
   const { multipart } = attributes
   if (!multipart?.runs || encodedSize(attributesShape, value) <= bytesMax) return stored.encode(value)
+
   const runs = multipart.digests ? multipart.runs : undefined
   return encodeAttributes({ ...attributes, multipart: { ...multipart, runs, digests: undefined } })
 }
@@ -66,11 +67,12 @@ export function attributesOf({
 }: Pick<ObjectInfo, 'extension' | 'cid' | 'mtimeMs'>): Attributes {
   try {
     const attributes = extension && stored.decode(extension)
-    if (attributes?.headers.every(({ name, value }) => isStoredHeader(name) && isHeaderValue(value)))
+    if (attributes?.headers.every(isValidHeader))
       return { ...attributes, headers: withTime(attributes.headers, mtimeMs) }
   } catch {
     // Ignore an extension that cannot be decoded, and use the defaults below.
   }
+
   // The MD5 is unknown, so derive a multipart-style ETag from the CID. Clients do not check those against an MD5.
   return {
     md5: hash('sha256', cid.bytes, 'buffer').subarray(0, 16),
@@ -78,6 +80,10 @@ export function attributesOf({
     checksum: undefined,
     multipart: { uploadId: '', count: 1, isComposite: false, runs: undefined, digests: undefined },
   }
+}
+
+function isValidHeader({ name, value }: StoredHeaders[number]): boolean {
+  return isStoredHeader(name) && isHeaderValue(value)
 }
 
 /**
@@ -92,11 +98,15 @@ function withTime(headers: StoredHeaders, mtimeMs: number): StoredHeaders {
 
 /** The object's ETag, including its quotes. */
 export function etagOf({ md5, multipart }: Pick<Attributes, 'md5'> & Partial<Attributes>): string {
-  return `"${Buffer.from(md5).toString('hex')}${multipart ? `-${multipart.count}` : ''}"`
+  const suffix = multipart ? `-${multipart.count}` : ''
+  return `"${Buffer.from(md5).toString('hex')}${suffix}"`
 }
 
 export function checksumText({ checksum, multipart }: Attributes): string | undefined {
-  return checksum && `${base64(checksum.digest)}${multipart?.isComposite ? `-${multipart.count}` : ''}`
+  if (!checksum) return undefined
+
+  const suffix = multipart?.isComposite ? `-${multipart.count}` : ''
+  return `${base64(checksum.digest)}${suffix}`
 }
 
 export const checksumType = ({ multipart }: Attributes): string =>
@@ -118,12 +128,21 @@ export interface ObjectPart {
 export function partsOf({ multipart, checksum }: Attributes, sizeBytes: number): ObjectPart[] | undefined {
   if (!multipart || multipart.count === 1)
     return [{ offset: 0, length: sizeBytes, checksum: checksum && partChecksum(checksum, multipart, 0) }]
-  if (multipart.runs?.reduce((sum, run) => sum + run.count, 0) !== multipart.count) return undefined
+
+  const { runs } = multipart
+  if (!runs) return undefined
+  const countInRuns = runs.reduce((sum, run) => sum + run.count, 0)
+  if (countInRuns !== multipart.count) return undefined
+
   const parts: ObjectPart[] = []
   let offset = 0
-  for (const { sizeBytes: length, count } of multipart.runs)
-    for (let left = count; left > 0; left--, offset += length)
+  for (const { sizeBytes: length, count } of runs) {
+    for (let index = 0; index < count; index++) {
       parts.push({ offset, length, checksum: checksum && partChecksum(checksum, multipart, parts.length) })
+      offset += length
+    }
+  }
+
   return offset === sizeBytes ? parts : undefined
 }
 
@@ -152,14 +171,18 @@ export function headersToStore(headers: ReadonlyMap<string, string>): StoredHead
   const kept: { name: string; value: string }[] = []
   let userBytes = 0
   let encodedBytes = 0
+
   for (const [name, sent] of headers) {
     if (!isStoredHeader(name)) continue
     const value = name === 'content-encoding' ? withoutChunking(sent) : sent
     if (name === 'content-encoding' && value === '') continue
+
     kept.push({ name, value })
+
     if (name.startsWith(userPrefix)) userBytes += name.length - userPrefix.length + value.length
     encodedBytes += name.length + Buffer.byteLength(value) + 6
   }
+
   if (userBytes > s3Limits.userMetadataBytesMax || encodedBytes > s3Limits.headerBytesMax)
     throw new S3Error(
       'MetadataTooLarge',
@@ -171,7 +194,7 @@ export function headersToStore(headers: ReadonlyMap<string, string>): StoredHead
 function withoutChunking(encodings: string): string {
   return encodings
     .split(',')
-    .filter((one) => one.trim() !== 'aws-chunked')
+    .filter((encoding) => encoding.trim() !== 'aws-chunked')
     .join(',')
     .trim()
 }
@@ -180,5 +203,8 @@ function withoutChunking(encodings: string): string {
 export function mtimeOf(headers: StoredHeaders): number | undefined {
   const value = headers.find(({ name }) => name === mtimeHeader)?.value ?? ''
   const [, seconds, fraction = ''] = /^(-?\d{1,12})(?:\.(\d+))?$/.exec(value) ?? []
-  return seconds === undefined ? undefined : Number(seconds + fraction.padEnd(3, '0').slice(0, 3))
+  if (seconds === undefined) return undefined
+
+  const milliseconds = fraction.padEnd(3, '0').slice(0, 3)
+  return Number(seconds + milliseconds)
 }

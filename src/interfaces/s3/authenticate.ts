@@ -22,8 +22,10 @@ export function claimOf(request: S3Request): Claim {
   const isV2 = request.query.has('AWSAccessKeyId')
   if ([authorization !== undefined, isV4, isV2].filter(Boolean).length > 1)
     throw new S3Error('InvalidArgument', 'a request can be signed in only one way')
+
   if (isV4) return queryClaim(request)
   if (isV2) return queryClaimV2(request)
+
   if (!authorization)
     throw new S3Error('AccessDenied', `requests must be signed with a key from '${commands.keyCreate()}'`)
   if (authorization.startsWith(`${algorithmV4} `)) return headerClaim(request, authorization)
@@ -37,14 +39,17 @@ export async function authenticate(
   claim: Claim,
 ): Promise<Caller> {
   claim.checkTime(clock.nowMs())
+
   const requireAdmitted = (): void => {
     const seconds = Math.ceil(logins.waitMs(incoming, claim.keyId) / 1000)
     if (seconds > 0) throw new S3Error('SlowDown', 'too many failed logins', { 'retry-after': String(seconds) })
   }
+
   requireAdmitted()
   const grant = await keys.byId(claim.keyId)
   // Check the limit again: other logins may have failed during the lookup.
   requireAdmitted()
+
   let isAccepted = false
   try {
     if (!grant)
@@ -52,6 +57,7 @@ export async function authenticate(
         'InvalidAccessKeyId',
         `the access key is unknown or does not work here; see '${commands.keyLs()}'`,
       )
+
     const signatures = claim.verify(grant.secret)
     isAccepted = true
     return { grant, region: claim.region, signatures }

@@ -37,11 +37,13 @@ export class DigestedContent implements AsyncIterable<Uint8Array> {
     const algorithm = this.#algorithm
     const md5 = createHash('md5')
     const hasher = algorithm && (await hasherOf(algorithm))
+
     for await (const piece of this.#pieces) {
       md5.update(piece)
       hasher?.update(piece)
       yield piece
     }
+
     this.md5 = md5.digest()
     this.checksum = algorithm && hasher && { algorithm, digest: hasher.digest() }
     this.#verify(this)
@@ -73,23 +75,30 @@ export function openBody(
   const md5 = headers.get('content-md5')
   if (md5 !== undefined && !/^[A-Za-z0-9+/]{22}==$/.test(md5))
     throw new S3Error('InvalidDigest', 'Content-MD5 must be 16 bytes in base64')
+
   const declared = options.ignoresChecksum ? undefined : headerChecksum(request)
   const trailing = trailingAlgorithm(request)
   const [algorithm, another] = new Set([declared?.algorithm, trailing, options.algorithm].filter(Boolean))
   if (another) throw new S3Error('InvalidRequest', `the request mixes the checksums ${algorithm} and ${another}`)
+
   const decoder = decoderOf(request, signatures)
   if (trailing && !decoder) throw new S3Error('InvalidRequest', 'only a body in the aws-chunked encoding has trailers')
+
   const pieces = decoder ? decoded(wire, decoder, declaredLength(request)) : hashed(wire, request)
   return new DigestedContent(pieces, algorithm, (content) => {
     const trailers = decoder?.end()
     const trailer = trailing && trailers?.get(checksumHeader(trailing))
-    if ((trailers?.size ?? 0) !== (trailing ? 1 : 0) || (trailing && !trailer))
+    const trailerCount = trailers?.size ?? 0
+    const isAsAnnounced = trailing ? trailerCount === 1 && Boolean(trailer) : trailerCount === 0
+    if (!isAsAnnounced)
       throw new S3Error('MalformedTrailerError', 'the trailers are not those that x-amz-trailer announces')
+
     if (md5 !== undefined && md5 !== base64(content.md5))
       throw new S3Error('BadDigest', 'the body does not match its Content-MD5')
-    for (const value of [declared?.value, trailer])
+    for (const value of [declared?.value, trailer]) {
       if (value !== undefined && value !== base64(content.checksum!.digest))
         throw new S3Error('BadDigest', `the body does not match its ${algorithm} checksum`)
+    }
   })
 }
 
@@ -103,7 +112,7 @@ function headerChecksum({ headers, sentHeaders }: S3Request): ReturnType<typeof 
 
 function trailingAlgorithm({ headers }: S3Request): Algorithm | undefined {
   const name = headers.get('x-amz-trailer')?.toLowerCase()
-  const algorithm = algorithms.find((one) => checksumHeader(one) === name)
+  const algorithm = algorithms.find((candidate) => checksumHeader(candidate) === name)
   if (name !== undefined && !algorithm) throw notImplemented(`the trailer '${name}'`)
   return algorithm
 }
@@ -122,23 +131,28 @@ async function* decoded(
   expectedBytes: number | undefined,
 ): AsyncGenerator<Uint8Array> {
   const wrongLength = (): S3Error => new S3Error('IncompleteBody', 'the body does not have its declared length')
+
   let sizeBytes = 0
-  for await (const piece of wire)
+  for await (const piece of wire) {
     for (const data of decoder.push(piece)) {
       sizeBytes += data.byteLength
-      if (sizeBytes > (expectedBytes ?? sizeBytes)) throw wrongLength()
+      if (expectedBytes !== undefined && sizeBytes > expectedBytes) throw wrongLength()
       yield data
     }
-  if (sizeBytes !== (expectedBytes ?? sizeBytes)) throw wrongLength()
+  }
+
+  if (expectedBytes !== undefined && sizeBytes !== expectedBytes) throw wrongLength()
 }
 
 async function* hashed(wire: AsyncIterable<Buffer>, { headers }: S3Request): AsyncGenerator<Uint8Array> {
   const expected = headers.get('x-amz-content-sha256')?.toLowerCase()
   const hash = expected?.length === 64 ? createHash('sha256') : undefined
+
   for await (const piece of wire) {
     hash?.update(piece)
     yield piece
   }
+
   if (hash && hash.digest('hex') !== expected)
     throw new S3Error('XAmzContentSHA256Mismatch', 'the body does not match its x-amz-content-sha256')
 }

@@ -13,9 +13,13 @@ import { isSet, wholeNumber } from './request.ts'
 const defaultRegion = 'us-east-1'
 
 export async function listBuckets({ served, grant, signal, request: { query } }: S3Call): Promise<Reply> {
-  const [prefix, after = ''] = [query.get('prefix'), query.get('continuation-token')]
-  const all = (await served.names(grant, { signal })).filter((name) => name.startsWith(prefix ?? '') && name > after)
+  const prefix = query.get('prefix')
+  const after = query.get('continuation-token') ?? ''
+
+  const visible = await served.names(grant, { signal })
+  const all = visible.filter((name) => name.startsWith(prefix ?? '') && name > after)
   const names = all.slice(0, wholeNumber(query.get('max-buckets'), 'max-buckets'))
+
   // Report 1970 as the creation date: clients require one, but folders do not record it.
   const created = dateOf(0).toISOString()
   const buckets = names.map((name) => element('Bucket', fields({ Name: name, CreationDate: created })))
@@ -27,10 +31,13 @@ export async function listBuckets({ served, grant, signal, request: { query } }:
 export async function createBucket(call: S3Call): Promise<Reply> {
   const { served, grant, signal, request } = call
   const configuration = await readDocument(call.body(), 'CreateBucketConfiguration')
-  for (const { name } of childrenOf(configuration))
+  for (const { name } of childrenOf(configuration)) {
     if (name !== 'LocationConstraint') throw notImplemented(`a bucket with ${name}`)
+  }
+
   const hasLock = isSet(request.headers, 'x-amz-bucket-object-lock-enabled')
   if (hasLock && grant.isAppendOnly) throw new S3Error('AccessDenied', 'an append-only key cannot enable Object Lock')
+
   const created = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
   try {
     // Look for an existing folder before validating the name. rclone sends CreateBucket before it uploads, and that
@@ -38,16 +45,23 @@ export async function createBucket(call: S3Call): Promise<Reply> {
     await served.open(grant, request.bucket, 'write', { signal })
   } catch (error) {
     if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+
     requireBucketName(request.bucket)
     await served.create(grant, request.bucket, { signal })
     if (hasLock) await lockNewBucket(call)
     return created
   }
-  if (hasLock && !(await (await call.bucket('write')).settings()).hasLock)
-    throw new S3Error(
-      'BucketAlreadyOwnedByYou',
-      'the bucket exists without Object Lock; PutObjectLockConfiguration enables it',
-    )
+
+  if (hasLock) {
+    const bucket = await call.bucket('write')
+    const settings = await bucket.settings()
+    if (!settings.hasLock)
+      throw new S3Error(
+        'BucketAlreadyOwnedByYou',
+        'the bucket exists without Object Lock; PutObjectLockConfiguration enables it',
+      )
+  }
+
   // For an existing bucket, Amazon returns success in us-east-1 and an error in all other regions.
   if ((call.region ?? defaultRegion) === defaultRegion) return created
   throw new S3Error('BucketAlreadyOwnedByYou', 'the bucket exists already')
@@ -55,7 +69,8 @@ export async function createBucket(call: S3Call): Promise<Reply> {
 
 async function lockNewBucket(call: S3Call): Promise<void> {
   try {
-    await (await call.bucket('write')).configure({ versioning: 'Enabled', hasLock: true })
+    const bucket = await call.bucket('write')
+    await bucket.configure({ versioning: 'Enabled', hasLock: true })
   } catch (error) {
     // Undo the creation. If that fails too, a retry gets the error that the bucket exists without Object Lock.
     await deleteBucket(call).catch(keepFirstError)
@@ -65,7 +80,10 @@ async function lockNewBucket(call: S3Call): Promise<void> {
 
 function requireBucketName(name: string): void {
   const isDnsName = name.split('.').every((label) => /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(label))
-  if (name.length < 3 || name.length > 63 || !isDnsName || /^\d+(\.\d+){3}$/.test(name))
+  const hasValidLength = name.length >= 3 && name.length <= 63
+  const isIpAddress = /^\d+(\.\d+){3}$/.test(name)
+
+  if (!hasValidLength || !isDnsName || isIpAddress)
     throw new S3Error(
       'InvalidBucketName',
       'the name of a new bucket must be a DNS name of 3 to 63 lowercase characters',
@@ -75,10 +93,18 @@ function requireBucketName(name: string): void {
 export async function deleteBucket(call: S3Call): Promise<Reply> {
   const { served, grant, signal, request } = call
   const bucket = await call.bucket('write')
+
   const first = { prefix: '', delimiter: '', after: '', limit: 1 }
-  if ((await bucket.list(first)).items.length > 0) throw new S3Error('BucketNotEmpty', 'the bucket is not empty')
-  if ((await bucket.settings()).versioning && (await bucket.versions(first)).items.length > 0)
-    throw new S3Error('BucketNotEmpty', 'the bucket still has versions or delete markers')
+  const objects = await bucket.list(first)
+  if (objects.items.length > 0) throw new S3Error('BucketNotEmpty', 'the bucket is not empty')
+
+  const { versioning } = await bucket.settings()
+  if (versioning) {
+    const versions = await bucket.versions(first)
+    if (versions.items.length > 0)
+      throw new S3Error('BucketNotEmpty', 'the bucket still has versions or delete markers')
+  }
+
   await served.remove(grant, request.bucket, { signal })
   // Abort the unfinished uploads. Failures are ignored, because the upload then has just ended, or will expire later.
   await Promise.allSettled(call.uploads.list(bucket.folder).map((upload) => call.uploads.abort(upload)))
@@ -98,7 +124,8 @@ export async function getLocation(call: S3Call): Promise<Reply> {
 
 export function deleteDocument(name: DocumentName): (call: S3Call) => Promise<Reply> {
   return async (call) => {
-    await (await call.bucket('write')).setDocument(name, undefined)
+    const bucket = await call.bucket('write')
+    await bucket.setDocument(name, undefined)
     return { status: 204 }
   }
 }

@@ -61,8 +61,10 @@ export class S3Call {
     // Only GET and HEAD may be answered without a majority, which a response header then reports. Such a read may be
     // stale, so it must not supply the source of a copy.
     const isRead = use === 'read' && ['GET', 'HEAD'].includes(this.request.method)
-    const mark = (consistency: string): void =>
-      void this.#parts.response?.setHeader('x-potluck-consistency', consistency)
+    const mark = (consistency: string): void => {
+      this.#parts.response?.setHeader('x-potluck-consistency', consistency)
+    }
+
     return this.served.buckets.open(this.grant, name, use, {
       signal: this.signal,
       onMinorityRead: isRead ? mark : undefined,
@@ -103,9 +105,11 @@ export async function* wireOf(incoming: IncomingMessage, response: ServerRespons
 
 export async function sendReply(response: ServerResponse, reply: Reply, signal: AbortSignal): Promise<void> {
   if (!reply.content) return sendDocument(response, reply)
+
   // Content-Length comes from the folder's entry, which any member may have written. If the content has a different
   // size, break the connection, or the client would misread later responses.
   response.strictContentLength = true
+
   // Send the headers only once the first bytes are available. If the content cannot be fetched at all, the client then
   // gets an error response instead of a broken connection.
   for await (const piece of reply.content) {
@@ -113,6 +117,7 @@ export async function sendReply(response: ServerResponse, reply: Reply, signal: 
     await writeAndFlush(response, piece, signal)
     signal.throwIfAborted()
   }
+
   if (!response.headersSent) writeHead(response, reply)
   response.end()
 }
@@ -125,15 +130,21 @@ export function errorReply({ status, headers, code, message }: S3Error, requestI
 export function sendError(response: ServerResponse, reply: Reply): void {
   // Once an object's bytes are being sent, the only way to report an error is to break the connection. A reply that
   // `keepAlive` has begun can still carry the error in its body, and is the only kind with chunked encoding.
-  if (response.headersSent && !response.chunkedEncoding) return void response.destroy()
-  sendDocument(response, reply)
+  if (response.headersSent && !response.chunkedEncoding) response.destroy()
+  else sendDocument(response, reply)
 }
 
 function sendDocument(response: ServerResponse, reply: Reply): void {
-  if (response.headersSent) return void response.end(reply.xml?.xml)
+  if (response.headersSent) {
+    response.end(reply.xml?.xml)
+    return
+  }
+
   const body = reply.xml && Buffer.from(xmlDeclaration + reply.xml.xml)
-  const length = reply.status === 204 || reply.status === 304 ? undefined : String(body?.byteLength ?? 0)
+  const hasLength = reply.status !== 204 && reply.status !== 304
+  const length = hasLength ? String(body?.byteLength ?? 0) : undefined
   const headers = { 'content-length': length, 'content-type': body && 'application/xml', ...reply.headers }
+
   writeHead(response, { ...reply, headers })
   response.end(body)
 }

@@ -27,7 +27,7 @@ export const checksumHeader = (algorithm: Algorithm): string => `x-amz-checksum-
 export const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
 export function algorithmNamed(name: string | undefined): Algorithm | undefined {
-  const algorithm = algorithms.find((one) => one === name?.toUpperCase())
+  const algorithm = algorithms.find((known) => known === name?.toUpperCase())
   if (name !== undefined && !algorithm) throw notImplemented(`the checksum algorithm '${name}'`)
   return algorithm
 }
@@ -36,7 +36,7 @@ export function algorithmNamed(name: string | undefined): Algorithm | undefined 
 export function declaredChecksum(
   headers: ReadonlyMap<string, string>,
 ): { algorithm: Algorithm; value: string } | undefined {
-  const [algorithm, another] = algorithms.filter((one) => headers.has(checksumHeader(one)))
+  const [algorithm, another] = algorithms.filter((known) => headers.has(checksumHeader(known)))
   if (another) throw new S3Error('InvalidRequest', 'a request can have only one x-amz-checksum header')
   return algorithm && { algorithm, value: headers.get(checksumHeader(algorithm))! }
 }
@@ -49,6 +49,7 @@ const instances = {
 export async function hasherOf(algorithm: Algorithm): Promise<Hasher> {
   if (!isCrc(algorithm)) return createHash(algorithm)
   if (algorithm !== 'CRC32') return sharedHasher(await instances[algorithm]())
+
   let value = 0
   return {
     update(bytes) {
@@ -81,13 +82,20 @@ export async function digestOfDigests(algorithm: Algorithm, digests: readonly Ui
 /** The CRC of the parts' concatenation: appending n bytes multiplies a CRC by x^(8n), modulo the polynomial. */
 export function combineCrcs(algorithm: Crc, parts: readonly { digest: Uint8Array; sizeBytes: number }[]): Uint8Array {
   const width = algorithm === 'CRC64NVME' ? 8 : 4
+  // The polynomials are bit-reversed: the highest bit is x^0, and a shift to the right multiplies by x.
   const one = 1n << BigInt(8 * width - 1)
+
   const multiply = (a: bigint, b: bigint): bigint => {
     let product = 0n
-    for (let bit = one; bit > 0n; bit >>= 1n, b = b & 1n ? (b >> 1n) ^ polynomials[algorithm] : b >> 1n)
-      if (a & bit) product ^= b
+    let term = b
+    for (let bit = one; bit > 0n; bit >>= 1n) {
+      if (a & bit) product ^= term
+      term = term & 1n ? (term >> 1n) ^ polynomials[algorithm] : term >> 1n
+    }
     return product
   }
+
+  // x^(8n) by the number of bytes n, computed by halving.
   const shifts = new Map([
     [0, one],
     [1, one >> 8n],
@@ -97,9 +105,12 @@ export function combineCrcs(algorithm: Crc, parts: readonly { digest: Uint8Array
     if (!shifts.has(sizeBytes)) shifts.set(sizeBytes, multiply(shiftOf(half), shiftOf(sizeBytes - half)))
     return shifts.get(sizeBytes)!
   }
+
   let crc = 0n
-  for (const { digest, sizeBytes } of parts)
-    crc = multiply(crc, shiftOf(sizeBytes)) ^ BigInt(`0x${Buffer.from(digest).toString('hex')}`)
+  for (const { digest, sizeBytes } of parts) {
+    const partCrc = BigInt(`0x${Buffer.from(digest).toString('hex')}`)
+    crc = multiply(crc, shiftOf(sizeBytes)) ^ partCrc
+  }
   return bytesOf(crc, width)
 }
 

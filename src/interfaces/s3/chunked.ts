@@ -7,6 +7,8 @@ import { s3Limits } from './limits.ts'
 import { splitOnce } from './request.ts'
 import type { ChunkSignatures } from './signature-v4.ts'
 
+const lineFeed = 0x0a
+
 export class ChunkDecoder {
   readonly #signatures: ChunkSignatures | undefined
   readonly #trailers = new Map<string, string>()
@@ -24,41 +26,57 @@ export class ChunkDecoder {
   /** Returns the data in the next piece of the body. */
   push(piece: Buffer): Buffer[] {
     const data: Buffer[] = []
-    for (let at = 0; at < piece.byteLength; ) {
+    let offset = 0
+
+    while (offset < piece.byteLength) {
       if (this.#state === 'data') {
-        const part = piece.subarray(at, at + this.#leftBytes)
+        const part = piece.subarray(offset, offset + this.#leftBytes)
         data.push(part)
-        this.#hash?.update(part)
-        at += part.byteLength
-        this.#leftBytes -= part.byteLength
-        if (this.#leftBytes === 0) this.#endChunk('data end')
-        continue
+        this.#takeData(part)
+        offset += part.byteLength
+      } else {
+        offset = this.#readLine(piece, offset)
       }
-      const newline = piece.indexOf(10, at)
-      const end = newline < 0 ? piece.byteLength : newline
-      if (this.#line.length + end - at > s3Limits.chunkLineBytesMax) throw malformed()
-      this.#line += piece.toString('latin1', at, end)
-      at = end + 1
-      if (newline >= 0) this.#takeLine()
     }
+
     return data
   }
 
   /** Returns the trailers. Throws if the body is cut off. */
   end(): ReadonlyMap<string, string> {
     if (this.#state !== 'trailers' || this.#line !== '') throw new S3Error('IncompleteBody', 'the body is cut off')
+
     const signature = this.#trailers.get('x-amz-trailer-signature')
     this.#trailers.delete('x-amz-trailer-signature')
     if (this.#trailers.size > 0) {
       const lines = [...this.#trailers].map(([name, value]) => `${name}:${value}\n`)
       this.#signatures?.verifyTrailers(lines.sort().join(''), signature ?? '')
     }
+
     return this.#trailers
+  }
+
+  #takeData(part: Buffer): void {
+    this.#hash?.update(part)
+    this.#leftBytes -= part.byteLength
+    if (this.#leftBytes === 0) this.#endChunk('data end')
+  }
+
+  /** Continues the current line, which may span pieces. Returns the offset of the first byte that it has not consumed. */
+  #readLine(piece: Buffer, offset: number): number {
+    const newline = piece.indexOf(lineFeed, offset)
+    const end = newline < 0 ? piece.byteLength : newline
+    if (this.#line.length + end - offset > s3Limits.chunkLineBytesMax) throw malformed()
+
+    this.#line += piece.toString('latin1', offset, end)
+    if (newline >= 0) this.#takeLine()
+    return end + 1
   }
 
   #takeLine(): void {
     const line = this.#line.replace(/\r$/, '')
     this.#line = ''
+
     if (this.#state === 'header') this.#beginChunk(line)
     else if (this.#state === 'trailers') this.#takeTrailer(line)
     else if (line === '') this.#state = 'header'
@@ -68,6 +86,7 @@ export class ChunkDecoder {
   #beginChunk(line: string): void {
     const [, size, signature = ''] = /^([0-9a-fA-F]{1,12})(?:;chunk-signature=([0-9a-f]{64}))?$/.exec(line) ?? []
     if (size === undefined) throw malformed()
+
     this.#leftBytes = Number.parseInt(size, 16)
     this.#signature = signature
     this.#hash = this.#signatures && createHash('sha256')
@@ -83,8 +102,11 @@ export class ChunkDecoder {
   /** Parses a trailer line. Empty lines are skipped, because clients differ in where they put them. */
   #takeTrailer(line: string): void {
     const [name, value] = splitOnce(line, ':')
-    if (++this.#trailerLines > s3Limits.trailersMax || (line !== '' && value === ''))
+    const lacksValue = line !== '' && value === ''
+    this.#trailerLines++
+    if (this.#trailerLines > s3Limits.trailersMax || lacksValue)
       throw new S3Error('MalformedTrailerError', 'the trailers of the body are malformed')
+
     if (line !== '') this.#trailers.set(name.toLowerCase(), value.trim())
   }
 }

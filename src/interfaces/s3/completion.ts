@@ -6,6 +6,7 @@ import type { Upload, UploadPart } from '../../peer/buckets/uploads.ts'
 import { childrenOf, type XmlElement } from '../http/xml.ts'
 import { type Attributes, checksumShape, checksumText, etagOf, headersShape, headersToStore } from './attributes.ts'
 import {
+  type Algorithm,
   algorithmNamed,
   algorithms,
   base64,
@@ -41,18 +42,24 @@ export const partNotes = message(row('part', { md5: exactBytes('MD5', 16), check
 
 export function uploadNoteOf({ headers }: S3Request, creator: string): UploadNote {
   const algorithm = algorithmNamed(headers.get('x-amz-checksum-algorithm'))
-  const type = headers.get('x-amz-checksum-type') ?? (algorithm === 'CRC64NVME' ? 'FULL_OBJECT' : 'COMPOSITE')
-  const isComposite = type === 'COMPOSITE'
-  const isPossible = isComposite ? algorithm !== 'CRC64NVME' : type === 'FULL_OBJECT' && algorithm && isCrc(algorithm)
-  if (!isPossible) throw new S3Error('InvalidRequest', 'the checksum type does not suit the checksum algorithm')
+  const defaultType = algorithm === 'CRC64NVME' ? 'FULL_OBJECT' : 'COMPOSITE'
+  const type = headers.get('x-amz-checksum-type') ?? defaultType
+  if (!suitsAlgorithm(type, algorithm))
+    throw new S3Error('InvalidRequest', 'the checksum type does not suit the checksum algorithm')
+
   return {
     headers: headersToStore(headers),
     algorithm,
-    isComposite,
+    isComposite: type === 'COMPOSITE',
     tags: requestedTags(headers),
     ...requestedLock(headers),
     creator,
   }
+}
+
+function suitsAlgorithm(type: string, algorithm: Algorithm | undefined): boolean {
+  if (type === 'COMPOSITE') return algorithm !== 'CRC64NVME'
+  return type === 'FULL_OBJECT' && algorithm !== undefined && isCrc(algorithm)
 }
 
 export interface ListedPart {
@@ -62,43 +69,56 @@ export interface ListedPart {
 }
 
 export function listedParts(document: XmlElement | undefined): ListedPart[] {
-  const listed = childrenOf(document, 'Part').map((part) => {
-    const texts = textsOf(part)
-    const [number = '', etag] = [texts.get('PartNumber')?.trim(), texts.get('ETag')?.trim()]
-    if (!/^\d{1,9}$/.test(number) || !etag) throw malformedXml('every Part needs a PartNumber and an ETag')
-    return { number: Number(number), etag: `"${etag.replaceAll('"', '')}"`, texts }
-  })
+  const listed = childrenOf(document, 'Part').map(listedPart)
   if (listed.length === 0) throw malformedXml('an upload needs at least one Part')
-  if (listed.some(({ number }, at) => at > 0 && number <= listed[at - 1]!.number))
-    throw new S3Error('InvalidPartOrder', 'the parts must be listed in ascending order')
+
+  const isAscending = listed.every(({ number }, index) => index === 0 || number > listed[index - 1]!.number)
+  if (!isAscending) throw new S3Error('InvalidPartOrder', 'the parts must be listed in ascending order')
   return listed
+}
+
+function listedPart(part: XmlElement): ListedPart {
+  const texts = textsOf(part)
+  const number = texts.get('PartNumber')?.trim() ?? ''
+  const etag = texts.get('ETag')?.trim()
+  if (!/^\d{1,9}$/.test(number) || !etag) throw malformedXml('every Part needs a PartNumber and an ETag')
+
+  return { number: Number(number), etag: `"${etag.replaceAll('"', '')}"`, texts }
 }
 
 /** The MD5 of the parts' MD5s, from their ETags. */
 export function md5OfParts(listed: readonly ListedPart[]): Buffer {
-  return hash('md5', Buffer.concat(listed.map(({ etag }) => Buffer.from(etag.slice(1, -1), 'hex'))), 'buffer')
+  const digests = listed.map(({ etag }) => Buffer.from(etag.slice(1, -1), 'hex'))
+  return hash('md5', Buffer.concat(digests), 'buffer')
 }
 
 type ChosenPart = UploadPart & { checksum: Checksum | undefined }
 
 export function chooseParts(listed: readonly ListedPart[], stored: readonly UploadPart[]): ChosenPart[] {
   const byNumber = new Map(stored.map((part) => [part.number, part]))
-  const chosen = listed.map(({ number, etag, texts }) => {
-    const part = byNumber.get(number)
-    const note = part && partNotes.decode(part.note)
-    if (!part || !note || etag !== etagOf(note))
-      throw new S3Error('InvalidPart', `part ${number} was not uploaded, or has another ETag`)
-    const { checksum } = note
-    for (const algorithm of algorithms) {
-      const given = texts.get(`Checksum${algorithm}`)
-      if (given && (checksum?.algorithm !== algorithm || given !== base64(checksum.digest)))
-        throw new S3Error('InvalidPart', `part ${number} was not uploaded with the listed checksum`)
-    }
-    return { ...part, checksum }
-  })
+  const chosen = listed.map((part) => verifiedPart(part, byNumber.get(part.number)))
+
   if (chosen.slice(0, -1).some((part) => part.sizeBytes < s3Limits.partBytesMin))
     throw new S3Error('EntityTooSmall', 'every part except the last must have at least 5 MiB')
   return chosen
+}
+
+/** Throws unless the stored part exists, and has the listed ETag and checksum. */
+function verifiedPart({ number, etag, texts }: ListedPart, stored: UploadPart | undefined): ChosenPart {
+  const note = stored && partNotes.decode(stored.note)
+  if (!stored || !note || etag !== etagOf(note))
+    throw new S3Error('InvalidPart', `part ${number} was not uploaded, or has another ETag`)
+
+  const { checksum } = note
+  for (const algorithm of algorithms) {
+    const given = texts.get(`Checksum${algorithm}`)
+    if (!given) continue
+
+    const matches = checksum?.algorithm === algorithm && given === base64(checksum.digest)
+    if (!matches) throw new S3Error('InvalidPart', `part ${number} was not uploaded with the listed checksum`)
+  }
+
+  return { ...stored, checksum }
 }
 
 /**
@@ -113,22 +133,34 @@ export async function completedAttributes(
 ): Promise<Attributes> {
   const note = uploadNotes.decode(upload.note)
   const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
-  if ((wholeNumber(headers.get('x-amz-mp-object-size'), 'x-amz-mp-object-size') ?? sizeBytes) !== sizeBytes)
+  const declaredBytes = wholeNumber(headers.get('x-amz-mp-object-size'), 'x-amz-mp-object-size')
+  if (declaredBytes !== undefined && declaredBytes !== sizeBytes)
     throw new S3Error('InvalidRequest', 'x-amz-mp-object-size is not the size of the parts')
-  const runs: { sizeBytes: number; count: number }[] = []
-  for (const part of parts)
-    if (runs.at(-1)?.sizeBytes === part.sizeBytes) runs.at(-1)!.count++
-    else runs.push({ sizeBytes: part.sizeBytes, count: 1 })
+
+  const runs = sizeRuns(parts)
   const checksum = await checksumOfParts(note, parts)
   const digests = checksum && Buffer.concat(parts.map((part) => part.checksum!.digest))
   const multipart = { uploadId: upload.id, count: parts.length, isComposite: note.isComposite, runs, digests }
   const attributes = { md5, headers: note.headers, checksum, multipart }
+
   const declared = declaredChecksum(headers)
   if (declared && declared.algorithm !== checksum?.algorithm)
     throw new S3Error('InvalidRequest', `the upload was not created with the checksum algorithm ${declared.algorithm}`)
   if (declared && ![checksumText(attributes), base64(checksum!.digest)].includes(declared.value))
     throw new S3Error('BadDigest', `the parts do not match the ${declared.algorithm} checksum of the object`)
+
   return attributes
+}
+
+/** The sizes of the parts, run-length encoded. */
+function sizeRuns(parts: readonly ChosenPart[]): { sizeBytes: number; count: number }[] {
+  const runs: { sizeBytes: number; count: number }[] = []
+  for (const { sizeBytes } of parts) {
+    const last = runs.at(-1)
+    if (last?.sizeBytes === sizeBytes) last.count++
+    else runs.push({ sizeBytes, count: 1 })
+  }
+  return runs
 }
 
 async function checksumOfParts(
@@ -136,6 +168,7 @@ async function checksumOfParts(
   parts: readonly ChosenPart[],
 ): Promise<Checksum | undefined> {
   if (!algorithm) return undefined
+
   const digested = parts.map(({ checksum, sizeBytes }) => ({ digest: checksum!.digest, sizeBytes }))
   if (!isComposite && isCrc(algorithm)) return { algorithm, digest: combineCrcs(algorithm, digested) }
   const digests = digested.map((part) => part.digest)

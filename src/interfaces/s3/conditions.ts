@@ -11,7 +11,8 @@ export const preconditionFailed = (): S3Error => new S3Error('PreconditionFailed
 
 /** Whether a comma-separated list has this ETag or `*`. As in S3, the quotes may be omitted. */
 export function matchesEtag(list: string, etag: string): boolean {
-  return list.split(',').some((one) => ['*', etag, etag.slice(1, -1)].includes(one.trim()))
+  const accepted = ['*', etag, etag.slice(1, -1)]
+  return list.split(',').some((tag) => accepted.includes(tag.trim()))
 }
 
 /** Rounds a time in milliseconds down to a whole second, the resolution of HTTP dates. */
@@ -25,10 +26,19 @@ export const wholeSeconds = (atMs: number): number => Math.floor(atMs / 1000) * 
 export function isModified(headers: Headers, prefix: string, etag: string, writtenMs: number): boolean {
   const match = headers.get(`${prefix}if-match`)
   const noneMatch = headers.get(`${prefix}if-none-match`)
-  const ageMs = (name: string): number => Date.parse(headers.get(prefix + name) ?? '') - wholeSeconds(writtenMs)
-  if (match === undefined ? ageMs('if-unmodified-since') < 0 : !matchesEtag(match, etag)) throw preconditionFailed()
+  const modifiedMs = wholeSeconds(writtenMs)
+  // NaN if the header is missing or invalid, so that every comparison with it is false.
+  const dateMs = (name: string): number => Date.parse(headers.get(prefix + name) ?? '')
+
+  if (match !== undefined) {
+    if (!matchesEtag(match, etag)) throw preconditionFailed()
+  } else if (dateMs('if-unmodified-since') < modifiedMs) {
+    throw preconditionFailed()
+  }
+
   if (noneMatch !== undefined) return !matchesEtag(noneMatch.replaceAll('W/', ''), etag)
-  return !(ageMs('if-modified-since') >= 0)
+  const isCurrent = dateMs('if-modified-since') >= modifiedMs
+  return !isCurrent
 }
 
 export type WriteCheck = (current: ObjectInfo | undefined) => void
@@ -38,9 +48,11 @@ export function writeCheck(headers: Headers): WriteCheck | undefined {
   const match = headers.get('if-match')
   const noneMatch = headers.get('if-none-match')
   if (match === undefined && noneMatch === undefined) return undefined
+
   return (current) => {
     if (!current && match !== undefined) throw noSuchKey()
     if (!current) return
+
     const etag = etagOf(attributesOf(current))
     if (match !== undefined && !matchesEtag(match, etag)) throw preconditionFailed()
     if (noneMatch !== undefined && matchesEtag(noneMatch, etag)) throw preconditionFailed()
@@ -57,9 +69,13 @@ export function requestedRange(header: string | undefined, sizeBytes: number): B
 /** The range of an UploadPartCopy, which must lie within the source. */
 export function copiedRange(header: string | undefined, sizeBytes: number): Bytes {
   if (header === undefined) return { offset: 0, length: sizeBytes }
-  const [, first = Number.NaN, last = Number.NaN] = /^bytes=(\d+)-(\d+)$/.exec(header)?.map(Number) ?? []
-  if (!(first <= last)) throw new S3Error('InvalidArgument', 'x-amz-copy-source-range must be bytes=FIRST-LAST')
+
+  const match = /^bytes=(\d+)-(\d+)$/.exec(header)
+  const first = Number(match?.[1])
+  const last = Number(match?.[2])
+  if (!match || first > last) throw new S3Error('InvalidArgument', 'x-amz-copy-source-range must be bytes=FIRST-LAST')
   if (last >= sizeBytes) throw invalidRange(sizeBytes)
+
   return { offset: first, length: last - first + 1 }
 }
 

@@ -37,11 +37,13 @@ function ruleOf(given: Children): CorsRule {
   const origins = all('AllowedOrigin')
   const headers = all('AllowedHeader')
   const exposed = all('ExposeHeader')
+
   if (origins.length === 0 || !given.has('AllowedMethod'))
     throw malformedXml('every CORSRule needs an AllowedOrigin and an AllowedMethod')
   if ([...origins, ...headers].some((pattern) => pattern === '' || pattern.split('*').length > 2))
     throw invalid('an origin or header cannot be empty, and has at most one wildcard')
   if (![...headers, ...exposed].every(isName)) throw invalid('the name of a header is not valid')
+
   const maxAgeSeconds = given.integer('MaxAgeSeconds')
   return { id: given.text('ID'), origins, methods: all('AllowedMethod'), headers, exposed, maxAgeSeconds }
 }
@@ -68,13 +70,15 @@ export function corsHeaders(
   rules: readonly CorsRule[],
   { origin, method, headers }: { origin: string; method: string; headers: readonly string[] },
 ): Record<string, string> | undefined {
-  const rule = rules.find(
-    (one) =>
-      one.methods.includes(method) &&
-      one.origins.some((pattern) => matches(pattern, origin)) &&
-      headers.every((name) => one.headers.some((pattern) => matches(pattern.toLowerCase(), name))),
-  )
+  const allows = (rule: CorsRule): boolean => {
+    if (!rule.methods.includes(method)) return false
+    if (!rule.origins.some((pattern) => matches(pattern, origin))) return false
+    return headers.every((name) => rule.headers.some((pattern) => matches(pattern.toLowerCase(), name)))
+  }
+
+  const rule = rules.find(allows)
   if (!rule) return undefined
+
   const isPublic = rule.origins.includes('*')
   const all = {
     'access-control-allow-origin': isPublic ? '*' : origin,
@@ -85,6 +89,7 @@ export function corsHeaders(
     'access-control-expose-headers': rule.exposed.filter(isName).join(', '),
     'access-control-max-age': String(rule.maxAgeSeconds ?? ''),
   }
+
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''))
 }
 

@@ -17,7 +17,8 @@ import { s3Limits } from './limits.ts'
 import type { S3Request } from './request.ts'
 
 export async function getCors(call: S3Call): Promise<Reply> {
-  const rules = decoded(corsRules, await (await call.bucket('read')).document('cors'))
+  const bucket = await call.bucket('read')
+  const rules = decoded(corsRules, await bucket.document('cors'))
   if (!rules) throw new S3Error('NoSuchCORSConfiguration', 'the bucket has no CORS rules')
   return { xml: corsDocument(rules) }
 }
@@ -42,18 +43,17 @@ export class Cors {
   async preflight(incoming: IncomingMessage, request: S3Request, signal: AbortSignal): Promise<Reply> {
     const origin = request.headers.get('origin')
     const method = request.headers.get('access-control-request-method')
-    const headers =
-      request.headers
-        .get('access-control-request-headers')
-        ?.toLowerCase()
-        .match(/[^\s,]+/g) ?? []
+    const headerList = request.headers.get('access-control-request-headers') ?? ''
+    const headers = headerList.toLowerCase().match(/[^\s,]+/g) ?? []
     if (!origin || !method)
       throw new S3Error('InvalidRequest', 'a preflight needs Origin and Access-Control-Request-Method')
     if (headers.length > s3Limits.corsValuesMax)
       throw new S3Error('InvalidRequest', 'the preflight names too many headers')
+
     const rules = await rulesOf(() => this.#folderOfPreflight(incoming, request, signal))
     const allowed = corsHeaders(rules, { origin, method, headers })
     if (!allowed) throw new S3Error('AccessForbidden', 'no CORS rule allows this request')
+
     return { headers: { ...allowed, vary: 'Origin, Access-Control-Request-Method, Access-Control-Request-Headers' } }
   }
 
@@ -71,10 +71,12 @@ export class Cors {
     const { bucket, method } = request
     const origin = request.headers.get('origin')
     if (!origin || bucket === '' || response.hasHeader('access-control-allow-origin')) return
+
     const rules = await rulesOf(async () =>
       grant ? await served.open(grant, bucket, 'read', { signal }) : served.ifOpen(undefined, bucket),
     )
-    response.setHeaders(new Map(Object.entries(corsHeaders(rules, { origin, method, headers: [] }) ?? {})))
+    const headers = corsHeaders(rules, { origin, method, headers: [] }) ?? {}
+    response.setHeaders(new Map(Object.entries(headers)))
   }
 
   /**
@@ -87,21 +89,27 @@ export class Cors {
     signal: AbortSignal,
   ): Promise<OpenFolder | undefined> {
     const { keys, served } = this.#peer
-    const plain = served.ifOpen(undefined, bucket)
+    const publicFolder = served.ifOpen(undefined, bucket)
+    if (publicFolder) return publicFolder
+
     const id = query.get('X-Amz-Credential')?.split('/')[0] ?? query.get('AWSAccessKeyId')
-    if (plain || !id || this.#lookups.waitMs(incoming, id) > 0) return plain
+    if (!id || this.#lookups.waitMs(incoming, id) > 0) return undefined
+
     const grant = await keys.byId(id)
     const open = grant && served.ifOpen(grant, bucket)
     if (!open && this.#lookups.waitMs(incoming, id) > 0) return undefined
     this.#lookups.note(incoming, id, open !== undefined)
-    return open ?? (grant && (await served.open(grant, bucket, 'read', { signal })))
+
+    if (open) return open
+    return grant && (await served.open(grant, bucket, 'read', { signal }))
   }
 }
 
 async function rulesOf(find: () => Promise<OpenFolder | undefined>): Promise<readonly CorsRule[]> {
   try {
     const folder = await find()
-    return decoded(corsRules, folder && (await documentOf(folder.state.nodes, folder.state.state, 'cors'))) ?? []
+    const document = folder && (await documentOf(folder.state.nodes, folder.state.state, 'cors'))
+    return decoded(corsRules, document) ?? []
   } catch {
     // Hide the error, which would reveal information about the folder to an unauthenticated client.
     return []

@@ -37,17 +37,19 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
   const deletions = childrenOf(document, 'Object').map(deletionOf)
   if (deletions.length < 1 || deletions.length > s3Limits.deletesMax)
     throw malformedXml(`a request must list between 1 and ${s3Limits.deletesMax} objects`)
+
   const isQuiet = childrenOf(document, 'Quiet').some((quiet) => textOf(quiet).trim() === 'true')
   const bypasses = asksToBypass(call)
+
   const resultOf = async (deletion: Deletion): Promise<Markup | undefined> => {
     const named = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
     try {
       const version = await remove(bucket, bypasses, deletion)
-      const marker =
-        version &&
-        'isDeleteMarker' in version &&
-        fields({ DeleteMarker: true, DeleteMarkerVersionId: version.versionId })
-      return isQuiet ? undefined : element('Deleted', [named, marker])
+      if (isQuiet) return undefined
+
+      const isMarker = version !== undefined && 'isDeleteMarker' in version
+      const marker = isMarker && fields({ DeleteMarker: true, DeleteMarkerVersionId: version.versionId })
+      return element('Deleted', [named, marker])
     } catch (error) {
       const { code, message, status } = s3ErrorOf(error)
       // Fail the whole request on a server error: clients retry requests, but not single keys. A retry is harmless.
@@ -55,12 +57,14 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
       return element('Error', [named, fields({ Code: code, Message: message })])
     }
   }
+
   // Start all deletions at once, so that the bucket can batch them into shared commits.
   const settled = await Promise.allSettled(deletions.map(resultOf))
   const results = settled.map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
   })
+
   return { xml: resultDocument('DeleteResult', results) }
 }
 
@@ -69,6 +73,7 @@ function deletionOf(object: XmlElement): Deletion {
   const key = texts.get('Key')
   const etag = texts.get('ETag')
   if (!key) throw malformedXml('every Object needs a Key')
+
   return {
     key,
     version: texts.get('VersionId') || undefined,
@@ -86,6 +91,7 @@ async function remove(
 ): Promise<ObjectInfo | DeleteMarker | undefined> {
   const versionId = versionIdOf(version)
   const sizeBytes = wholeNumber(size, 'the size')
+
   const check: WriteCheck = (current) => {
     checkEtag?.(current)
     if (!current) return
@@ -93,11 +99,15 @@ async function remove(
     if (modified !== undefined && wholeSeconds(Date.parse(modified)) !== wholeSeconds(current.writtenMs))
       throw preconditionFailed()
   }
+
   const write = { key: checkedKey(key), check }
   if (versionId === undefined) return await bucket.write({ ...write, object: undefined })
+
   return await bucket.deleteVersion({ ...write, versionId, bypasses }).catch(async (error: unknown) => {
     // A conditional deletion of a version that is already gone succeeds. That is safe, since IDs are never reused.
-    if (codeOf(error) === 'NoSuchKey' && versionId !== 'null' && !(await bucket.head(key, versionId))) return undefined
+    const mayBeGone = codeOf(error) === 'NoSuchKey' && versionId !== 'null'
+    if (mayBeGone && !(await bucket.head(key, versionId))) return undefined
+
     if (codeOf(error) !== 'BUCKET_STATE') throw error
     throw notImplemented('deleting an earlier version in a bucket without versioning')
   })

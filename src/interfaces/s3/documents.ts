@@ -26,6 +26,7 @@ export async function readDocument(body: AsyncIterable<Uint8Array>, root: string
     if (!(error instanceof XmlError)) throw error
     throw new S3Error(error.code === 'XML_TOO_LARGE' ? 'MaxMessageLengthExceeded' : 'MalformedXML', error.message)
   })
+
   if (parsed && parsed.name !== root) throw malformedXml(`the root element must be ${root}`)
   return parsed
 }
@@ -49,6 +50,7 @@ export class Children {
     const hasText = parent.children.some((child) => typeof child === 'string' && child.trim() !== '')
     if (hasText || children.some(({ name }) => !allowed.includes(name)))
       throw malformedXml(`${parent.name} can contain only ${allowed.join(', ')}`)
+
     this.size = children.length
     this.#parent = parent
   }
@@ -78,13 +80,15 @@ export class Children {
 
   integer(name: string): number | undefined {
     const text = this.text(name)?.trim()
-    if (text !== undefined && !/^(?!-0)-?\d{1,15}$/.test(text)) throw malformedXml(`${name} must be an integer`)
-    return text === undefined ? undefined : Number(text)
+    if (text === undefined) return undefined
+    if (!/^(?!-0)-?\d{1,15}$/.test(text)) throw malformedXml(`${name} must be an integer`)
+    return Number(text)
   }
 
   /** The text of the child `name`. Throws unless the child exists and its text is one of `words`. */
   word<const T extends string>(name: string, words: readonly T[]): T {
-    const word = words.find((one) => one === this.text(name)?.trim())
+    const text = this.text(name)?.trim()
+    const word = words.find((allowed) => allowed === text)
     if (!word) throw malformedXml(`${name} must be ${words.join(' or ')}`)
     return word
   }
@@ -122,8 +126,12 @@ export function resultDocument(root: string, ...content: Content[]): Markup {
 /** One element for each value that is defined. */
 export function fields(values: Record<string, Content | true>): Markup[] {
   const elements: Markup[] = []
-  for (const [name, value] of Object.entries(values))
-    if (value !== undefined) elements.push(element(name, typeof value === 'boolean' ? String(value) : value))
+  for (const [name, value] of Object.entries(values)) {
+    if (value === undefined) continue
+
+    const content = typeof value === 'boolean' ? String(value) : value
+    elements.push(element(name, content))
+  }
   return elements
 }
 
@@ -132,9 +140,9 @@ export function fields(values: Record<string, Content | true>): Markup[] {
  * Clients whose parsers reject those ask for `encoding-type=url`.
  */
 export function exactText(text: string): Content {
-  return text
-    .split(/([^\t\n\r\x20-\uFFFD])/)
-    .map((part, at) => (at % 2 === 0 ? part : { xml: `&#x${part.charCodeAt(0).toString(16)};` }))
+  // Because the pattern captures, the forbidden characters end up at the odd indexes.
+  const parts = text.split(/([^\t\n\r\x20-\uFFFD])/)
+  return parts.map((part, index) => (index % 2 === 0 ? part : { xml: `&#x${part.charCodeAt(0).toString(16)};` }))
 }
 
 const lastDateMs = Date.UTC(9999, 11, 31)

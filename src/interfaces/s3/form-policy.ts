@@ -8,9 +8,15 @@ import { algorithmV4, type Claim, credentialPattern, Signer, wrongSignature } fr
 /** The values of a form's fields, by lowercase name. */
 export type FormFields = ReadonlyMap<string, string>
 
+interface FieldCondition {
+  name: string
+  value: string
+  isPrefix: boolean
+}
+
 export interface Policy {
   expiresMs: number
-  conditions: { name: string; value: string; isPrefix: boolean }[]
+  conditions: FieldCondition[]
   bytesMin: number
   bytesMax: number
 }
@@ -29,24 +35,28 @@ export function policyOf(encoded: string): Policy {
   const expiresMs = typeof expiration === 'string' ? timeOf(expiration) : undefined
   if (expiresMs === undefined || !Array.isArray(conditions))
     throw invalid('a policy needs an expiration in ISO 8601 and a list of conditions')
+
   const policy: Policy = { expiresMs, conditions: [], bytesMin: 0, bytesMax: Infinity }
   for (const [operator, first, second] of conditions.flatMap(triplesOf)) {
     const kind = typeof operator === 'string' ? operator.toLowerCase() : ''
     if (kind === 'content-length-range') {
       policy.bytesMin = Math.max(policy.bytesMin, sizeOf(first))
       policy.bytesMax = Math.min(policy.bytesMax, sizeOf(second))
-      continue
+    } else {
+      policy.conditions.push(fieldCondition(kind, first, second))
     }
-    if (
-      !['eq', 'starts-with'].includes(kind) ||
-      typeof first !== 'string' ||
-      first[0] !== '$' ||
-      typeof second !== 'string'
-    )
-      throw invalid('a policy condition must compare a $field with a string by eq or starts-with')
-    policy.conditions.push({ name: first.slice(1).toLowerCase(), value: second, isPrefix: kind !== 'eq' })
   }
+
   return policy
+}
+
+function fieldCondition(kind: string, field: unknown, value: unknown): FieldCondition {
+  const isComparison = kind === 'eq' || kind === 'starts-with'
+  const isField = typeof field === 'string' && field.startsWith('$')
+  if (!isComparison || !isField || typeof value !== 'string')
+    throw invalid('a policy condition must compare a $field with a string by eq or starts-with')
+
+  return { name: field.slice(1).toLowerCase(), value, isPrefix: kind !== 'eq' }
 }
 
 function parsed(encoded: string): { expiration?: unknown; conditions?: unknown } | null {
@@ -59,8 +69,10 @@ function parsed(encoded: string): { expiration?: unknown; conditions?: unknown }
   }
 }
 
+/** Brings a condition into the form `[operator, operand, operand]`. An object gives one `eq` for each of its fields. */
 function triplesOf(condition: unknown): unknown[][] {
   if (Array.isArray(condition) && condition.length === 3) return [condition]
+
   const pairs = typeof condition === 'object' && !Array.isArray(condition) ? Object.entries(condition ?? {}) : []
   if (pairs.length === 0) throw invalid('a policy condition must be an object with a field, or a list of three values')
   return pairs.map(([name, value]) => ['eq', `$${name}`, value])
@@ -74,17 +86,24 @@ function sizeOf(value: unknown): number {
 
 /** Every condition must hold, and every field except the `unconditioned` ones must have a condition. */
 export function requireAllowed({ conditions }: Policy, fields: FormFields): void {
-  for (const { name, value, isPrefix } of conditions) {
-    const given = fields.get(name) ?? ''
-    // Check the prefix of every content type in a comma-separated list, because browsers use the last one.
-    const each = name === 'content-type' ? given.split(',').map((type) => type.trim()) : [given]
-    if (isPrefix ? !each.every((one) => one.startsWith(value)) : given !== value)
-      throw denied(`the field '${name}' does not meet the policy`)
+  for (const condition of conditions) {
+    const given = fields.get(condition.name) ?? ''
+    if (!meets(given, condition)) throw denied(`the field '${condition.name}' does not meet the policy`)
   }
+
   const named = new Set(conditions.map(({ name }) => name))
-  for (const name of fields.keys())
+  for (const name of fields.keys()) {
     if (!named.has(name) && !unconditioned.test(name))
       throw denied(`the policy has no condition on the field '${name}'`)
+  }
+}
+
+function meets(given: string, { name, value, isPrefix }: FieldCondition): boolean {
+  if (!isPrefix) return given === value
+  if (name !== 'content-type') return given.startsWith(value)
+
+  // Check the prefix of every content type in a comma-separated list, because browsers use the last one.
+  return given.split(',').every((type) => type.trim().startsWith(value))
 }
 
 export function requiredField(fields: FormFields, name: string): string {
@@ -97,9 +116,13 @@ export function formClaim(fields: FormFields, { expiresMs }: Policy): Claim {
   const isV4 = fields.has('x-amz-algorithm')
   const signature = requiredField(fields, isV4 ? 'x-amz-signature' : 'signature')
   const credential = requiredField(fields, isV4 ? 'x-amz-credential' : 'awsaccesskeyid')
-  const [, keyId = credential, scope, , region] = (isV4 && credentialPattern.exec(credential)) || []
+
+  // In version 2, the credential is the key ID itself.
+  const parts = isV4 ? credentialPattern.exec(credential) : null
+  const [, keyId = credential, scope, , region] = parts ?? []
   if (isV4 && (!scope || fields.get('x-amz-algorithm') !== algorithmV4))
     throw new S3Error('InvalidArgument', `the form needs the algorithm ${algorithmV4} and a credential for s3`)
+
   const policy = requiredField(fields, 'policy')
   return {
     keyId,

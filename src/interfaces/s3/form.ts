@@ -37,18 +37,19 @@ export class Form {
     const fields = this.#fields
     const { bucket } = this.#request
     if (!fields.has('policy')) throw new S3Error('AccessDenied', 'a form must have a signed policy')
+
     const filename = Buffer.from(file.filename, 'latin1').toString().split(/[/\\]/).at(-1)!
-    fields.set(
-      'key',
-      checkedKey(
-        requiredField(fields, 'key').replace(/\$\{filename\}/g, () => filename.slice(0, s3Limits.keyBytesMax + 1)),
-      ),
+    const key = requiredField(fields, 'key').replace(/\$\{filename\}/g, () =>
+      filename.slice(0, s3Limits.keyBytesMax + 1),
     )
+    fields.set('key', checkedKey(key))
     if ((fields.get('bucket') ?? bucket) !== bucket) throw new S3Error('AccessDenied', 'the form is for another bucket')
     fields.set('bucket', bucket)
+
     const policy = policyOf(requiredField(fields, 'policy'))
     const claim = formClaim(fields, policy)
     requireAllowed(policy, fields)
+
     const headers = await headersOf(fields)
     const request = {
       ...this.#request,
@@ -65,13 +66,15 @@ export class Form {
     const { headers = {} } = await operationOf(call.request)(call)
     const { bucket, key, rawPath } = call.request
     const { etag = '' } = headers
+
     const redirect = URL.parse(this.#fields.get('success_action_redirect') ?? this.#fields.get('redirect') ?? '')
     if (redirect && /^https?:$/.test(redirect.protocol)) {
       for (const [name, value] of Object.entries({ bucket, key, etag })) redirect.searchParams.append(name, value)
       return { status: 303, headers: { ...headers, location: redirect.href } }
     }
+
     const location = `${origin}${rawPath.replace(/\/$/, '')}/${encodePath(key)}`
-    const status = [200, 201].find((one) => String(one) === this.#fields.get('success_action_status')) ?? 204
+    const status = this.#successStatus()
     const xml = element(
       'PostResponse',
       elements({ Location: location, Bucket: bucket, Key: exactText(key), ETag: etag }),
@@ -79,13 +82,21 @@ export class Form {
     return { status, headers: { ...headers, location }, ...(status === 201 && { xml }) }
   }
 
+  #successStatus(): number {
+    const asked = this.#fields.get('success_action_status')
+    return asked === '200' || asked === '201' ? Number(asked) : 204
+  }
+
   async #readFields(): Promise<Part> {
     for (let next = await this.#parts.next(); !next.done; next = await this.#parts.next()) {
       const name = next.value.name.toLowerCase()
       if (name === 'file') return next.value
+
       if (this.#fields.has(name)) throw new S3Error('InvalidArgument', `the form has the field '${name}' twice`)
-      this.#fields.set(name, (await buffer(next.value.content)).toString())
+      const value = await buffer(next.value.content)
+      this.#fields.set(name, value.toString())
     }
+
     throw oneFile()
   }
 
@@ -93,29 +104,36 @@ export class Form {
   async *#content(file: Part, { bytesMin, bytesMax }: Policy): AsyncGenerator<Buffer> {
     let sizeBytes = 0
     this.#leftBytes = Infinity
+
     for await (const piece of file.content) {
       sizeBytes += piece.byteLength
       if (sizeBytes > bytesMax) throw new S3Error('EntityTooLarge', `the policy allows at most ${bytesMax} bytes`)
       yield Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength)
     }
+
     this.#leftBytes = s3Limits.formBytesMax
-    for await (const { name } of this.#parts) if (name.toLowerCase() === 'file') throw oneFile()
+    for await (const { name } of this.#parts) {
+      if (name.toLowerCase() === 'file') throw oneFile()
+    }
     if (sizeBytes < bytesMin) throw new S3Error('EntityTooSmall', `the policy requires at least ${bytesMin} bytes`)
   }
 
   async *#bounded(wire: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    for await (const piece of wire)
-      for (let at = 0; at < piece.byteLength; ) {
+    for await (const piece of wire) {
+      let offset = 0
+      while (offset < piece.byteLength) {
         if (this.#leftBytes === 0)
           throw new S3Error(
             'MaxPostPreDataLengthExceededError',
             `the fields of a form take at most ${s3Limits.formBytesMax} bytes`,
           )
-        const slice = piece.subarray(at, at + this.#leftBytes)
-        at += slice.byteLength
+
+        const slice = piece.subarray(offset, offset + this.#leftBytes)
+        offset += slice.byteLength
         this.#leftBytes -= slice.byteLength
         yield slice
       }
+    }
   }
 }
 
@@ -125,17 +143,21 @@ async function headersOf(fields: FormFields): Promise<Map<string, string>> {
   const headers = new Map([['transfer-encoding', 'chunked']])
   for (const [field, value] of fields) {
     const name = field === 'acl' ? 'x-amz-acl' : field
-    if (/^x-amz-(algorithm|credential|signature)$/.test(name)) continue
-    if (!name.startsWith('x-amz-') && name !== 'content-md5' && !standardHeaders.includes(name)) continue
+    const isSignature = /^x-amz-(algorithm|credential|signature)$/.test(name)
+    const isHeader = name.startsWith('x-amz-') || name === 'content-md5' || standardHeaders.includes(name)
+    if (isSignature || !isHeader) continue
+
     if (!isHeaderName(name) || name.startsWith('x-amz-copy-source'))
       throw new S3Error('InvalidArgument', `a form cannot have the field '${name}'`)
     headers.set(name, headerValueOf(value))
   }
+
   const tagging = fields.get('tagging')
-  if (!tagging) return headers
-  const tags = tagSetIn(await readSettings(new Blob([tagging]).stream(), 'Tagging'))
-  return headers.set(
-    'x-amz-tagging',
-    tags.map(({ name, value }) => `${encodeComponent(name)}=${encodeComponent(value)}`).join('&'),
-  )
+  if (tagging) {
+    const tags = tagSetIn(await readSettings(new Blob([tagging]).stream(), 'Tagging'))
+    const pairs = tags.map(({ name, value }) => `${encodeComponent(name)}=${encodeComponent(value)}`)
+    headers.set('x-amz-tagging', pairs.join('&'))
+  }
+
+  return headers
 }

@@ -19,7 +19,8 @@ const ruleNames = ['ID Status Prefix Filter', ...actionNames, ...transitionNames
 const invalid = (why: string): S3Error => new S3Error('InvalidArgument', why)
 
 export async function getLifecycle(call: S3Call): Promise<Reply> {
-  const rules = decoded(lifecycleRules, await (await call.bucket('read')).document('lifecycle'))
+  const bucket = await call.bucket('read')
+  const rules = decoded(lifecycleRules, await bucket.document('lifecycle'))
   if (!rules) throw new S3Error('NoSuchLifecycleConfiguration', 'the bucket has no lifecycle rules')
   return { xml: lifecycleDocument(rules) }
 }
@@ -35,6 +36,7 @@ export async function putLifecycle(call: S3Call): Promise<Reply> {
 export async function expiryHeader(bucket: Bucket, object: ObjectInfo): Promise<Reply['headers']> {
   const expiry = await bucket.expiryOf(object)
   if (!expiry) return undefined
+
   const date = dateOf(expiry.atMs).toUTCString()
   const id = encodeComponent(expiry.ruleId)
   return { 'x-amz-expiration': `expiry-date="${date}", rule-id="${id}"` }
@@ -44,6 +46,7 @@ export function lifecycleRulesIn(document: XmlElement): LifecycleRule[] {
   const given = new Children(document, 'Rule').groups('Rule', ruleNames)
   if (given.length < 1 || given.length > bucketLimits.rulesMax)
     throw malformedXml(`a configuration must have between 1 and ${bucketLimits.rulesMax} lifecycle rules`)
+
   const rules = given.map(ruleOf)
   if (new Set(rules.map(({ id }) => id)).size < rules.length) throw invalid('two rules have the same ID')
   return rules
@@ -53,6 +56,7 @@ function ruleOf(given: Children, position: number): LifecycleRule {
   const isEnabled = given.word('Status', ['Enabled', 'Disabled']) === 'Enabled'
   if (transitionNames.some((name) => given.has(name))) throw notImplemented('a transition to another storage class')
   if (!actionNames.some((name) => given.has(name))) throw new S3Error('InvalidRequest', 'a rule needs an action')
+
   const noncurrent = given.group('NoncurrentVersionExpiration', 'NoncurrentDays NewerNoncurrentVersions')
   const abort = given.group('AbortIncompleteMultipartUpload', 'DaysAfterInitiation')
   const rule = {
@@ -65,9 +69,12 @@ function ruleOf(given: Children, position: number): LifecycleRule {
       : undefined,
     abortUploadDays: abort && positive(abort, 'DaysAfterInitiation'),
   }
-  const needsObject = rule.tags.length > 0 || (rule.sizeAbove ?? rule.sizeBelow) !== undefined
+
+  const hasSizeFilter = rule.sizeAbove !== undefined || rule.sizeBelow !== undefined
+  const needsObject = rule.tags.length > 0 || hasSizeFilter
   if (needsObject && (abort || rule.expiresLoneMarkers))
     throw new S3Error('InvalidRequest', 'uploads and delete markers cannot be selected by tags or size')
+
   const id = given.text('ID') || hash('sha256', JSON.stringify([position, rule])).slice(0, 20)
   if (id.length > s3Limits.ruleIdCharactersMax)
     throw invalid(`the ID of a rule can have at most ${s3Limits.ruleIdCharactersMax} characters`)
@@ -79,11 +86,15 @@ function filterOf(rule: Children): Pick<LifecycleRule, 'isUnfiltered' | 'prefix'
   if (rule.has('Prefix') === rule.has('Filter')) throw malformedXml('a rule needs either a Filter or a Prefix')
   if (filter?.has('And') && filter.size > 1)
     throw malformedXml('a Filter with And must have all its conditions inside the And')
+
   const conditions = filter?.group('And', conditionNames) ?? filter ?? rule
   const sizeAbove = conditions.integer('ObjectSizeGreaterThan')
   const sizeBelow = conditions.integer('ObjectSizeLessThan')
-  if ((sizeAbove ?? 0) < 0 || (sizeBelow ?? Infinity) <= (sizeAbove ?? 0))
+  const lowerBound = sizeAbove ?? 0
+  const upperBound = sizeBelow ?? Infinity
+  if (lowerBound < 0 || upperBound <= lowerBound)
     throw invalid('ObjectSizeGreaterThan must be at least 0, and below ObjectSizeLessThan')
+
   const prefix = conditions.text('Prefix')
   return { isUnfiltered: !filter, prefix: prefix && checkedKey(prefix), tags: tagsIn(conditions), sizeAbove, sizeBelow }
 }
@@ -93,12 +104,15 @@ function expirationOf(
 ): Pick<LifecycleRule, 'expireDays' | 'expireAtMs' | 'expiresLoneMarkers'> {
   const none = { expireDays: undefined, expireAtMs: undefined, expiresLoneMarkers: false }
   if (!given) return none
+
   const marker = 'ExpiredObjectDeleteMarker'
   const expiresLoneMarkers = given.has(marker) && given.word(marker, ['true', 'false']) === 'true'
-  if (given.size === 0 || [given.has('Days'), given.has('Date'), expiresLoneMarkers].filter(Boolean).length > 1)
-    throw malformedXml(`Expiration needs one of Days, Date and ${marker}`)
+  const triggerCount = [given.has('Days'), given.has('Date'), expiresLoneMarkers].filter(Boolean).length
+  if (given.size === 0 || triggerCount > 1) throw malformedXml(`Expiration needs one of Days, Date and ${marker}`)
+
   if (given.has('Days')) return { ...none, expireDays: positive(given, 'Days') }
   if (!given.has('Date')) return { ...none, expiresLoneMarkers }
+
   const expireAtMs = timeOf(given.text('Date')!)
   if (expireAtMs === undefined || expireAtMs % dayMs !== 0) throw invalid('Date must be midnight UTC, in ISO 8601')
   return { ...none, expireAtMs }
@@ -117,19 +131,16 @@ export function lifecycleDocument(rules: readonly LifecycleRule[]): Markup {
 
 function describeRule(rule: LifecycleRule): Markup {
   const { expireDays, expireAtMs, noncurrentDays, noncurrentKept, abortUploadDays } = rule
-  const conditions = [
-    ...fields({ Prefix: rule.prefix, ObjectSizeGreaterThan: rule.sizeAbove, ObjectSizeLessThan: rule.sizeBelow }),
-    ...tagElements(rule.tags),
-  ]
   const hasAction = (expireDays ?? expireAtMs ?? noncurrentDays ?? abortUploadDays) !== undefined
   const expiration = fields({
     Days: expireDays,
     Date: expireAtMs === undefined ? undefined : dateOf(expireAtMs).toISOString(),
     ExpiredObjectDeleteMarker: rule.expiresLoneMarkers || (hasAction ? undefined : false),
   })
+
   return element('Rule', [
     element('ID', rule.id),
-    rule.isUnfiltered ? conditions : element('Filter', conditions.length > 1 ? element('And', conditions) : conditions),
+    describeFilter(rule),
     fields({
       Status: rule.isEnabled ? 'Enabled' : 'Disabled',
       Expiration: expiration.length > 0 ? expiration : undefined,
@@ -138,4 +149,15 @@ function describeRule(rule: LifecycleRule): Markup {
       AbortIncompleteMultipartUpload: abortUploadDays && fields({ DaysAfterInitiation: abortUploadDays }),
     }),
   ])
+}
+
+function describeFilter(rule: LifecycleRule): Markup | Markup[] {
+  const conditions = [
+    ...fields({ Prefix: rule.prefix, ObjectSizeGreaterThan: rule.sizeAbove, ObjectSizeLessThan: rule.sizeBelow }),
+    ...tagElements(rule.tags),
+  ]
+
+  if (rule.isUnfiltered) return conditions
+  if (conditions.length > 1) return element('Filter', element('And', conditions))
+  return element('Filter', conditions)
 }

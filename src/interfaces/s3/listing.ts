@@ -21,12 +21,14 @@ export class Listing {
     this.delimiter = query.get('delimiter') ?? ''
     this.limit = pageSize(query, limitName)
     this.#encoding = query.get('encoding-type')
-    if ((this.#encoding ?? 'url') !== 'url') throw new S3Error('InvalidArgument', 'encoding-type must be url')
+    if (this.#encoding !== undefined && this.#encoding !== 'url')
+      throw new S3Error('InvalidArgument', 'encoding-type must be url')
   }
 
   /** A key or a part of one, encoded as the client asked. */
   text(key: string | undefined): Content {
-    return key && (this.#encoding ? encodePath(key) : exactText(key))
+    if (!key) return key
+    return this.#encoding ? encodePath(key) : exactText(key)
   }
 
   describe({ prefixes, next }: Page<unknown>): Markup[] {
@@ -48,11 +50,16 @@ export async function listObjects(call: S3Call): Promise<Reply> {
   const { query, bucket: name } = call.request
   const isV2 = query.has('list-type')
   if (isV2 && query.get('list-type') !== '2') throw new S3Error('InvalidArgument', 'list-type must be 2')
+
   const listing = new Listing(call.request, 'max-keys')
   const token = query.get('continuation-token')
-  const after = token ? keyOfToken(token) : (query.get(isV2 ? 'start-after' : 'marker') ?? '')
+
+  const marker = query.get(isV2 ? 'start-after' : 'marker') ?? ''
+  const after = token ? keyOfToken(token) : marker
+
   const bucket = await call.bucket('read')
   const page = listing.limit === 0 ? emptyPage : await bucket.list({ ...listing, after })
+
   const position = isV2
     ? {
         KeyCount: page.items.length + page.prefixes.length,
@@ -61,6 +68,7 @@ export async function listObjects(call: S3Call): Promise<Reply> {
         NextContinuationToken: page.next && tokenOf(page.next.after),
       }
     : { Marker: listing.text(after), NextMarker: listing.text(page.next?.after) }
+
   const hasOwner = !isV2 || query.get('fetch-owner') === 'true'
   const contents = page.items.map((item) =>
     element('Contents', [describeKey(listing, item), describeContent(item), hasOwner && ownerElement]),
@@ -75,8 +83,10 @@ export async function listVersions(call: S3Call): Promise<Reply> {
   const after = query.get('key-marker') ?? ''
   const afterVersion = query.get('version-id-marker') || undefined
   if (afterVersion && !after) throw new S3Error('InvalidArgument', 'version-id-marker needs a key-marker')
+
   const bucket = await call.bucket('read')
   const page = listing.limit === 0 ? emptyPage : await bucket.versions({ ...listing, after, afterVersion })
+
   const head = fields({
     Name: name,
     MaxKeys: listing.limit,

@@ -19,9 +19,11 @@ export async function listUploads(call: S3Call): Promise<Reply> {
   const listing = new Listing(call.request, 'max-uploads')
   const after = query.get('key-marker') ?? ''
   const afterId = query.get('upload-id-marker') ?? ''
+
   const { folder } = await call.bucket('read')
   const all = await call.served.uploadHosts.list(folder, { signal: call.signal })
   const page = listing.limit === 0 ? emptyPage : pageOf(all, listing, after, afterId)
+
   const head = fields({
     Bucket: bucket,
     MaxUploads: listing.limit,
@@ -46,28 +48,48 @@ function pageOf(
   after: string,
   afterId: string,
 ): Page<ListedUpload> {
+  const matching = all.filter(({ key }) => key.startsWith(prefix)).sort((a, b) => compareKeys(a.key, b.key))
   const page: Page<ListedUpload> = { items: [], prefixes: [], next: undefined }
   let last: Page<ListedUpload>['next']
-  for (const upload of all.filter(({ key }) => key.startsWith(prefix)).sort((a, b) => compareKeys(a.key, b.key))) {
-    const at = delimiter === '' ? -1 : upload.key.indexOf(delimiter, prefix.length)
-    const name = at < 0 ? upload.key : upload.key.slice(0, at + delimiter.length)
-    const isAfter = name === after ? at < 0 && afterId !== '' && upload.id > afterId : compareKeys(name, after) > 0
-    if (!isAfter || (at >= 0 && name === last?.after)) continue
+
+  for (const upload of matching) {
+    const commonPrefix = commonPrefixOf(upload.key, prefix, delimiter)
+    const isPrefix = commonPrefix !== undefined
+    const name = commonPrefix ?? upload.key
+
+    // At the key marker itself, only uploads after the ID marker remain.
+    const isAfterId = !isPrefix && afterId !== '' && upload.id > afterId
+    const isAfterMarker = name === after ? isAfterId : compareKeys(name, after) > 0
+    const isListedAlready = isPrefix && name === last?.after
+    if (!isAfterMarker || isListedAlready) continue
+
     if (page.items.length + page.prefixes.length === limit) return { ...page, next: last }
-    if (at < 0) page.items.push(upload)
-    else page.prefixes.push(name)
-    last = { after: name, afterVersion: at < 0 ? upload.id : '' }
+
+    if (isPrefix) page.prefixes.push(name)
+    else page.items.push(upload)
+    last = { after: name, afterVersion: isPrefix ? '' : upload.id }
   }
+
   return page
+}
+
+/** The key up to and including the first delimiter after the prefix. Undefined if there is no such delimiter. */
+function commonPrefixOf(key: string, prefix: string, delimiter: string): string | undefined {
+  if (delimiter === '') return undefined
+
+  const index = key.indexOf(delimiter, prefix.length)
+  return index < 0 ? undefined : key.slice(0, index + delimiter.length)
 }
 
 export async function listParts(call: S3Call): Promise<Reply> {
   const { query, bucket, key } = call.request
   const listing = new Listing(call.request, 'max-parts')
   const after = wholeNumber(query.get('part-number-marker'), 'part-number-marker') ?? 0
+
   const upload = requestedUpload(call, await call.bucket('read'))
   const rest = call.uploads.parts(upload).filter(({ number }) => number > after)
   const page = rest.slice(0, listing.limit)
+
   const head = fields({
     Bucket: bucket,
     Key: listing.text(key),

@@ -28,10 +28,12 @@ export async function createUpload(call: S3Call): Promise<Reply> {
   const { request, served, signal } = call
   if (request.headers.has('if-match') || request.headers.has('if-none-match'))
     throw notImplemented('If-Match or If-None-Match in CreateMultipartUpload')
+
   const note = uploadNoteOf(request, call.grant.id)
   const bucket = await call.bucket('write')
   await requireLockable(bucket, note)
   const { id } = await served.uploadHosts.create(bucket.folder, request.key, uploadNotes.encode(note), { signal })
+
   const type = note.algorithm && (note.isComposite ? 'COMPOSITE' : 'FULL_OBJECT')
   const result = fields({ Bucket: request.bucket, Key: exactText(request.key), UploadId: id })
   return {
@@ -43,7 +45,9 @@ export async function createUpload(call: S3Call): Promise<Reply> {
 export function requestedUpload({ uploads, request, grant }: S3Call, { folder }: Bucket): Upload {
   const upload = uploads.find(folder, request.key, request.query.get('uploadId') ?? '')
   if (!upload) throw unknownUpload()
-  if (grant.isAppendOnly && request.method !== 'GET' && uploadNotes.decode(upload.note).creator !== grant.id)
+
+  const isChange = request.method !== 'GET'
+  if (grant.isAppendOnly && isChange && uploadNotes.decode(upload.note).creator !== grant.id)
     throw new S3Error('AccessDenied', "this key is append-only, and cannot change another key's upload")
   return upload
 }
@@ -55,27 +59,33 @@ export async function uploadPart(call: S3Call): Promise<Reply> {
   const upload = requestedUpload(call, bucket)
   using _active = uploads.keepActive(upload)
   const { algorithm } = uploadNotes.decode(upload.note)
+
   const store = async (pieces: DigestedContent, expectedBytes: number): Promise<UploadPart> => {
     await uploads.requireRoom(expectedBytes)
     await using content = await served.ingest(bucket.folder, pieces, { signal })
     // Check the space again: the size may have been unknown, and other parts arrive concurrently.
     await uploads.requireRoom(0)
+
     const part = { number, cid: content.cid, sizeBytes: content.sizeBytes, note: partNotes.encode(pieces) }
     return await uploads.putPart(bucket.folder, upload, part)
   }
+
   if (!request.headers.has('x-amz-copy-source')) {
     requireLength(request)
     const body = call.body({ algorithm })
     await store(body, declaredLength(request) ?? 0)
+
     const { md5, checksum } = body
     const echoed = checksum && { [checksumHeader(checksum.algorithm)]: base64(checksum.digest) }
     return { headers: { etag: etagOf({ md5 }), ...echoed } }
   }
+
   const { bucket: source, object } = await copySource(call)
   const range = copiedRange(request.headers.get('x-amz-copy-source-range'), object.sizeBytes)
   const copy = new DigestedContent(served.read(source.folder, object.cid, { signal, ...range }), algorithm)
   using _ = call.keepAlive()
   const { writtenMs } = await store(copy, range.length)
+
   const result = {
     LastModified: dateOf(writtenMs).toISOString(),
     ETag: etagOf(copy),
@@ -91,6 +101,7 @@ export async function completeUpload(call: S3Call): Promise<Reply> {
   const { request } = call
   const bucket = await call.bucket('write')
   const listed = listedParts(await readDocument(call.body({ ignoresChecksum: true }), 'CompleteMultipartUpload'))
+
   using _ = call.keepAlive()
   const object = await complete(call, bucket, listed).catch(async (error: unknown) => {
     // A retry after a lost reply finds the upload gone, or fails its precondition on the object that it created. Report
@@ -98,10 +109,13 @@ export async function completeUpload(call: S3Call): Promise<Reply> {
     const mayBeRepeated = codeOf(error) === 'UPLOAD_UNKNOWN' || codeOf(error) === 'PreconditionFailed'
     const current = mayBeRepeated ? await bucket.head(request.key) : undefined
     if (!current || 'isDeleteMarker' in current) throw error
+
     const { md5, multipart } = attributesOf(current)
-    if (multipart?.uploadId !== request.query.get('uploadId') || !md5OfParts(listed).equals(md5)) throw error
+    const isFromThisUpload = multipart?.uploadId === request.query.get('uploadId') && md5OfParts(listed).equals(md5)
+    if (!isFromThisUpload) throw error
     return current
   })
+
   const attributes = attributesOf(object)
   const result = { Location: request.rawPath, Bucket: request.bucket, Key: exactText(request.key) }
   const described = fields({ ...result, ETag: etagOf(attributes), ...checksumFields(attributes) })
@@ -117,6 +131,7 @@ async function complete(call: S3Call, bucket: Bucket, listed: readonly ListedPar
   return await uploads.complete(upload, async (stored) => {
     const parts = chooseParts(listed, stored)
     const attributes = await completedAttributes(request, upload, md5OfParts(listed), parts)
+
     await using content = await joinParts(served, bucket.folder, parts, { signal })
     const { tags, retention, hold } = uploadNotes.decode(upload.note)
     return await commitObject(call, bucket, content, { attributes, annotations: { tags, retention, hold } })
@@ -124,6 +139,7 @@ async function complete(call: S3Call, bucket: Bucket, listed: readonly ListedPar
 }
 
 export async function abortUpload(call: S3Call): Promise<Reply> {
-  await call.uploads.abort(requestedUpload(call, await call.bucket('write')))
+  const bucket = await call.bucket('write')
+  await call.uploads.abort(requestedUpload(call, bucket))
   return { status: 204 }
 }

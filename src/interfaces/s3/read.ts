@@ -30,6 +30,7 @@ export async function getObject(call: S3Call): Promise<Reply> {
   const { request, served, signal } = call
   const [object, bucket] = await requestedObject(call)
   const { folder } = bucket
+
   const attributes = attributesOf(object)
   const validators = { etag: etagOf(attributes), ...versionHeaders(object) }
   const described = describedBy(request, attributes)
@@ -37,17 +38,22 @@ export async function getObject(call: S3Call): Promise<Reply> {
   if (folder.isPrivate) described['cache-control'] ??= 'no-store'
   if (!isModified(request.headers, '', validators.etag, object.writtenMs))
     return { status: 304, headers: { ...validators, 'cache-control': described['cache-control'] } }
+
   const part = requestedPart(request, attributes, object.sizeBytes)
   const isCurrent = [undefined, validators.etag, validators['last-modified']].includes(request.headers.get('if-range'))
-  const range = part ?? (isCurrent ? requestedRange(request.headers.get('range'), object.sizeBytes) : undefined)
+  const rangeHeader = isCurrent ? request.headers.get('range') : undefined
+  const range = part ?? requestedRange(rangeHeader, object.sizeBytes)
   const { offset, length } = range ?? { offset: 0, length: object.sizeBytes }
   const isPartial = range !== undefined && length > 0
+
+  const wantsChecksum = request.headers.get('x-amz-checksum-mode') === 'ENABLED'
+  const isLatest = !request.query.has('versionId')
   const headers = {
     ...described,
     ...validators,
-    ...(request.headers.get('x-amz-checksum-mode') === 'ENABLED' && checksumHeaders(attributes, range, part)),
+    ...(wantsChecksum && checksumHeaders(attributes, range, part)),
     ...lockHeaders(object),
-    ...(!request.query.has('versionId') && (await expiryHeader(bucket, object))),
+    ...(isLatest && (await expiryHeader(bucket, object))),
     'x-amz-tagging-count': object.tags?.length ? String(object.tags.length) : undefined,
     'accept-ranges': 'bytes',
     'content-length': String(length),
@@ -58,6 +64,7 @@ export async function getObject(call: S3Call): Promise<Reply> {
     'x-content-type-options': 'nosniff',
     'x-potluck-cid': object.cid.toString(),
   }
+
   const reply = { status: isPartial ? 206 : 200, headers }
   if (request.method === 'HEAD' || length === 0) return reply
   return { ...reply, content: served.read(folder, object.cid, { signal, offset, length, isPassing: 'rehashed' }) }
@@ -71,10 +78,12 @@ function versionHeaders({ writtenMs, versionId }: ObjectInfo): { 'last-modified'
 function describedBy({ key, query }: S3Request, attributes: Attributes): Record<string, string> {
   const headers: Record<string, string> = Object.fromEntries(attributes.headers.map(({ name, value }) => [name, value]))
   headers['content-type'] ??= mime.getType(key) ?? 'application/octet-stream'
+
   for (const name of standardHeaders) {
     const override = query.get(`response-${name}`)
     if (override !== undefined) headers[name] = headerValueOf(override)
   }
+
   return headers
 }
 
@@ -85,6 +94,7 @@ function requestedPart(
 ): ObjectPart | undefined {
   if (!query.has('partNumber')) return undefined
   if (headers.has('range')) throw new S3Error('InvalidRequest', 'a request cannot have both a range and a part number')
+
   const parts = partsOf(attributes, sizeBytes)
   if (!parts) throw notImplemented('reading a part of an object whose part sizes were not stored')
   const part = parts[partNumberOf(query.get('partNumber')) - 1]
@@ -98,7 +108,8 @@ function requestedPart(
  * object's checksum with the bytes that they received.
  */
 export function checksumHeaders(attributes: Attributes, range?: Bytes, part?: ObjectPart): Reply['headers'] {
-  const value = range ? part?.checksum && base64(part.checksum.digest) : checksumText(attributes)
+  const partValue = part?.checksum && base64(part.checksum.digest)
+  const value = range ? partValue : checksumText(attributes)
   if (!attributes.checksum || !value) return {}
   return { [checksumHeader(attributes.checksum.algorithm)]: value, 'x-amz-checksum-type': checksumType(attributes) }
 }
@@ -107,6 +118,7 @@ export async function getAttributes(call: S3Call): Promise<Reply> {
   const { headers } = call.request
   const [object] = await requestedObject(call)
   const attributes = attributesOf(object)
+
   const all = {
     ETag: etagOf(attributes).slice(1, -1),
     Checksum: attributes.checksum && fields(checksumFields(attributes)),
@@ -114,9 +126,11 @@ export async function getAttributes(call: S3Call): Promise<Reply> {
     StorageClass: 'STANDARD',
     ObjectSize: object.sizeBytes,
   }
+
   const names = (headers.get('x-amz-object-attributes') ?? '').split(',').map((name) => name.trim())
   if (!names.every((name) => Object.hasOwn(all, name)))
     throw new S3Error('InvalidArgument', `x-amz-object-attributes must list some of ${Object.keys(all).join(', ')}`)
+
   const chosen = Object.fromEntries(Object.entries(all).filter(([name]) => names.includes(name)))
   return { headers: versionHeaders(object), xml: resultDocument('GetObjectAttributesResponse', fields(chosen)) }
 }
@@ -129,22 +143,22 @@ function describeParts(
   const total = fields({ PartsCount: attributes.multipart?.count })
   const parts = partsOf(attributes, sizeBytes)
   if (!parts) return total
+
   const limit = pageSize(headers, 'x-amz-max-parts')
   const after = wholeNumber(headers.get('x-amz-part-number-marker'), 'x-amz-part-number-marker') ?? 0
   const page = parts.slice(after, after + limit)
   const last = after + page.length
-  return [
-    ...total,
-    ...fields({
-      PartNumberMarker: after,
-      NextPartNumberMarker: last,
-      MaxParts: limit,
-      IsTruncated: last < parts.length,
-    }),
-    ...page.map(({ length, checksum }, at) =>
-      element('Part', fields({ PartNumber: after + at + 1, Size: length, ...checksumFieldOf(checksum) })),
-    ),
-  ]
+
+  const position = fields({
+    PartNumberMarker: after,
+    NextPartNumberMarker: last,
+    MaxParts: limit,
+    IsTruncated: last < parts.length,
+  })
+  const described = page.map(({ length, checksum }, index) =>
+    element('Part', fields({ PartNumber: after + index + 1, Size: length, ...checksumFieldOf(checksum) })),
+  )
+  return [...total, ...position, ...described]
 }
 
 export async function getObjectAcl(call: S3Call): Promise<Reply> {

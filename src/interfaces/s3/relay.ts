@@ -77,8 +77,9 @@ async function hostFor(call: S3Call): Promise<PeerId | undefined> {
 async function sendRequest(channel: Channel, request: TypeOf<typeof head>, wire: Sent['wire']): Promise<void> {
   await channel.write([frameOf([heads.encode(request)])])
 
-  for await (const piece of wire)
+  for await (const piece of wire) {
     for (const part of inParts([piece], () => frameBytesMax)) await channel.write([frameOf(part)])
+  }
 
   await channel.write([frameOf([])])
 }

@@ -28,24 +28,44 @@ export function parseRequest(
 ): S3Request {
   const [rawPath, rawQuery] = splitOnce(url, '?')
   if (!rawPath.startsWith('/') || /[^\x21-\x7e]/.test(url)) throw invalidUri()
-  const sentHeaders = new Map<string, string>()
-  for (let at = 0; at < rawHeaders.length; at += 2) {
-    const name = rawHeaders[at]!.toLowerCase()
-    const value = rawHeaders[at + 1]!
-    sentHeaders.set(name, sentHeaders.has(name) ? `${sentHeaders.get(name)},${value}` : value)
-  }
+
+  const sentHeaders = headerMapOf(rawHeaders)
   const query = parseQuery(rawQuery)
-  const headers = query.size > 0 ? new Map(sentHeaders) : sentHeaders
-  for (const [name, value] of query)
-    if (/^x-amz-/i.test(name) && !signatureParameter.test(name)) {
-      if (!isHeaderName(name.toLowerCase())) throw invalidUri()
-      headers.set(name.toLowerCase(), headerValueOf(value))
-    }
+  const headers = withQueryHeaders(sentHeaders, query)
+
   const hostBucket = bucketOfHost?.(sentHeaders.get('host') ?? '')
   if (hostBucket !== undefined && !/^[\w-][\w.-]*$/.test(hostBucket))
     throw new S3Error('InvalidBucketName', 'the host does not begin with the name of a bucket')
-  const target = parseObjectPath(hostBucket === undefined ? rawPath.slice(1) : hostBucket + rawPath)
-  return { method, rawPath, hostBucket, ...target, query, headers, sentHeaders }
+
+  const objectPath = hostBucket === undefined ? rawPath.slice(1) : hostBucket + rawPath
+  const { bucket, key } = parseObjectPath(objectPath)
+  return { method, rawPath, hostBucket, bucket, key, query, headers, sentHeaders }
+}
+
+/** `rawHeaders` alternates between names and values. The values of a repeated header are joined with commas. */
+function headerMapOf(rawHeaders: readonly string[]): Map<string, string> {
+  const headers = new Map<string, string>()
+  for (let index = 0; index < rawHeaders.length; index += 2) {
+    const name = rawHeaders[index]!.toLowerCase()
+    const value = rawHeaders[index + 1]!
+    headers.set(name, headers.has(name) ? `${headers.get(name)},${value}` : value)
+  }
+  return headers
+}
+
+/** Adds the `x-amz-` headers that a presigned URL carries in its query. */
+function withQueryHeaders(sentHeaders: S3Request['headers'], query: S3Request['query']): S3Request['headers'] {
+  if (query.size === 0) return sentHeaders
+
+  const headers = new Map(sentHeaders)
+  for (const [parameter, value] of query) {
+    if (!/^x-amz-/i.test(parameter) || signatureParameter.test(parameter)) continue
+
+    const name = parameter.toLowerCase()
+    if (!isHeaderName(name)) throw invalidUri()
+    headers.set(name, headerValueOf(value))
+  }
+  return headers
 }
 
 /** Decodes and splits a percent-encoded `bucket/key`. */
@@ -65,6 +85,7 @@ export function parseQuery(text: string): Map<string, string> {
   const query = new Map<string, string>()
   for (const pair of text.split('&')) {
     if (pair === '') continue
+
     const [name, value] = splitOnce(pair.replaceAll('+', ' '), '=').map(decode) as [string, string]
     if (query.has(name)) throw new S3Error('InvalidArgument', 'a query parameter is given twice')
     query.set(name, value)
@@ -87,7 +108,10 @@ function decode(text: string): string {
 
 /** Escapes everything except the unreserved characters of RFC 3986. */
 export function encodeComponent(text: string): string {
-  return encodeURIComponent(text).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`)
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  )
 }
 
 export const encodePath = (text: string): string => encodeComponent(text).replaceAll('%2F', '/')

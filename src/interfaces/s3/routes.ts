@@ -115,24 +115,37 @@ const storageClasses =
 const unsupportedInWrites = ['content-range', 'if-modified-since', 'if-unmodified-since']
 
 export function operationOf({ method, bucket, key, query, headers }: S3Request): Operation {
-  const target = bucket === '' ? 'service' : key === '' ? 'bucket' : 'object'
-  const candidates = routes[`${method} ${target}`]
+  const candidates = routes[`${method} ${targetOf(bucket, key)}`]
   if (!candidates) throw new S3Error('MethodNotAllowed', `${method} is not allowed here`)
   const route = candidates.find(([subresource]) => subresource === undefined || query.has(subresource))
   if (!route) throw notImplemented(`this kind of ${method} request`)
+
   const [subresource, operation, parameters = ''] = route
-  for (const name of query.keys())
-    if (name !== subresource && !generalParameter.test(name) && !parameters.split(' ').includes(name))
-      throw notImplemented(`${method} with the parameter '${name}'`)
-  const isWrite = method !== 'GET' && method !== 'HEAD'
-  for (const [name, value] of headers)
-    if (name.startsWith('x-amz-') ? !isHonored(name, value) : isWrite && unsupportedInWrites.includes(name))
-      throw notImplemented(`what the header ${name} asks for`)
+  for (const name of query.keys()) {
+    const isKnown = name === subresource || generalParameter.test(name) || parameters.split(' ').includes(name)
+    if (!isKnown) throw notImplemented(`${method} with the parameter '${name}'`)
+  }
+
+  for (const [name, value] of headers) {
+    if (!isHonored(method, name, value)) throw notImplemented(`what the header ${name} asks for`)
+  }
   if (!storageClasses.test(headers.get('x-amz-storage-class') ?? ''))
     throw new S3Error('InvalidStorageClass', 'the storage class is unknown')
+
   return operation
 }
 
-function isHonored(name: string, value: string): boolean {
-  return knownHeaders.has(name) || name.startsWith('x-amz-meta-') || defaultValues[name]?.includes(value) === true
+function targetOf(bucket: string, key: string): 'service' | 'bucket' | 'object' {
+  if (bucket === '') return 'service'
+  return key === '' ? 'bucket' : 'object'
+}
+
+function isHonored(method: string, header: string, value: string): boolean {
+  if (header.startsWith('x-amz-'))
+    return (
+      knownHeaders.has(header) || header.startsWith('x-amz-meta-') || defaultValues[header]?.includes(value) === true
+    )
+
+  const isRead = method === 'GET' || method === 'HEAD'
+  return isRead || !unsupportedInWrites.includes(header)
 }

@@ -8,7 +8,7 @@ import type { Channel } from '../../core/ports.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { Backlog } from '../http/backlog.ts'
-import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
+import { type Exposed, FailedLogins, type Handler, openExposed } from '../http/exposed.ts'
 import { abortOnDisconnect, dropBody } from '../http/replies.ts'
 import { Addressing } from './addressing.ts'
 import { authenticate, claimOf } from './authenticate.ts'
@@ -55,17 +55,11 @@ export async function openS3(
     clock,
     logins: new FailedLogins(clock),
   }
-  const exposed = await openExposed(
-    (incoming, response) => void respond(deps, incoming, response).catch(() => response.destroy()),
-    {
-      address,
-      what: 'S3',
-      flag: '--s3',
-      settings,
-      clock,
-      log,
-    },
-  )
+
+  const handler: Handler = (incoming, response) => {
+    respond(deps, incoming, response).catch(() => response.destroy())
+  }
+  const exposed = await openExposed(handler, { address, what: 'S3', flag: '--s3', settings, clock, log })
 
   const serveRelayed = (channel: Channel): Promise<void> =>
     answerRelayed(channel, clock, (request, wire) =>
@@ -88,12 +82,14 @@ export async function openS3(
 async function respond(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
   const wire = wireOf(incoming, response)
   const gone = abortOnDisconnect(response, 'the client closed the connection')
+
   try {
     await answer(deps, { incoming, response, wire }, gone)
   } catch (error) {
     if (gone.signal.aborted) return
     sendError(response, failureReply(deps, incoming.method, error))
   }
+
   // Close the body's iterator, which is still open if a form was refused between two of its parts.
   await wire.return(undefined)
   if (!incoming.readableEnded) discardBody(incoming)
@@ -103,9 +99,10 @@ function failureReply(deps: ServerDeps, method: string | undefined, error: unkno
   const failure = s3ErrorOf(error)
   const id = Buffer.from(systemRandom.bytes(8)).toString('hex')
 
+  const isInternal = error instanceof S3Error ? error.code === 'InternalError' : describeError(error).http === 500
   // URLs and headers are never logged: they contain signatures.
-  if (failure === error ? failure.code === 'InternalError' : describeError(error).http === 500)
-    deps.log.warn(`an S3 ${method} request failed: ${failure.message} (request ${id})`)
+  if (isInternal) deps.log.warn(`an S3 ${method} request failed: ${failure.message} (request ${id})`)
+
   return errorReply(failure, id)
 }
 
@@ -118,11 +115,13 @@ async function answer(
   const sent = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
     addressing.bucketOf(host),
   )
+
   if (sent.method === 'OPTIONS')
     return await served.run(gone, async (signal) =>
       sendReply(response, await cors.preflight(incoming, sent, signal), signal),
     )
   if (sent.headers.has('origin')) await served.run(gone, (signal) => cors.allow(response, sent, undefined, signal))
+
   const form = isForm(sent) ? new Form(sent, wire) : undefined
   const { claim, request, content } = form ? await form.read() : { claim: claimOf(sent), request: sent, content: wire }
   const caller = await authenticate(deps, incoming, claim)
@@ -164,8 +163,10 @@ async function answerAsHost(
   })
 }
 
-const originOf = ({ socket, headers }: IncomingMessage): string =>
-  `${'encrypted' in socket ? 'https' : 'http'}://${headers.host}`
+function originOf({ socket, headers }: IncomingMessage): string {
+  const scheme = 'encrypted' in socket ? 'https' : 'http'
+  return `${scheme}://${headers.host}`
+}
 
 function discardBody(incoming: IncomingMessage): void {
   let leftBytes = s3Limits.discardedBytesMax

@@ -15,10 +15,12 @@ const subresources = new Set(
 export function headerClaimV2(request: S3Request, authorization: string): Claim {
   const [keyId, signature] = splitOnce(authorization.slice('AWS '.length), ':')
   if (!keyId || !signature) throw new S3Error('InvalidArgument', 'the Authorization header must be AWS KEY:SIGNATURE')
+
   const amzDate = request.headers.get('x-amz-date')
   const date = request.headers.get('date')
   const signedMs = Date.parse(amzDate ?? date ?? '')
   if (Number.isNaN(signedMs)) throw new S3Error('AccessDenied', 'a valid Date or x-amz-date is required')
+
   return {
     keyId,
     region: undefined,
@@ -28,11 +30,12 @@ export function headerClaimV2(request: S3Request, authorization: string): Claim 
 }
 
 export function queryClaimV2(request: S3Request): Claim {
-  const [keyId, signature, expires = ''] = ['AWSAccessKeyId', 'Signature', 'Expires'].map((name) =>
-    request.query.get(name),
-  )
+  const keyId = request.query.get('AWSAccessKeyId')
+  const signature = request.query.get('Signature')
+  const expires = request.query.get('Expires') ?? ''
   if (!keyId || !signature || !/^\d{1,12}$/.test(expires))
     throw new S3Error('AccessDenied', 'a presigned URL needs AWSAccessKeyId, Signature and Expires')
+
   return {
     keyId,
     region: undefined,
@@ -44,21 +47,38 @@ export function queryClaimV2(request: S3Request): Claim {
 }
 
 function verify(request: S3Request, time: string, secret: string, signature: string): undefined {
-  const { method, hostBucket, key, headers, query } = request
+  const { hostBucket, key } = request
   const rawPath = hostBucket === undefined ? request.rawPath : `/${hostBucket}${request.rawPath}`
-  const amzNames = [...headers.keys()].filter((name) => name.startsWith('x-amz-')).sort()
-  const lines = [method, headers.get('content-md5') ?? '', headers.get('content-type') ?? '', time]
-  const head = Buffer.from(
-    [...lines, ...amzNames.map((name) => `${name}:${headers.get(name)}`), ''].join('\n'),
-    'latin1',
-  )
-  const parameters = [...query.keys()]
-    .filter((name) => subresources.has(name) || name.startsWith('response-'))
-    .sort()
-    .map((name) => (query.get(name) ? `${name}=${query.get(name)}` : name))
-  const suffix = parameters.length > 0 ? `?${parameters.join('&')}` : ''
-  const matches = (path: string): boolean =>
-    sameText(createHmac('sha1', secret).update(head).update(`${path}${suffix}`).digest('base64'), signature)
+  const head = signedHead(request, time)
+  const query = signedQuery(request)
+  const matches = (path: string): boolean => {
+    const expected = createHmac('sha1', secret).update(head).update(`${path}${query}`).digest('base64')
+    return sameText(expected, signature)
+  }
+
+  if (matches(rawPath)) return
+
   // For a bucket's path, also try it with a trailing slash, which some clients sign but do not send.
-  if (!matches(rawPath) && !(key === '' && !rawPath.endsWith('/') && matches(`${rawPath}/`))) throw wrongSignature()
+  const isBareBucket = key === '' && !rawPath.endsWith('/')
+  if (isBareBucket && matches(`${rawPath}/`)) return
+
+  throw wrongSignature()
+}
+
+/** The lines that are signed before the path. */
+function signedHead({ method, headers }: S3Request, time: string): Buffer {
+  const lines = [method, headers.get('content-md5') ?? '', headers.get('content-type') ?? '', time]
+  const amzNames = [...headers.keys()].filter((name) => name.startsWith('x-amz-')).sort()
+  const amzLines = amzNames.map((name) => `${name}:${headers.get(name)}`)
+
+  return Buffer.from([...lines, ...amzLines, ''].join('\n'), 'latin1')
+}
+
+/** The part of the query that is signed after the path, with its question mark. */
+function signedQuery({ query }: S3Request): string {
+  const names = [...query.keys()].filter((name) => subresources.has(name) || name.startsWith('response-')).sort()
+  if (names.length === 0) return ''
+
+  const parameters = names.map((name) => (query.get(name) ? `${name}=${query.get(name)}` : name))
+  return `?${parameters.join('&')}`
 }

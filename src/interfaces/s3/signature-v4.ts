@@ -35,6 +35,7 @@ export function headerClaim(request: S3Request, authorization: string): Claim {
   const fields = new Map(pairs.map((pair) => splitOnce(pair.trim(), '=')))
   if (!request.sentHeaders.has('x-amz-content-sha256'))
     throw new S3Error('InvalidRequest', 'the header x-amz-content-sha256 is required')
+
   const dateMs = Date.parse(request.sentHeaders.get('date') ?? '')
   return claimOf(request, 'AuthorizationHeaderMalformed', {
     credential: fields.get('Credential'),
@@ -49,9 +50,11 @@ export function queryClaim(request: S3Request): Claim {
   const { query } = request
   const seconds = query.get('X-Amz-Expires') ?? ''
   const code = 'AuthorizationQueryParametersError'
+
   if (query.get('X-Amz-Algorithm') !== algorithmV4) throw new S3Error(code, `X-Amz-Algorithm must be ${algorithmV4}`)
   if (!/^\d{1,7}$/.test(seconds) || Number(seconds) * 1000 > s3Limits.presignedMsMax)
     throw new S3Error(code, 'X-Amz-Expires must be a number of seconds, and at most a week')
+
   return claimOf(request, code, {
     credential: query.get('X-Amz-Credential'),
     signedHeaders: query.get('X-Amz-SignedHeaders'),
@@ -67,14 +70,16 @@ function claimOf(
   { credential = '', signedHeaders, signature, date = '', lifetimeMs }: Fields,
 ): Claim {
   const [, keyId, scope, day, region] = credentialPattern.exec(credential) ?? []
-  if (!keyId || !scope || !signedHeaders || !signature)
-    throw new S3Error(malformed, 'a credential for s3, the signed headers and a signature are required')
-  const isDate = /^\d{8}T\d{6}Z$/.test(date)
-  const signedMs = isDate ? Date.parse(date.replace(/(....)(..)(..T..)(..)/, '$1-$2-$3:$4:')) : Number.NaN
+  const isComplete = keyId && scope && signedHeaders && signature
+  if (!isComplete) throw new S3Error(malformed, 'a credential for s3, the signed headers and a signature are required')
+
+  const signedMs = parseBasicDate(date)
   if (Number.isNaN(signedMs)) throw new S3Error('AccessDenied', 'a valid Date or x-amz-date is required')
   if (day !== date.slice(0, 8)) throw new S3Error(malformed, 'the credential is for another day than the request')
+
   const names = signedHeaders.split(';')
   requireSigned(request, names)
+
   return {
     keyId,
     region,
@@ -86,8 +91,10 @@ function claimOf(
     verify(secret) {
       const signer = new Signer(secret, date, scope)
       const matches = (path: string): boolean => sameText(signer.signRequest(request, path, names), signature)
+
       // Clients differ in whether they sign the path as sent or in its canonical encoding. Both name the same key.
-      if (!matches(request.rawPath) && !matches(encodePath(decodeURIComponent(request.rawPath)))) throw wrongSignature()
+      const isValid = matches(request.rawPath) || matches(encodePath(decodeURIComponent(request.rawPath)))
+      if (!isValid) throw wrongSignature()
       return new ChunkSignatures(signer, signature)
     },
   }
@@ -98,9 +105,10 @@ function claimOf(
  * upload URL could add `x-amz-copy-source` and read other objects.
  */
 function requireSigned({ sentHeaders }: S3Request, names: readonly string[]): void {
-  for (const name of ['host', ...sentHeaders.keys()])
-    if ((name === 'host' || name.startsWith('x-amz-')) && name !== 'x-amz-content-sha256' && !names.includes(name))
-      throw new S3Error('AccessDenied', `the header ${name} must be signed`)
+  for (const name of ['host', ...sentHeaders.keys()]) {
+    const mustBeSigned = name === 'host' || (name.startsWith('x-amz-') && name !== 'x-amz-content-sha256')
+    if (mustBeSigned && !names.includes(name)) throw new S3Error('AccessDenied', `the header ${name} must be signed`)
+  }
 }
 
 export function requireRecent(signedMs: number, nowMs: number): void {
@@ -111,8 +119,20 @@ export function requireRecent(signedMs: number, nowMs: number): void {
 /** `20130524T000000Z` */
 export const basicDate = (atMs: number): string => new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, '')
 
+/** The inverse of `basicDate`. NaN if the text is not such a date. */
+function parseBasicDate(text: string): number {
+  if (!/^\d{8}T\d{6}Z$/.test(text)) return Number.NaN
+  return Date.parse(text.replace(/(....)(..)(..T..)(..)/, '$1-$2-$3:$4:'))
+}
+
 /** A cache of derived signing keys. Each takes four HMACs to derive, and stays the same for a day. */
 const signingKeys = new Lru<string, Buffer>(256)
+
+function deriveKey(secret: string, scope: string): Buffer {
+  let key: Buffer = Buffer.from(`AWS4${secret}`)
+  for (const part of scope.split('/')) key = createHmac('sha256', key).update(part).digest()
+  return key
+}
 
 export class Signer {
   readonly #key: Buffer
@@ -120,8 +140,7 @@ export class Signer {
 
   constructor(secret: string, date: string, scope: string) {
     const name = `${scope}\n${secret}`
-    const derive = (key: Buffer, part: string): Buffer => createHmac('sha256', key).update(part).digest()
-    this.#key = signingKeys.get(name) ?? scope.split('/').reduce(derive, Buffer.from(`AWS4${secret}`))
+    this.#key = signingKeys.get(name) ?? deriveKey(secret, scope)
     signingKeys.set(name, this.#key)
     this.#dateAndScope = `${date}\n${scope}`
   }
@@ -139,6 +158,7 @@ export class Signer {
       .filter(([name]) => name !== 'X-Amz-Signature')
       .map((pair) => pair.map(encodeComponent))
       .sort((a, b) => (a[0]! < b[0]! ? -1 : 1))
+
     const canonical = [
       method,
       path,
@@ -148,6 +168,7 @@ export class Signer {
       names.join(';'),
       headers.get('x-amz-content-sha256') ?? 'UNSIGNED-PAYLOAD',
     ]
+
     return this.sign('', hash('sha256', Buffer.from(canonical.join('\n'), 'latin1')))
   }
 }

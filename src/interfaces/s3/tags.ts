@@ -28,15 +28,19 @@ export async function getTagging(call: S3Call): Promise<Reply> {
 
 export async function putTagging(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
-  return await annotate(call, bucket, { tags: tagSetIn(await readSettings(call.body(), 'Tagging')) })
+  const tags = tagSetIn(await readSettings(call.body(), 'Tagging'))
+  return await annotate(call, bucket, { tags })
 }
 
 export async function deleteTagging(call: S3Call): Promise<Reply> {
-  return { ...(await annotate(call, await call.bucket('write'), { tags: [] })), status: 204 }
+  const bucket = await call.bucket('write')
+  const reply = await annotate(call, bucket, { tags: [] })
+  return { ...reply, status: 204 }
 }
 
 export async function getBucketTagging(call: S3Call): Promise<Reply> {
-  const tags = decoded(storedTags, await (await call.bucket('read')).document('tagging'))
+  const bucket = await call.bucket('read')
+  const tags = decoded(storedTags, await bucket.document('tagging'))
   if (!tags?.length) throw new S3Error('NoSuchTagSet', 'the bucket has no tags')
   return { xml: taggingDocument(tags) }
 }
@@ -67,6 +71,7 @@ export function tagsIn(parent: Children, countMax?: number): Tags {
 export function requestedTags(headers: ReadonlyMap<string, string>): Tags | undefined {
   const header = headers.get('x-amz-tagging')
   if (!header) return undefined
+
   const pairs = parseQuery(Buffer.from(header, 'latin1').toString())
   return checked(Array.from(pairs, ([name, value]) => ({ name, value })))
 }
@@ -74,11 +79,13 @@ export function requestedTags(headers: ReadonlyMap<string, string>): Tags | unde
 function checked(tags: Tags, countMax: number = bucketLimits.tagsMax): Tags {
   if (tags.length > countMax) throw invalidTag(`at most ${countMax} tags are allowed`)
   if (new Set(tags.map(({ name }) => name)).size < tags.length) throw invalidTag('two tags have the same key')
+
   for (const { name, value } of tags) {
     if (name === '' || name.length > nameMax || value.length > valueMax)
       throw invalidTag(`the key of a tag must have 1 to ${nameMax} characters, and its value at most ${valueMax}`)
     if (/\p{Cc}/u.test(name + value)) throw invalidTag('a tag cannot contain control characters')
   }
+
   return tags.toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 

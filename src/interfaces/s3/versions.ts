@@ -6,14 +6,17 @@ import { noSuchKey, notImplemented, S3Error } from './errors.ts'
 import { isSet } from './request.ts'
 
 export async function getVersioning(call: S3Call): Promise<Reply> {
-  const { versioning } = await (await call.bucket('read')).settings()
+  const bucket = await call.bucket('read')
+  const { versioning } = await bucket.settings()
   return { xml: resultDocument('VersioningConfiguration', fields({ Status: versioning })) }
 }
 
 export async function putVersioning(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const given = new Children(await readSettings(call.body(), 'VersioningConfiguration'), 'Status MfaDelete')
-  if ((given.text('MfaDelete') ?? 'Disabled') !== 'Disabled') throw notImplemented('MFA delete')
+  const mfaDelete = given.text('MfaDelete') ?? 'Disabled'
+  if (mfaDelete !== 'Disabled') throw notImplemented('MFA delete')
+
   await bucket.configure({ versioning: given.word('Status', ['Enabled', 'Suspended']) })
   return {}
 }
@@ -24,19 +27,23 @@ export function versionIdOf(text: string | undefined): string | undefined {
 }
 
 export async function findObject(bucket: Bucket, key: string, version: string | undefined): Promise<ObjectInfo> {
-  return await requireObject(bucket, await bucket.head(key, versionIdOf(version)), version)
+  const found = await bucket.head(key, versionIdOf(version))
+  return await requireObject(bucket, found, version)
 }
 
 export async function requestedObject(call: S3Call, use: Use = 'read'): Promise<[ObjectInfo, Bucket]> {
   const bucket = await call.bucket(use)
-  return [await findObject(bucket, call.request.key, call.request.query.get('versionId')), bucket]
+  const object = await findObject(bucket, call.request.key, call.request.query.get('versionId'))
+  return [object, bucket]
 }
 
 export async function annotate(call: S3Call, bucket: Bucket, annotations: Annotations): Promise<Reply> {
   const { key, query } = call.request
   const versionId = versionIdOf(query.get('versionId'))
+
   const found = await bucket.annotate({ key, versionId, bypasses: asksToBypass(call), ...annotations })
-  return { headers: versionHeaders(await requireObject(bucket, found, versionId)) }
+  const object = await requireObject(bucket, found, versionId)
+  return { headers: versionHeaders(object) }
 }
 
 export const asksToBypass = ({ request }: S3Call): boolean =>
@@ -55,9 +62,11 @@ async function requireObject(
   versionId: string | undefined,
 ): Promise<ObjectInfo> {
   if (found && !('isDeleteMarker' in found)) return found
+
   // Without versioning, the version ID `null` means the current object, so report the key as missing.
-  if (versionId === undefined || (versionId === 'null' && !(await bucket.settings()).versioning))
-    throw noSuchKey(found && versionHeaders(found))
+  const meansCurrent = versionId === undefined || (versionId === 'null' && !(await bucket.settings()).versioning)
+  if (meansCurrent) throw noSuchKey(found && versionHeaders(found))
+
   if (!found) throw new S3Error('NoSuchVersion', 'the version does not exist, or has expired')
   throw new S3Error('MethodNotAllowed', 'the version is a delete marker', versionHeaders(found))
 }

@@ -28,15 +28,17 @@ import { findObject } from './versions.ts'
 export async function putObject(call: S3Call): Promise<Reply> {
   const { request } = call
   if (request.headers.has('x-amz-copy-source')) return await copyObject(call)
+
   requireLength(request)
   const headers = headersToStore(request.headers)
   const body = call.body()
   const annotations = { tags: requestedTags(request.headers), ...requestedLock(request.headers) }
+
   const bucket = await call.bucket('write')
-  const [object, attributes] = await storeObject(call, bucket, body, { headers, annotations })
-  return {
-    headers: { etag: etagOf(attributes), ...(await writtenHeaders(bucket, object)), ...checksumHeaders(attributes) },
-  }
+  const { object, attributes } = await storeObject(call, bucket, body, { headers, annotations })
+
+  const written = await writtenHeaders(bucket, object)
+  return { headers: { etag: etagOf(attributes), ...written, ...checksumHeaders(attributes) } }
 }
 
 /**
@@ -66,18 +68,23 @@ async function copyObject(call: S3Call): Promise<Reply> {
   if (request.headers.has('x-amz-copy-source-range'))
     throw new S3Error('InvalidArgument', 'only the copy of a part can have a range')
   const algorithm = algorithmNamed(request.headers.get('x-amz-checksum-algorithm'))
+
   const bucket = await call.bucket('write')
   const source = await copySource(call)
-  if (source.isTarget && copiesMetadata && !algorithm && !request.headers.get('x-amz-storage-class'))
+  const changesNothing = copiesMetadata && !algorithm && !request.headers.get('x-amz-storage-class')
+  if (source.isTarget && changesNothing)
     throw new S3Error('InvalidRequest', 'an object can be copied onto itself only to replace its metadata')
+
   const before = attributesOf(source.object)
   const headers = copiesMetadata ? before.headers : headersToStore(request.headers)
   const tags = copiesTags ? source.object.tags : requestedTags(request.headers)
   const annotations = { tags, ...requestedLock(request.headers) }
+
   const pieces = served.read(source.bucket.folder, source.object.cid, { signal })
   using _ = call.keepAlive()
   const content = new DigestedContent(pieces, algorithm ?? before.checksum?.algorithm)
-  const [object, attributes] = await storeObject(call, bucket, content, { headers, annotations })
+  const { object, attributes } = await storeObject(call, bucket, content, { headers, annotations })
+
   const result = { LastModified: dateOf(object.writtenMs).toISOString(), ETag: etagOf(attributes) }
   return {
     headers: { ...(await writtenHeaders(bucket, object)), 'x-amz-copy-source-version-id': source.object.versionId },
@@ -101,11 +108,14 @@ export async function copySource(call: S3Call): Promise<{ bucket: Bucket; object
   const versionId = parseQuery(query).get('versionId')
   if (key === '' || (query !== '' && versionId === undefined))
     throw new S3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY, percent-encoded')
+
   const bucket = await call.bucket('read', name)
   const object = await findObject(bucket, key, versionId)
-  if (!isModified(request.headers, 'x-amz-copy-source-', etagOf(attributesOf(object)), object.writtenMs))
-    throw preconditionFailed()
-  return { bucket, object, isTarget: name === request.bucket && key === request.key && versionId === undefined }
+  const etag = etagOf(attributesOf(object))
+  if (!isModified(request.headers, 'x-amz-copy-source-', etag, object.writtenMs)) throw preconditionFailed()
+
+  const isTarget = name === request.bucket && key === request.key && versionId === undefined
+  return { bucket, object, isTarget }
 }
 
 async function storeObject(
@@ -113,11 +123,13 @@ async function storeObject(
   bucket: Bucket,
   pieces: DigestedContent,
   { headers, annotations }: { headers: StoredHeaders; annotations: Annotations },
-): Promise<[ObjectInfo, Attributes]> {
+): Promise<{ object: ObjectInfo; attributes: Attributes }> {
   await requireLockable(bucket, annotations)
   await using content = await call.served.ingestObject(bucket.folder, pieces, { signal: call.signal })
+
   const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined }
-  return [await commitObject(call, bucket, content, { attributes, annotations }), attributes]
+  const object = await commitObject(call, bucket, content, { attributes, annotations })
+  return { object, attributes }
 }
 
 /** Writes stored content to the request's key, under the request's conditions. */
@@ -130,5 +142,6 @@ export async function commitObject(
   const check = writeCheck(request.headers)
   const mtimeMs = mtimeOf(attributes.headers) ?? clock.nowMs()
   const object = { content, mtimeMs, extension: encodeAttributes(attributes), annotations }
+
   return (await bucket.write({ key: request.key, object, ...(check && { check }) })) as ObjectInfo
 }
