@@ -63,7 +63,9 @@ export class Admission {
     this.#open++
     socket.once('close', () => this.#open--)
 
-    if (this.#streak++ > 0) return
+    this.#streak++
+    if (this.#streak > 1) return
+
     this.#streakSinceMs = this.#clock.monotonicMs()
     setImmediate(() => this.#afterTurn(0))
   }
@@ -76,6 +78,8 @@ export class Admission {
 
     const [oldest] = this.#held
     const isOverdue = oldest !== undefined && this.#clock.monotonicMs() - oldest.sinceMs >= heldMostMs
-    if (isDrained || isOverdue) for (const { begin } of this.#held.splice(0)) begin()
+    if (!isDrained && !isOverdue) return
+
+    for (const { begin } of this.#held.splice(0)) begin()
   }
 }

@@ -63,10 +63,12 @@ export function serveOperations(
     read: argumentReader(named.operation),
     backlog: new Backlog(systemClock),
   }))
-  const byPath = new Map(served.map((one) => [one.named.operation.path, one]))
+  const byPath = new Map(served.map((route) => [route.named.operation.path, route]))
+
   app.post('/api/v1/*', async (request, reply) => {
     const asked = byPath.get((request.params as { '*': string })['*'])
     if (!asked) return reply.callNotFound()
+
     const { named, read, backlog } = asked
     const { operation } = named
     const gone = abortOnDisconnect(reply.raw, 'the caller went away')
@@ -76,15 +78,22 @@ export function serveOperations(
 
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `send the content in the request body, as ${octets}`)
-      const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', headerText(warning))
+
+      const warn: Warn = (warning) => {
+        if (warning) reply.raw.appendHeader('x-potluck-warning', headerText(warning))
+      }
       const given = read(request, warn)
       const args = restrict ? restrict(request, operation, given) : given
-      if (operation.path === 'config') warn(settingWarning(String(args.key), args.value))
-      if (operation.path === 'config' && args.key === 'zone' && typeof args.value === 'string')
-        warn(await askZoneWarning(peerFor(request), args.value))
+
+      if (operation.path === 'config') {
+        warn(settingWarning(String(args.key), args.value))
+        if (args.key === 'zone' && typeof args.value === 'string')
+          warn(await askZoneWarning(peerFor(request), args.value))
+      }
+
       const run: Run = (context) => perform(peerFor(request), named, args, context)
-      const give = named.isLegacyStream ? sendLinesAtOnce : senderFor(operation, request)
-      await give({ request, reply, signal: gone.signal, run })
+      const send = named.isLegacyStream ? sendLinesAtOnce : senderFor(operation, request)
+      await send({ request, reply, signal: gone.signal, run })
     } finally {
       // Discard the rest of the body, or a client that is still sending would block forever.
       dropBody(request.raw)
@@ -100,11 +109,16 @@ function headerText(text: string): string {
 
 /** Calls the peer method that implements an operation, with the positional arguments and then the options. */
 function perform(peer: Peer, { name, operation }: NamedOperation, args: Args, context: Context): ReturnType<Run> {
-  const owner = name.slice(0, -1).reduce<Args>((inner, key) => inner[key] as Args, peer as unknown as Args)
+  // A name such as ['folders', 'stat'] is the path from the peer to the method.
+  let owner = peer as unknown as Args
+  for (const key of name.slice(0, -1)) owner = owner[key] as Args
+  const method = owner[name.at(-1)!] as (...given: unknown[]) => ReturnType<Run>
+
   const positional = Object.keys(operation.positional.fields)
-  const options = Object.entries(args).filter(([key]) => !positional.includes(key))
-  const given = [...positional.map((key) => args[key]), { ...Object.fromEntries(options), ...context }]
-  return (owner as Record<string, (...given: unknown[]) => ReturnType<Run>>)[name.at(-1)!]!(...given)
+  const values = positional.map((key) => args[key])
+  const options = Object.fromEntries(Object.entries(args).filter(([key]) => !positional.includes(key)))
+
+  return method.call(owner, ...values, { ...options, ...context })
 }
 
 /**
@@ -114,16 +128,18 @@ function perform(peer: Peer, { name, operation }: NamedOperation, args: Args, co
 function argumentReader(operation: Operation): (request: FastifyRequest, warn: Warn) => Args {
   const { body } = operation
   const whole = argumentsOf(operation)
-  const beside = argumentsOf(operation, { except: body })
-  const properties = beside.properties as Record<string, Schema>
+  const withoutBody = argumentsOf(operation, { except: body })
+  const properties = withoutBody.properties as Record<string, Schema>
+
   return (request, warn) => {
     if (!(request.body instanceof Readable)) return checked(whole, request.body ?? {}, warn)
     if (body === undefined)
       throw new NodeError('REQUEST_INVALID', `'${operation.path}' takes its arguments as JSON, and no content`)
+
     const query = Object.entries(request.query as Args)
     const args = Object.fromEntries(query.map(([name, value]) => [name, fromText(value, properties[name])]))
     // An operation that stops reading the body must not close the connection, which still has to carry the error.
-    return { ...checked(beside, args, warn), [body]: request.body.iterator({ destroyOnReturn: false }) }
+    return { ...checked(withoutBody, args, warn), [body]: request.body.iterator({ destroyOnReturn: false }) }
   }
 }
 
@@ -138,6 +154,7 @@ function checked(schema: Schema, given: unknown, warn: Warn): Args {
 function fromText(value: unknown, schema: Schema | undefined): unknown {
   if (schema?.type === 'array') return [value].flat()
   if (schema?.type === 'boolean' && (value === 'true' || value === 'false')) return value === 'true'
+
   const digits = schema?.minimum === undefined ? /^-?\d{1,15}$/ : /^\d{1,15}$/
   if (schema?.type === 'integer' && digits.test(String(value))) return Number(value)
   return value
@@ -150,6 +167,7 @@ function senderFor(
 ): (asked: OperationCall) => Promise<void> {
   if (gives === 'bytes') return (asked) => sendBytes(asked, octets, asked.run({ signal: asked.signal }))
   if (gives === 'watch' || !accepts(request, 'application/json')) return sendLines
+
   return async (asked) => {
     const answer = asked.run({ signal: asked.signal })
     const isUnknown = nullIfUnknown !== undefined && ((await answer) as Args)[nullIfUnknown] === null
@@ -160,7 +178,11 @@ function senderFor(
 
 /** Serializes a result as JSON. A list is streamed in large chunks, since a write costs about the same at any size. */
 async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
-  if (!(Symbol.asyncIterator in answer)) return yield JSON.stringify(await answer)
+  if (!(Symbol.asyncIterator in answer)) {
+    yield JSON.stringify(await answer)
+    return
+  }
+
   let piece = '['
   let separator = ''
   for await (const result of answer) {
@@ -170,44 +192,59 @@ async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
     yield piece
     piece = ''
   }
+
   yield `${piece}]`
 }
 
 /** Sets status 200 before the operation runs, so that any failure of the operation becomes an NDJSON line. */
 function sendLinesAtOnce(asked: OperationCall): Promise<void> {
-  asked.reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
+  beginLines(asked.reply)
   return sendLines(asked)
+}
+
+function beginLines(reply: FastifyReply): void {
+  reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
 }
 
 async function sendLines({ reply, signal, run }: OperationCall): Promise<void> {
   const { raw } = reply
   const write = (line: object) => {
-    if (!raw.headersSent) reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
+    if (!raw.headersSent) beginLines(reply)
     return raw.write(`${JSON.stringify(line)}\n`)
   }
-  const give = async (result: unknown) => {
-    if (!write({ result }) && !signal.aborted) await drained(raw, signal)
+
+  const sendResult = async (result: unknown) => {
+    const hasRoom = write({ result })
+    if (!hasRoom && !signal.aborted) await drained(raw, signal)
   }
+
   // Throttle progress, because a fetch reports every block. Skip a report if the last one was recent and in the same
   // phase, or if the response's write buffer is full.
-  let shown: { phase: string; atMs: number } | undefined
+  let lastReport: { phase: string; atMs: number } | undefined
   const onProgress = (progress: Progress) => {
     const atMs = systemClock.monotonicMs()
-    if (raw.writableNeedDrain || (shown?.phase === progress.phase && atMs - shown.atMs < httpTimes.progressMs)) return
-    shown = { phase: progress.phase, atMs }
+    const isTooSoon = lastReport?.phase === progress.phase && atMs - lastReport.atMs < httpTimes.progressMs
+    if (raw.writableNeedDrain || isTooSoon) return
+
+    lastReport = { phase: progress.phase, atMs }
     write({ progress })
   }
+
   try {
     const answer = run({ signal, onProgress })
-    if (Symbol.asyncIterator in answer) for await (const result of answer) await give(result)
-    else await give(await answer)
+    if (Symbol.asyncIterator in answer) {
+      for await (const result of answer) await sendResult(result)
+    } else {
+      await sendResult(await answer)
+    }
   } catch (error) {
     if (!raw.headersSent) throw error
     const { http: _http, ...shown } = describeError(error)
     write({ error: shown })
   }
+
   // An operation with no results still gets an empty 200 response.
-  if (!raw.headersSent) reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
+  if (!raw.headersSent) beginLines(reply)
   raw.end()
 }
 
@@ -218,10 +255,12 @@ async function sendBytes(
 ): Promise<void> {
   const pieces = (answer as AsyncIterable<Uint8Array | string>)[Symbol.asyncIterator]()
   let next = await pieces.next()
+
   const raw = reply.hijack().raw
   // HTTP/1.0, which nginx speaks by default, has no trailers.
   const trailer = request.raw.httpVersion !== '1.0' && { trailer: 'x-potluck-error' }
   raw.writeHead(200, { 'content-type': type, ...trailer })
+
   try {
     while (!next.done) {
       if (!raw.write(next.value)) await drained(raw, signal)
@@ -235,6 +274,7 @@ async function sendBytes(
       raw.destroy()
       return
     }
+
     const { http: _http, ...shown } = describeError(error)
     raw.addTrailers({ 'x-potluck-error': encodeURIComponent(JSON.stringify(shown)) })
     raw.end()

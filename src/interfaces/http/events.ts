@@ -10,6 +10,7 @@ export const eventsPath = '/api/v1/events'
 
 export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequest) => Peer): void {
   let streams = 0
+
   app.get(eventsPath, async (request, reply) => {
     if (streams >= httpLimits.eventStreamsMax)
       throw new NodeError(
@@ -17,17 +18,20 @@ export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequ
         `${streams} pages or other event streams are open already, which is the limit; close some`,
         { retryable: true },
       )
-    const last = request.headers['last-event-id'] ?? (request.query as Record<string, unknown>).since
+
+    const lastId = request.headers['last-event-id'] ?? (request.query as Record<string, unknown>).since
     const peer = peerFor(request)
     const gone = new AbortController()
     const { raw } = reply.hijack()
     raw.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the page was closed')))
+
     streams++
     try {
       raw.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' }).flushHeaders()
-      for await (const { id, topic, value } of peer.events({ since: String(last ?? ''), signal: gone.signal })) {
-        const isTaken = raw.write(`id: ${id}\nevent: ${topic}\ndata: ${JSON.stringify(value)}\n\n`)
-        if (!isTaken) await drained(raw, gone.signal)
+
+      for await (const { id, topic, value } of peer.events({ since: String(lastId ?? ''), signal: gone.signal })) {
+        const hasRoom = raw.write(`id: ${id}\nevent: ${topic}\ndata: ${JSON.stringify(value)}\n\n`)
+        if (!hasRoom) await drained(raw, gone.signal)
       }
     } catch {
       // The page reconnects, and learns of the error then.

@@ -60,11 +60,13 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
   const { address, what, flag, settings, clock, log } = options
   const [host = '', port = ''] = address.split(/:(?=\d+$)/)
   const tls = await readCertificate(settings)
-  if (!tls && !settings.insecure && !/^(127(\.\d{1,3}){3}|localhost|\[::1\])$/.test(host))
+  const isLoopback = /^(127(\.\d{1,3}){3}|localhost|\[::1\])$/.test(host)
+  if (!tls && !settings.insecure && !isLoopback)
     throw new NodeError(
       'CONFIG_INVALID',
       `${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with --insecure`,
     )
+
   const secure = tls && (await import('node:https')).createServer(tls.pem)
   const server = secure ?? createServer()
   limitServer(server)
@@ -76,20 +78,25 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
   const listening = (where: { host: string; port: number }): Promise<void> =>
     new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))
   const bound = await listen({ server, listen: listening }, { host, port: Number(port), what, flag })
+
   const renewing = secure && new WorkerLoop({ worker: renewal(secure, tls, options), clock, log })
   renewing?.start()
+
   const close = async (): Promise<void> => {
     await renewing?.stop()
     await new Promise((resolve) => server.close(resolve).closeAllConnections())
   }
-  return { address: `${tls ? 'https' : 'http'}://${host}:${bound}`, [Symbol.asyncDispose]: close }
+  const scheme = tls ? 'https' : 'http'
+  return { address: `${scheme}://${host}:${bound}`, [Symbol.asyncDispose]: close }
 }
 
 /** Bounds the number of connections, and how long each may stall. */
 export function limitServer(server: Server): void {
-  const { connectionsMax, headersMs, idleMs, keepAliveMs } = exposedLimits
-  Object.assign(server, { maxConnections: connectionsMax, headersTimeout: headersMs, keepAliveTimeout: keepAliveMs })
-  Object.assign(server, { requestTimeout: 0, timeout: idleMs })
+  server.maxConnections = exposedLimits.connectionsMax
+  server.headersTimeout = exposedLimits.headersMs
+  server.keepAliveTimeout = exposedLimits.keepAliveMs
+  server.requestTimeout = 0
+  server.timeout = exposedLimits.idleMs
 }
 
 /** Reloads the certificate periodically. While its files are unusable, as during a renewal, the old one stays. */
@@ -124,12 +131,18 @@ export class FailedLogins {
 
   /** 0 if the credentials may be checked now; otherwise the milliseconds until they may. */
   waitMs(request: IncomingMessage, id: string): number {
-    const leftMs = (this.#clearAtMs.get(this.#bucketOf(request, id)) ?? 0) - this.#clock.monotonicMs()
-    return Math.max(0, leftMs - (exposedLimits.failuresMax - 1) * exposedLimits.failureMs)
+    const clearAtMs = this.#clearAtMs.get(this.#bucketOf(request, id)) ?? 0
+    const leftMs = clearAtMs - this.#clock.monotonicMs()
+    const toleratedMs = (exposedLimits.failuresMax - 1) * exposedLimits.failureMs
+    return Math.max(0, leftMs - toleratedMs)
   }
 
   note(request: IncomingMessage, id: string, isAccepted: boolean): void {
-    if (isAccepted) return void this.#admitted.set(`${addressOf(request)} ${id}`, true)
+    if (isAccepted) {
+      this.#admitted.set(`${addressOf(request)} ${id}`, true)
+      return
+    }
+
     const bucket = this.#bucketOf(request, id)
     const fromMs = Math.max(this.#clock.monotonicMs(), this.#clearAtMs.get(bucket) ?? 0)
     this.#clearAtMs.set(bucket, fromMs + exposedLimits.failureMs)

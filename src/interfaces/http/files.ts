@@ -50,12 +50,16 @@ export function serveFiles(
       const { signal } = abortOnDisconnect(reply.raw, 'the reader went away')
       const { folders } = await peerFor(request)
       const asked = { ...parseAddress(request.url), folders, headers: request.headers, signal }
-      const { query } = asked
-      const answerTo = query.has('format') ? archiveAnswer : query.has('size') ? thumbnailAnswer : fileAnswer
+
       await send(reply, await answerTo(asked), signal)
       return reply
     },
   })
+}
+
+function answerTo(asked: Asked): Promise<Answer> {
+  if (asked.query.has('format')) return archiveAnswer(asked)
+  return asked.query.has('size') ? thumbnailAnswer(asked) : fileAnswer(asked)
 }
 
 /**
@@ -73,24 +77,30 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
   const version = query.get('cid') || undefined
   const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
-  const isDownload =
-    leaksAddress(typeOf(name), given['user-agent']) || !['false', '0', null].includes(query.get('download'))
+
+  const mediaType = typeOf(name)
+  const asksToDownload = !['false', '0', null].includes(query.get('download'))
+  const isDownload = leaksAddress(mediaType, given['user-agent']) || asksToDownload
+  const disposition = isDownload ? 'attachment' : 'inline'
   const etag = `"${cid}"`
   const headers = {
-    ...typeHeaders(typeOf(name)),
+    ...typeHeaders(mediaType),
     etag,
     'cache-control': cacheControlOf(version, isPrivate),
-    'content-disposition': (isDownload ? 'attachment' : 'inline') + filenameParameters(name),
+    'content-disposition': disposition + filenameParameters(name),
     'accept-ranges': 'bytes',
   }
   if (matchesIfNoneMatch(given['if-none-match'], etag)) return { status: 304, headers }
-  const range = size > 0 && (given['if-range'] ?? etag) === etag ? rangeOf(given.range, size) : undefined
+
+  const isUnchanged = (given['if-range'] ?? etag) === etag
+  const range = size > 0 && isUnchanged ? rangeOf(given.range, size) : undefined
   if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${size}`, 'content-length': 0 } }
+
   const { offset, length } = range ?? { offset: 0, length: size }
-  const place = range && { 'content-range': `bytes ${offset}-${offset + length - 1}/${size}` }
+  const rangeHeader = range && { 'content-range': `bytes ${offset}-${offset + length - 1}/${size}` }
   return {
     status: range ? 206 : 200,
-    headers: { ...headers, ...place, 'content-length': length },
+    headers: { ...headers, ...rangeHeader, 'content-length': length },
     body: () => folders.read(folder, path, { cid: cid!, offset, length, signal }),
   }
 }
@@ -100,12 +110,14 @@ async function thumbnailAnswer({ folders, folder, path, query, headers: given, s
   const size = thumbnailSizeOf(query.get('size'))
   const { type, cid, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
+
   const headers = {
     ...typeHeaders('image/webp'),
     etag: `W/"${cid}.${size}"`,
     'cache-control': cacheControlOf(version, isPrivate),
   }
   if (matchesIfNoneMatch(given['if-none-match'], headers.etag)) return { status: 304, headers }
+
   return { status: 200, headers, body: () => folders.thumbnail(folder, path, { cid: cid!, size, signal }) }
 }
 
@@ -118,6 +130,7 @@ function cacheControlOf(version: string | undefined, isPrivate = false): string 
 /** A ZIP of a directory's current state. `?cid=` is ignored, because only files have versions. */
 async function archiveAnswer({ folders, folder, path, query, signal }: Asked): Promise<Answer> {
   if (query.get('format') !== 'zip') throw new NodeError('REQUEST_INVALID', 'the only format is zip')
+
   const { name } = await folders.stat(folder, path, { signal })
   const only = query.has('only') ? query.getAll('only') : undefined
   const headers = {
@@ -162,13 +175,16 @@ const always = {
 async function send(reply: FastifyReply, { status, headers, body }: Answer, signal: AbortSignal): Promise<void> {
   const pieces = reply.request.method === 'HEAD' ? undefined : body?.()[Symbol.asyncIterator]()
   let next = await pieces?.next()
+
   const { raw } = reply.hijack()
   try {
     raw.strictContentLength = pieces !== undefined
     raw.writeHead(status, { ...always, ...headers })
-    for (; next && !next.done; next = await pieces?.next()) {
+
+    while (next && !next.done) {
       if (!raw.write(next.value)) await drained(raw, signal)
       signal.throwIfAborted()
+      next = await pieces?.next()
     }
     raw.end()
   } catch {

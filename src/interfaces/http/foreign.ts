@@ -38,16 +38,20 @@ export class ForeignProtocols {
   async serve(request: IncomingMessage, response: ServerResponse, url: string, refusal?: string): Promise<void> {
     const gone = new AbortController()
     response.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the caller went away')))
+
     const root = foreignRootOf(url)!
     const protocol = await protocols[root]!()
+
     try {
       if (refusal) throw new NodeError('ACCESS_DENIED', refusal)
       this.#logins ??= import('./logins.ts').then(({ Logins }) => new Logins(this.#rpc.deps, this.#token))
-      const caller = await (await this.#logins).callerOf(request, response)
+      const logins = await this.#logins
+      const caller = await logins.callerOf(request, response)
       this.#backlog.admit(response)
 
       const { keyId } = caller
       using _revocation = keyId ? this.#rpc.deps.peer.keys.onRevoked(keyId, () => response.destroy()) : undefined
+
       const [path = '', query = ''] = url.slice(root.length).split(/\?(.*)/s)
       const rpc = this.#rpc
       const call = { request, response, path, query: new URLSearchParams(query), rpc }

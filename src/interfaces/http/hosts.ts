@@ -22,15 +22,28 @@ export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings)
   const { origin } = headers
   const host = headers.host?.toLowerCase() ?? ''
   const { 'page.origins': origins, 'links.url': linksUrl } = settings
+
   const isLoopback = loopbackHost.test(host)
   // If a proxy is configured, a request with forwarding headers is never local: a remote visitor could send a loopback
   // name as Host, and the proxy would pass it on.
   const isForwarded = origins.length > 0 && forwarding.some((name) => headers[name] !== undefined)
-  if (isLoopback && !isForwarded && (origin === undefined || origin === `http://${host}`)) return { kind: 'local' }
-  const named = origins.filter((one) => hasHost(one, host))
-  if (named.length > 0) return origin === undefined || named.includes(origin) ? { kind: 'proxy' } : refused(otherSite)
-  if (isLoopback) return refused(isForwarded || origins.includes(origin ?? '') ? hostReplaced : otherSite)
-  if (localLinksHost.test(host) || (linksUrl !== '' && hasHost(linksUrl, host))) return { kind: 'links' }
+  const isOwnOrigin = origin === undefined || origin === `http://${host}`
+  if (isLoopback && !isForwarded && isOwnOrigin) return { kind: 'local' }
+
+  const proxyOrigins = origins.filter((url) => hasHost(url, host))
+  if (proxyOrigins.length > 0) {
+    const isProxyOrigin = origin === undefined || proxyOrigins.includes(origin)
+    return isProxyOrigin ? { kind: 'proxy' } : refused(otherSite)
+  }
+
+  if (isLoopback) {
+    const cameThroughProxy = isForwarded || origins.includes(origin ?? '')
+    return refused(cameThroughProxy ? hostReplaced : otherSite)
+  }
+
+  const isLinksHost = localLinksHost.test(host) || (linksUrl !== '' && hasHost(linksUrl, host))
+  if (isLinksHost) return { kind: 'links' }
+
   return refused(
     `this API answers to loopback names only, unless '${commands.configPageOrigins('URL')}' names the address of a reverse proxy`,
   )
@@ -44,5 +57,6 @@ const refused = (refusal: string): Entrance => ({ kind: 'refused', refusal })
 
 function hasHost(url: string, host: string): boolean {
   const { host: usual, hostname, port, protocol } = new URL(url)
-  return host === usual || host === `${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`
+  const defaultPort = protocol === 'https:' ? 443 : 80
+  return host === usual || host === `${hostname}:${port || defaultPort}`
 }

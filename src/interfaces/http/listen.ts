@@ -29,16 +29,16 @@ export async function listen(
       `${what} cannot listen on ${host}:${port}: ${why}; choose another with ${flag} HOST:PORT`,
     )
   }
+
   const address = app.server.address()
   return typeof address === 'object' && address ? address.port : port
 }
 
 /** Whether a request has this bearer token. */
 export function hasToken({ headers }: Pick<IncomingMessage, 'headers'>, token: string): boolean {
-  const [expected, given] = [`Bearer ${token}`, headers.authorization ?? ''].map((text) =>
-    createHash('sha256').update(text).digest(),
-  )
-  return timingSafeEqual(expected!, given!)
+  // Hashing gives both texts the same length, so the comparison does not reveal the token's.
+  const digest = (text: string): Buffer => createHash('sha256').update(text).digest()
+  return timingSafeEqual(digest(`Bearer ${token}`), digest(headers.authorization ?? ''))
 }
 
 /** Compares secrets in a time that depends only on their lengths. */

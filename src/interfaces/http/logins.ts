@@ -28,23 +28,28 @@ export class Logins {
         'TOKEN_INVALID',
         `send the secret of an access key as a bearer token; '${commands.keyCreate()}' makes one`,
       )
+
     // Check the API token before the rate limit, so that others' failed logins never lock out the peer's own user.
     if (this.#token && hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))
       return { keyId: undefined, isReadOnly: false }
+
     const id = idOf(secret)
     const waitSeconds = Math.ceil(this.#failed.waitMs(request, id) / 1_000)
     if (waitSeconds > 0) {
       response.setHeader('retry-after', waitSeconds)
       throw new NodeError('LOGINS_LIMITED', `too many failed logins; try again in ${waitSeconds} s`)
     }
+
     const grant = await this.#deps.peer.keys.bySecret(secret).catch((error: unknown) => {
       // A peer outside a cluster has no access keys, so treat the secret as wrong.
       if (codeOf(error) !== 'NO_MEMBER') throw error
     })
     this.#failed.note(request, id, Boolean(grant))
+
     if (!grant)
       throw new NodeError('TOKEN_INVALID', 'the token is wrong, or its access key does not work on this machine')
     if (grant.folders) throw new NodeError('ACCESS_DENIED', 'this API does not accept keys that are limited to folders')
+
     return { keyId: grant.id, isReadOnly: grant.isReadOnly, isApi: grant.isApi === true }
   }
 }
@@ -53,6 +58,7 @@ export class Logins {
 function secretIn(authorization: string): string | undefined {
   const [, scheme, value = ''] = /^(bearer|basic) +(\S+)$/i.exec(authorization) ?? []
   if (scheme?.toLowerCase() !== 'basic') return value
+
   const pair = Buffer.from(value, 'base64').toString()
   return pair.slice(pair.indexOf(':') + 1)
 }

@@ -56,10 +56,13 @@ export function typeByName(name: string): string | undefined {
  * browser could run or interpret that type (as a script, style sheet or PDF, for example). Otherwise returns `sniffed`.
  */
 export function refineType(sniffed: string, name: string): string {
-  const type = sniffed === 'application/octet-stream' ? mime.getType(extensionOf(name)) : null
-  return type === null || isActive(type) || /^(text|message|multipart)\/|script|json|flash|pdf/.test(type)
-    ? sniffed
-    : type
+  if (sniffed !== 'application/octet-stream') return sniffed
+
+  const type = mime.getType(extensionOf(name))
+  if (type === null) return sniffed
+
+  const isInterpreted = isActive(type) || /^(text|message|multipart)\/|script|json|flash|pdf/.test(type)
+  return isInterpreted ? sniffed : type
 }
 
 function extensionOf(name: string): string {
@@ -73,8 +76,10 @@ const signatureBytes = 512
 export function typeByBytes(bytes: Uint8Array, isWhole: boolean): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const characters = buffer.toString('latin1', 0, signatureBytes)
-  const found = signatures.find(([beginning]) => beginning.test(characters))
-  if (found) return found[1]
+
+  const [, signatureType] = signatures.find(([beginning]) => beginning.test(characters)) ?? []
+  if (signatureType) return signatureType
+
   if (!isText(bytes)) return 'application/octet-stream'
   return isJson(buffer, characters, isWhole) ? 'application/json' : text
 }
@@ -88,6 +93,7 @@ export function isActive(type: string): boolean {
 function isJson(buffer: Buffer, characters: string, isWhole: boolean): boolean {
   if (!isWhole) return /^\s*(\{\s*"|\[\s*[{"])/.test(characters)
   if (!/^\s*[[{]/.test(characters)) return false
+
   try {
     return Boolean(JSON.parse(buffer.toString()))
   } catch {
@@ -98,6 +104,7 @@ function isJson(buffer: Buffer, characters: string, isWhole: boolean): boolean {
 function isText(bytes: Uint8Array): boolean {
   // Fast path: nearly every binary file has an early control byte, and a failed decode is slower than this scan.
   if (bytes.some((byte) => byte <= 0x08 || (byte >= 0x0e && byte <= 0x1a))) return false
+
   try {
     // `stream` tolerates a UTF-8 sequence that is cut off at the end.
     new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true })

@@ -24,23 +24,26 @@ export function serveMetrics(app: FastifyInstance, peer: Pick<Peer, 'status'>): 
   app.get('/metrics', async (_request, reply) => {
     const { user, system } = process.cpuUsage()
     const use = { cpuSeconds: (user + system) / 1e6, memoryBytes: process.memoryUsage.rss() }
-    return await reply.type('text/plain; version=0.0.4').send(metricsText(metricsOf(await peer.status(), use)))
+    const metrics = metricsOf(await peer.status(), use)
+
+    return await reply.type('text/plain; version=0.0.4').send(metricsText(metrics))
   })
 }
 
-const one = (name: string, value: Sample[0], help: string): Metric => ({ name, help, samples: [[value]] })
+const single = (name: string, value: Sample[0], help: string): Metric => ({ name, help, samples: [[value]] })
 
 export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUse): Metric[] {
   const { store, replicas, relaying, waiting, workers = [], failures = [] } = status
-  const each = (name: string, of: (worker: (typeof workers)[number]) => number, help: string): Metric => ({
+  const perWorker = (name: string, of: (worker: (typeof workers)[number]) => number, help: string): Metric => ({
     name,
     help,
     samples: workers.map((worker) => [of(worker), { worker: worker.name }]),
   })
+
   return [
     { name: 'potluck_info', help: 'running version', samples: [[1, { version: status.version }]] },
-    one('potluck_uptime_seconds', status.uptimeSeconds, 'time since the peer started'),
-    one(
+    single('potluck_uptime_seconds', status.uptimeSeconds, 'time since the peer started'),
+    single(
       'potluck_safe',
       status.safety?.ok && !status.safety.unknown,
       '1 if the status is safe or not yet safe, 0 if it is not safe or not known yet; members only',
@@ -48,37 +51,40 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     {
       name: 'potluck_problems',
       help: 'current problems of each kind',
-      samples: problemKinds.map((kind) => [status.problems?.filter((one) => one.kind === kind).length, { kind }]),
+      samples: problemKinds.map((kind) => [
+        status.problems?.filter((problem) => problem.kind === kind).length,
+        { kind },
+      ]),
     },
-    one(
+    single(
       'potluck_pins_waiting',
       waiting?.pins,
       'under-replicated pins in the cluster that cannot currently get more replicas',
     ),
-    one('potluck_members', status.members, 'cluster members'),
-    one('potluck_members_alive', status.membersAlive, 'members that respond'),
-    one('potluck_store_blocks', store.blocks, 'blocks in the store'),
-    one('potluck_store_bytes', store.bytes, 'bytes in the store'),
-    one('potluck_capacity_bytes', replicas?.capacity, 'storage offered to the cluster'),
-    one('potluck_held_bytes', replicas?.heldBytes, 'bytes held for the cluster'),
-    one('potluck_reserved_bytes', replicas?.reservedBytes, 'bytes reserved but not yet fetched'),
-    one('potluck_pins_held', replicas?.pins, 'pins held by this peer'),
-    one('potluck_pins_driven', replicas?.driven, 'pins whose replication this peer coordinates'),
-    one('potluck_pins_short', replicas?.underReplicated, 'coordinated pins that are under-replicated'),
+    single('potluck_members', status.members, 'cluster members'),
+    single('potluck_members_alive', status.membersAlive, 'members that respond'),
+    single('potluck_store_blocks', store.blocks, 'blocks in the store'),
+    single('potluck_store_bytes', store.bytes, 'bytes in the store'),
+    single('potluck_capacity_bytes', replicas?.capacity, 'storage offered to the cluster'),
+    single('potluck_held_bytes', replicas?.heldBytes, 'bytes held for the cluster'),
+    single('potluck_reserved_bytes', replicas?.reservedBytes, 'bytes reserved but not yet fetched'),
+    single('potluck_pins_held', replicas?.pins, 'pins held by this peer'),
+    single('potluck_pins_driven', replicas?.driven, 'pins whose replication this peer coordinates'),
+    single('potluck_pins_short', replicas?.underReplicated, 'coordinated pins that are under-replicated'),
     ...backlogMetrics(status),
-    one('potluck_records', status.records, 'records stored by this peer'),
-    one('potluck_hints', status.hints, 'writes held for offline members'),
-    one('potluck_partitions_to_hand_over', status.partitionsToHandOver, 'record partitions awaiting handoff'),
-    one('potluck_connections', status.connections, 'connections to other peers'),
-    one('potluck_connections_relayed', status.connectionsRelayed, 'connections that use a relay'),
-    one('potluck_dht_servers', status.dhtServers, 'servers in the DHT routing table'),
-    one('potluck_sent_bytes_total', status.bytesSent, 'content bytes sent'),
-    one('potluck_received_bytes_total', status.bytesReceived, 'content bytes received'),
-    one('potluck_relay_reservations', relaying?.reservations, 'peers with a reservation on this relay'),
-    one('potluck_relay_circuits', relaying?.circuits, 'connections relayed by this peer'),
-    one('potluck_relay_bytes_total', relaying?.relayedBytes, 'bytes relayed'),
-    each('potluck_worker_errors_total', ({ errors }) => errors, 'failed steps per background worker'),
-    each(
+    single('potluck_records', status.records, 'records stored by this peer'),
+    single('potluck_hints', status.hints, 'writes held for offline members'),
+    single('potluck_partitions_to_hand_over', status.partitionsToHandOver, 'record partitions awaiting handoff'),
+    single('potluck_connections', status.connections, 'connections to other peers'),
+    single('potluck_connections_relayed', status.connectionsRelayed, 'connections that use a relay'),
+    single('potluck_dht_servers', status.dhtServers, 'servers in the DHT routing table'),
+    single('potluck_sent_bytes_total', status.bytesSent, 'content bytes sent'),
+    single('potluck_received_bytes_total', status.bytesReceived, 'content bytes received'),
+    single('potluck_relay_reservations', relaying?.reservations, 'peers with a reservation on this relay'),
+    single('potluck_relay_circuits', relaying?.circuits, 'connections relayed by this peer'),
+    single('potluck_relay_bytes_total', relaying?.relayedBytes, 'bytes relayed'),
+    perWorker('potluck_worker_errors_total', ({ errors }) => errors, 'failed steps per background worker'),
+    perWorker(
       'potluck_worker_failures',
       ({ failuresInARow }) => failuresInARow,
       'consecutive failed steps per background worker',
@@ -88,8 +94,8 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
       help: 'failures to store, replicate or delete that no caller received, per task',
       samples: failures.map(({ task, count }) => [count, { task }]),
     },
-    one('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
-    one('process_resident_memory_bytes', memoryBytes, 'resident memory'),
+    single('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
+    single('process_resident_memory_bytes', memoryBytes, 'resident memory'),
   ]
 }
 
@@ -97,40 +103,51 @@ function backlogMetrics({ peerId, short, receiving, replicas }: Status): Metric[
   const own = receiving?.find((member) => member.peerId === peerId)
 
   return [
-    one(
+    single(
       'potluck_cluster_pins_short',
       short?.pins,
       'pins in the cluster with fewer copies online than are wanted and possible',
     ),
-    one(
+    single(
       'potluck_cluster_folders_short',
       short?.folders,
       'folders in the cluster with fewer copies online than are wanted and possible',
     ),
-    one(
+    single(
       'potluck_to_receive_bytes',
       receiving && (own?.bytes ?? 0),
       'size of the copies that this peer has accepted and not completed',
     ),
-    one(
+    single(
       'potluck_members_to_compare',
       receiving && (own?.membersToCompare ?? 0),
       'members from which this peer has yet to receive records',
     ),
-    one('potluck_to_hand_over_bytes', replicas?.bytesToHandOver, 'content that this leaving peer has yet to hand off'),
+    single(
+      'potluck_to_hand_over_bytes',
+      replicas?.bytesToHandOver,
+      'content that this leaving peer has yet to hand off',
+    ),
   ]
 }
 
 /** Renders the Prometheus text format, omitting samples with unknown values. */
 export function metricsText(metrics: readonly Metric[]): string {
-  const lines = metrics.flatMap(({ name, help, samples }) => {
+  const lines: string[] = []
+
+  for (const { name, help, samples } of metrics) {
     const known = samples.filter(([value]) => value !== undefined)
-    if (known.length === 0) return []
-    const shown = known.map(([value, labels = {}]) => {
-      const pairs = Object.entries(labels).map(([label, text]) => `${label}="${text.replace(/[\\"]/g, '\\$&')}"`)
-      return `${name}${pairs.length > 0 ? `{${pairs.join(',')}}` : ''} ${Number(value)}`
-    })
-    return [`# HELP ${name} ${help}`, `# TYPE ${name} ${name.endsWith('_total') ? 'counter' : 'gauge'}`, ...shown]
-  })
+    if (known.length === 0) continue
+
+    const type = name.endsWith('_total') ? 'counter' : 'gauge'
+    lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`)
+    for (const [value, labels = {}] of known) lines.push(`${name}${labelsText(labels)} ${Number(value)}`)
+  }
+
   return `${lines.join('\n')}\n`
+}
+
+function labelsText(labels: Record<string, string>): string {
+  const pairs = Object.entries(labels).map(([label, text]) => `${label}="${text.replace(/[\\"]/g, '\\$&')}"`)
+  return pairs.length > 0 ? `{${pairs.join(',')}}` : ''
 }

@@ -45,21 +45,22 @@ export function openApi(version: string, { routes, url, description } = localApi
     info: { title: 'potluck', version, description },
     servers: [{ url }],
     components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } }, schemas },
-    paths: Object.fromEntries(routes.map((each) => [`/api/v1/${each.operation.path}`, { post: describe(each) }])),
+    paths: Object.fromEntries(routes.map((route) => [`/api/v1/${route.operation.path}`, { post: describe(route) }])),
   }
 }
 
 function describe({ name, operation, isLegacyStream }: Route): object {
   const { summary, allows, body } = operation
-  const beside = argumentsOf(operation, { except: body })
+  const withoutBody = argumentsOf(operation, { except: body })
   const json = isLegacyStream ? {} : { 'application/json': { schema: argumentsOf(operation) } }
+
   return {
     operationId: isLegacyStream ? operation.path.replaceAll('-', '_') : name.join('_'),
     ...(isLegacyStream && { deprecated: true }),
     summary,
     // The scope that the token needs.
     security: [{ token: [allows] }],
-    ...(body !== undefined && { parameters: queryOf(beside) }),
+    ...(body !== undefined && { parameters: queryOf(withoutBody) }),
     requestBody: { required: true, content: body === undefined ? json : { ...json, ...octets } },
     responses: {
       200: { description: 'The result of the operation', content: answersOf(operation, isLegacyStream) },
@@ -80,11 +81,14 @@ function queryOf({ properties }: Schema): object[] {
 
 function answersOf({ gives, result }: Operation, onlyLines = false): object {
   if (gives === 'bytes') return octets
+
   const line = {
     description: 'One JSON document per line: progress, then results; an error is the last line',
     anyOf: [object({ progress: ref('Progress') }), object({ result }), ref('Error')],
   }
   const lines = { 'application/x-ndjson': { schema: line } }
   if (gives === 'watch' || onlyLines) return lines
-  return { 'application/json': { schema: gives === 'many' ? { type: 'array', items: result } : result }, ...lines }
+
+  const schema = gives === 'many' ? { type: 'array', items: result } : result
+  return { 'application/json': { schema }, ...lines }
 }

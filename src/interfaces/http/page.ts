@@ -67,6 +67,7 @@ export function isOpen(address: string): boolean {
 
 export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): void {
   servePageFiles(app, { isForDevices: false })
+
   app.post('/session', async (request, reply) => {
     const { key } = (request.body ?? {}) as { key?: unknown }
     if (typeof key !== 'string' || !links.use(key))
@@ -74,6 +75,7 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
         'TOKEN_INVALID',
         `this link was used before, or is too old: '${commands.ui()}' makes a new one`,
       )
+
     const { cookie, pass } = sessions.begin(request.headers)
     return reply.headers({ ...always, 'set-cookie': cookie }).send({ pass })
   })
@@ -92,19 +94,24 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
       })
       .send(text.replace('<!-- imports -->', () => `<script type="importmap">${importMap}</script>`))
   })
+
   app.get('/page/lib/*', async (request, reply) => {
     const name = (request.params as { '*': string })['*'].replace(/\.js$/, '')
     const library = Object.hasOwn(libraries, name) ? libraries[name] : undefined
     if (!library) return reply.callNotFound()
+
     const { script = '', end = '' } = library
     const text = await readFile(new URL(script, import.meta.resolve(name)), 'utf8')
     return await sendText(reply.headers({ ...always, 'content-type': types['.js'] }), text + end)
   })
+
   app.get('/page/*', async (request, reply) => {
     const path = (request.params as { '*': string })['*']
     // Allowing a dot only before the extension prevents path traversal.
-    const type = /^([a-z0-9-]+\/)*[a-z0-9-]+\.\w+$/.test(path) ? types[extname(path)] : undefined
+    const isPlainPath = /^([a-z0-9-]+\/)*[a-z0-9-]+\.\w+$/.test(path)
+    const type = isPlainPath ? types[extname(path)] : undefined
     if (!type) return reply.callNotFound()
+
     try {
       const bytes = await readFile(new URL(path, folder))
       return await sendText(reply.headers({ ...always, 'content-type': type }), bytes)
@@ -113,6 +120,7 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
       throw error
     }
   })
+
   app.get('/favicon.ico', (_request, reply) => reply.redirect('/page/icon.svg'))
 }
 

@@ -12,10 +12,14 @@ export function rangeOf(header: string | undefined, sizeBytes: number): Bytes | 
   const [, from = '', to = ''] = /^bytes=\s*(\d{0,30})-(\d{0,30})\s*(,[\d\s,-]*)?$/.exec(header ?? '') ?? []
   if (from === '' && to === '') return undefined
   if (from === '') return suffix(Number(to), sizeBytes)
+
   const first = Number(from)
-  const last = to === '' ? sizeBytes - 1 : Math.min(Number(to), sizeBytes - 1)
-  if (to !== '' && Number(to) < first) return undefined
-  return first < sizeBytes ? { offset: first, length: last - first + 1 } : 'none'
+  const askedLast = to === '' ? Number.POSITIVE_INFINITY : Number(to)
+  if (askedLast < first) return undefined
+  if (first >= sizeBytes) return 'none'
+
+  const last = Math.min(askedLast, sizeBytes - 1)
+  return { offset: first, length: last - first + 1 }
 }
 
 function suffix(length: number, sizeBytes: number): Bytes | 'none' {
@@ -34,10 +38,12 @@ export function entityBytes(text: string, sizeBytes: number): Bytes {
       'REQUEST_INVALID',
       `entity-bytes must look like 0:1023, 1024:* or -512:*, and not '${text.slice(0, 40)}'`,
     )
-  const place = (number: number) => Math.max(0, number < 0 ? sizeBytes + number : number)
-  const offset = place(Number(from))
-  const last = to === '*' ? sizeBytes - 1 : place(Number(to))
+
+  const position = (number: number) => Math.max(0, number < 0 ? sizeBytes + number : number)
+  const offset = position(Number(from))
+  const last = to === '*' ? sizeBytes - 1 : position(Number(to))
   if (last < offset && sizeBytes > 0 && to !== '*')
     throw new NodeError('REQUEST_INVALID', `entity-bytes ends before it begins: '${text}'`)
+
   return { offset, length: Math.max(0, last - offset + 1) }
 }

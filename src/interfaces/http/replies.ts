@@ -5,7 +5,8 @@ import { sentenceOf } from '../../base/errors.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
 
 export function accepts(request: FastifyRequest, type: string): boolean {
-  return (request.headers.accept ?? '').split(',').some((part) => part.split(';', 1)[0]?.trim().toLowerCase() === type)
+  const ranges = (request.headers.accept ?? '').split(',')
+  return ranges.some((range) => range.split(';', 1)[0]?.trim().toLowerCase() === type)
 }
 
 /** Writes `piece` and resolves when its buffer can be reused: the OS has accepted it, or the connection has closed. */
@@ -16,12 +17,14 @@ export function writeAndFlush(
 ): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve()
+
     const abort = () => response.destroy()
     const done = () => {
       signal.removeEventListener('abort', abort)
       response.off('close', done)
       resolve()
     }
+
     response.once('close', done)
     signal.addEventListener('abort', abort, { once: true })
     response.write(piece, done)
@@ -36,6 +39,7 @@ export function drained(raw: FastifyReply['raw'], signal: AbortSignal): Promise<
       signal.removeEventListener('abort', done)
       resolve()
     }
+
     if (signal.aborted) return done()
     raw.once('drain', done)
     signal.addEventListener('abort', done, { once: true })

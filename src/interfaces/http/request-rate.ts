@@ -25,27 +25,29 @@ export class RequestRate {
 
 /** Limits open requests or connections, in total and per client. Only the total applies to loopback clients. */
 export class ConcurrencyLimiter {
-  readonly #most: { perClient: number; total: number }
-  readonly #clients = new Map<string, number>()
-  #all = 0
+  readonly #limits: { perClient: number; total: number }
+  readonly #openByClient = new Map<string, number>()
+  #openInTotal = 0
 
-  constructor(most: { perClient: number; total: number }) {
-    this.#most = most
+  constructor(limits: { perClient: number; total: number }) {
+    this.#limits = limits
   }
 
   /** Takes a slot and returns the function that releases it, or undefined if a limit has been reached. */
   begin(address: string): (() => void) | undefined {
     const client = clientOf(address)
-    const count = this.#clients.get(client) ?? 0
-    const isTooMuch = !isLoopbackClient(address) && count >= this.#most.perClient
-    if (isTooMuch || this.#all >= this.#most.total) return undefined
-    this.#clients.set(client, count + 1)
-    this.#all++
+    const count = this.#openByClient.get(client) ?? 0
+    const isClientFull = !isLoopbackClient(address) && count >= this.#limits.perClient
+    if (isClientFull || this.#openInTotal >= this.#limits.total) return undefined
+
+    this.#openByClient.set(client, count + 1)
+    this.#openInTotal++
+
     return () => {
-      this.#all--
-      const left = this.#clients.get(client)! - 1
-      if (left === 0) this.#clients.delete(client)
-      else this.#clients.set(client, left)
+      this.#openInTotal--
+      const left = this.#openByClient.get(client)! - 1
+      if (left === 0) this.#openByClient.delete(client)
+      else this.#openByClient.set(client, left)
     }
   }
 }
@@ -57,9 +59,11 @@ export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: stri
     perClient: httpLimits.routingConnectionsPerClient,
     total: Number.POSITIVE_INFINITY,
   })
+
   server.on('connection', (socket: Socket) => {
     const { remoteAddress = '' } = socket
     if (isLoopbackClient(remoteAddress) || isProxy?.(remoteAddress)) return
+
     const end = open.begin(remoteAddress)
     if (end) socket.once('close', end)
     else socket.destroy()
@@ -72,25 +76,32 @@ export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: stri
  */
 export function limitBody(clock: Clock, request: IncomingMessage, response: ServerResponse): () => void {
   const { headers, socket } = request
-  if (headers['transfer-encoding'] === undefined && !Number(headers['content-length'])) return () => {}
-  let cancel = (): void => {}
-  const limit = (): void => {
-    cancel()
+  const hasBody = headers['transfer-encoding'] !== undefined || Boolean(Number(headers['content-length']))
+  if (!hasBody) return () => {}
+
+  let cancelTimer = (): void => {}
+  const startTimer = (): void => {
+    cancelTimer()
     if (request.complete || socket.destroyed) return
-    cancel = clock.timer(times.routingIdleMs, () => request.complete || socket.destroy())
+
+    cancelTimer = clock.timer(times.routingIdleMs, () => {
+      if (!request.complete) socket.destroy()
+    })
   }
+
   const end = (): void => {
-    cancel()
+    cancelTimer()
     socket.off('close', end)
   }
   request.once('close', end)
   socket.once('close', end)
   // Drain the body: some clients read a refusal only after they have finished sending.
   response.once('finish', () => request.resume())
-  limit()
+
+  startTimer()
   return () => {
-    cancel()
-    response.once('finish', limit)
+    cancelTimer()
+    response.once('finish', startTimer)
   }
 }
 

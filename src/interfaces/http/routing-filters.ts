@@ -26,11 +26,13 @@ export function filtersOf(query: Record<string, unknown>): Filters | undefined {
 }
 
 function listOf(value: unknown): string[] | undefined {
-  const texts = (Array.isArray(value) ? value : [value ?? '']).flatMap((text) => String(text).split(','))
+  const values = Array.isArray(value) ? value : [value ?? '']
+  const texts = values.flatMap((text) => String(text).split(','))
   const names = texts.map((text) => text.trim().toLowerCase()).filter((text) => text !== '')
-  const isGood =
-    names.length <= httpLimits.routingFiltersMax && names.every((name) => name.length <= protocolCharactersMax)
-  return isGood ? names : undefined
+
+  if (names.length > httpLimits.routingFiltersMax) return undefined
+  if (names.some((name) => name.length > protocolCharactersMax)) return undefined
+  return names
 }
 
 /** The record with only the matching addresses; undefined if the filters exclude the peer. */
@@ -38,6 +40,7 @@ export function filtered(record: PeerRecord, { addresses, protocols }: Filters):
   if (protocols.length > 0 && !speaksOne(record.Protocols, protocols)) return undefined
   if (addresses.length === 0) return record
   if (record.Addrs.length === 0) return addresses.includes('unknown') ? record : undefined
+
   const kept = record.Addrs.filter((address) => passes(address, addresses))
   return kept.length > 0 ? { ...record, Addrs: kept } : undefined
 }
@@ -52,8 +55,10 @@ function passes(address: string, filters: string[]): boolean {
   const names = new Set(address.toLowerCase().split('/'))
   const refused = filters.filter((name) => name.startsWith('!')).map((name) => name.slice(1))
   const wanted = filters.filter((name) => !name.startsWith('!') && name !== 'unknown')
+
   if (refused.some((name) => names.has(name))) return false
-  return wanted.length === 0 ? !isOnlyUnknown(filters) : wanted.some((name) => names.has(name))
+  if (wanted.length === 0) return !isOnlyUnknown(filters)
+  return wanted.some((name) => names.has(name))
 }
 
 // A filter of only `unknown` excludes every peer whose addresses are known.

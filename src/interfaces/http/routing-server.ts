@@ -65,21 +65,26 @@ export async function openRoutingServer(
   })
   app.server.maxConnections = httpLimits.routingConnectionsMax
   shareConnections(app.server, (ip) => proxies.has(ip))
+
   divertVisits(app, deps, proxies)
   admit(app, deps, proxies)
+
   app.setErrorHandler((error, _request, reply) => {
     const status = (error as { statusCode?: number }).statusCode
     if (status === 415) return refuse(reply, 406, sentenceOf(error))
     if (status !== undefined && status < 500) return refuse(reply, status, sentenceOf(error))
+
     const { http, code, message } = describeError(error)
     return reply.status(http).send({ error: { code, message } })
   })
+
   // The specification prescribes 400 for an unknown path and 501 for an unsupported method.
   app.setNotFoundHandler((request, reply) =>
     request.method === 'GET' || request.method === 'HEAD'
       ? refuse(reply, 400, 'there is no such path: this server offers only the Delegated Routing V1 HTTP API')
       : refuse(reply, 501, `${request.method} is not supported for this path`),
   )
+
   routeRouting(app, deps, { hubs: false })
   const bound = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
   return { address: `http://${host}:${bound}`, port: bound, [Symbol.asyncDispose]: async () => app.close() }
@@ -119,31 +124,35 @@ function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; cl
   const rate = new RequestRate(clock)
   const open = new ConcurrencyLimiter({ perClient: httpLimits.routingSearchesMax / 4, total: Number.POSITIVE_INFINITY })
   let searches = 0
+
   app.addHook('onRequest', async (request, reply) => {
     const client = addressOf(request.raw, proxies)
     const waitMs = rate.waitMs(client)
-    const end = open.begin(client)
-    if (end) reply.raw.once('close', end)
-    const isBusy = !end || searches >= httpLimits.routingSearchesMax
+    const freeSlot = open.begin(client)
+    if (freeSlot) reply.raw.once('close', freeSlot)
+
+    const isBusy = !freeSlot || searches >= httpLimits.routingSearchesMax
     if (waitMs > 0 || isBusy) {
       reply.header('retry-after', Math.max(1, Math.ceil(waitMs / 1000)))
       return refuse(reply, 429, isBusy ? 'this hub is busy; try again later' : 'too many requests; try again later')
     }
+
     const tokens = index.tokens()
-    if (tokens === undefined) {
+    const isOpenNetwork = tokens === undefined
+    if (isOpenNetwork) {
       reply.header('access-control-allow-origin', '*')
       if (request.method !== 'OPTIONS') return
       reply.headers({ 'access-control-allow-methods': 'GET, PUT, OPTIONS', 'access-control-allow-headers': '*' })
       return reply.status(204).send()
     }
+
     if (request.headers.origin !== undefined) return refuse(reply, 403, 'this hub does not answer web pages')
-    if (!tokens.some((token) => hasToken(request, token)))
-      return refuse(
-        reply.header('www-authenticate', 'Bearer'),
-        401,
-        'this hub requires the token of its private network',
-      )
+    if (!tokens.some((token) => hasToken(request, token))) {
+      reply.header('www-authenticate', 'Bearer')
+      return refuse(reply, 401, 'this hub requires the token of its private network')
+    }
   })
+
   app.addHook('preHandler', async (_request, reply) => {
     searches++
     reply.raw.once('close', () => searches--)

@@ -29,9 +29,12 @@ export interface RoutingOptions {
 }
 
 const json = 'application/json'
-const lines = 'application/x-ndjson'
+const ndjson = 'application/x-ndjson'
 const ipnsRecord = 'application/vnd.ipfs.ipns-record'
 const bitswap = 'transport-bitswap'
+const filtersTooLarge = 'a filter is too long, or there are too many'
+/** The latest time that a `Date` can hold. */
+const dateMaxMs = 8.64e15
 
 /** Adds the paths below `/routing/v1` to a server. */
 export function routeRouting(app: FastifyInstance, deps: RoutingDeps, { hubs }: RoutingOptions): void {
@@ -39,27 +42,32 @@ export function routeRouting(app: FastifyInstance, deps: RoutingDeps, { hubs }: 
   app.addContentTypeParser(ipnsRecord, { parseAs: 'buffer', bodyLimit: limits.ipnsRecordBytesMax }, (_, body, done) =>
     done(null, body),
   )
+
   app.get<{ Params: { cid: string } }>('/routing/v1/providers/:cid', async (request, reply) => {
     const cid = cidOf(request.params.cid)
+    if (!cid) return refuse(reply, 422, 'this is not a CID')
     const filters = filtersOf(request.query as Record<string, unknown>)
-    if (!cid || !filters)
-      return refuse(reply, 422, cid ? 'a filter is too long, or there are too many' : 'this is not a CID')
+    if (!filters) return refuse(reply, 422, filtersTooLarge)
+
     await sendRecords(deps, { request, reply, list: 'Providers', filters }, async function* (signal) {
       for await (const provider of index.providers(cid, { hubs, signal })) yield providerRecord(provider)
     })
     return reply
   })
+
   app.get<{ Params: { peer: string } }>('/routing/v1/peers/:peer', async (request, reply) => {
     const peer = readPeerId(request.params.peer)
+    if (!peer) return refuse(reply, 422, 'this is not a PeerId')
     const filters = filtersOf(request.query as Record<string, unknown>)
-    if (!peer || !filters)
-      return refuse(reply, 422, peer ? 'a filter is too long, or there are too many' : 'this is not a PeerId')
+    if (!filters) return refuse(reply, 422, filtersTooLarge)
+
     await sendRecords(deps, { request, reply, list: 'Peers', filters }, async function* (signal) {
       const found = await index.peer(peer, { signal })
       if (found) yield peerRecord(found)
     })
     return reply
   })
+
   app.get<{ Params: { name: string } }>('/routing/v1/ipns/:name', (request, reply) => getIpns(deps, request, reply))
   app.put<{ Params: { name: string } }>('/routing/v1/ipns/:name', (request, reply) => putIpns(deps, request, reply))
 }
@@ -82,25 +90,27 @@ async function sendRecords(
   reply.raw.on('close', () => gone.abort(new Error('the caller went away')))
   const records = wanted(find(gone.signal), filters)
   const first = await records.next()
-  const isStream = accepts(request, lines)
-  reply.header('content-type', isStream ? lines : json)
-  setCacheHeaders(
-    reply,
-    clock,
-    first.done ? httpTimes.routingEmptyFreshMs : httpTimes.routingFreshMs,
-    httpTimes.routingStaleMs,
-  )
+
+  const isStream = accepts(request, ndjson)
+  const freshMs = first.done ? httpTimes.routingEmptyFreshMs : httpTimes.routingFreshMs
+  reply.header('content-type', isStream ? ndjson : json)
+  setCacheHeaders(reply, clock, freshMs, httpTimes.routingStaleMs)
+
   if (!isStream) {
     const all = first.done ? [] : [first.value, ...(await Array.fromAsync(records))]
     await reply.send(Buffer.from(JSON.stringify({ [list]: all })))
     return
   }
+
   const { raw } = reply
   reply.hijack()
   raw.writeHead(200, reply.getHeaders() as Record<string, string>)
   try {
-    for (let next = first; !next.done && !gone.signal.aborted; next = await records.next())
+    let next = first
+    while (!next.done && !gone.signal.aborted) {
       if (!raw.write(`${JSON.stringify(next.value)}\n`)) await drained(raw, gone.signal)
+      next = await records.next()
+    }
     raw.end()
   } catch {
     // The status has already been sent. Break the connection, so that a partial result does not look complete.
@@ -110,16 +120,20 @@ async function sendRecords(
 
 /** Filters the records and removes duplicates, yielding at most `limits.hubRecordsMax` peers. */
 async function* wanted(records: AsyncGenerator<PeerRecord>, filters: Filters): AsyncGenerator<PeerRecord> {
-  const given = new Map<string, number>()
+  const addressCounts = new Map<string, number>()
+
   for await (const record of records) {
     // Several sources may report one peer. Repeat it only if the earlier record had no addresses and this one does.
-    const known = given.get(record.ID)
-    if (known !== undefined && (known > 0 || record.Addrs.length === 0)) continue
+    const earlierCount = addressCounts.get(record.ID)
+    const addsAddresses = earlierCount === 0 && record.Addrs.length > 0
+    if (earlierCount !== undefined && !addsAddresses) continue
+
     const passed = filtered(record, filters)
     if (!passed) continue
-    given.set(record.ID, passed.Addrs.length)
+
+    addressCounts.set(record.ID, passed.Addrs.length)
     yield passed
-    if (given.size === limits.hubRecordsMax) return
+    if (addressCounts.size === limits.hubRecordsMax) return
   }
 }
 
@@ -131,17 +145,20 @@ async function getIpns(
   const name = nameOf(request.params.name)
   if (!name) return refuse(reply, 400, 'this is not an IPNS name of an Ed25519 key')
   if (!accepts(request, ipnsRecord)) return refuse(reply, 406, `ask again with 'Accept: ${ipnsRecord}'`)
+
   const record = await index.ipns(name)
   if (!record) {
     setCacheHeaders(reply, clock, httpTimes.routingEmptyFreshMs, httpTimes.routingEmptyFreshMs)
     return reply.type('text/plain; charset=utf-8').send('no record of this name was found')
   }
+
   const untilMs = Number(record.validUntilNs / 1_000_000n)
   const leftMs = Math.max(0, untilMs - clock.nowMs())
   setCacheHeaders(reply, clock, Math.min(times.ipnsFreshMs, leftMs), leftMs)
   reply.header('etag', `"${createHash('sha256').update(record.bytes).digest('base64url')}"`)
   // A record's expiry can be beyond the range of `Date`.
-  if (untilMs <= 8.64e15) reply.header('expires', new Date(untilMs).toUTCString())
+  if (untilMs <= dateMaxMs) reply.header('expires', new Date(untilMs).toUTCString())
+
   return reply.type(ipnsRecord).send(Buffer.from(record.bytes))
 }
 
@@ -154,6 +171,7 @@ async function putIpns(
   if (!name) return refuse(reply, 400, 'this is not an IPNS name of an Ed25519 key')
   if (!(request.body instanceof Uint8Array))
     return refuse(reply, 406, `send the IPNS record with 'Content-Type: ${ipnsRecord}'`)
+
   try {
     await index.publishIpns(name, request.body)
     return reply.send()

@@ -62,6 +62,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
     rewriteUrl: ({ url = '' }) => foreignRootOf(url) ?? url,
   })
   app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
+
   let answerLink: RequestListener | undefined
   const { hosts = () => noHosts } = options
   guard(app, { ...options, hosts, links: () => answerLink })
@@ -71,6 +72,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
       .status(404)
       .send({ error: { code: 'REQUEST_INVALID', message: `there is no ${request.method} ${request.url}` } })
   })
+
   app.get('/health', async ({ headers }) =>
     entranceOf(headers, hosts()).kind === 'local' ? { ok: true, version: options.version } : { ok: true },
   )
@@ -82,10 +84,12 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   if (options.ready) serveReady(app, options.ready)
   if (options.page) servePage(app, options.page)
   if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
+
   const { host } = options
-  const all = host === '[::1]' || host === '::1' ? '::' : '0.0.0.0'
-  const where = { host: options.published ? all : host, port: options.port }
+  const everyAddress = host === '[::1]' || host === '::1' ? '::' : '0.0.0.0'
+  const where = { host: options.published ? everyAddress : host, port: options.port }
   const port = await listen(app, { ...where, what: 'the API', flag: '--api' })
+
   return {
     address: `http://${host}:${port}`,
     serveLinks(answer) {
@@ -112,18 +116,24 @@ function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOp
     const { kind, refusal } = entranceOf(request.headers, hosts())
     // Turn off nginx's buffering, which would delay events and progress, and spool downloads to its disk.
     if (kind !== 'local') reply.raw.setHeader('x-accel-buffering', 'no')
+
     if (kind === 'links') {
       const answer = links()
       if (!answer) throw new NodeError('API_FAILED', 'no gateway runs on this machine, so it serves no links')
       return answer(request.raw, reply.hijack().raw)
     }
+
     if (foreign && foreignRootOf(request.originalUrl)) {
       const why = kind === 'proxy' ? 'this protocol is not served through a reverse proxy' : refusal
       return await foreign.serve(request.raw, reply.hijack().raw, request.originalUrl, why)
     }
+
     if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
-    if (request.url === '/health' || (request.url === '/metrics' && kind === 'local')) return
-    if (request.routeOptions.url === '/ready') return
+
+    const isLocalMetrics = request.url === '/metrics' && kind === 'local'
+    const isProbe = request.url === '/health' || request.routeOptions.url === '/ready'
+    if (isProbe || isLocalMetrics) return
+
     if (page && (isOpen(request.url) || page.sessions.admits(request))) return
     if (isFileRequest(request) && page?.sessions.admitsReader(request)) return
     if (!hasToken(request, token))

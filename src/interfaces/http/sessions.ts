@@ -18,6 +18,11 @@ export function fileKeyOf(pass: string): string {
   return pass.slice(0, 22)
 }
 
+/** A session is its expiry in base 36, a dot, and a nonce. */
+function newSession(untilMs: number): string {
+  return `${untilMs.toString(36)}.${randomBytes(16).toString('base64url')}`
+}
+
 export class Sessions {
   readonly #secret: Uint8Array
   readonly #clock: Clock
@@ -37,9 +42,9 @@ export class Sessions {
    */
   begin({ cookie, origin }: Request['headers'] = {}): { cookie: string; pass: string } {
     const nowMs = this.#clock.nowMs()
-    const session =
-      this.#sessionIn(cookie, nowMs + httpTimes.pageSessionMs / 2) ??
-      `${(nowMs + httpTimes.pageSessionMs).toString(36)}.${randomBytes(16).toString('base64url')}`
+    const reusable = this.#sessionIn(cookie, nowMs + httpTimes.pageSessionMs / 2)
+    const session = reusable ?? newSession(nowMs + httpTimes.pageSessionMs)
+
     const value = `${session}.${this.#mac('cookie', session)}`
     const secure = origin?.startsWith('https:') ? '; Secure' : ''
     const rules = `Path=/; HttpOnly; SameSite=Strict; Max-Age=${httpTimes.pageSessionMs / 1000}${secure}`
@@ -51,13 +56,19 @@ export class Sessions {
    */
   admits({ headers, query }: Request): boolean {
     const pass = this.#passFor(headers.cookie)
-    return pass !== undefined && sameText(String(headers['x-potluck-page'] ?? (query as Query)?.pass), pass)
+    if (pass === undefined) return false
+
+    const given = headers['x-potluck-page'] ?? (query as Query)?.pass
+    return sameText(String(given), pass)
   }
 
   /** Whether the request may read files: it has the cookie, and the file key as `key`. */
   admitsReader({ headers, query }: Request): boolean {
     const pass = this.#passFor(headers.cookie)
-    return pass !== undefined && sameText(String((query as Query)?.key), fileKeyOf(pass))
+    if (pass === undefined) return false
+
+    const given = (query as Query)?.key
+    return sameText(String(given), fileKeyOf(pass))
   }
 
   /** The pass that belongs to a valid cookie. */
@@ -68,10 +79,15 @@ export class Sessions {
 
   /** The session in the Cookie header, if its MAC is correct and it has not expired by `atMs`. */
   #sessionIn(header: string | undefined, atMs: number): string | undefined {
-    const cookie = header?.split(/; */).find((one) => one.startsWith(`${this.#cookie}=`))
-    const [until = '', nonce = '', mac = ''] = (cookie?.slice(this.#cookie.length + 1) ?? '').split('.')
+    const prefix = `${this.#cookie}=`
+    const cookie = header?.split(/; */).find((pair) => pair.startsWith(prefix))
+    const value = cookie?.slice(prefix.length) ?? ''
+    const [until = '', nonce = '', mac = ''] = value.split('.')
+
     const session = `${until}.${nonce}`
-    return sameText(mac, this.#mac('cookie', session)) && atMs < Number.parseInt(until, 36) ? session : undefined
+    const isAuthentic = sameText(mac, this.#mac('cookie', session))
+    const isCurrent = atMs < Number.parseInt(until, 36)
+    return isAuthentic && isCurrent ? session : undefined
   }
 
   #mac(use: string, session: string): string {

@@ -14,20 +14,21 @@ export function readQuantities(
   warn: (text: string | undefined) => void,
 ): unknown {
   let read = args as Record<string, unknown>
+
   for (const [name, field] of Object.entries(schema.properties as Record<string, Schema>)) {
     const kind = field['x-text']
     const text = read[name]
     if (kind === undefined || typeof text !== 'string') continue
+
     try {
-      read = {
-        ...read,
-        [name]: kind === 'size' ? parseSize(text) : readTime(text, kind as Direction | 'duration', nowMs),
-      }
+      const value = kind === 'size' ? parseSize(text) : readTime(text, kind as Direction | 'duration', nowMs)
+      read = { ...read, [name]: value }
     } catch (cause) {
       throw new NodeError('REQUEST_INVALID', (cause as Error).message, { cause })
     }
     if (kind !== 'size') warn(durationWarning(text))
   }
+
   return read
 }
 

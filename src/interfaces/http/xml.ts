@@ -29,6 +29,7 @@ const xmlNamespace = 'http://www.w3.org/XML/1998/namespace'
 const xmlnsNamespace = 'http://www.w3.org/2000/xmlns/'
 /** Characters that XML 1.0 cannot carry, not even as references. */
 const forbidden = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu
+const qualifiedName = /^([^:]+:)?[^-.\d:\p{M}\u00B7\u203F\u2040][^:]*$/u
 
 /** Reads and parses a body of at most `bytesMax`. Undefined if it is empty. Throws XmlError, or the error of `body`. */
 export async function readXml(body: AsyncIterable<Uint8Array>, limits: XmlLimits): Promise<XmlElement | undefined> {
@@ -39,54 +40,97 @@ export async function readXml(body: AsyncIterable<Uint8Array>, limits: XmlLimits
     if (sizeBytes > limits.bytesMax) throw tooLarge(`${limits.bytesMax} bytes`)
     chunks.push(chunk)
   }
+
   return sizeBytes === 0 ? undefined : parseXml(Buffer.concat(chunks), limits)
 }
 
 /** Accepts UTF-8, and UTF-16 with a byte order mark. Refuses a DOCTYPE and all but the predefined entities. Throws XmlError. */
 export function parseXml(bytes: Uint8Array, limits: XmlLimits): XmlElement {
   if (bytes.length > limits.bytesMax) throw tooLarge(`${limits.bytesMax} bytes`)
-  const parser = sax.parser(true, { xmlns: true, strictEntities: true } as sax.SAXOptions)
-  const open: (XmlElement | string)[][] = []
-  let root: XmlElement | undefined
-  let count = 0
-  const countOne = (): void => {
-    if (++count > limits.elementsMax) throw tooLarge(`${limits.elementsMax} elements and attributes`)
+
+  const tree = new TreeBuilder(limits)
+  const refuseDeclaration = (): never => {
+    throw invalid('a DOCTYPE or other declaration is not allowed')
   }
+
+  const parser = sax.parser(true, { xmlns: true, strictEntities: true } as sax.SAXOptions)
   parser.onerror = ({ message }) => {
     throw invalid(message.split('\n')[0]!.slice(0, 100))
   }
-  parser.ondoctype = parser.onsgmldeclaration = () => {
-    throw invalid('a DOCTYPE or other declaration is not allowed')
-  }
-  parser.onattribute = countOne
-  parser.onopentag = (tag) => {
-    countOne()
-    if (open.length >= limits.depthMax) throw tooLarge(`${limits.depthMax} levels`)
-    if (root && open.length === 0) throw invalid('it has more than one root element')
-    const children: (XmlElement | string)[] = []
-    const parsed = { ...elementOf(tag as sax.QualifiedTag), children }
-    open.at(-1)?.push(parsed)
-    open.push(children)
-    root ??= parsed
-  }
-  parser.onclosetag = () => void open.pop()
-  parser.ontext = parser.oncdata = (text) => {
-    const siblings = open.at(-1) ?? []
-    siblings.push(typeof siblings.at(-1) === 'string' ? `${siblings.pop()}${text}` : text)
-  }
+  parser.ondoctype = refuseDeclaration
+  parser.onsgmldeclaration = refuseDeclaration
+  parser.onattribute = () => tree.countItem()
+  parser.onopentag = (tag) => tree.open(tag as sax.QualifiedTag)
+  parser.onclosetag = () => tree.close()
+  parser.ontext = (text) => tree.addText(text)
+  parser.oncdata = (text) => tree.addText(text)
   parser.write(decode(bytes)).close()
-  if (!root) throw invalid('it has no root element')
-  return root
+
+  if (!tree.root) throw invalid('it has no root element')
+  return tree.root
+}
+
+/** Builds a document's elements from the parser's events, within the limits. */
+class TreeBuilder {
+  root: XmlElement | undefined
+  readonly #limits: XmlLimits
+  /** The children of each element that is not closed yet, outermost first. */
+  readonly #open: (XmlElement | string)[][] = []
+  #itemCount = 0
+
+  constructor(limits: XmlLimits) {
+    this.#limits = limits
+  }
+
+  /** Counts an element or an attribute. */
+  countItem(): void {
+    const { elementsMax } = this.#limits
+    this.#itemCount++
+    if (this.#itemCount > elementsMax) throw tooLarge(`${elementsMax} elements and attributes`)
+  }
+
+  open(tag: sax.QualifiedTag): void {
+    const { depthMax } = this.#limits
+    this.countItem()
+    if (this.#open.length >= depthMax) throw tooLarge(`${depthMax} levels`)
+    if (this.root && this.#open.length === 0) throw invalid('it has more than one root element')
+
+    const children: (XmlElement | string)[] = []
+    const parsed = { ...elementOf(tag), children }
+    this.#open.at(-1)?.push(parsed)
+    this.#open.push(children)
+    this.root ??= parsed
+  }
+
+  close(): void {
+    this.#open.pop()
+  }
+
+  /** Joins adjacent text, and drops text outside the root. */
+  addText(text: string): void {
+    const siblings = this.#open.at(-1)
+    if (!siblings) return
+
+    const last = siblings.at(-1)
+    if (typeof last === 'string') siblings[siblings.length - 1] = last + text
+    else siblings.push(text)
+  }
+}
+
+function encodingOf([firstByte]: Uint8Array): string {
+  if (firstByte === 0xff) return 'utf-16le'
+  return firstByte === 0xfe ? 'utf-16be' : 'utf-8'
 }
 
 function decode(bytes: Uint8Array): string {
-  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8'
+  const encoding = encodingOf(bytes)
   let text: string
   try {
     text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
   } catch {
     throw invalid(`it is not ${encoding}`)
   }
+
   if (text.search(forbidden) >= 0) throw invalid('it contains a control character')
   return text.replace(/\r\n?/g, '\n')
 }
@@ -94,19 +138,23 @@ function decode(bytes: Uint8Array): string {
 /** Applies the rules for namespaces that sax does not check. */
 function elementOf(tag: sax.QualifiedTag): Omit<XmlElement, 'children'> {
   const all = Object.values(tag.attributes)
-  for (const { name } of [tag, ...all])
-    if (!/^([^:]+:)?[^-.\d:\p{M}\u00B7\u203F\u2040][^:]*$/u.test(name)) throw invalid('a name is malformed')
+  for (const { name } of [tag, ...all]) {
+    if (!qualifiedName.test(name)) throw invalid('a name is malformed')
+  }
+
   // sax looks prefixes up in a plain object, so it accepts `constructor` and `__proto__` as declared prefixes. Their
   // URI is then not a string.
   if ([tag, ...all].some(({ uri }) => typeof uri !== 'string')) throw invalid('a prefix is not bound')
   if (tag.uri === xmlnsNamespace) throw invalid('an element has a reserved namespace')
   if (all.some(({ prefix, local, value }) => prefix === 'xmlns' && local !== '' && value === ''))
     throw invalid('a prefix is bound to an empty namespace')
+
   const attributes = all
     .filter(({ uri }) => uri !== xmlnsNamespace)
     .map(({ uri, local, value }) => ({ namespace: uri, name: local, value }))
-  if (new Set(attributes.map(({ namespace, name }) => `${name} ${namespace}`)).size < attributes.length)
-    throw invalid('an attribute is repeated')
+  const distinctNames = new Set(attributes.map(({ namespace, name }) => `${name} ${namespace}`))
+  if (distinctNames.size < attributes.length) throw invalid('an attribute is repeated')
+
   return { namespace: tag.uri, name: tag.local, attributes }
 }
 
@@ -115,12 +163,13 @@ const tooLarge = (limit: string): XmlError => new XmlError('XML_TOO_LARGE', `the
 
 /** The child elements, or those with a name. Without `namespace`, any namespace matches. */
 export function childrenOf(parent: XmlElement | undefined, name?: string, namespace?: string): XmlElement[] {
-  return (parent?.children ?? []).filter(
-    (child): child is XmlElement =>
-      typeof child !== 'string' &&
-      child.name === (name ?? child.name) &&
-      child.namespace === (namespace ?? child.namespace),
-  )
+  const isWanted = (child: XmlElement | string): child is XmlElement => {
+    if (typeof child === 'string') return false
+    if (name !== undefined && child.name !== name) return false
+    return namespace === undefined || child.namespace === namespace
+  }
+
+  return parent?.children.filter(isWanted) ?? []
 }
 
 /** The text directly inside an element, not trimmed. */
@@ -151,11 +200,18 @@ export function serialize({ namespace, name, attributes, children }: XmlElement)
   const isReserved = namespace === xmlNamespace
   const declared: Record<string, string> = Object.create(null)
   if (!isReserved) declared.xmlns = namespace
+
   for (const [index, attribute] of attributes.entries()) {
-    const prefix = attribute.namespace === '' ? '' : attribute.namespace === xmlNamespace ? 'xml:' : `a${index}:`
-    if (prefix.startsWith('a')) declared[`xmlns:a${index}`] = attribute.namespace
-    declared[prefix + attribute.name] = attribute.value
+    if (attribute.namespace === '') {
+      declared[attribute.name] = attribute.value
+    } else if (attribute.namespace === xmlNamespace) {
+      declared[`xml:${attribute.name}`] = attribute.value
+    } else {
+      declared[`xmlns:a${index}`] = attribute.namespace
+      declared[`a${index}:${attribute.name}`] = attribute.value
+    }
   }
+
   const content = children.map((child) => (typeof child === 'string' ? child : serialize(child)))
   return element(isReserved ? `xml:${name}` : name, content, declared)
 }
@@ -170,5 +226,7 @@ const entities: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;
 
 /** Characters that XML cannot carry become U+FFFD, so the document is always well-formed. */
 function escapeXml(text: string): string {
-  return text.replace(forbidden, '\uFFFD').replace(/[&<>"\t\n\r]/g, (one) => entities[one] ?? `&#${one.charCodeAt(0)};`)
+  return text
+    .replace(forbidden, '\uFFFD')
+    .replace(/[&<>"\t\n\r]/g, (character) => entities[character] ?? `&#${character.charCodeAt(0)};`)
 }

@@ -25,7 +25,8 @@ export async function openProtocol(
   peer: LocalPeer,
   options: { address: string; log: Log },
 ): Promise<{ address: string } & AsyncDisposable> {
-  return await (await adapters[protocol].load())(peer, options)
+  const open = await adapters[protocol].load()
+  return await open(peer, options)
 }
 
 /**
@@ -39,6 +40,7 @@ export async function openProtocols(
 ): Promise<{ addresses: Addresses; lines: string[] }> {
   const addresses: Addresses = { s3: null, webdav: null }
   const lines: string[] = []
+
   for (const protocol of Object.keys(adapters) as Protocol[]) {
     const { what } = adapters[protocol]
     const address = addressIn(wanted, protocol)
@@ -46,13 +48,15 @@ export async function openProtocols(
 
     const keyCreate = protocol === 'remoteApi' ? commands.keyCreateForApi : commands.keyCreate
     try {
-      addresses[protocol] = scope.use(await openProtocol(protocol, peer, { address, log })).address
-      lines.push(`${what} at ${addresses[protocol]}; '${keyCreate('NAME')}' makes the credentials`)
+      const listener = scope.use(await openProtocol(protocol, peer, { address, log }))
+      addresses[protocol] = listener.address
+      lines.push(`${what} at ${listener.address}; '${keyCreate('NAME')}' makes the credentials`)
     } catch (error) {
       if (addressIn(flags, protocol)) throw error
       log.warn(`${what} is not served: ${sentenceOf(error)}`)
     }
   }
+
   peer.page.protocols = { s3: addresses.s3 ?? undefined, webdav: addresses.webdav ?? undefined }
   if (addresses.remoteApi) peer.page.protocols.remoteApi = addresses.remoteApi
   return { addresses, lines }

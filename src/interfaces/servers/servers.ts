@@ -39,18 +39,22 @@ export async function openServers(
   const { peer, home, log, scope } = deps
   const token = Buffer.from(systemRandom.bytes(32)).toString('base64url')
   const api = wanted.api ? await openApi(deps, wanted.api, token, wanted['api.published'] === true) : undefined
+
   const gateway = wanted.gateway ? await openGateway(deps, wanted.gateway, token) : undefined
   if (gateway) {
     api?.serveLinks(gateway.answerLink)
     const atHome = scope.use(peer.opening.home)
     await atHome.start(gateway.listenAtHome, wanted['links.home'] ?? '').catch((error) => log.warn(sentenceOf(error)))
   }
+
   scope.defer(answerVisits(peer))
   await serveDevices(peer)
+
   if (api) {
     await home.writeApi({ address: api.address, token, pid: process.pid })
     scope.defer(() => home.removeApi({ token }))
   }
+
   return { api, gateway }
 }
 
@@ -65,9 +69,12 @@ export async function openHubIndex({ peer, log, scope }: ServersDeps): Promise<s
       { ...hostPort(routing), proxies: new Proxies(proxies, log) },
     ),
   )
+
   // Do not announce the port behind a proxy, where other peers cannot reach it.
-  if (proxies.length === 0) index.servedAt(server.port)
-  scope.defer(offerLinks(peer, proxies.length === 0 ? server.port : 0))
+  const isBehindProxy = proxies.length > 0
+  if (!isBehindProxy) index.servedAt(server.port)
+  scope.defer(offerLinks(peer, isBehindProxy ? 0 : server.port))
+
   return server.address
 }
 
@@ -79,17 +86,25 @@ async function openApi(
 ): Promise<ApiServer> {
   const { openApiServer } = await import('../http/server.ts')
   const { Sessions } = await import('../http/sessions.ts')
+
   // Browsers stay logged in across restarts, because the session key is derived from the peer's identity key.
   const identity = (await home.readSecret('identity.key')) ?? systemRandom.bytes(32)
-  const sessions = new Sessions(new Uint8Array(hkdfSync('sha256', identity, '', 'potluck page', 32)), systemClock)
-  const served = {
+  const sessionKey = new Uint8Array(hkdfSync('sha256', identity, '', 'potluck page', 32))
+  const sessions = new Sessions(sessionKey, systemClock)
+
+  const options = {
+    ...hostPort(address),
+    published,
+    token,
+    version,
     index: peer.routing,
     page: { links: peer.page, sessions },
     rpc: peer.rpc,
     ready: () => peer.ready(),
     hosts: () => peer.settings,
   }
-  const server = scope.use(await openApiServer(peer, { ...hostPort(address), published, token, version, ...served }))
+  const server = scope.use(await openApiServer(peer, options))
+
   peer.page.address = server.address
   return server
 }
@@ -101,8 +116,9 @@ async function openGateway(
 ): Promise<Gateway | undefined> {
   const { openGateway } = await import('../gateway/server.ts')
   const { reading, routing, links, thumbnails } = peer
+
   try {
-    const served = {
+    const options = {
       ...hostPort(address),
       token,
       mayServe: peer.rpc.deps.needOnline().components.publicPins?.hasBlock,
@@ -111,7 +127,8 @@ async function openGateway(
         return peer.settings.network
       },
     }
-    const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, served))
+    const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, options))
+
     peer.opening.servedAt(gateway.address)
     // If the gateway listens on all addresses, give the page its loopback address.
     peer.page.gateway = gateway.address.replace('//0.0.0.0:', '//127.0.0.1:')

@@ -34,7 +34,8 @@ export function answerVisits(peer: LocalPeer): () => void {
 
     channel.resetUnlessClosed?.()
     channel.followReader?.()
-    await (await owner()).answer(channel)
+    const webOwner = await owner()
+    await webOwner.answer(channel)
   })
 }
 
@@ -73,6 +74,8 @@ function handle(
       .handle(protocol, options, (channel) => handler(channel, online))
       .catch(logged(online.log, 'serve web links'))
 
-    return () => void handling.then((stop) => stop?.()).catch(abandoned)
+    return () => {
+      handling.then((stop) => stop?.()).catch(abandoned)
+    }
   })
 }

@@ -38,12 +38,16 @@ export async function certificateFor(
 ): Promise<DeviceCertificate> {
   const configured = await readCertificate(settings)
   if (configured) return { ...configured, isSelfSigned: false }
+
   const names = [...new Set([...hosts, 'localhost'])].filter((host) => isIPv4(host) || /^[a-z0-9.-]+$/.test(host))
   const nowMs = clock.nowMs()
+
   const kept = (await home.readDeviceCertificate()) ?? ''
   const x509 = await parseCertificate({ cert: kept, key: kept })
-  if (typeof x509 !== 'string' && nowMs < x509.validToDate.getTime() - renewBeforeMs)
-    if (!mayReplace || isCertified(x509, names[0]!)) return { pem: { cert: kept, key: kept }, x509, isSelfSigned: true }
+  const isUsable = typeof x509 !== 'string' && nowMs < x509.validToDate.getTime() - renewBeforeMs
+  if (isUsable && (!mayReplace || isCertified(x509, names[0]!)))
+    return { pem: { cert: kept, key: kept }, x509, isSelfSigned: true }
+
   const made = selfSigned({ hosts: names.slice(0, hostsMax), serial: random.bytes(16), nowMs })
   await home.writeDeviceCertificate(made)
   return { pem: { cert: made, key: made }, x509: new X509Certificate(made), isSelfSigned: true }
@@ -51,10 +55,16 @@ export async function certificateFor(
 
 /** Whether the certificate covers `host`, a DNS name or an IP address without brackets. */
 export function isCertified(x509: X509Certificate, host: string): boolean {
-  return (isIP(host) ? x509.checkIP(host) : x509.checkHost(host, { subject: 'never' })) !== undefined
+  const match = isIP(host) ? x509.checkIP(host) : x509.checkHost(host, { subject: 'never' })
+  return match !== undefined
 }
 
 /** The DNS names of a certificate, without wildcards. */
 export function namesIn({ subjectAltName = '' }: X509Certificate): string[] {
-  return subjectAltName.split(', ').flatMap((entry) => /^DNS:([\w.-]+)$/.exec(entry)?.[1]?.toLowerCase() ?? [])
+  const names: string[] = []
+  for (const entry of subjectAltName.split(', ')) {
+    const name = /^DNS:([\w.-]+)$/.exec(entry)?.[1]
+    if (name) names.push(name.toLowerCase())
+  }
+  return names
 }

@@ -47,17 +47,21 @@ export class Credentials {
   ): { id: string; holds: (secret: Uint8Array) => boolean } | undefined {
     const kind = proof === 'resume' ? 'resume' : 'session'
     const prefix = `${this.#names[kind]}=`
-    const cookie = (headers.cookie ?? '').split(/; */).find((one) => one.startsWith(prefix))
+    const cookie = (headers.cookie ?? '').split(/; */).find((pair) => pair.startsWith(prefix))
     const [, id, value = ''] = /^(PK\w{18})\.(.*)$/.exec(cookie?.slice(prefix.length) ?? '') ?? []
     if (id === undefined) return undefined
-    const { key, pass: inQuery } = (query ?? {}) as Record<string, unknown>
+
+    const { key, pass: passInQuery } = (query ?? {}) as Record<string, unknown>
     const holds = (secret: Uint8Array): boolean => {
+      const hasCookie = sameText(value, derive(secret, kind))
+      if (proof === 'resume') return hasCookie
+
       const pass = derive(secret, 'pass')
-      const hasPass =
-        sameText(String(headers['x-potluck-page'] ?? inQuery), pass) ||
-        (proof === 'file' && sameText(String(key), fileKeyOf(pass)))
-      return sameText(value, derive(secret, kind)) && (proof === 'resume' || hasPass)
+      const hasPass = sameText(String(headers['x-potluck-page'] ?? passInQuery), pass)
+      const hasFileKey = proof === 'file' && sameText(String(key), fileKeyOf(pass))
+      return hasCookie && (hasPass || hasFileKey)
     }
+
     return { id, holds }
   }
 }

@@ -26,12 +26,14 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
   const { home, log } = request
   const [bracketed = '', configuredPort] = peer.settings.devices.split(/:(?=\d+$)/)
   const bound = unbracketed(bracketed)
+
   const load = (mayReplace: boolean): Promise<DeviceCertificate> => {
     const { settings } = peer
     const hosts = [...publicHost(settings), ...hostsFor(bound)]
     return certificateFor({ home, settings, clock: systemClock, random: systemRandom }, { hosts, mayReplace })
   }
   let certificate = await load(false)
+
   const secure = Fastify({
     https: certificate.pem,
     bodyLimit: httpLimits.apiBodyBytesMax,
@@ -40,15 +42,25 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
   })
   const app = secure as unknown as FastifyInstance
   limitServer(secure.server)
-  const isOwnHost = (name: string, { socket }: FastifyRequest): boolean =>
-    isLoopback(name) ||
-    [bound.toLowerCase(), socket.localAddress?.replace(/^::ffff:/, ''), ...publicHost(peer.settings)].includes(name) ||
-    isCertified(certificate.x509, name)
+
+  const isOwnHost = (name: string, { socket }: FastifyRequest): boolean => {
+    if (isLoopback(name)) return true
+
+    const localAddress = socket.localAddress?.replace(/^::ffff:/, '')
+    const ownNames = [bound.toLowerCase(), localAddress, ...publicHost(peer.settings)]
+    return ownNames.includes(name) || isCertified(certificate.x509, name)
+  }
   routeDevices(app, { peer, log, isOwnHost })
+
   const sockets = new Set<{ destroy(): void }>()
   // Track raw sockets, so that closing also ends connections that have not finished the TLS handshake.
-  secure.server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
+  secure.server.on('connection', (socket) => {
+    sockets.add(socket)
+    socket.once('close', () => sockets.delete(socket))
+  })
+
   const port = await listenOnOne(app, bound, portsToTry(Number(configuredPort), request))
+
   return {
     port,
     refresh: async ({ mayReplace }) => {
@@ -68,12 +80,14 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
 function portsToTry(configured: number, { port, mayMove }: ListenerRequest): number[] {
   if (configured !== 0) return [configured]
   if (port !== undefined && !mayMove) return [port]
+
   const others = Array.from({ length: freePorts.tries }, () => freePorts.first + randomInt(freePorts.count))
   return port === undefined ? others : [port, ...others]
 }
 
 async function listenOnOne(app: FastifyInstance, host: string, ports: readonly number[]): Promise<number> {
   await app.ready()
+
   for (const [index, port] of ports.entries()) {
     try {
       await once(app.server.listen({ host, port }), 'listening')
@@ -81,6 +95,7 @@ async function listenOnOne(app: FastifyInstance, host: string, ports: readonly n
     } catch (error) {
       const isTaken = codeOf(error) === 'EADDRINUSE'
       if (isTaken && index < ports.length - 1) continue
+
       const why = isTaken ? 'the port is in use' : sentenceOf(error)
       throw new NodeError(
         'API_FAILED',
@@ -101,9 +116,12 @@ function reachOf(
 ): Reach {
   const own = hostsFor(bound)
   const opens = opensFor([...own, ...publicHost(settings)])
-  const names = isSelfSigned ? [] : namesIn(x509).filter((name) => isLoopback(name) === (opens === 'machine'))
+
+  const isForMachine = opens === 'machine'
   const certified = isSelfSigned ? [] : own.filter((host) => isCertified(x509, host))
-  const found = [...certified, ...names, ...own].map((host) => `https://${isIPv6(host) ? `[${host}]` : host}:${port}`)
+  const names = isSelfSigned ? [] : namesIn(x509).filter((name) => isLoopback(name) === isForMachine)
+  const found = [...certified, ...names, ...own].map((host) => `https://${bracketedIfIpv6(host)}:${port}`)
+
   const origins = [...new Set([settings['devices.url'], ...found].filter(Boolean))]
   return { origins, opens, fingerprint: x509.fingerprint256, selfSigned: isSelfSigned }
 }
@@ -112,4 +130,5 @@ function publicHost({ 'devices.url': url }: Config): string[] {
   return url ? [unbracketed(new URL(url).hostname)] : []
 }
 
+const bracketedIfIpv6 = (host: string): string => (isIPv6(host) ? `[${host}]` : host)
 const unbracketed = (host: string): string => host.replace(/^\[|\]$/g, '')

@@ -35,14 +35,17 @@ export function routeDevices(app: FastifyInstance, deps: RouteDeps): void {
   const gate = new Gate(peer)
   const peers = new WeakMap<FastifyRequest, Peer>()
   const peerFor = (request: FastifyRequest): Peer => peers.get(request)!
+
   app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
   app.addHook('onRequest', async (request, reply) => {
     requireOwnOrigin(request, deps)
     const route = request.routeOptions.url ?? ''
     if (openRoutes.has(route) || route === resumePath) return
+
     const { grant, signal } = await gate.admit(request, reply, isFileRequest(request) ? 'file' : 'pass')
     peers.set(request, devicePeer({ peer, grant, log, signal }))
   })
+
   app.setErrorHandler((error, _request, reply) => {
     const { http, ...shown } = describeError(deviceError(asRequestError(error), log))
     void reply.status(http).send({ error: shown })
@@ -50,9 +53,11 @@ export function routeDevices(app: FastifyInstance, deps: RouteDeps): void {
   app.setNotFoundHandler((request) => {
     throw notForDevices(`${request.method} ${request.url.split('?')[0]}`)
   })
+
   servePageFiles(app, { isForDevices: true })
   app.post('/pair', { bodyLimit: pairingBodyBytesMax }, (request, reply) => gate.pair(request, reply))
   app.post(resumePath, { bodyLimit: pairingBodyBytesMax }, (request, reply) => gate.resume(request, reply))
+
   const allowed = listOperations(operations).filter(({ operation }) => isForDevices(operation))
   serveOperations(app, peerFor, allowed)
   serveEvents(app, peerFor)
@@ -68,6 +73,7 @@ function requireOwnOrigin(request: FastifyRequest, { isOwnHost }: RouteDeps): vo
       'ACCESS_DENIED',
       "potluck does not answer to this host name; to allow it, put its URL in the setting 'devices.url'",
     )
+
   if (origin !== undefined && origin !== `https://${host}`)
     throw new NodeError('ACCESS_DENIED', 'potluck does not answer other web sites')
 }
@@ -86,11 +92,13 @@ class Gate {
   async pair(request: FastifyRequest, reply: FastifyReply): Promise<object> {
     const { code } = (request.body ?? {}) as { code?: unknown }
     this.#requireAttempt(request, reply, '')
+
     const { id } = await this.#devices.redeem(typeof code === 'string' ? code : '').catch((error: unknown) => {
       this.#failed.note(request.raw, '', false)
       throw error
     })
     this.#failed.note(request.raw, id, true)
+
     return this.#issueCredentials(reply, await this.#open(id, request, reply))
   }
 
@@ -111,10 +119,12 @@ class Gate {
     if (!claim) throw new NodeError('TOKEN_INVALID', 'this device is not paired yet')
     const secret = this.#devices.secretOf(claim.id)
     if (!secret) throw notPaired()
+
     this.#requireAttempt(request, reply, claim.id)
     const holds = claim.holds(secret)
     this.#failed.note(request.raw, claim.id, holds)
     if (!holds) throw new NodeError('TOKEN_INVALID', 'the credentials of this device are wrong; load the page again')
+
     return await this.#open(claim.id, request, reply)
   }
 
@@ -127,16 +137,21 @@ class Gate {
     const { grant, release } = await this.#devices.admit(id, revoked)
     if (raw.closed) release()
     raw.once('close', release)
+
     // On revocation, close the connection of a response that has begun, because a download has no other way to report
     // an error. An event stream is exempt, since it ends by itself.
     const isStream = request.routeOptions.url === eventsPath
-    revoked.signal.addEventListener('abort', () => void (raw.headersSent && !isStream && raw.destroy()))
+    revoked.signal.addEventListener('abort', () => {
+      if (raw.headersSent && !isStream) raw.destroy()
+    })
+
     return { grant, signal: revoked.signal }
   }
 
   #issueCredentials(reply: FastifyReply, { grant: { id, name, isReadOnly } }: { grant: Grant }): object {
     const secret = this.#devices.secretOf(id)
     if (!secret) throw notPaired()
+
     const { cookies, pass } = this.#credentials.issue(id, secret)
     void reply.headers({ 'cache-control': 'no-store', 'set-cookie': cookies })
     return { pass, device: { name, isReadOnly } }
@@ -145,6 +160,7 @@ class Gate {
   #requireAttempt(request: FastifyRequest, reply: FastifyReply, id: string): void {
     const waitSeconds = Math.ceil(this.#failed.waitMs(request.raw, id) / 1_000)
     if (waitSeconds === 0) return
+
     void reply.header('retry-after', waitSeconds)
     throw new NodeError('LOGINS_LIMITED', `too many failed attempts; try again in ${waitSeconds} s`)
   }

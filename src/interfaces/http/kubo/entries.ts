@@ -25,35 +25,51 @@ export async function entryOf({ type, name, filename, content }: Part, rules: At
 
 /** Splits a part's file name into a path, URL-decoding it if that is possible. `..` never leads above the upload. */
 export function segmentsOfFileName(filename: string): string[] {
-  const decode = (code: string): string =>
-    code === '+' ? ' ' : String.fromCharCode(Number.parseInt(code.slice(1), 16))
-  const isEncoded = !/%(?![\da-f]{2})/i.test(filename)
-  const bytes = Buffer.from(isEncoded ? filename.replace(/\+|%../g, decode) : filename, 'latin1')
+  const bytes = Buffer.from(urlDecoded(filename), 'latin1')
   if (!isUtf8(bytes)) throw invalid('the name of a file is not valid UTF-8')
+
   const path: string[] = []
   for (const name of bytes.toString().split('/')) {
     if (name === '..') path.pop()
     else if (name !== '' && name !== '.') path.push(name)
   }
+
   if (bytes.byteLength > rpcLimits.pathBytesMax || path.length > limits.pathDepthMax)
     throw invalid(`a path can have at most ${rpcLimits.pathBytesMax} bytes and ${limits.pathDepthMax} levels`)
   return path
 }
 
+/** Decodes into one character per byte. Text with an invalid escape is returned unchanged. */
+function urlDecoded(text: string): string {
+  const hasInvalidEscape = /%(?![\da-f]{2})/i.test(text)
+  if (hasInvalidEscape) return text
+
+  return text.replace(/\+|%../g, (code) => {
+    if (code === '+') return ' '
+    return String.fromCharCode(Number.parseInt(code.slice(1), 16))
+  })
+}
+
 function attributesIn(name: string, { fixed, preservesMode, preservesMtime }: AttributeRules): Attributes {
   const [, query] = name.split(/\?(.*)/s)
   if (query === undefined) return fixed
-  const own = new URLSearchParams(query)
+
+  const parameters = new URLSearchParams(query)
   const field = (key: string, form: RegExp): string => {
-    const text = own.get(key) ?? '0'
+    const text = parameters.get(key) ?? '0'
     if (!form.test(text)) throw invalid(`the ${key} of a file is malformed`)
     return text
   }
-  const mode = preservesMode ? permissionsOf(Number.parseInt(field('mode', /^[0-7]{1,12}$/), 8)) : undefined
-  const mtimeNs = preservesMtime
-    ? BigInt(field('mtime', /^-?\d{1,18}$/)) * 1_000_000_000n + BigInt(field('mtime-nsecs', /^\d{1,9}$/))
-    : undefined
-  return { mode: fixed.mode ?? mode, mtimeNs: fixed.mtimeNs ?? mtimeNs }
+
+  const own: Attributes = { mode: undefined, mtimeNs: undefined }
+  if (preservesMode) own.mode = permissionsOf(Number.parseInt(field('mode', /^[0-7]{1,12}$/), 8))
+  if (preservesMtime) {
+    const seconds = BigInt(field('mtime', /^-?\d{1,18}$/))
+    const nanoseconds = BigInt(field('mtime-nsecs', /^\d{1,9}$/))
+    own.mtimeNs = seconds * 1_000_000_000n + nanoseconds
+  }
+
+  return { mode: fixed.mode ?? own.mode, mtimeNs: fixed.mtimeNs ?? own.mtimeNs }
 }
 
 /**
@@ -61,5 +77,8 @@ function attributesIn(name: string, { fixed, preservesMode, preservesMtime }: At
  * Undefined if the result would be 0.
  */
 export function permissionsOf(mode: number): number | undefined {
-  return ((mode & 0xc0_0000) >> 12) | ((mode & 0x10_0000) >> 11) | (mode & 0o777) || undefined
+  const setuidAndSetgid = (mode & 0xc0_0000) >> 12
+  const sticky = (mode & 0x10_0000) >> 11
+  const permissions = setuidAndSetgid | sticky | (mode & 0o777)
+  return permissions || undefined
 }

@@ -27,31 +27,49 @@ const boundaryMax = 200
 export async function* partsOf(contentType: string | undefined, body: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
   const boundary = /^multipart\//i.test(contentType ?? '') ? parametersOf(contentType!).get('boundary') : undefined
   if (!boundary || boundary.length > boundaryMax) throw invalid('the files must be sent as multipart/form-data')
+
   const events = eventsOf(boundary, body)
   let isInPart = false
+
+  // Undefined once the current part has ended.
   const nextBytes = async (): Promise<Uint8Array | undefined> => {
-    const { value } = isInPart ? await events.next() : { value: undefined }
+    if (!isInPart) return undefined
+
+    const { value } = await events.next()
     if (typeof value === 'object' && 'bytes' in value) return value.bytes
     isInPart = false
     return undefined
   }
+
   async function* content(): AsyncGenerator<Uint8Array> {
     for (let bytes = await nextBytes(); bytes; bytes = await nextBytes()) yield bytes
   }
+
   try {
     for await (const event of events) {
       const headers = typeof event === 'object' && 'headers' in event ? event.headers : {}
-      const [disposition] = headers['content-disposition'] ?? []
-      if (disposition === undefined) throw invalid('a part of the request has no Content-Disposition')
-      const { name = '', filename = '' } = Object.fromEntries(parametersOf(disposition))
-      const [type = ''] = (headers['content-type']?.[0] ?? '').split(';')
+      const description = describePart(headers)
+
       isInPart = true
-      yield { type: type.trim().toLowerCase(), name, filename, content: content() }
-      while (await nextBytes());
+      yield { ...description, content: content() }
+
+      while (await nextBytes()) {
+        // Skip what the caller has not read of this part.
+      }
     }
   } finally {
     void events.return(undefined)
   }
+}
+
+function describePart(headers: Headers): Omit<Part, 'content'> {
+  const [disposition] = headers['content-disposition'] ?? []
+  if (disposition === undefined) throw invalid('a part of the request has no Content-Disposition')
+
+  const { name = '', filename = '' } = Object.fromEntries(parametersOf(disposition))
+  const [contentType = ''] = headers['content-type'] ?? []
+  const [type = ''] = contentType.split(';')
+  return { type: type.trim().toLowerCase(), name, filename }
 }
 
 async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): AsyncGenerator<Event, undefined> {
@@ -60,21 +78,26 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
   const isComplete = new Promise<boolean>((resolve) => {
     splitter.on('finish', () => resolve(true)).on('error', () => resolve(false))
   })
+
   splitter.on('part', (part: Readable) => {
     part.on('header', (headers: Headers) => events.push({ headers })).on('error', () => {})
+
     // Intercept `push` to record the bytes in their original order. 'data' events would fire later, and the events of
     // different parts could be out of order.
     const push = part.push.bind(part)
     part.push = (bytes: Buffer | null): boolean => {
       events.push(bytes ? { bytes } : 'end of part')
-      return bytes !== null || push(null)
+      if (bytes === null) return push(null)
+      return true
     }
     part.resume()
   })
+
   for await (const piece of body) {
     if (splitter.writable) await new Promise((resolve) => splitter.write(piece, resolve))
     yield* events.splice(0)
   }
+
   splitter.end()
   if (!(await isComplete)) throw invalid('the multipart body ends before its closing boundary')
   yield* events
@@ -82,16 +105,18 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
 
 /** The parameters of a header such as `form-data; name="file"`. Throws REQUEST_INVALID. */
 function parametersOf(header: string): Map<string, string> {
+  // The pattern is sticky, so it stops at the first text that is not a parameter.
+  const parameter = /;\s*([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^;"\s]*))\s*/gy
+  const text = header.replace(/^[^;]*/, '')
+
   const parameters = new Map<string, string>()
-  const rest = header
-    .replace(/^[^;]*/, '')
-    .replace(
-      /;\s*([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^;"\s]*))\s*/gy,
-      (_all, name: string, quoted?: string, bare = '') => {
-        parameters.set(name.toLowerCase(), quoted?.replace(/\\([()<>@,;:\\"/[\]?=])/g, '$1') ?? bare)
-        return ''
-      },
-    )
-  if (!/^;?\s*$/.test(rest)) throw invalid('a multipart header has malformed parameters')
+  let parsedLength = 0
+  for (const [whole, name = '', quoted, bare = ''] of text.matchAll(parameter)) {
+    const unescaped = quoted?.replace(/\\([()<>@,;:\\"/[\]?=])/g, '$1')
+    parameters.set(name.toLowerCase(), unescaped ?? bare)
+    parsedLength += whole.length
+  }
+
+  if (!/^;?\s*$/.test(text.slice(parsedLength))) throw invalid('a multipart header has malformed parameters')
   return parameters
 }

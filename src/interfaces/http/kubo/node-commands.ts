@@ -47,7 +47,10 @@ export const nodeCommands: Record<string, Command> = {
     args: [1, several],
     async one({ deps, args, signal }) {
       const lines: string[] = []
-      for (const address of args) lines.push(`connect ${(await deps.peer.connect(address, { signal })).peerId} success`)
+      for (const address of args) {
+        const { peerId } = await deps.peer.connect(address, { signal })
+        lines.push(`connect ${peerId} success`)
+      }
       return { Strings: lines }
     },
   },
@@ -57,12 +60,12 @@ export const nodeCommands: Record<string, Command> = {
     async *many(call) {
       let left = call.options.integer('num-providers', 1) ?? 20
       const { root } = await resolveIpfsPath(call, call.args[0]!)
-      for await (const { peer, addresses } of call.deps.peer.routing.providers(root, {
-        signal: call.signal,
-        hubs: true,
-      })) {
+      const providers = call.deps.peer.routing.providers(root, { signal: call.signal, hubs: true })
+
+      for await (const { peer, addresses } of providers) {
         yield { Extra: '', ID: '', Responses: [{ ID: peer, Addrs: addresses }], Type: providerEvent }
-        if (--left === 0) return
+        left--
+        if (left === 0) return
       }
     },
   },
@@ -127,16 +130,24 @@ async function id({ deps, args, options, signal }: Call): Promise<object> {
   options.only('peerid-base', 'b58mh')
   const { self } = deps.needOnline().host.network
   const peer = args[0] === undefined ? self : parseIpnsName(args[0])
+
   const known = await deps.peer.routing.peer(peer, { signal })
   if (!known) throw new NodeError('REF_NOT_FOUND', `peer ${peer} was not found`)
-  const multihash = keyMultihashOf(peer)
+
   return {
     ID: peer,
-    PublicKey: multihash?.[0] === 0 ? Buffer.from(multihash.subarray(2)).toString('base64') : '',
+    PublicKey: publicKeyOf(peer),
     Addresses: known.addresses.map((address) => `${address}/p2p/${peer}`),
     AgentVersion: peer === self ? `potluck/${version}` : '',
     Protocols: known.protocols,
   }
+}
+
+/** In base64. Empty unless the peer ID is an identity multihash, which has the key after its code and length. */
+function publicKeyOf(peer: string): string {
+  const multihash = keyMultihashOf(peer)
+  const isIdentity = multihash?.[0] === 0
+  return isIdentity ? Buffer.from(multihash.subarray(2)).toString('base64') : ''
 }
 
 function ownName({ deps, options }: Call): string {
@@ -149,12 +160,18 @@ async function publish(call: Call): Promise<object> {
   const { self } = deps.needOnline().host.network
   const name = ownName(call)
   const path = args[0]!
+
   options.only('key', 'self', self, formatIpnsName(self))
   options.onlyFlag('v1compat', true)
-  if ((options.durationMs('ttl') ?? times.ipnsTtlMs) !== times.ipnsTtlMs) throw invalid('option "ttl" supports only 5m')
+  const ttlMs = options.durationMs('ttl') ?? times.ipnsTtlMs
+  if (ttlMs !== times.ipnsTtlMs) throw invalid('option "ttl" supports only 5m')
   const lifetimeMs = options.durationMs('lifetime')
-  const ref = path.startsWith('/ipns/') && parseIpnsRef(path) ? path : formatRef(await resolveIpfsPath(call, path))
-  if (options.flag('resolve') ?? true) await blockAt(call, path)
+
+  const isName = path.startsWith('/ipns/') && parseIpnsRef(path)
+  const ref = isName ? path : formatRef(await resolveIpfsPath(call, path))
+  const mustResolve = options.flag('resolve') ?? true
+  if (mustResolve) await blockAt(call, path)
+
   const { value } = await deps.peer.names.publish(ref, { lifetimeMs, signal })
   return { Name: name, Value: value }
 }
@@ -164,12 +181,16 @@ async function* resolveName({ deps, args, options, signal }: Call): AsyncGenerat
   options.only('dht-timeout', '1m0s')
   const [name = deps.needOnline().host.network.self] = args
   const isRecursive = options.flag('recursive') ?? true
+
   let path = name.startsWith('/ipns/') ? name : `/ipns/${name}`
   for (let hops = 0; hops === 0 || isRecursive; hops++) {
     const ref = parseIpnsRef(path)
     if (!ref) break
     if (hops > limits.ipnsDepthMax) throw new NodeError('REF_NOT_FOUND', 'the name leads through too many other names')
-    path = [(await deps.peer.names.resolve(ref.peer, { signal })).value, ...ref.path].join('/')
+
+    const { value } = await deps.peer.names.resolve(ref.peer, { signal })
+    path = [value, ...ref.path].join('/')
   }
+
   yield { Path: path }
 }

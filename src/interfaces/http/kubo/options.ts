@@ -9,14 +9,15 @@ export class Options {
 
   /** `known` lists a command's options, each as `name` or `name|alias`. */
   constructor(query: URLSearchParams, known: string) {
-    const names = `${common} ${known}`.split(/\s+/).map((both) => both.split('|'))
+    const knownOptions = `${common} ${known}`.split(/\s+/).map((option) => option.split('|'))
+
     for (const [given, value] of query) {
-      const [name] = names.find((both) => both.includes(given)) ?? []
-      // Errors never quote a malformed name or any value, because it may be a misplaced secret.
-      if (!name) throw invalid(`${/^[a-z-]{1,30}$/.test(given) ? `option "${given}"` : 'an option'} is not supported`)
+      const [name] = knownOptions.find((spellings) => spellings.includes(given)) ?? []
+      if (!name) throw unsupported(given)
       if (name !== 'arg' && this.#values.has(name)) throw invalid(`option "${name}" is given more than once`)
       this.#values.set(name, value)
     }
+
     this.only('encoding', 'json')
     this.onlyFlag('offline', false)
   }
@@ -28,6 +29,7 @@ export class Options {
   flag(name: string): boolean | undefined {
     const text = this.text(name)
     if (text === undefined) return undefined
+
     if (!/^(|1|t|true|0|f|false)$/i.test(text)) throw invalid(`option "${name}" must be true or false`)
     return !/^[0f]/i.test(text)
   }
@@ -36,10 +38,13 @@ export class Options {
   integer(name: string, least = 0, most = Number.MAX_SAFE_INTEGER): number | undefined {
     const text = this.text(name)
     if (text === undefined) return undefined
+
     const [, sign, digits] = /^([+-]?)(0x[\da-f]+|0o?[0-7]*|[1-9]\d*)$/i.exec(text) ?? []
     const value = Number(digits?.replace(/^0(?=\d)/, '0o')) * (sign === '-' ? -1 : 1)
-    if (!(value >= least && value <= most))
-      throw invalid(`option "${name}" must be an integer from ${least} to ${most}`)
+    const isInRange = value >= least && value <= most
+    if (!isInRange) throw invalid(`option "${name}" must be an integer from ${least} to ${most}`)
+
+    // Adding 0 turns -0 into 0.
     return value + 0
   }
 
@@ -48,11 +53,13 @@ export class Options {
     const text = this.text(name)
     if (text === undefined) return undefined
     if (text === '0') return 0
+
     let totalMs = 0
     const rest = text.replace(/(\d{1,15}(?:\.\d{1,15})?)(ns|us|µs|ms|s|m|h)/gy, (_all, count: string, unit: string) => {
       totalMs += Number(count) * unitsMs[unit]!
       return ''
     })
+
     if (rest !== '' || text === '') throw invalid(`option "${name}" must be a duration such as 30s or 1h30m`)
     return totalMs
   }
@@ -67,6 +74,12 @@ export class Options {
   onlyFlag(name: string, supported: boolean): void {
     if (this.flag(name) === !supported) throw invalid(`option "${name}=${!supported}" is not supported`)
   }
+}
+
+/** Errors never quote a malformed name or any value, because it may be a misplaced secret. */
+function unsupported(name: string): Error {
+  const isWellFormed = /^[a-z-]{1,30}$/.test(name)
+  return invalid(isWellFormed ? `option "${name}" is not supported` : 'an option is not supported')
 }
 
 const unitsMs: Record<string, number> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1e3, m: 6e4, h: 36e5 }

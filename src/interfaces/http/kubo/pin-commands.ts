@@ -11,8 +11,13 @@ export const pinCommands: Record<string, Command> = {
     options: 'recursive|r name|n progress stream',
     async *many(call) {
       call.options.onlyFlag('recursive', true)
+
       const pins: string[] = []
-      for (const path of call.args) pins.push(`${await pinPath(call, path, call.options.text('name'))}`)
+      for (const path of call.args) {
+        const cid = await pinPath(call, path, call.options.text('name'))
+        pins.push(cid.toString())
+      }
+
       yield { Pins: pins }
     },
   },
@@ -22,11 +27,14 @@ export const pinCommands: Record<string, Command> = {
     options: 'recursive|r',
     async one(call) {
       call.options.onlyFlag('recursive', true)
+
       const pins = []
       for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
+
       // Remove each CID once: a second removal would take the pin of its other version.
       const distinct = new Map(pins.map(({ cid }) => [cid.toString(), cid]))
       for (const cid of distinct.values()) await unpin(call, cid)
+
       return { Pins: pins.map(({ cid }) => cid.toString()) }
     },
   },
@@ -38,6 +46,7 @@ export const pinCommands: Record<string, Command> = {
       const unpins = call.options.flag('unpin') ?? true
       const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
       const to = await pinPath(call, call.args[1]!, from.label)
+
       if (unpins && (await areTwoPins(call, from.cid, to))) await unpin(call, from.cid)
       return { Pins: [from.cid.toString(), to.toString()] }
     },
@@ -48,16 +57,19 @@ export const pinCommands: Record<string, Command> = {
     options: 'type|t stream|s names name|n quiet|q paths',
     async *many(call) {
       const { options } = call
-      const part = options.text('name') ?? ''
+      const wantedText = options.text('name') ?? ''
       const isStream = options.flag('stream')
-      const showsNames = options.flag('names') || part !== ''
+      const showsNames = options.flag('names') || wantedText !== ''
+
       const keys: Record<string, object> = {}
       for await (const { cid, label = '' } of listed(call)) {
-        if (!label.includes(part)) continue
+        if (!label.includes(wantedText)) continue
+
         const name = showsNames ? label : ''
         if (isStream) yield { Cid: `${cid}`, Type: 'recursive', ...(name && { Name: name }) }
         else keys[`${cid}`] = { Type: 'recursive', Name: name }
       }
+
       if (!isStream) yield { Keys: keys }
     },
   },

@@ -30,8 +30,11 @@ export const readCommands: Record<string, Command> = {
       const { options, args } = call
       const isArchive = options.flag('archive')
       const level = options.integer('compression-level', -1, 9) ?? -1
-      if (!options.flag('compress')) return { bytes: tarAt(call, args[0]!), type: 'application/x-tar' }
-      const source = Readable.from((isArchive ? tarAt : fileAt)(call, args[0]!), { objectMode: false })
+      const path = args[0]!
+      if (!options.flag('compress')) return { bytes: tarAt(call, path), type: 'application/x-tar' }
+
+      const content = isArchive ? tarAt(call, path) : fileAt(call, path)
+      const source = Readable.from(content, { objectMode: false })
       return { bytes: pipeline(source, createGzip({ level }), () => {}), type: 'application/gzip' }
     },
   },
@@ -73,24 +76,32 @@ export const readCommands: Record<string, Command> = {
   refs: {
     args: [1, several],
     options: 'recursive|r unique|u edges|e format max-depth',
-    async *many(call) {
-      const { options } = call
-      const format = options.flag('edges') ? '<src> -> <dst>' : (options.text('format') ?? '<dst>')
-      if (options.flag('edges')) options.only('format', '<dst>')
-      const depth = options.flag('recursive') ? (options.integer('max-depth', -1) ?? -1) : 1
-      const how = { depthMax: depth < 0 ? Number.POSITIVE_INFINITY : depth, isUnique: options.flag('unique') ?? false }
-      for await (const { from, link } of linksAt(call, call.args, how)) {
-        const fields: Record<string, unknown> = { '<src>': from, '<dst>': link.cid, '<linkname>': link.name }
-        yield { Ref: format.replace(/<(src|dst|linkname)>/g, (field) => `${fields[field]}`), Err: '' }
-      }
-    },
+    many: refs,
   },
+}
+
+async function* refs(call: Call): AsyncGenerator<object> {
+  const { options } = call
+  const showsEdges = options.flag('edges')
+  if (showsEdges) options.only('format', '<dst>')
+  const format = showsEdges ? '<src> -> <dst>' : (options.text('format') ?? '<dst>')
+
+  // A negative depth means no limit.
+  const depth = options.flag('recursive') ? (options.integer('max-depth', -1) ?? -1) : 1
+  const depthMax = depth < 0 ? Number.POSITIVE_INFINITY : depth
+  const isUnique = options.flag('unique') ?? false
+
+  for await (const { from, link } of linksAt(call, call.args, { depthMax, isUnique })) {
+    const fields: Record<string, unknown> = { '<src>': from, '<dst>': link.cid, '<linkname>': link.name }
+    yield { Ref: format.replace(/<(src|dst|linkname)>/g, (field) => `${fields[field]}`), Err: '' }
+  }
 }
 
 /** Concatenates the files. `offset` and `length` apply to the concatenation, not to each file. */
 async function cat(call: Call): Promise<Bytes> {
   let skipBytes = call.options.integer('offset') ?? 0
   let leftBytes = call.options.integer('length') ?? Number.POSITIVE_INFINITY
+
   const ranges: { path: string; offset: number; length: number }[] = []
   for (const path of call.args) {
     const sizeBytes = await fileSizeAt(call, path)
@@ -100,6 +111,7 @@ async function cat(call: Call): Promise<Bytes> {
     skipBytes -= offset
     leftBytes -= length
   }
+
   async function* bytes(): AsyncGenerator<Uint8Array> {
     for (const { path, ...range } of ranges) yield* fileAt(call, path, range)
   }
@@ -110,18 +122,26 @@ async function* ls(call: Call): AsyncGenerator<object> {
   const { options, args } = call
   const inspects = (options.flag('resolve-type') ?? true) || (options.flag('size') ?? true)
   const isStream = options.flag('stream')
+
   const objects: object[] = []
   let count = 0
   for (const path of args) {
     const entries: Listed[] = []
     for await (const entry of entriesAt(call, path, inspects)) {
-      if (isStream) yield { Objects: [{ Hash: path, Links: [linkOf(entry)] }] }
-      else if (++count > rpcLimits.entriesMax) throw invalid('there are too many entries; use the option "stream"')
-      else entries.push(entry)
+      if (isStream) {
+        yield { Objects: [{ Hash: path, Links: [linkOf(entry)] }] }
+        continue
+      }
+
+      count++
+      if (count > rpcLimits.entriesMax) throw invalid('there are too many entries; use the option "stream"')
+      entries.push(entry)
     }
+
     entries.sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)))
     objects.push({ Hash: path, Links: entries.map(linkOf) })
   }
+
   if (!isStream) yield { Objects: objects }
 }
 

@@ -39,19 +39,26 @@ async function answer(given: ForeignCall): Promise<void> {
   if (!command) return sendError(response, 404, 'potluck does not implement this command')
   if (request.method !== 'POST') return sendError(response.setHeader('allow', 'POST'), 405, 'the RPC takes only POST')
   if (command.writes) requireWriter(given)
+
   const options = new Options(query, command.options ?? '')
   const args = query.getAll('arg')
   const [least, most] = command.args ?? [0, 0]
-  if (args.length < least) throw invalid(`this command needs ${least === 1 ? 'an argument' : `${least} arguments`}`)
+  if (args.length < least) {
+    const needed = least === 1 ? 'an argument' : `${least} arguments`
+    throw invalid(`this command needs ${needed}`)
+  }
   if (args.length > Math.min(most, rpcLimits.argumentsMax)) throw invalid('there are too many arguments')
+
   const timeoutMs = options.durationMs('timeout')
   const { controller, detach } = linkedController(given.signal)
   // kubo-rpc-client recognizes a timeout by these words.
   const expire = (): void => controller.abort(new BaseError('TIMED_OUT', 'context deadline exceeded'))
   const cancel = timeoutMs ? deps.clock.timer(timeoutMs, expire) : undefined
+
   const progress = (line: object): void => {
     if (!response.writableNeedDrain && !response.writableEnded) begin(response, jsonLines).write(lineOf(line))
   }
+
   try {
     await run(command, { ...given, args, options, progress, signal: controller.signal })
   } finally {
@@ -63,6 +70,7 @@ async function answer(given: ForeignCall): Promise<void> {
 async function run(command: Command, call: Call): Promise<void> {
   if ('one' in command) return sendJson(call.response, 200, await command.one(call))
   if ('many' in command) return await send(call, jsonLines, linesOf(command.many(call)))
+
   const { bytes, type = 'text/plain', sizeBytes } = await command.bytes(call)
   const length = sizeBytes === undefined ? {} : { 'x-content-length': `${sizeBytes}` }
   await send(call, { 'content-type': type, 'x-stream-output': '1', ...length }, bytes)
@@ -95,9 +103,12 @@ function begin(response: ServerResponse, headers: Record<string, string>): Serve
 
 function fail(request: IncomingMessage, response: ServerResponse, error: unknown): void {
   const { code, message } = describeError(error)
-  if (!response.headersSent) sendError(response, statuses[code] ?? 500, message)
-  else if (!readsTrailers(request)) response.destroy()
-  else {
+
+  if (!response.headersSent) {
+    sendError(response, statuses[code] ?? 500, message)
+  } else if (!readsTrailers(request)) {
+    response.destroy()
+  } else {
     response.addTrailers({ 'X-Stream-Error': message.replace(/[^\x20-\x7e]/g, '?') })
     response.end()
   }
@@ -113,6 +124,7 @@ function sendError(response: ServerResponse, status: number, message: string): v
   response
     .writeHead(status, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) })
     .write(body)
+
   // End the response only after the request has ended. Kubo's client sends `Connection: close`, and would report only a
   // broken pipe if the connection closed during its upload.
   finished(response.req, () => response.end())

@@ -60,21 +60,7 @@ export const writeCommands: Record<string, Command> = {
   'block/put': {
     writes: true,
     options: 'cid-codec format|f mhtype mhlen pin allow-big-block version',
-    async *many(call) {
-      const { options } = call
-      const hashCode = hashOf(options, 'mhtype')
-      const format = options.text('format')
-      options.only('mhlen', '-1')
-      if (format !== undefined) options.only('cid-codec', 'raw')
-      const table = format === undefined ? codecsByName : { ...codecsByName, ...formats }
-      const codec = table[options.only(format === undefined ? 'cid-codec' : 'format', ...Object.keys(table))]!
-      const version = format === 'v0' ? 0 : 1
-      options.only('version', `${version}`)
-      if (version === 0) options.only('mhtype', 'sha2-256')
-      const blocks = mapParts(call, ({ content }) => readAll(content, limits.blockBytesMax, 'a block'))
-      const stored = await putBlocks(call, blocks, { codec, hashCode, version, pin: options.flag('pin') ?? false })
-      for (const { cid, sizeBytes } of stored) yield { Key: cid.toString(), Size: sizeBytes }
-    },
+    many: putBlock,
   },
   'block/rm': {
     writes: true,
@@ -87,20 +73,46 @@ export const writeCommands: Record<string, Command> = {
   'dag/import': {
     writes: true,
     options: 'pin-roots stats silent allow-big-block fast-provide-root fast-provide-wait',
-    async *many(call) {
-      const { options } = call
-      options.onlyFlag('fast-provide-wait', false)
-      const pins = options.flag('pin-roots') ?? true
-      const showsStats = options.flag('stats')
-      const { roots, blocks, sizeBytes } = await importCars(
-        call,
-        mapParts(call, async ({ content }) => content),
-        pins,
-      )
-      for (const { cid, error } of roots) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: error } }
-      if (showsStats) yield { Stats: { BlockCount: blocks, BlockBytesCount: sizeBytes } }
-    },
+    many: importDag,
   },
+}
+
+async function* putBlock(call: Call): AsyncGenerator<object> {
+  const { options } = call
+  const hashCode = hashOf(options, 'mhtype')
+  options.only('mhlen', '-1')
+  const codec = codecOf(options)
+  const version = options.text('format') === 'v0' ? 0 : 1
+  options.only('version', `${version}`)
+  if (version === 0) options.only('mhtype', 'sha2-256')
+  const pin = options.flag('pin') ?? false
+
+  const blocks = mapParts(call, ({ content }) => readAll(content, limits.blockBytesMax, 'a block'))
+  const stored = await putBlocks(call, blocks, { codec, hashCode, version, pin })
+
+  for (const { cid, sizeBytes } of stored) yield { Key: cid.toString(), Size: sizeBytes }
+}
+
+function codecOf(options: Options): number {
+  if (options.text('format') === undefined)
+    return codecsByName[options.only('cid-codec', ...Object.keys(codecsByName))]!
+
+  options.only('cid-codec', 'raw')
+  const table = { ...codecsByName, ...formats }
+  return table[options.only('format', ...Object.keys(table))]!
+}
+
+async function* importDag(call: Call): AsyncGenerator<object> {
+  const { options } = call
+  options.onlyFlag('fast-provide-wait', false)
+  const pins = options.flag('pin-roots') ?? true
+  const showsStats = options.flag('stats')
+
+  const cars = mapParts(call, async ({ content }) => content)
+  const { roots, blocks, sizeBytes } = await importCars(call, cars, pins)
+
+  for (const { cid, error } of roots) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: error } }
+  if (showsStats) yield { Stats: { BlockCount: blocks, BlockBytesCount: sizeBytes } }
 }
 
 async function* mapParts<T>({ request }: Call, map: (part: Part) => Promise<T>): AsyncGenerator<T> {
@@ -115,21 +127,25 @@ async function* mapParts<T>({ request }: Call, map: (part: Part) => Promise<T>):
 async function* add(call: Call): AsyncGenerator<object> {
   const { options } = call
   for (const name of ['nocopy', 'fscache', 'fast-provide-wait']) options.onlyFlag(name, false)
+
   const rules = attributeRulesOf(options)
   const onlyHash = options.flag('only-hash') ?? false
   const pin = options.flag('pin') ?? true
   const label = options.text('pin-name')
   if (label !== undefined && (onlyHash || !pin)) throw invalid('pin-name option requires pin to be set')
+
   const isSilent = options.flag('silent')
   const showsProgress = options.flag('progress')
   const results: { Name: string; Hash: string; Size: string }[] = []
   const onAdded = ({ path, cid, tsize }: Added): void => {
     if (!isSilent) results.push({ Name: path, Hash: cid.toString(), Size: `${tsize}` })
   }
+
   const entries = mapParts(call, async (part) => {
     const entry = await entryOf(part, rules)
     return showsProgress && entry.type === 'file' ? { ...entry, content: withProgress(call, entry) } : entry
   })
+
   await addEntries(call, entries, {
     shape: shapeOf(options, rules),
     wrap: options.flag('wrap-with-directory') ?? false,
@@ -140,19 +156,23 @@ async function* add(call: Call): AsyncGenerator<object> {
     label,
     onAdded,
   })
+
   yield* results
 }
 
 async function* withProgress(call: Call, { path, content }: Uploaded & { type: 'file' }): AsyncGenerator<Uint8Array> {
   let doneBytes = 0
   let shownBytes = 0
+
   for await (const piece of content) {
     yield piece
     doneBytes += piece.byteLength
     if (doneBytes - shownBytes < progressBytes) continue
+
     shownBytes = doneBytes
     call.progress({ Name: path.join('/'), Bytes: doneBytes })
   }
+
   if (doneBytes > shownBytes) call.progress({ Name: path.join('/'), Bytes: doneBytes })
 }
 
@@ -162,6 +182,7 @@ function attributeRulesOf(options: Options): AttributeRules {
   const nanoseconds = options.integer('mtime-nsecs', 0, 999_999_999) ?? 0
   if (nanoseconds && !seconds) throw invalid('option "mtime-nsecs" requires "mtime"')
   if (mode && !permissionsOf(mode)) throw invalid('option "mode" has no permission bits')
+
   const mtimeNs = seconds ? BigInt(seconds) * 1_000_000_000n + BigInt(nanoseconds) : undefined
   return {
     fixed: { mode: permissionsOf(mode ?? 0), mtimeNs },
@@ -172,18 +193,24 @@ function attributeRulesOf(options: Options): AttributeRules {
 
 function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: AttributeRules): AddSettings['shape'] {
   const hashCode = hashOf(options, 'hash')
-  const cidVersion = (options.integer('cid-version', 0, 1) ?? (hashCode === sha256Code ? 0 : 1)) as 0 | 1
+  const defaultVersion = hashCode === sha256Code ? 0 : 1
+  const cidVersion = (options.integer('cid-version', 0, 1) ?? defaultVersion) as 0 | 1
   if (cidVersion === 0 && hashCode !== sha256Code) throw invalid('CIDv0 only supports sha2-256')
+
   const hasAttributes = preservesMode || preservesMtime || fixed.mode !== undefined || fixed.mtimeNs !== undefined
   const rawLeaves = options.flag('raw-leaves') ?? (cidVersion === 1 && !hasAttributes)
   if (rawLeaves && hasAttributes) throw invalid('raw-leaves cannot be used with a mode or a modification time')
+
   const chunker = options.text('chunker') || 'default'
   const chunkBytes = Number(/^size-(\d+)$/.exec(chunker)?.[1])
-  if (chunker !== 'default' && !(chunkBytes >= 1 && chunkBytes <= chunkBytesMax))
+  const isSupportedSize = chunkBytes >= 1 && chunkBytes <= chunkBytesMax
+  if (chunker !== 'default' && !isSupportedSize)
     throw invalid(`option "chunker" supports only size-1 to size-${chunkBytesMax}`)
+
   options.only('max-hamt-fanout', '256')
   const links = options.integer('max-file-links', 2, linksMax)
   const isInline = options.flag('inline')
+
   return {
     cidVersion,
     hashCode,
@@ -196,5 +223,6 @@ function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: Att
 }
 
 function hashOf(options: Options, name: string): number {
-  return hashes[options.only(name, ...Object.keys(hashes).filter((hash) => isKnownHash(hashes[hash]!)))]!
+  const supported = Object.keys(hashes).filter((hash) => isKnownHash(hashes[hash]!))
+  return hashes[options.only(name, ...supported)]!
 }

@@ -34,20 +34,25 @@ async function answer(call: ForeignCall): Promise<void> {
   if (!methods.includes(request.method ?? ''))
     return sendFailure(response.setHeader('allow', methods.join(', ')), 405, `use ${methods.join(' or ')}`)
   if (request.method !== 'GET') requireWriter(call)
+
   const requests = await call.rpc.requests()
   const { network } = call.deps.needOnline().host
-  const addresses = [...new Set(network.addresses())].filter((one) => !isRendezvous(one)).slice(0, delegatesMax)
-  const shown = (status: RequestStatus): object =>
-    show(status, addresses.length > 0 ? addresses : [`/p2p/${network.self}`])
+  const addresses = [...new Set(network.addresses())].filter((address) => !isRendezvous(address))
+  const delegates = addresses.length > 0 ? addresses.slice(0, delegatesMax) : [`/p2p/${network.self}`]
+  const shown = (status: RequestStatus): object => show(status, delegates)
+
   if (request.method === 'POST') {
     const body = await readAll(bodyOf(request), requestLimits.bodyBytesMax, 'a pin object')
-    sendJson(response, 202, shown(await requests.add(call, pinIn(body.toString()), id)))
+    const added = await requests.add(call, pinIn(body.toString()), id)
+    sendJson(response, 202, shown(added))
   } else if (id === undefined) {
     const { matches, states, limit } = filterIn(call.query)
-    const found = (await requests.list(call, matches)).filter(({ status }) => states.includes(status))
+    const matching = await requests.list(call, matches)
+    const found = matching.filter(({ status }) => states.includes(status))
     sendJson(response, 200, { count: found.length, results: found.slice(0, limit).map(shown) })
-  } else if (request.method === 'GET') sendJson(response, 200, shown(await requests.get(call, id)))
-  else {
+  } else if (request.method === 'GET') {
+    sendJson(response, 200, shown(await requests.get(call, id)))
+  } else {
     await requests.remove(call, id)
     response.writeHead(202, { 'content-length': 0 }).end()
   }
