@@ -39,22 +39,28 @@ export function showsContent({ network, host }: Pick<Listener, 'network' | 'host
 /** Returns why the request is refused, or undefined if it is allowed. */
 export function refusalOf(asker: Requester, { network, host: listener }: Listener, kind: Kind): Refusal | undefined {
   if (network === 'open') return undefined
+
   const { address, host, headers, hasToken } = asker
   const refused = (why: string): Refusal => ({ status: 403, why: `the gateway of a private network ${why}` })
+
   if (!showsContent({ network, host: listener }))
     return refused(
       `serves content by CID only when it listens on loopback, not on ${listener}; use '${commands.link()}' to share content`,
     )
+
   if (!loopbackAddress.test(address)) return refused('accepts requests only from the machine that it runs on')
   if (forwarding.some((name) => headers[name] !== undefined))
     return refused('serves only shared links through a reverse proxy')
+
   if (!loopbackHost.test(host)) return refused('answers to loopback names only, such as localhost')
   if (isForeignPage(headers, host)) return refused('does not accept requests from other web sites')
+
   if (kind !== 'ipfs' && !hasToken)
     return {
       status: 401,
       why: "resolving a name requires this peer's API token, which is in api.json in its home directory",
     }
+
   return undefined
 }
 
@@ -65,8 +71,10 @@ export function refusalOf(asker: Requester, { network, host: listener }: Listene
 function isForeignPage(headers: Requester['headers'], host: string): boolean {
   const own = `http://${host}`
   if (headers.origin !== undefined && headers.origin !== own) return true
+
   const site = headers['sec-fetch-site']
   if (site === undefined || site === 'same-origin' || site === 'none') return false
+
   const isVisit = headers['sec-fetch-mode'] === 'navigate' && headers['sec-fetch-dest'] === 'document'
   return !isVisit && !String(headers.referer).startsWith(`${own}/`)
 }

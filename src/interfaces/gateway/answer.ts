@@ -57,6 +57,7 @@ export async function answer(
   const { headers } = request
   const address = addressOf(request, options)
   const asked = parseContentRequest(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
+
   const asker = {
     address: request.socket.remoteAddress ?? '',
     host: address.host,
@@ -65,6 +66,7 @@ export async function answer(
   }
   const refusal = refusalOf(asker, options, asked?.kind ?? 'ipfs')
   if (refusal) throw new Refused(refusal.status, refusal.why)
+
   if (asked) {
     try {
       return await serve(deps, options, asked, address, asking)
@@ -73,6 +75,7 @@ export async function answer(
       throw new Refused(400, `invalid path "${asked.path.slice(0, pathShown)}": ${sentenceOf(error)}`)
     }
   }
+
   const location = uriRedirectOf(address.url)
   if (location) return await send({ status: 301, headers: { location } })
   throw new Refused(
@@ -83,13 +86,15 @@ export async function answer(
 
 /** The URL that the client requested. X-Forwarded headers are trusted only from loopback, in an open network. */
 function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: Listener): Address {
-  const [, whole, below] = /^http:\/\/([^/?]+)(.*)$/s.exec(url) ?? []
+  // A browser that uses the gateway as a proxy sends an absolute URL.
+  const [, urlHost, urlPath] = /^http:\/\/([^/?]+)(.*)$/s.exec(url) ?? []
   const isTrusted = network === 'open' && isThisMachine(socket.remoteAddress ?? '')
   const forwarded = (name: string) => (isTrusted ? headers[name]?.toString().split(',', 1)[0]?.trim() : undefined)
+
   return {
     protocol: forwarded('x-forwarded-proto') === 'https' ? 'https' : 'http',
-    host: whole ?? forwarded('x-forwarded-host') ?? headers.host ?? '',
-    url: whole === undefined ? url : below || '/',
+    host: urlHost ?? forwarded('x-forwarded-host') ?? headers.host ?? '',
+    url: urlHost === undefined ? url : urlPath || '/',
   }
 }
 
@@ -102,29 +107,36 @@ async function serve(
 ): Promise<void> {
   const { kind, names, format } = asked
   const isPublic = network === 'open'
-  const place = subdomainRedirectOf(asked, address)
-  if (place) return await send(movedTo(place))
+
+  const subdomainUrl = subdomainRedirectOf(asked, address)
+  if (subdomainUrl) return await send(movedTo(subdomainUrl))
+
   if (kind === 'ipns') {
-    const usual = canonicalIpnsName(names[0]!)
-    if (usual !== names[0] && !asked.origin) {
-      const location = address.url.replace(/^\/ipns\/[^/?]*/, `/ipns/${usual}`)
+    const canonical = canonicalIpnsName(names[0]!)
+    if (canonical !== names[0] && !asked.origin) {
+      const location = address.url.replace(/^\/ipns\/[^/?]*/, `/ipns/${canonical}`)
       return await send({ status: 302, headers: { location } })
     }
     if (format === 'ipns-record') return await send(await recordReply(routing, asked, isPublic, signal))
   }
   if (format === 'ipns-record') throw new Refused(400, 'an IPNS record can be requested only for /ipns/NAME')
-  const ref = [...(kind === 'name' ? [] : ['', kind]), ...names].join('/')
+
+  const parts = kind === 'name' ? names : ['', kind, ...names]
+  const ref = parts.join('/')
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
   const isAnonymous = !hasToken(request, token)
   const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous }
+
   await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
     if (isPublic && mayServe?.(resolved.root) === false)
       throw new Refused(404, 'this gateway serves only its public pins')
 
     const isHere = (cid: CID) => reading.isHere(cid)
-    const about = { freshSeconds, isPublic, atMs: clock.nowMs() }
-    const reader = { asked, headers: request.headers, content, ways, isHere, ...about, signal }
-    const reply = await (await contentReplies()).replyTo(reader, resolved)
+    const atMs = clock.nowMs()
+    const reader = { asked, headers: request.headers, content, ways, isHere, freshSeconds, isPublic, atMs, signal }
+
+    const { replyTo } = await contentReplies()
+    const reply = await replyTo(reader, resolved)
     await send(resolved.space ? unstored(reply) : reply)
   })
 }
@@ -144,8 +156,10 @@ async function recordReply(
   const [name = '', ...below] = asked.names.filter((part) => part !== '')
   if (below.length > 0)
     throw new Refused(400, 'an IPNS record can be requested only for a name, not for a path below the name')
+
   const record = await routing.ipns(parseIpnsName(name), { signal })
   if (!record) throw new Refused(502, `no valid record was found for /ipns/${name}`)
+
   const filename = asked.filename ?? `${name}.ipns-record`
   const etag = `"${name}.${record.sequence}.ipns-record"`
   const shown = { etag, type: mediaTypes['ipns-record'], filename, disposition: 'attachment' as const }
@@ -156,15 +170,18 @@ async function recordReply(
 
 /** Formats an error as an HTML page for browsers, and as plain text for other clients. */
 export function errorReplyFor(error: unknown, accept = ''): Pick<Reply, 'status' | 'headers'> & { text: string } {
-  const [status, why] =
-    error instanceof Refused ? [error.status, error.message] : [statusOf(error), describeError(error).message]
+  const isRefused = error instanceof Refused
+  const status = isRefused ? error.status : statusOf(error)
+  const why = isRefused ? error.message : describeError(error).message
+
   const isPage = /\btext\/html\b/i.test(accept)
   const title = titles[status] ?? 'This did not work'
   const text = isPage ? `${pageHead(title, '')}<h1>${title}</h1><p>${escaped(why)}</p></body></html>\n` : `${why}\n`
+
   return {
     status,
     headers: {
-      'content-type': `text/${isPage ? 'html' : 'plain'}; charset=utf-8`,
+      'content-type': isPage ? 'text/html; charset=utf-8' : 'text/plain; charset=utf-8',
       'content-security-policy': pagePolicy,
       'cache-control': 'no-store',
       ...(status === 401 && { 'www-authenticate': 'Bearer' }),

@@ -26,15 +26,20 @@ interface Wanted {
 /** Throws REQUEST_INVALID. */
 export function carOptionsOf({ query, parameters }: ContentRequest): Wanted {
   const bytes = query.get('entity-bytes') ?? undefined
-  const scope = oneOf('dag-scope', query.get('dag-scope') ?? (bytes === undefined ? 'all' : 'entity'), scopes)
-  oneOf('car-version', query.get('car-version') ?? parameters.get('version') ?? '1', ['1'])
-  oneOf('car-order', query.get('car-order') ?? parameters.get('order') ?? 'dfs', ['dfs', 'unk'])
-  const repeats = oneOf('car-dups', query.get('car-dups') ?? parameters.get('dups') ?? 'n', ['y', 'n']) === 'y'
+  const defaultScope = bytes === undefined ? 'all' : 'entity'
+  const scope = oneOf('dag-scope', query.get('dag-scope') ?? defaultScope, scopes)
+
+  // These can be given in the query, or as parameters of the media type.
+  const option = (name: string): string | undefined => query.get(`car-${name}`) ?? parameters.get(name)
+  oneOf('car-version', option('version') ?? '1', ['1'])
+  oneOf('car-order', option('order') ?? 'dfs', ['dfs', 'unk'])
+  const repeats = oneOf('car-dups', option('dups') ?? 'n', ['y', 'n']) === 'y'
+
   return { scope, bytes, repeats }
 }
 
 function oneOf<T extends string>(what: string, given: string, allowed: readonly T[]): T {
-  const found = allowed.find((one) => one === given)
+  const found = allowed.find((value) => value === given)
   if (found !== undefined) return found
   throw new NodeError('REQUEST_INVALID', `${what} can be ${allowed.join(' or ')}, and not '${given.slice(0, 40)}'`)
 }
@@ -43,9 +48,11 @@ export function carRepresentation(asked: ContentRequest, { cid }: Resolved, want
   const digest = createHash('sha256')
     .update(JSON.stringify([asked.path, wanted]))
     .digest('hex')
+  const dups = wanted.repeats ? 'y' : 'n'
+
   return {
     etag: `W/"${cid}.car.${digest.slice(0, 16)}"`,
-    type: `${mediaTypes.car}; version=1; order=dfs; dups=${wanted.repeats ? 'y' : 'n'}`,
+    type: `${mediaTypes.car}; version=1; order=dfs; dups=${dups}`,
     filename: asked.filename ?? `${cid}.car`,
     disposition: 'attachment',
   }
@@ -70,16 +77,20 @@ async function* blocksOf(
   options: Abortable,
 ): AsyncGenerator<Block> {
   yield* passed.slice(0, -1)
-  const { cid, block } = resolved
-  if (scope === 'all')
-    return yield* repeats ? walkDagWithRepeats(reader, cid, options) : walkDag(reader, [cid], options)
-  if (scope === 'block' || resolved.type === 'node' || resolved.type === 'symlink') return yield block
-  if (resolved.type === 'directory') {
+
+  const { cid, block, type } = resolved
+  if (scope === 'all') {
+    yield* repeats ? walkDagWithRepeats(reader, cid, options) : walkDag(reader, [cid], options)
+  } else if (scope === 'block' || type === 'node' || type === 'symlink') {
     yield block
-    return yield* shardsIn(reader, block, options)
+  } else if (type === 'directory') {
+    yield block
+    yield* shardsIn(reader, block, options)
+  } else {
+    const range = bytes === undefined ? {} : entityBytes(bytes, resolved.sizeBytes!)
+    const seen = new Seen()
+    for await (const fileBlock of fileBlocks(reader, cid, { ...range, ...options })) {
+      if (repeats || seen.add(fileBlock.cid)) yield fileBlock
+    }
   }
-  const range = bytes === undefined ? {} : entityBytes(bytes, resolved.sizeBytes!)
-  const seen = new Seen()
-  for await (const each of fileBlocks(reader, cid, { ...range, ...options }))
-    if (repeats || seen.add(each.cid)) yield each
 }

@@ -34,6 +34,7 @@ import { siteReply } from './site.ts'
 export async function replyTo(given: RequestContext, ref: Ref): Promise<Reply> {
   const reader = onlyCached(given) ? { ...given, content: localOnlyReader(given) } : given
   const passed: Block[] = []
+
   try {
     // A CAR must include every block along the path as proof, so it bypasses the path cache.
     const found =
@@ -59,44 +60,53 @@ async function replyWith(
 ): Promise<Reply> {
   const { asked, content, signal } = reader
   const { format } = asked
+
   if (format === 'raw') return rawReply(reader, found)
   if (format === 'car') {
     const wanted = carOptionsOf(asked)
-    return streamed(reader, found, carRepresentation(asked, found, wanted), () =>
-      carBody(content, found, passed, wanted, { signal }),
-    )
+    const shown = carRepresentation(asked, found, wanted)
+    return streamed(reader, found, shown, () => carBody(content, found, passed, wanted, { signal }))
   }
-  if (format === 'tar') {
-    const whole = name ?? String(found.cid)
-    const filename = asked.filename ?? `${whole}.tar`
-    const shown: Representation = {
-      etag: `W/"${found.cid}.x-tar"`,
-      type: mediaTypes.tar,
-      filename,
-      disposition: 'attachment',
-    }
-    return streamed(reader, found, shown, () => tarOf(content, found, whole, { signal }))
-  }
-  if (format === 'zip' && found.type === 'directory') {
-    const whole = name ?? String(found.cid)
-    const filename = asked.filename ?? `${whole}.zip`
-    const shown: Representation = {
-      etag: `W/"${found.cid}.zip"`,
-      type: mediaTypes.zip,
-      filename,
-      disposition: 'attachment',
-    }
-    // The top directory in the archive is named after the downloaded file.
-    const top = filename.replace(/\.zip$/i, '')
-    return streamed(reader, found, shown, () => zipOf(content, found, { name: top, atMs: reader.atMs, signal }))
-  }
+  if (format === 'tar') return tarReply(reader, found, name ?? String(found.cid))
+  if (format === 'zip' && found.type === 'directory') return zipReply(reader, found, name ?? String(found.cid))
+
   const data = dataFormat(found)
   if (data) return dataReply(reader, found, data)
+
   if (found.type === 'directory') {
     if (format && !asked.isLenient) throw otherFormat(asked, `${found.cid} is a directory`)
     return await folderReply(reader, found)
   }
+
   return await fileReply(reader, found, found, name ?? '')
+}
+
+function tarReply(reader: RequestContext, found: Resolved, name: string): Reply {
+  const { asked, content, signal } = reader
+  const filename = asked.filename ?? `${name}.tar`
+  const shown: Representation = {
+    etag: `W/"${found.cid}.x-tar"`,
+    type: mediaTypes.tar,
+    filename,
+    disposition: 'attachment',
+  }
+
+  return streamed(reader, found, shown, () => tarOf(content, found, name, { signal }))
+}
+
+function zipReply(reader: RequestContext, found: Resolved, name: string): Reply {
+  const { asked, content, atMs, signal } = reader
+  const filename = asked.filename ?? `${name}.zip`
+  const shown: Representation = {
+    etag: `W/"${found.cid}.zip"`,
+    type: mediaTypes.zip,
+    filename,
+    disposition: 'attachment',
+  }
+
+  // The top directory in the archive is named after the downloaded file.
+  const top = filename.replace(/\.zip$/i, '')
+  return streamed(reader, found, shown, () => zipOf(content, found, { name: top, atMs, signal }))
 }
 
 /** Remembers every block that was read, in order. */
@@ -162,25 +172,37 @@ async function fileReply(reader: RequestContext, found: Resolved, file: Resolved
       406,
       `${file.cid} is structured data, not a file: '?format=raw' gives its block, and '?format=car' the whole DAG`,
     )
-  // Content that fits in its root block needs no further reads.
-  const whole = node.type === 'symlink' ? node.target : node.links.length === 0 ? node.data : undefined
-  const begun = new FirstBlocksCache(reader.content, file.block)
+
+  const whole = inlineContentOf(node)
+  const firstBlocks = new FirstBlocksCache(reader.content, file.block)
   const type =
-    node.type === 'symlink' ? 'inode/symlink' : await typeOf(reader, file, { whole, begun }, asked.filename ?? name)
-  if (asked.format && !asked.isLenient && type !== mediaTypes[asked.format])
-    throw otherFormat(asked, `${file.cid} is a file (${type})`)
+    node.type === 'symlink'
+      ? 'inode/symlink'
+      : await typeOf(reader, file, { whole, firstBlocks }, asked.filename ?? name)
+  const wantsOtherFormat = asked.format && !asked.isLenient && type !== mediaTypes[asked.format]
+  if (wantsOtherFormat) throw otherFormat(asked, `${file.cid} is a file (${type})`)
+
   return conditionalReply(reader, found, { etag: `"${found.cid}"`, type }, (headers) => {
     // Content that can run scripts is sandboxed unless it has its own origin. Otherwise it could read other pages.
-    const policy = isActive(type) &&
-      !asked.origin && { 'content-security-policy': 'sandbox allow-scripts allow-forms allow-popups' }
-    const all = { ...headers, ...policy }
-    const reply = ranged(reader.headers, all, file.sizeBytes!, (bytes) =>
-      whole
-        ? whole.subarray(bytes.offset, bytes.offset + bytes.length)
-        : readFile(begun.rest, file.cid, { ...bytes, signal, isPassing: true }),
-    )
+    const needsSandbox = isActive(type) && !asked.origin
+    const replyHeaders = { ...headers, ...(needsSandbox && sandboxPolicy) }
+
+    const reply = ranged(reader.headers, replyHeaders, file.sizeBytes!, (bytes) => {
+      if (whole) return whole.subarray(bytes.offset, bytes.offset + bytes.length)
+      return readFile(firstBlocks.rest, file.cid, { ...bytes, signal, isPassing: true })
+    })
     return { ...reply, isPassing: !whole }
   })
+}
+
+const sandboxPolicy = { 'content-security-policy': 'sandbox allow-scripts allow-forms allow-popups' }
+
+/** The content of a file or symlink if it fits in its root block, and thus needs no further reads. */
+function inlineContentOf(
+  node: Extract<ReturnType<typeof unixfsOf>, { type: 'file' | 'symlink' }>,
+): Uint8Array | undefined {
+  if (node.type === 'symlink') return node.target
+  return node.links.length === 0 ? node.data : undefined
 }
 
 /**
@@ -190,28 +212,29 @@ async function fileReply(reader: RequestContext, found: Resolved, file: Resolved
 async function typeOf(
   reader: RequestContext,
   { cid, sizeBytes = 0 }: Resolved,
-  { whole, begun }: { whole: Uint8Array | undefined; begun: FirstBlocksCache },
+  { whole, firstBlocks }: { whole: Uint8Array | undefined; firstBlocks: FirstBlocksCache },
   name: string,
 ): Promise<string> {
   const { headers, signal } = reader
   const named = typeByName(name)
   if (named) return named
-  if (whole)
-    return refineType(
-      typeByBytes(whole.subarray(0, gatewayLimits.mediaTypeBytes), sizeBytes <= gatewayLimits.mediaTypeBytes),
-      name,
-    )
+
+  const isComplete = sizeBytes <= gatewayLimits.mediaTypeBytes
+  const detect = (beginning: Uint8Array): string => refineType(typeByBytes(beginning, isComplete), name)
+  if (whole) return detect(whole.subarray(0, gatewayLimits.mediaTypeBytes))
+
   const isFromStart = headers.range === undefined || /^bytes=0-/.test(String(headers.range))
   const beginning: Uint8Array[] = []
   try {
     const range = { offset: 0, length: gatewayLimits.mediaTypeBytes, signal }
-    const content = isFromStart ? begun : localOnlyReader({ ...reader, content: begun })
+    const content = isFromStart ? firstBlocks : localOnlyReader({ ...reader, content: firstBlocks })
     for await (const bytes of readFile(content, cid, range)) beginning.push(bytes)
   } catch (error) {
     if (!(error instanceof Refused) || isFromStart) throw error
     return 'application/octet-stream'
   }
-  return refineType(typeByBytes(Buffer.concat(beginning), sizeBytes <= gatewayLimits.mediaTypeBytes), name)
+
+  return detect(Buffer.concat(beginning))
 }
 
 async function folderReply(reader: RequestContext, found: Resolved): Promise<Reply> {
@@ -222,8 +245,10 @@ async function folderReply(reader: RequestContext, found: Resolved): Promise<Rep
     // Collapse leading slashes, because a browser would read `//x` in the redirect as the host `x`.
     return { status: 301, headers: { location: `${path.replace(/^\/+/, '/')}/${search}` } }
   }
+
   const index = await indexOf(reader, found)
   if (index) return await fileReply(reader, found, index, 'index.html')
+
   const page = () => folderPage({ ...listingUrlsOf(asked), entries: entriesOf(reader, found.block) })
   return htmlReply(reader, found, `"DirIndex-3_CID-${found.cid}"`, page)
 }
@@ -250,6 +275,8 @@ export async function* entriesOf(
     const isKnown = cid.code !== codecs.raw && isHere(cid)
     const known = isKnown ? contentOf(unixfsOf(await content.get(cid, { signal }))) : undefined
     const isFolder = known?.type === 'directory'
-    yield { name, cid: cid.toString(), isFolder, sizeBytes: isFolder ? undefined : (known?.sizeBytes ?? tsize) }
+    const sizeBytes = isFolder ? undefined : (known?.sizeBytes ?? tsize)
+
+    yield { name, cid: cid.toString(), isFolder, sizeBytes }
   }
 }

@@ -17,13 +17,16 @@ export function dataPage(
   format: string,
   origin: Origin | undefined,
 ): string {
-  const others = origin?.site === undefined ? '' : `//${origin.site}`
-  const own = `${others}/ipfs/${cid}`
+  const gateway = origin?.site === undefined ? '' : `//${origin.site}`
+  const href = `${gateway}/ipfs/${cid}`
+
   const links = linksOf(block).slice(0, gatewayLimits.dataPageLinks)
-  const items = links.map((link) => `<li><a href="${others}/ipfs/${link}">${link}</a></li>`).join('\n')
+  const items = links.map((link) => `<li><a href="${gateway}/ipfs/${link}">${link}</a></li>`).join('\n')
+  const linkList = links.length > 0 ? `<p>It links to</p><ul>\n${items}\n</ul>` : ''
+
   return `${pageHead(`Data ${cid}`, style)}<h1>Data</h1>
-<p>${cid}<br>${format}, ${formatSize(block.bytes.byteLength)} · <a href="${own}?format=${format}">Save</a> · <a href="${own}?format=raw">Save as a block</a></p>
-${textIn(block)}${links.length > 0 ? `<p>It links to</p><ul>\n${items}\n</ul>` : ''}</body></html>
+<p>${cid}<br>${format}, ${formatSize(block.bytes.byteLength)} · <a href="${href}?format=${format}">Save</a> · <a href="${href}?format=raw">Save as a block</a></p>
+${textIn(block)}${linkList}</body></html>
 `
 }
 

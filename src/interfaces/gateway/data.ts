@@ -25,11 +25,14 @@ export function dataReply(reader: RequestContext, found: Resolved, own: Format):
   const { asked } = reader
   const { cid } = found
   const plain = own.replace('dag-', '') as Format
+
   // Plain JSON needs no HTML page, because a browser can display it directly.
   if (asked.forPeople && own !== 'json')
     return htmlReply(reader, found, `"DagIndex-1_CID-${cid}"`, () => dataPage(found, own, asked.origin))
+
   const format = asked.format ?? own
   if (format !== own && format !== plain) throw otherFormat(asked, `${cid} is ${own}`)
+
   const shown: Representation = {
     etag: `"${cid}.${format}"`,
     type: mediaTypes[format],

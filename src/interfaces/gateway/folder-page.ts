@@ -51,20 +51,28 @@ export async function* folderPage({
   const archive = `<a class="all" href="${escaped(base)}/?format=tar">Save all</a>`
   yield `${pageHead(title, style)}<header><h1>${escaped(title)}</h1>${archive}</header><p>Index of ${escaped(above)}${crumbs}</p><ul>\n`
   if (way.length > 1) yield `<li><i>↩</i><a href="${escaped(base)}/..">..</a></li>\n`
+
   let count = 0
   let lines = ''
   for await (const entry of inOrder(entries)) {
     count++
     // Later rows omit the CID link, to limit the size of a page that may have a hundred thousand rows.
     lines += lineOf(entry, base, count > gatewayLimits.folderPageSorted ? undefined : contentLink)
+
     if (lines.length < pieceCharacters) continue
     yield lines
     lines = ''
   }
-  const total =
-    count === 0 ? 'This folder is empty.' : count === 1 ? '1 entry' : `${count.toLocaleString('en')} entries`
-  yield `${lines}</ul><p>${total}</p></body></html>\n`
+
+  yield `${lines}</ul><p>${totalText(count)}</p></body></html>\n`
 }
+
+function totalText(count: number): string {
+  if (count === 0) return 'This folder is empty.'
+  return count === 1 ? '1 entry' : `${count.toLocaleString('en')} entries`
+}
+
+const iconsByKind: Record<string, string> = { image: '🖼️', video: '🎞️', audio: '🎵' }
 
 /** The page is sent in chunks of about this size. */
 const pieceCharacters = 16_384
@@ -73,24 +81,32 @@ function lineOf(entry: PageEntry, base: string, contentLink: FolderPage['content
   const { name, cid, isFolder, sizeBytes } = entry
   const href = escaped(`${base}/${encodeURIComponent(name.toWellFormed())}`)
   const kind = typeByName(name)?.split('/', 1)[0] ?? ''
-  const sign = isFolder ? '📁' : ({ image: '🖼️', video: '🎞️', audio: '🎵' }[kind] ?? '📄')
+  const icon = isFolder ? '📁' : (iconsByKind[kind] ?? '📄')
   const size = sizeBytes === undefined ? '' : formatSize(sizeBytes)
-  const short = `${cid.slice(0, 6)}…${cid.slice(-6)}`
-  const own = contentLink ? `<a class="ipfs-hash" translate="no" ${contentLink(entry)}>${short}</a>` : ''
-  return `<li><i>${sign}</i><a href="${href}">${escaped(name)}</a>${own}<span>${size}</span></li>\n`
+  const shortCid = `${cid.slice(0, 6)}…${cid.slice(-6)}`
+  const cidLink = contentLink ? `<a class="ipfs-hash" translate="no" ${contentLink(entry)}>${shortCid}</a>` : ''
+
+  return `<li><i>${icon}</i><a href="${href}">${escaped(name)}</a>${cidLink}<span>${size}</span></li>\n`
 }
 
 /** Yields directories first, in natural name order. With over `folderPageSorted` entries, nothing is sorted. */
 async function* inOrder(entries: AsyncIterable<PageEntry>): AsyncGenerator<PageEntry> {
-  const first: PageEntry[] = []
+  const buffered: PageEntry[] = []
   let isTooLargeToSort = false
+
   for await (const entry of entries) {
-    if (isTooLargeToSort) yield entry
-    else if (first.push(entry) > gatewayLimits.folderPageSorted) {
+    if (isTooLargeToSort) {
+      yield entry
+      continue
+    }
+
+    buffered.push(entry)
+    if (buffered.length > gatewayLimits.folderPageSorted) {
       isTooLargeToSort = true
-      yield* first.splice(0)
+      yield* buffered.splice(0)
     }
   }
+
   const { compare } = new Intl.Collator(undefined, { numeric: true })
-  yield* first.sort((one, other) => Number(other.isFolder) - Number(one.isFolder) || compare(one.name, other.name))
+  yield* buffered.sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || compare(a.name, b.name))
 }

@@ -8,26 +8,32 @@ export function listingUrlsOf({ kind, names: asked, origin }: ContentRequest): O
   const names = asked.filter((name) => name !== '')
   const encoded = names.map((name) => `/${encodeURIComponent(name.toWellFormed())}`)
   const below = encoded.slice(1).join('')
+
   // A DNSLink host serves only its own site, so it has no `/ipfs/` paths to link to.
   const isSite = origin !== undefined && origin.site === undefined
-  const others = isSite ? `//${names[0]}` : origin ? `//${origin.site}` : ''
-  const hrefOf = (depth: number) =>
-    isSite
-      ? `${others}${encoded.slice(1, depth + 1).join('') || '/'}`
-      : `${others}/${kind}${encoded.slice(0, depth + 1).join('')}`
+  // From a subdomain, other content is reached through the gateway's own host.
+  const gateway = origin?.site === undefined ? '' : `//${origin.site}`
+
+  const hrefOf = (depth: number): string => {
+    if (!isSite) return `${gateway}/${kind}${encoded.slice(0, depth + 1).join('')}`
+
+    const path = encoded.slice(1, depth + 1).join('') || '/'
+    return `//${names[0]}${path}`
+  }
+
   return {
     title: names.length > 1 ? names.at(-1)! : 'Folder',
     above: `/${kind}/`,
     way: names.map((name, depth) => ({ name, href: hrefOf(depth) })),
     base: origin ? below : hrefOf(names.length - 1),
-    contentLink: isSite ? siteLink : (entry) => contentLink(others, entry),
+    contentLink: isSite ? siteLink : (entry) => contentLink(gateway, entry),
   }
 }
 
 // Programs written for other gateways expect exactly this form of link, with the name encoded twice.
-function contentLink(others: string, { name, cid }: PageEntry): string {
+function contentLink(gateway: string, { name, cid }: PageEntry): string {
   const filename = encodeURIComponent(encodeURIComponent(name.toWellFormed()))
-  return `href="${others}/ipfs/${cid}?filename=${filename}"`
+  return `href="${gateway}/ipfs/${cid}?filename=${filename}"`
 }
 
 function siteLink({ cid }: PageEntry): string {

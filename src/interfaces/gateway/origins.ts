@@ -18,10 +18,14 @@ const labelMax = 63
 const libp2pKeyCodec = 0x72
 
 export function originOf(host: string, dnslinks: ReadonlyMap<string, string>): Origin | undefined {
-  const [, name, kind, site] = /^([a-z0-9.-]+)\.(ipfs|ipns)\.(localhost(?::\d+)?)$/.exec(host.toLowerCase()) ?? []
-  if (name !== undefined) return { path: `/${kind}/${kind === 'ipns' ? nameInLabel(name) : name}`, site }
-  const own = host.toLowerCase().replace(/:\d+$/, '')
-  return dnslinks.has(own) ? { path: `/ipns/${own}`, site: undefined } : undefined
+  const [, label, kind, site] = /^([a-z0-9.-]+)\.(ipfs|ipns)\.(localhost(?::\d+)?)$/.exec(host.toLowerCase()) ?? []
+  if (label !== undefined) {
+    const name = kind === 'ipns' ? nameInLabel(label) : label
+    return { path: `/${kind}/${name}`, site }
+  }
+
+  const hostname = host.toLowerCase().replace(/:\d+$/, '')
+  return dnslinks.has(hostname) ? { path: `/ipns/${hostname}`, site: undefined } : undefined
 }
 
 export interface Address {
@@ -38,14 +42,18 @@ export interface Address {
 export function subdomainRedirectOf(asked: ContentRequest, { protocol, host, url }: Address): string | undefined {
   const { kind, names, format, origin } = asked
   if (kind === 'name') return undefined
+
   if (origin?.site !== undefined) {
     const label = labelOf(asked)
     // Redirect to the canonical encoding of an IPNS key, because each encoding would be a separate origin.
     const isCanonical = kind === 'ipfs' || names[0]!.includes('.') || label === names[0]
     return isCanonical ? undefined : `${protocol}://${label}.${kind}.${origin.site}${url}`
   }
+
   const isVerifiable = format === 'raw' || format === 'car' || format === 'ipns-record'
-  if (origin || isVerifiable || !/^localhost(:\d+)?$/i.test(host)) return undefined
+  const isLocalhost = /^localhost(:\d+)?$/i.test(host)
+  if (origin || isVerifiable || !isLocalhost) return undefined
+
   const rest = url.replace(/^\/ip[fn]s\/[^/?]*\/*/, '/')
   return `${protocol}://${labelOf(asked)}.${kind}.${host}${rest}`
 }
@@ -53,6 +61,7 @@ export function subdomainRedirectOf(asked: ContentRequest, { protocol, host, url
 function labelOf({ kind, names }: ContentRequest): string {
   const label = kind === 'ipns' ? labelOfName(names[0]!) : parseRef(names[0]!).root.toV1().toString(base32)
   if (label.length <= labelMax) return label
+
   const why = `CID incompatible with DNS label length limit of ${labelMax}: it can be read at 127.0.0.1, and not at localhost`
   throw new Refused(400, why)
 }
@@ -92,6 +101,8 @@ function multihashIn(name: string): Uint8Array | undefined {
 export function uriRedirectOf(url: string): string | undefined {
   const [path = '', query] = url.split('?', 2)
   if (!/^\/ip[fn]s\/$/.test(path)) return undefined
-  const [, kind, rest] = /^(ip[fn]s):\/\/([^/\\].*)$/s.exec(new URLSearchParams(query).get('uri') ?? '') ?? []
+
+  const uri = new URLSearchParams(query).get('uri') ?? ''
+  const [, kind, rest] = /^(ip[fn]s):\/\/([^/\\].*)$/s.exec(uri) ?? []
   return kind === undefined ? undefined : encodeURI(`/${kind}/${rest}`)
 }

@@ -17,6 +17,7 @@ export class PathCache {
   async resolve({ content, signal }: Abortable & { content: BlockReader }, ref: Ref): Promise<Resolved> {
     const name = formatRef(ref)
     const isKept = ref.path.length > 0 && name.length <= gatewayLimits.wayCharactersMax
+
     const way = isKept ? this.#known.get(name) : undefined
     const cid = way?.at(-1)
     if (!way || !cid) {
@@ -24,6 +25,7 @@ export class PathCache {
       if (isKept) this.#known.set(name, found.way)
       return found
     }
+
     const block = await content.get(cid, { signal })
     return { cid, block, way, ...contentOf(unixfsOf(block)) }
   }

@@ -64,19 +64,23 @@ export function headersOf(
   { etag, type, filename = asked.filename, disposition = 'inline' }: Representation,
   { freshSeconds, isPublic }: { freshSeconds: number | undefined; isPublic: boolean },
 ): Reply['headers'] {
-  const how = asked.query.get('download') === 'true' ? 'attachment' : disposition
-  const whose = isPublic ? 'public' : 'private'
-  const fresh = freshSeconds === undefined ? `${yearOfSeconds}, immutable` : freshSeconds
+  const actualDisposition = asked.query.get('download') === 'true' ? 'attachment' : disposition
+  const hasDisposition = filename !== undefined || actualDisposition === 'attachment'
+  const maxAge = freshSeconds ?? `${yearOfSeconds}, immutable`
+
   return {
     'content-type': type,
     etag,
-    'cache-control': `${whose}, max-age=${fresh}`,
+    'cache-control': cacheControl(isPublic, maxAge),
     'x-ipfs-path': asked.path,
     'x-ipfs-roots': way.join(','),
-    ...((filename !== undefined || how === 'attachment') && {
-      'content-disposition': `${how}${filenameParameters(filename)}`,
-    }),
+    ...(hasDisposition && { 'content-disposition': `${actualDisposition}${filenameParameters(filename)}` }),
   }
+}
+
+function cacheControl(isPublic: boolean, maxAge: number | string): string {
+  const visibility = isPublic ? 'public' : 'private'
+  return `${visibility}, max-age=${maxAge}`
 }
 
 /** Replies with 304 if If-None-Match has the ETag, and otherwise with the result of `give`. */
@@ -99,8 +103,9 @@ export function unstored(reply: Reply): Reply {
 
 /** A generated HTML page. It is never immutable, because it may look different after an update of this program. */
 export function htmlReply(reader: RequestContext, found: Resolved, etag: string, body: () => Body): Reply {
-  const fresh = reader.freshSeconds ?? '604800, stale-while-revalidate=2678400'
-  const caching = `${reader.isPublic ? 'public' : 'private'}, max-age=${fresh}`
+  const maxAge = reader.freshSeconds ?? '604800, stale-while-revalidate=2678400'
+  const caching = cacheControl(reader.isPublic, maxAge)
+
   return conditionalReply(reader, found, { etag, type: 'text/html; charset=utf-8' }, (headers) => ({
     status: 200,
     headers: { ...headers, 'cache-control': caching, 'content-security-policy': pagePolicy },
@@ -126,8 +131,14 @@ export function ranged(
   const isSame = request['if-range'] === undefined || request['if-range'] === headers.etag
   const range = isSame ? rangeOf(request.range as string | undefined, sizeBytes) : undefined
   if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${sizeBytes}` } }
+
   const bytes = range ?? { offset: 0, length: sizeBytes }
-  const place = range && { 'content-range': `bytes ${range.offset}-${range.offset + range.length - 1}/${sizeBytes}` }
-  const all = { ...headers, 'accept-ranges': 'bytes', 'content-length': bytes.length, ...place }
-  return { status: range ? 206 : 200, headers: all, body: read(bytes) }
+  const rangeHeader = range && {
+    'content-range': `bytes ${range.offset}-${range.offset + range.length - 1}/${sizeBytes}`,
+  }
+  return {
+    status: range ? 206 : 200,
+    headers: { ...headers, 'accept-ranges': 'bytes', 'content-length': bytes.length, ...rangeHeader },
+    body: read(bytes),
+  }
 }

@@ -58,10 +58,12 @@ export function parseContentRequest(url: string, accept = '', origin?: Origin): 
   const path = `${origin?.path ?? ''}${below}`
   const [, kind, rest] = /^\/(ipfs|ipns|name)\/(.+)$/s.exec(path) ?? []
   if (kind === undefined || rest === undefined) return undefined
+
   const query = new URLSearchParams(search.join('?'))
   const names = rest.split('/').map(decodedName)
   const format = formatOf(query.get('format'), accept)
   const forPeople = format.format === undefined && /\btext\/html\b/i.test(accept)
+
   return { kind: kind as Kind, names, path, query, filename: filenameIn(query), origin, forPeople, ...format }
 }
 
@@ -93,21 +95,34 @@ const noFormat = { format: undefined, isLenient: false, parameters: new Map<stri
 /** `?format=` takes precedence over the Accept header. */
 function formatOf(wanted: string | null, accept: string): Pick<ContentRequest, 'format' | 'isLenient' | 'parameters'> {
   if (wanted === null && !/application\//i.test(accept)) return noFormat
-  const accepted = accept.split(',').map((range) => range.split(';').map((part) => part.trim()))
-  const isFormat = (type: string | undefined, format: Format) => type?.toLowerCase() === mediaTypes[format]
-  const found = accepted.find(([type]) => formats.some((format) => isFormat(type, format)))
-  const named = wanted === null ? formats.find((format) => isFormat(found?.[0], format)) : formatNamed(wanted)
-  const typed = accepted.find(([type]) => named !== undefined && isFormat(type, named)) ?? []
-  const parameters = typed.slice(1).map((part) => part.split('=', 2).map((text) => text.trim().toLowerCase()))
+
+  const accepted = accept.split(',').map(acceptedOf)
+  const format = wanted === null ? accepted.find((range) => range.format)?.format : formatNamed(wanted)
+  const range = format && accepted.find((candidate) => candidate.format === format)
+
   return {
-    format: named,
-    isLenient: wanted === null && (named === 'json' || named === 'cbor'),
-    parameters: new Map(parameters.map(([name = '', value = '']) => [name, value])),
+    format,
+    isLenient: wanted === null && (format === 'json' || format === 'cbor'),
+    parameters: range?.parameters ?? new Map(),
   }
 }
 
+/** Parses one media range of an Accept header. `format` is undefined for a type that is not in `mediaTypes`. */
+function acceptedOf(range: string): Pick<ContentRequest, 'format' | 'parameters'> {
+  const [type = '', ...pairs] = range.toLowerCase().split(';')
+  const format = formats.find((known) => mediaTypes[known] === type.trim())
+
+  const parameters = new Map<string, string>()
+  for (const pair of pairs) {
+    const [name = '', value = ''] = pair.split('=', 2)
+    parameters.set(name.trim(), value.trim())
+  }
+
+  return { format, parameters }
+}
+
 function formatNamed(wanted: string): Format {
-  const format = formats.find((one) => one === wanted)
+  const format = formats.find((known) => known === wanted)
   if (format) return format
   throw new NodeError('REQUEST_INVALID', `there is no format '${wanted.slice(0, 40)}'; it can be ${formats.join(', ')}`)
 }

@@ -60,24 +60,33 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
     perClient: gatewayLimits.requestsPerClient,
     total: gatewayLimits.requestsMax,
   })
-  const pages = lazy(async () => new (await import('./links/serve.ts')).LinkPages(deps))
-  const all = { ...deps, pages, ways: new PathCache() }
+  const pages = lazy(async () => {
+    const { LinkPages } = await import('./links/serve.ts')
+    return new LinkPages(deps)
+  })
+  const ways = new PathCache()
+
   const serve = (request: IncomingMessage, response: ServerResponse) => {
     const liftLimit = limitBody(deps.clock, request, response)
-    const end = admit(underWay, request, response)
-    if (!end) return
-    response.once('close', end)
-    void respond({ ...all, liftLimit }, options, request, response)
+    const freeSlot = admit(underWay, request, response)
+    if (!freeSlot) return
+
+    response.once('close', freeSlot)
+    void respond({ ...deps, pages, ways, liftLimit }, options, request, response)
   }
+
   const answerLink: Gateway['answerLink'] = (request, response) => {
     response.setHeaders(new Map(Object.entries(always)))
     if (isLink(request.url ?? '')) return serve(request, response)
+
     limitBody(deps.clock, request, response)
     request.resume()
     response.writeHead(404, { 'content-type': 'text/plain' }).end('this address serves only links\n')
   }
+
   server.on('request', serve)
   if (network === 'open') answerTunnels(server)
+
   return {
     ...(await listenOn(server, { host, port, what: 'the gateway', flag: '--gateway' })),
     showsContent: showsContent(options),
@@ -94,8 +103,10 @@ function listenAtHome(
   const [host = '', port] = hostPort.split(/:(?=\d+$)/)
   const server = limitedServer(always).on('request', answerLink)
   server.on('connection', (socket) => {
-    if (!admits((socket.remoteAddress ?? '').replace(/^::ffff:/, ''))) socket.destroy()
+    const ip = (socket.remoteAddress ?? '').replace(/^::ffff:/, '')
+    if (!admits(ip)) socket.destroy()
   })
+
   return listenOn(server, { host, port: Number(port), what: 'links', flag: commands.configLinksHome() })
 }
 
@@ -108,6 +119,7 @@ function limitedServer(common: Record<string, string>): Server {
     requestTimeout: 0,
     keepAliveTimeout: times.routingIdleMs,
   })
+
   server.timeout = gatewayTimes.idleMs
   server.maxConnections = gatewayLimits.gatewayConnectionsMax
   shareConnections(server)
@@ -156,19 +168,24 @@ function admit(
   const isForm = (request.method === 'POST' || request.method === 'PUT') && isLink(request.url ?? '')
   // Only a POST or PUT to a link needs its body.
   if (!isForm) request.resume()
+
   if (request.method === 'OPTIONS') {
     response.writeHead(204).end()
     return undefined
   }
-  const refuse = (status: number, headers: Record<string, string>, why: string) =>
-    void response.writeHead(status, { ...headers, 'content-type': 'text/plain' }).end(`${why}\n`)
-  if (request.method !== 'GET' && request.method !== 'HEAD' && !isForm) {
+
+  const refuse = (status: number, headers: Record<string, string>, why: string): void => {
+    response.writeHead(status, { ...headers, 'content-type': 'text/plain' }).end(`${why}\n`)
+  }
+  const isRead = request.method === 'GET' || request.method === 'HEAD'
+  if (!isRead && !isForm) {
     refuse(405, { allow: 'GET, HEAD, OPTIONS' }, 'a gateway is for reading only')
     return undefined
   }
-  const end = underWay.begin(request.socket.remoteAddress ?? '')
-  if (!end) refuse(429, { 'retry-after': '1' }, 'the gateway is busy; try again later')
-  return end
+
+  const freeSlot = underWay.begin(request.socket.remoteAddress ?? '')
+  if (!freeSlot) refuse(429, { 'retry-after': '1' }, 'the gateway is busy; try again later')
+  return freeSlot
 }
 
 /** Accepts CONNECT from browsers that use the gateway as a proxy. Every tunnel leads back to this server. */
@@ -187,54 +204,73 @@ async function respond(
   response: ServerResponse,
 ): Promise<void> {
   const gone = abortOnDisconnect(response, 'the reader went away')
+  const { signal } = gone
   const late = () =>
     new BaseError('TIMED_OUT', `the content was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
-  const begun = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(late()))
+  const liftDeadline = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(late()))
   const isHead = request.method === 'HEAD'
-  const send = (reply: Reply) => sendReply(response, reply, { isHead, signal: gone.signal, begun })
+  const send = (reply: Reply) => sendReply(response, reply, { isHead, signal, liftDeadline })
+
   try {
     const { method = '', url = '', headers, socket } = request
-    if (!isLink(url)) return await answer(deps, options, { request, signal: gone.signal, send })
-    const { signal } = gone
+    if (!isLink(url)) return await answer(deps, options, { request, signal, send })
+
     const isUpload = hasFiles(method, headers['content-type'])
     const form = method === 'POST' && !isUpload ? await formIn(request) : undefined
     const files = (): AsyncIterable<Uint8Array> => {
-      begun()
+      liftDeadline()
       deps.liftLimit()
       return request.iterator({ destroyOnReturn: false })
     }
     const body = isUpload ? files : undefined
-    const asking = { method, url, headers, address: socket.remoteAddress ?? '', form, body, signal, send }
-    await (await deps.pages()).answer({ ...asking, hasBegun: () => response.headersSent })
+    const address = socket.remoteAddress ?? ''
+
+    const pages = await deps.pages()
+    await pages.answer({
+      method,
+      url,
+      headers,
+      address,
+      form,
+      body,
+      signal,
+      send,
+      hasBegun: () => response.headersSent,
+    })
   } catch (error) {
-    if (response.headersSent || response.destroyed) response.destroy()
-    else {
-      const { status, headers, text } = errorReplyFor(
-        gone.signal.aborted ? gone.signal.reason : error,
-        request.headers.accept,
-      )
-      response.writeHead(status, headers).end(isHead ? undefined : text)
-    }
+    sendFailure(request, response, signal.aborted ? signal.reason : error)
   } finally {
-    begun()
+    liftDeadline()
   }
+}
+
+function sendFailure(request: IncomingMessage, response: ServerResponse, error: unknown): void {
+  if (response.headersSent || response.destroyed) {
+    response.destroy()
+    return
+  }
+
+  const { status, headers, text } = errorReplyFor(error, request.headers.accept)
+  response.writeHead(status, headers).end(request.method === 'HEAD' ? undefined : text)
 }
 
 /** Sends a reply with backpressure. Headers wait for the first chunk, so an early failure gets an error status. */
 async function sendReply(
   response: ServerResponse,
   { status, headers, body, isPassing = false }: Reply,
-  { isHead, signal, begun }: { isHead: boolean; signal: AbortSignal; begun: () => void },
+  { isHead, signal, liftDeadline }: { isHead: boolean; signal: AbortSignal; liftDeadline: () => void },
 ): Promise<void> {
   if (isHead || typeof body !== 'object' || body instanceof Uint8Array) {
     response.writeHead(status, headers).end(isHead ? undefined : body)
     return
   }
+
   const pieces = body[Symbol.asyncIterator]()
   try {
     let next = await pieces.next()
-    begun()
+    liftDeadline()
     response.writeHead(status, headers)
+
     while (!next.done) {
       if (isPassing) await writeAndFlush(response, next.value, signal)
       else if (!response.write(next.value)) await drained(response, signal)

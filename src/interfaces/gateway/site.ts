@@ -19,13 +19,16 @@ export async function siteReply(
   const site = { root, path: path.slice(0, path.length - below.length) }
   const text = await redirectsOf(reader, site)
   if (text === undefined) return undefined
+
   const asSent = asked.path.slice(asked.origin!.path.length)
   const found = redirected(rulesIn(text), asSent)
   if (!found) return undefined
   if (found.isMoved) return { status: found.status, headers: { location: found.to } }
+
   const names = found.to.split('/').map(decodeURIComponent)
   const file = { ...site, path: [...site.path, ...names.filter((name) => name !== '')] }
   if (found.status === 200) return await fileAt(reader, file)
+
   // The requested range does not apply to the error page.
   const { range: _, ...others } = headers
   const reply = await fileAt({ ...reader, headers: others }, file)
@@ -38,6 +41,7 @@ async function redirectsOf({ content, signal }: RequestContext, { root, path }: 
     if (file.type !== 'file') return undefined
     if (file.sizeBytes! > gatewayLimits.redirectsBytes)
       throw badRedirects(`redirects file size cannot exceed ${gatewayLimits.redirectsBytes} bytes`)
+
     const pieces: Uint8Array[] = []
     for await (const bytes of readFile(content, file.cid, { signal })) pieces.push(bytes)
     return Buffer.concat(pieces).toString()

@@ -32,7 +32,8 @@ export async function checkCredentials(
  * even if a reverse proxy adds a prefix to that URL.
  */
 export function cookieHeader(link: Link, isSecure: boolean): string {
-  return `${cookieName}=${cookieOf(link)}; HttpOnly; SameSite=Lax${isSecure ? '; Secure' : ''}`
+  const secure = isSecure ? '; Secure' : ''
+  return `${cookieName}=${cookieOf(link)}; HttpOnly; SameSite=Lax${secure}`
 }
 
 function cookieOf({ secret, password }: Link): string {

@@ -10,12 +10,17 @@ import { escaped, escapedContent } from '../page.ts'
 import { hrefOf, kindOf, mayHaveThumbnail, shortSize } from './folder.ts'
 import { cardPage, icons, pageBegin, pageEnd } from './layout.ts'
 
+/** Names of the previous and the next picture or video in the directory. */
+export interface Neighbors {
+  previous: string | undefined
+  next: string | undefined
+}
+
 export interface FilePage {
   name: string
   /** The name of the file's directory; undefined if the link shows this file alone. */
   folder: string | undefined
-  /** Names of the previous and the next picture or video in the directory. */
-  beside: [before: string | undefined, after: string | undefined]
+  neighbors: Neighbors
   type: string
   sizeBytes: number
   /** The beginning of a text file; undefined for other types. */
@@ -34,47 +39,68 @@ export function isShownAsThumbnail(type: string): boolean {
   return mayHaveThumbnail(type) && !/gif|apng/.test(type)
 }
 
+const downloadButton = `<a class="button" href="?download" aria-label="Download">${icons.download}<span>Download</span></a>`
+const openButton = `<a class="button quiet" href="?raw" aria-label="Open">${icons.open}<span>Open</span></a>`
+
 export function filePage(file: FilePage): string {
-  const { name, folder, beside, type, sizeBytes, wantsOriginal, note } = file
+  const { name, folder, neighbors, type, sizeBytes, wantsOriginal, note } = file
   const kind = kindOf(type)
-  const facts = shortSize(sizeBytes)
-  const download = `<a class="button" href="?download" aria-label="Download">${icons.download}<span>Download</span></a>`
-  if (kind === 'other' || kind === 'sound') {
-    const player = kind === 'sound' ? '<audio src="?raw" controls preload="metadata"></audio>' : ''
-    const up = folder === undefined ? '' : `<a class="button quiet" rel="up" href="./">${icons.back}Folder</a>`
-    const more = `${player}<div class="buttons">${up}${download}</div>`
-    return cardPage({ sign: kind === 'sound' ? 'sound' : 'file', title: name, text: facts, more, note })
-  }
+  if (kind === 'other' || kind === 'sound') return fileCard(file)
+
   const up = folder === undefined ? '' : `<nav><a rel="up" href="./">${escaped(folder)}</a></nav>`
-  const open =
-    kind === 'book' ? `<a class="button quiet" href="?raw" aria-label="Open">${icons.open}<span>Open</span></a>` : ''
-  const [before, after] = beside
-  const step = (to: string | undefined, rel: string, label: string, sign: string): string => {
-    if (to === undefined) return ''
-    const preload = !wantsOriginal && isShownAsThumbnail(typeByName(to) ?? '') ? ' data-preload' : ''
-    return `<a class="step" rel="${rel}" href="${hrefOf(to)}${wantsOriginal ? '?original' : ''}" aria-label="${label}"${preload}>${sign}</a>`
-  }
-  const steps = [step(before, 'prev', 'Previous', icons.back), step(after, 'next', 'Next', icons.next)]
+  const open = kind === 'book' ? openButton : ''
+  const previous = stepLink(neighbors.previous, { rel: 'prev', label: 'Previous', icon: icons.back, wantsOriginal })
+  const next = stepLink(neighbors.next, { rel: 'next', label: 'Next', icon: icons.next, wantsOriginal })
+
   return [
     pageBegin(name),
-    `<header class="one"><div>${up}<h1>${escaped(name)}</h1><p class="soft">${facts}</p></div>`,
-    `<div class="buttons">${open}${download}</div></header>`,
-    `<main class="show">${shown(file)}${steps.join('')}</main>`,
+    `<header class="one"><div>${up}<h1>${escaped(name)}</h1><p class="soft">${shortSize(sizeBytes)}</p></div>`,
+    `<div class="buttons">${open}${downloadButton}</div></header>`,
+    `<main class="show">${preview(file)}${previous}${next}</main>`,
     pageEnd(note),
   ].join('')
 }
 
-function shown({ name, type, text, wantsOriginal, failure }: FilePage): string {
-  const kind = kindOf(type)
+/** The page of a file that has nothing to look at: its name, its size, and a player if it is audio. */
+function fileCard({ name, folder, type, sizeBytes, note }: FilePage): string {
+  const isSound = kindOf(type) === 'sound'
+  const player = isSound ? '<audio src="?raw" controls preload="metadata"></audio>' : ''
+  const up = folder === undefined ? '' : `<a class="button quiet" rel="up" href="./">${icons.back}Folder</a>`
+  const more = `${player}<div class="buttons">${up}${downloadButton}</div>`
+
+  return cardPage({ sign: isSound ? 'sound' : 'file', title: name, text: shortSize(sizeBytes), more, note })
+}
+
+function stepLink(
+  name: string | undefined,
+  { rel, label, icon, wantsOriginal }: { rel: string; label: string; icon: string; wantsOriginal: boolean },
+): string {
+  if (name === undefined) return ''
+
+  const query = wantsOriginal ? '?original' : ''
+  const hasThumbnail = !wantsOriginal && isShownAsThumbnail(typeByName(name) ?? '')
+  const preload = hasThumbnail ? ' data-preload' : ''
+  return `<a class="step" rel="${rel}" href="${hrefOf(name)}${query}" aria-label="${label}"${preload}>${icon}</a>`
+}
+
+function preview({ name, type, text, wantsOriginal, failure }: FilePage): string {
   if (failure !== undefined)
     return `<div class="card">${icons.picture}<p>There is no preview: ${escaped(failure)}.</p><a class="button quiet" href="?original">Show the original</a></div>`
-  if (kind === 'picture')
-    return `<img src="${isShownAsThumbnail(type) && !wantsOriginal ? '?size=large' : '?raw'}" alt="${escaped(name)}">`
-  if (kind === 'film') return '<video src="?raw" controls playsinline preload="metadata"></video>'
-  if (kind === 'book')
-    return `<iframe data-pdf hidden title="${escaped(name)}"></iframe><div class="card">${icons.text}<p>This browser cannot show a PDF inside a page.</p><a class="button quiet" href="?raw">Open</a></div>`
-  if (kind === 'page') return `<iframe src="?raw" sandbox title="${escaped(name)}"></iframe>`
-  return `<pre>${escapedContent(text ?? '')}</pre>`
+
+  switch (kindOf(type)) {
+    case 'picture': {
+      const source = isShownAsThumbnail(type) && !wantsOriginal ? '?size=large' : '?raw'
+      return `<img src="${source}" alt="${escaped(name)}">`
+    }
+    case 'film':
+      return '<video src="?raw" controls playsinline preload="metadata"></video>'
+    case 'book':
+      return `<iframe data-pdf hidden title="${escaped(name)}"></iframe><div class="card">${icons.text}<p>This browser cannot show a PDF inside a page.</p><a class="button quiet" href="?raw">Open</a></div>`
+    case 'page':
+      return `<iframe src="?raw" sandbox title="${escaped(name)}"></iframe>`
+    default:
+      return `<pre>${escapedContent(text ?? '')}</pre>`
+  }
 }
 
 /** Detects the media type from the file's name, or else from its first bytes. */
@@ -86,6 +112,7 @@ export async function typeOf(
 ): Promise<string> {
   const named = typeByName(name)
   if (named) return named
+
   const beginning = await beginningOf(content, cid, gatewayLimits.mediaTypeBytes, options)
   return typeByBytes(beginning, sizeBytes <= gatewayLimits.mediaTypeBytes)
 }
@@ -94,9 +121,9 @@ export async function textOf(content: BlockReader, { cid, sizeBytes = 0 }: Resol
   const bytes = await beginningOf(content, cid, gatewayLimits.linkTextBytes, options)
   // The cut may split a UTF-8 sequence; `stream` drops the incomplete character.
   const text = new TextDecoder().decode(bytes, { stream: true })
-  return sizeBytes > gatewayLimits.linkTextBytes
-    ? `${text}\n\n… The preview ends here. Download the file to read the rest.`
-    : text
+
+  if (sizeBytes <= gatewayLimits.linkTextBytes) return text
+  return `${text}\n\n… The preview ends here. Download the file to read the rest.`
 }
 
 async function beginningOf(content: BlockReader, cid: Resolved['cid'], length: number, { signal }: Abortable) {
@@ -111,5 +138,6 @@ async function beginningOf(content: BlockReader, cid: Resolved['cid'], length: n
  */
 export function bytesPolicy(type: string): string {
   const shows = "default-src 'none'; img-src 'self' data:; media-src 'self' data:; style-src 'unsafe-inline'"
-  return `${shows}; frame-ancestors 'self'${type === 'application/pdf' ? '' : '; sandbox'}`
+  const sandbox = type === 'application/pdf' ? '' : '; sandbox'
+  return `${shows}; frame-ancestors 'self'${sandbox}`
 }

@@ -4,8 +4,9 @@
 import { chunksOf } from '../../../base/parallel.ts'
 import { typeByName } from '../../http/media-type.ts'
 import { escaped } from '../page.ts'
-import { type Icon, icons, pageBegin, pageEnd, tilesInGroup } from './layout.ts'
+import { type Icon, icons, pageBegin, pageEnd } from './layout.ts'
 import type { Listed as Entry } from './listing.ts'
+import { tilesInGroup } from './style.ts'
 
 export interface FolderPage {
   /** The link's title, then each directory down to this one. */
@@ -48,21 +49,33 @@ const signOf: Record<Kind, Icon> = {
 export async function* folderPage({ names, entries, sizeBytes, note }: FolderPage): AsyncGenerator<string> {
   const sorted = Array.isArray(entries) ? entries : undefined
   const title = names.at(-1)!
+
   yield pageBegin(title)
   yield `<header><div>${crumbs(names.slice(0, -1))}<h1>${escaped(title)}</h1>`
-  if (sorted?.length === 0)
-    return yield `</div></header><main class="alone"><div class="card">${icons.folder}<p>There is nothing in this folder.</p></div></main>${pageEnd(note)}`
-  const more = sorted ? `<p class="soft">${escaped(`${summaryOf(sorted)} · ${shortSize(sizeBytes)}`)}</p>` : ''
-  yield `${more}</div><div class="buttons"><a class="button" href="?download">${icons.download}Download all</a></div></header><main>`
+
+  if (sorted?.length === 0) {
+    yield `</div></header><main class="alone"><div class="card">${icons.folder}<p>There is nothing in this folder.</p></div></main>${pageEnd(note)}`
+    return
+  }
+
+  const summary = sorted ? summaryOf(sorted, sizeBytes) : ''
+  yield `${summary}</div><div class="buttons"><a class="button" href="?download">${icons.download}Download all</a></div></header><main>`
+
   if (sorted) {
-    const parts = Object.groupBy(sorted, (entry) =>
-      isTile(entry) ? 'tiles' : entry.type === 'directory' ? 'folders' : 'files',
-    )
-    if (parts.folders) yield* listOf(parts.folders)
-    if (parts.tiles) yield* galleryOf(parts.tiles)
-    if (parts.files) yield* listOf(parts.files)
-  } else yield* listOf(entries)
+    const { folders, tiles, files } = Object.groupBy(sorted, sectionOf)
+    if (folders) yield* listOf(folders)
+    if (tiles) yield* galleryOf(tiles)
+    if (files) yield* listOf(files)
+  } else {
+    yield* listOf(entries)
+  }
+
   yield `</main>${pageEnd(note)}`
+}
+
+function sectionOf(entry: Entry): 'folders' | 'tiles' | 'files' {
+  if (isTile(entry)) return 'tiles'
+  return entry.type === 'directory' ? 'folders' : 'files'
 }
 
 async function* listOf(entries: FolderPage['entries']): AsyncGenerator<string> {
@@ -84,9 +97,13 @@ export function hrefOf(name: string, folder = ''): string {
 /** Formats a size in decimal units, such as `2.4 MB`, as phones and most systems do. */
 export function shortSize(sizeBytes: number): string {
   const units = ['bytes', 'KB', 'MB', 'GB', 'TB']
-  const step = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(sizeBytes, 1)) / 3))
-  const value = sizeBytes / 1000 ** step
-  return `${step === 0 || value >= 100 ? Math.round(value) : Number(value.toFixed(1))} ${units[step]}`
+  const digits = Math.log10(Math.max(sizeBytes, 1))
+  const power = Math.min(units.length - 1, Math.floor(digits / 3))
+  const value = sizeBytes / 1000 ** power
+
+  const isWhole = power === 0 || value >= 100
+  const rounded = isWhole ? Math.round(value) : Number(value.toFixed(1))
+  return `${rounded} ${units[power]}`
 }
 
 function kindByName(name: string): Kind {
@@ -103,29 +120,43 @@ function crumbs(names: string[]): string {
   return `<nav>${links.join('')}</nav>`
 }
 
-function summaryOf(entries: Entry[]): string {
-  const count = (many: number, one: string) => (many === 0 ? [] : [`${many} ${one}${many === 1 ? '' : 's'}`])
+/** A paragraph such as `2 folders, 1 picture · 2.4 MB`. */
+function summaryOf(entries: Entry[], sizeBytes: number): string {
   const kinds = entries.map(({ name, type }) => (type === 'directory' ? 'folder' : kindByName(name)))
-  const numberOf = (kind: string) => kinds.filter((one) => one === kind).length
-  const [folders, pictures, films] = ['folder', 'picture', 'film'].map(numberOf) as [number, number, number]
+  const folders = kinds.filter((kind) => kind === 'folder').length
+  const pictures = kinds.filter((kind) => kind === 'picture').length
+  const films = kinds.filter((kind) => kind === 'film').length
+  const others = entries.length - folders - pictures - films
+  const otherNoun = others < entries.length ? 'other file' : 'file'
+
   const counts = [
-    ...count(folders, 'folder'),
-    ...count(pictures, 'picture'),
-    ...count(films, 'video'),
-    ...count(entries.length - folders - pictures - films, folders + pictures + films > 0 ? 'other file' : 'file'),
+    counted(folders, 'folder'),
+    counted(pictures, 'picture'),
+    counted(films, 'video'),
+    counted(others, otherNoun),
   ]
-  return counts.join(', ')
+  const text = `${counts.filter((count) => count !== '').join(', ')} · ${shortSize(sizeBytes)}`
+  return `<p class="soft">${escaped(text)}</p>`
+}
+
+/** Empty for a count of zero. */
+function counted(count: number, noun: string): string {
+  if (count === 0) return ''
+  return count === 1 ? `1 ${noun}` : `${count} ${noun}s`
 }
 
 function rowOf({ name, type, sizeBytes }: Entry): string {
   const isFolder = type === 'directory'
-  const sign = icons[isFolder ? 'folder' : signOf[kindByName(name)]]
+  const href = isFolder ? `${hrefOf(name)}/` : hrefOf(name)
+  const icon = isFolder ? icons.folder : icons[signOf[kindByName(name)]]
   const size = sizeBytes === undefined ? '' : shortSize(sizeBytes)
-  return `<li><a href="${hrefOf(name)}${isFolder ? '/' : ''}">${sign}<b>${escaped(name)}</b><small>${size}</small></a></li>\n`
+
+  return `<li><a href="${href}">${icon}<b>${escaped(name)}</b><small>${size}</small></a></li>\n`
 }
 
 /** A tile of the class `pending` gets its thumbnail in the browser, from script.ts. */
 function tileOf({ name }: Entry): string {
   const type = typeByName(name) ?? ''
-  return `<li><a class="${mayHaveThumbnail(type) ? 'pending' : kindOf(type)}" href="${hrefOf(name)}"><bdi>${escaped(name)}</bdi></a></li>`
+  const className = mayHaveThumbnail(type) ? 'pending' : kindOf(type)
+  return `<li><a class="${className}" href="${hrefOf(name)}"><bdi>${escaped(name)}</bdi></a></li>`
 }

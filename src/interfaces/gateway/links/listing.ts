@@ -33,14 +33,20 @@ export class LinkListingCache {
 
 export async function* entriesIn(content: BlockReader, cid: CID, signal: AbortSignal): AsyncGenerator<Listed> {
   signal.throwIfAborted()
-  // In a URL, `.` and `..` would point to a different directory.
-  for await (const { name, type, sizeBytes } of listDirectory(content, cid, { signal }))
+
+  for await (const { name, type, sizeBytes } of listDirectory(content, cid, { signal })) {
+    // In a URL, `.` and `..` would point to a different directory.
     if (name !== '.' && name !== '..') yield { name, type, sizeBytes }
+  }
 }
 
 async function sortedEntries(entries: AsyncIterable<Listed>): Promise<Listed[] | 'too many'> {
   const all: Listed[] = []
-  for await (const entry of entries) if (all.push(entry) > gatewayLimits.linkEntriesSorted) return 'too many'
+  for await (const entry of entries) {
+    all.push(entry)
+    if (all.length > gatewayLimits.linkEntriesSorted) return 'too many'
+  }
+
   const { compare } = new Intl.Collator(undefined, { numeric: true })
-  return all.sort((one, other) => compare(one.name, other.name))
+  return all.sort((a, b) => compare(a.name, b.name))
 }

@@ -13,9 +13,12 @@ export const common = {
 
 export function noteOf({ expiresMs }: Link, nowMs: number): string {
   if (expiresMs === undefined) return ''
+
   const hours = Math.floor((expiresMs - nowMs) / 3_600_000)
   if (hours < 1) return 'This link expires within an hour.'
-  if (hours < 48) return `This link expires in ${hours} ${hours === 1 ? 'hour' : 'hours'}.`
+  if (hours === 1) return 'This link expires in 1 hour.'
+  if (hours < 48) return `This link expires in ${hours} hours.`
+
   const day = new Date(expiresMs).toLocaleDateString('en-GB', { dateStyle: 'long', timeZone: 'UTC' })
   return `This link expires on ${day}.`
 }

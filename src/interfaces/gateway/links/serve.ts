@@ -23,7 +23,7 @@ import { leaksAddress } from '../../http/media-type.ts'
 import { escaped } from '../page.ts'
 import { type Reply, ranged, unstored } from '../reply.ts'
 import { checkCredentials, cookieHeader } from './credentials.ts'
-import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
+import { bytesPolicy, filePage, isShownAsThumbnail, type Neighbors, textOf, typeOf } from './file.ts'
 import { folderPage, isTile, kindOf } from './folder.ts'
 import { cardPage } from './layout.ts'
 import { entriesIn, LinkListingCache } from './listing.ts'
@@ -51,7 +51,7 @@ export interface LinkRequest extends UploadRequest {
 interface Wanted {
   link: Link
   names: string[]
-  as: 'page' | 'raw' | 'download'
+  view: 'page' | 'raw' | 'download'
   query: URLSearchParams
 }
 
@@ -70,6 +70,7 @@ export class LinkPages {
     const { url, headers, signal, send } = request
     const [, secret = '', below, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []
     if (secret === 'try') return await send(plain(200, this.#deps.links.answer(String(below).slice(1))))
+
     const isBrowser = /\btext\/html\b/.test(String(headers.accept))
     const link = this.#find(secret)
     const names = namesIn(below ?? '')
@@ -77,31 +78,24 @@ export class LinkPages {
     if (!link || !names) return await send(ended(isBrowser))
     if (request.body && !link.inbox)
       return await send(plain(405, 'this link does not accept uploads', { allow: 'GET, HEAD' }))
-    // Status 307 makes the browser resend the body, such as a submitted password.
-    if (below === undefined && isBrowser)
-      return await send({
-        ...moved(`${secret}/${search && `?${search}`}`),
-        status: request.form || request.body ? 307 : 303,
-      })
+    if (below === undefined && isBrowser) return await send(addingSlash(request, secret, search))
+
     const opened = await this.#open(link, request)
-    if (opened !== 'open')
-      return await send(isBrowser ? passwordPage(below ?? '/', request.form, opened) : refused(opened))
-    if (link.inbox && request.form && !request.form.has('password'))
-      return await send(plain(400, 'send files with PUT to URL/NAME, or as multipart/form-data'))
-    if (request.form)
-      return await send(
-        moved(safeRedirectTarget(request.form), { 'set-cookie': cookieHeader(link, isSecure(headers)) }),
-      )
+    if (opened !== 'open') {
+      const reply = isBrowser ? passwordPage(below ?? '/', request.form, opened) : refused(opened)
+      return await send(reply)
+    }
+    if (request.form) return await send(formReply(link, request.form, headers))
+
     if (link.inbox) {
       const visit = { link, names, search, isBrowser, nowMs: this.#deps.clock.nowMs() }
       return await send(await answerUpload(this.#deps.links, visit, request))
     }
+
     const query = new URLSearchParams(search)
-    const as = query.has('raw') ? 'raw' : query.has('download') || !isBrowser ? 'download' : 'page'
+    const wanted = { link, names, view: viewOf(query, isBrowser), query }
     try {
-      await this.#deps.links.whileOpen(link, { signal }, (signal) =>
-        this.#sendContent({ link, names, as, query }, { ...request, signal }),
-      )
+      await this.#deps.links.whileOpen(link, { signal }, (signal) => this.#sendContent(wanted, { ...request, signal }))
     } catch (error) {
       if (request.hasBegun() || signal.aborted) throw error
       await send(failed(error, isBrowser))
@@ -123,17 +117,48 @@ export class LinkPages {
     const { links, reading, thumbnails, clock } = this.#deps
     const { signal, send } = request
     const root = await links.shownBy(wanted.link, { signal })
+
     await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
       if (space?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
 
       const found = await resolvePath(content, { root, path: wanted.names }, { signal })
-      const give = wanted.query.has('size') ? thumbnailReply : found.type === 'directory' ? folderReply : fileReply
       const thumbnail = (size: ThumbnailSize) => thumbnails.of({ cid: found.cid, space }, size, { signal })
-      const parts = { content, found, request, thumbnail, listings: this.#listings }
-      const reply = await give({ ...wanted, ...parts, atMs: clock.nowMs(), signal })
+      const listings = this.#listings
+      const reply = await contentReply({
+        ...wanted,
+        content,
+        found,
+        request,
+        thumbnail,
+        listings,
+        atMs: clock.nowMs(),
+        signal,
+      })
+
       await send(space ? unstored(reply) : reply)
     })
   }
+}
+
+function viewOf(query: URLSearchParams, isBrowser: boolean): Wanted['view'] {
+  if (query.has('raw')) return 'raw'
+  return query.has('download') || !isBrowser ? 'download' : 'page'
+}
+
+/** Redirects `/link/SECRET` to `/link/SECRET/`. */
+function addingSlash({ form, body }: LinkRequest, secret: string, search: string): Reply {
+  const query = search && `?${search}`
+  // Status 307 makes the browser resend the body, such as a submitted password.
+  const status = form || body ? 307 : 303
+  return { ...moved(`${secret}/${query}`), status }
+}
+
+/** The reply to a form that was posted to a link that is open to the visitor. */
+function formReply(link: Link, form: URLSearchParams, headers: LinkRequest['headers']): Reply {
+  if (link.inbox && !form.has('password'))
+    return plain(400, 'send files with PUT to URL/NAME, or as multipart/form-data')
+
+  return moved(safeRedirectTarget(form), { 'set-cookie': cookieHeader(link, isSecure(headers)) })
 }
 
 interface ReplyContext extends Wanted {
@@ -146,12 +171,17 @@ interface ReplyContext extends Wanted {
   signal: AbortSignal
 }
 
+function contentReply(context: ReplyContext): Promise<Reply> {
+  if (context.query.has('size')) return thumbnailReply(context)
+  return context.found.type === 'directory' ? folderReply(context) : fileReply(context)
+}
+
 async function thumbnailReply({ query, found, request, thumbnail }: ReplyContext): Promise<Reply> {
   try {
     const size = thumbnailSizeOf(query.get('size'))
     const headers = { ...common, 'content-type': 'image/webp', etag: `W/"${found.cid}.${size}"` }
-    if (matchesIfNoneMatch(request.headers['if-none-match'] as string | undefined, headers.etag))
-      return { status: 304, headers }
+    if (isCached(request, headers.etag)) return { status: 304, headers }
+
     const body = await thumbnail(size)
     return { status: 200, headers: { ...headers, 'content-length': body.byteLength }, body }
   } catch (error) {
@@ -162,14 +192,18 @@ async function thumbnailReply({ query, found, request, thumbnail }: ReplyContext
 }
 
 async function folderReply(context: ReplyContext): Promise<Reply> {
-  const { link, names, as, content, found, request, listings, atMs, signal } = context
+  const { link, names, view, content, found, request, listings, atMs, signal } = context
   const title = titleOf(link)
   const name = names.at(-1) ?? title
-  if (as === 'download') return await archiveReply(context, name)
-  if (!/\/(\?|$)/.test(request.url)) return moved(`./${encodeURIComponent(name)}/`)
+  if (view === 'download') return await archiveReply(context, name)
+
+  const endsInSlash = /\/(\?|$)/.test(request.url)
+  if (!endsInSlash) return moved(`./${encodeURIComponent(name)}/`)
+
   const entries = (await listings.sorted(content, found.cid, signal)) ?? entriesIn(content, found.cid, signal)
   const { links } = unixfsOf(found.block) as { links: { tsize: number }[] }
-  const sizeBytes = links.reduce((all, { tsize }) => all + tsize, 0)
+  const sizeBytes = links.reduce((sum, { tsize }) => sum + tsize, 0)
+
   const body = folderPage({ names: [title, ...names], entries, sizeBytes, note: noteOf(link, atMs) })
   return acceptsGzip(request.headers) ? page(200, gzipped(body), gzipHeaders) : page(200, body)
 }
@@ -193,31 +227,41 @@ async function archiveReply({ link, content, found, request, signal }: ReplyCont
 }
 
 async function fileReply(context: ReplyContext): Promise<Reply> {
-  const { link, names, as, query, content, found, request, atMs, signal } = context
+  const { link, names, view, query, content, found, atMs, signal } = context
   const name = names.at(-1) ?? titleOf(link)
-  const { sizeBytes = 0 } = found
   const type = await typeOf(content, found, name, { signal })
-  if (as === 'page') {
-    const text = kindOf(type) === 'text' ? await textOf(content, found, { signal }) : undefined
-    const folder = names.length === 0 ? undefined : (names.at(-2) ?? titleOf(link))
-    const beside = await neighborsOf(context, name)
-    const wantsOriginal = query.has('original')
-    const failure = isShownAsThumbnail(type) && !wantsOriginal ? await previewFailure(context) : undefined
-    return page(
-      200,
-      filePage({ name, folder, beside, type, sizeBytes, text, wantsOriginal, failure, note: noteOf(link, atMs) }),
-    )
-  }
+  if (view !== 'page') return bytesReply(context, name, type)
+
+  const text = kindOf(type) === 'text' ? await textOf(content, found, { signal }) : undefined
+  const folder = names.length === 0 ? undefined : (names.at(-2) ?? titleOf(link))
+  const neighbors = await neighborsOf(context, name)
+  const wantsOriginal = query.has('original')
+  const needsThumbnail = isShownAsThumbnail(type) && !wantsOriginal
+  const failure = needsThumbnail ? await previewFailure(context) : undefined
+
+  const { sizeBytes = 0 } = found
+  const note = noteOf(link, atMs)
+  return page(200, filePage({ name, folder, neighbors, type, sizeBytes, text, wantsOriginal, failure, note }))
+}
+
+function bytesReply({ view, content, found, request, signal }: ReplyContext, name: string, type: string): Reply {
+  const isInline = view === 'raw' && !leaksAddress(type, request.headers['user-agent'])
+  const disposition = isInline ? 'inline' : 'attachment'
   const headers = {
     ...common,
     'content-type': type,
     'content-security-policy': bytesPolicy(type),
-    'content-disposition': `${as === 'raw' && !leaksAddress(type, request.headers['user-agent']) ? 'inline' : 'attachment'}${filenameParameters(name)}`,
+    'content-disposition': `${disposition}${filenameParameters(name)}`,
     etag: `"${found.cid}"`,
   }
-  if (matchesIfNoneMatch(request.headers['if-none-match'] as string | undefined, headers.etag))
-    return { status: 304, headers }
+  if (isCached(request, headers.etag)) return { status: 304, headers }
+
+  const { sizeBytes = 0 } = found
   return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(content, found.cid, { ...bytes, signal }))
+}
+
+function isCached({ headers }: LinkRequest, etag: string): boolean {
+  return matchesIfNoneMatch(headers['if-none-match'] as string | undefined, etag)
 }
 
 /**
@@ -240,12 +284,14 @@ async function previewFailure({ thumbnail }: ReplyContext): Promise<string | und
  * The names of the previous and the next picture or video in the directory. Both are undefined if this file is neither
  * a picture nor a video, or if the directory is too large to sort.
  */
-async function neighborsOf({ content, found, listings, signal }: ReplyContext, name: string) {
+async function neighborsOf({ content, found, listings, signal }: ReplyContext, name: string): Promise<Neighbors> {
   const folder = isTile({ name, type: 'file' }) ? found.way.at(-2) : undefined
-  const entries = (folder && (await listings.sorted(content, folder, signal))) ?? []
-  const tiles = entries.filter(isTile).map((entry) => entry.name)
-  const at = tiles.indexOf(name)
-  return (at < 0 ? [undefined, undefined] : [tiles[at - 1], tiles[at + 1]]) as [string | undefined, string | undefined]
+  const entries = folder && (await listings.sorted(content, folder, signal))
+  const tiles = (entries ?? []).filter(isTile).map((entry) => entry.name)
+
+  const index = tiles.indexOf(name)
+  if (index < 0) return { previous: undefined, next: undefined }
+  return { previous: tiles[index - 1], next: tiles[index + 1] }
 }
 
 /** Splits and decodes a path. Undefined if it has invalid encoding, an encoded slash, `.` or `..`. */
@@ -275,14 +321,27 @@ function ended(isBrowser: boolean): Reply {
   return page(404, cardPage({ sign: 'ended', title: 'This link does not work', text }))
 }
 
+const failures = {
+  missing: {
+    status: 404,
+    title: 'There is nothing here any more',
+    text: 'The shared file or folder was deleted or renamed.',
+  },
+  unavailable: {
+    status: 503,
+    title: 'This cannot be shown now',
+    text: 'The machine that stores the files may be offline. Try again later.',
+  },
+}
+
 function failed(error: unknown, isBrowser: boolean): Reply {
-  if (codeOf(error) === 'LINK_ENDED') return ended(isBrowser)
-  const isMissing = ['PATH_NOT_FOUND', 'REF_NOT_FOUND'].includes(codeOf(error) ?? '')
-  const [status, title, text] = isMissing
-    ? [404, 'There is nothing here any more', 'The shared file or folder was deleted or renamed.']
-    : [503, 'This cannot be shown now', 'The machine that stores the files may be offline. Try again later.']
-  if (!isBrowser) return plain(status as number, `${title}: ${text}`)
-  return page(status as number, cardPage({ sign: 'ended', title: title as string, text: text as string }))
+  const code = codeOf(error)
+  if (code === 'LINK_ENDED') return ended(isBrowser)
+
+  const isMissing = code === 'PATH_NOT_FOUND' || code === 'REF_NOT_FOUND'
+  const { status, title, text } = isMissing ? failures.missing : failures.unavailable
+  if (!isBrowser) return plain(status, `${title}: ${text}`)
+  return page(status, cardPage({ sign: 'ended', title, text }))
 }
 
 function refused(opened: PasswordResult): Reply {
@@ -294,28 +353,37 @@ function refused(opened: PasswordResult): Reply {
 function passwordPage(below: string, form: URLSearchParams | undefined, opened: PasswordResult): Reply {
   const place = form?.get('to') ?? below
   const top = '../'.repeat(below.split('/').length - 2) || './'
-  const said = { wrong: 'Wrong password.', busy: 'Too many passwords were tried. Wait a few minutes.' }
-  const why = opened === 'wrong' || opened === 'busy' ? `<p class="wrong" role="alert">${said[opened]}</p>` : ''
-  const more = `${why}<form method="post" action="${top}"><input type="hidden" name="to" value="${escaped(place)}"><input type="password" name="password" aria-label="Password" placeholder="Password" required autofocus autocomplete="current-password"><button>Open</button></form>`
+  const warnings = { wrong: 'Wrong password.', busy: 'Too many passwords were tried. Wait a few minutes.' }
+  const warning = opened === 'wrong' || opened === 'busy' ? `<p class="wrong" role="alert">${warnings[opened]}</p>` : ''
+  const more = [
+    warning,
+    `<form method="post" action="${top}">`,
+    `<input type="hidden" name="to" value="${escaped(place)}">`,
+    '<input type="password" name="password" aria-label="Password" placeholder="Password" required autofocus autocomplete="current-password">',
+    '<button>Open</button></form>',
+  ].join('')
+
+  const status = opened === 'busy' ? 429 : 403
   const title = 'This link has a password'
   const text = 'Ask the person who sent you the link for the password.'
-  return page(opened === 'busy' ? 429 : 403, cardPage({ sign: 'locked', title, text, more }))
+  return page(status, cardPage({ sign: 'locked', title, text, more }))
 }
 
 /** The redirect target after login: the form's `to` path, restricted to paths within the link. */
 function safeRedirectTarget(form: URLSearchParams): string {
   const place = form.get('to') ?? ''
   const names = namesIn(place) ?? []
-  return `./${names.map(encodeURIComponent).join('/')}${names.length > 0 && place.endsWith('/') ? '/' : ''}`
+  const slash = names.length > 0 && place.endsWith('/') ? '/' : ''
+  return `./${names.map(encodeURIComponent).join('/')}${slash}`
 }
 
 /** The client's IP address. X-Forwarded-For is trusted only from a reverse proxy on this machine. */
 function clientBehind(address: string, headers: LinkRequest['headers']): string {
-  const isServer = /^(127\.|::1$|::ffff:127\.)/.test(address)
-  const [last] = String(headers['x-forwarded-for'] ?? '')
-    .split(',')
-    .slice(-1)
-  return (isServer && last?.trim()) || address
+  const isLoopback = /^(127\.|::1$|::ffff:127\.)/.test(address)
+  if (!isLoopback) return address
+
+  const forwardedFor = String(headers['x-forwarded-for'] ?? '').split(',')
+  return forwardedFor.at(-1)?.trim() || address
 }
 
 function isSecure(headers: LinkRequest['headers']): boolean {

@@ -38,43 +38,58 @@ export async function answerUpload(
   visit: Visit,
   request: UploadRequest,
 ): Promise<Reply> {
-  const { link, names, search, isBrowser } = visit
+  const { link, names, isBrowser } = visit
   const { method, body, signal } = request
-  if (!body) {
-    if (names.length > 0 || /(^|&)(raw|download|size)\b/.test(search))
-      return plain(403, 'this link only receives files, and shows nothing')
-    return isBrowser
-      ? formPage(200, visit)
-      : plain(200, `this link receives files: curl -T FILE URL/ ${roomText(link)}`)
-  }
+  if (!body) return instructions(visit)
+
   let received = 0
-  const said = (): string => `received ${received} ${received === 1 ? 'file' : 'files'}`
   try {
-    for await (const file of method === 'PUT' ? [putFile(names, request)] : formFiles(visit, request)) {
+    const files = method === 'PUT' ? [putFile(names, request)] : formFiles(visit, request)
+    for await (const file of files) {
       await links.receive(link, file, { signal })
       received++
     }
     if (received === 0) throw new NodeError('REQUEST_INVALID', 'the form has no file')
-    return isBrowser ? formPage(201, visit, `Thank you: ${said()}.`) : plain(201, said())
+
+    const text = receivedText(received)
+    return isBrowser ? formPage(201, visit, `Thank you: ${text}.`) : plain(201, text)
   } catch (error) {
     signal.throwIfAborted()
-    const [status, why] = refusalOf(error)
-    const text = received > 0 ? `${said()}, but not the rest: ${why}` : why
+
+    const { status, why } = refusalOf(error)
+    const text = received > 0 ? `${receivedText(received)}, but not the rest: ${why}` : why
     return isBrowser ? formPage(status, visit, `Not sent: ${text}.`) : plain(status, text)
   }
+}
+
+/** The reply to a request that sends no files. */
+function instructions(visit: Visit): Reply {
+  const { link, names, search, isBrowser } = visit
+  const asksForContent = names.length > 0 || /(^|&)(raw|download|size)\b/.test(search)
+  if (asksForContent) return plain(403, 'this link only receives files, and shows nothing')
+
+  if (isBrowser) return formPage(200, visit)
+  return plain(200, `this link receives files: curl -T FILE URL/ ${roomText(link)}`)
+}
+
+function receivedText(count: number): string {
+  return count === 1 ? 'received 1 file' : `received ${count} files`
 }
 
 function putFile(names: readonly string[], { headers, body }: UploadRequest): SentFile {
   if (names.length !== 1 || headers['content-range'] !== undefined)
     throw new NodeError('REQUEST_INVALID', 'send one whole file to URL/NAME, such as with curl -T FILE URL/')
+
   const length = headers['content-length']
   return { name: names[0]!, content: body!(), sizeBytes: length === undefined ? undefined : Number(length) }
 }
 
 async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): AsyncGenerator<SentFile> {
   if (names.length > 0) throw new NodeError('REQUEST_INVALID', 'send the form to the link itself')
+
   // Only the bytes of files count against the link's limit, so the form's other bytes have a limit of their own.
   let spareBytes = formOverheadBytes
+
   async function* limited(): AsyncGenerator<Uint8Array> {
     for await (const piece of body!()) {
       if (spareBytes < 0) throw new NodeError('REQUEST_INVALID', 'the form contains too much data other than files')
@@ -82,6 +97,7 @@ async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): A
       yield piece
     }
   }
+
   async function* refunded(content: SentFile['content']): AsyncGenerator<Uint8Array> {
     spareBytes += formOverheadBytes
     for await (const piece of content) {
@@ -89,18 +105,23 @@ async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): A
       yield piece
     }
   }
-  for await (const { filename, content } of partsOf(String(headers['content-type']), limited()))
-    if (filename !== '') yield { name: Buffer.from(filename, 'latin1').toString(), content: refunded(content) }
+
+  for await (const { filename, content } of partsOf(String(headers['content-type']), limited())) {
+    if (filename === '') continue
+    yield { name: Buffer.from(filename, 'latin1').toString(), content: refunded(content) }
+  }
 }
 
 /** Only the listed errors keep their message, because others could reveal the names of the folder or its files. */
-function refusalOf(error: unknown): [status: number, why: string] {
+function refusalOf(error: unknown): { status: number; why: string } {
   const { http, message } = describeError(error)
   const code = codeOf(error) ?? ''
+
   if (['LINK_FULL', 'LINK_ENDED', 'NAME_INVALID', 'REQUEST_INVALID', 'UPLOADS_FULL'].includes(code))
-    return [http, message]
-  if (code === 'DISK_FULL' || code === 'STORE_FULL') return [507, 'the machine that receives the files is full']
-  return [503, 'the machine that receives the files cannot take them now; try again later']
+    return { status: http, why: message }
+  if (code === 'DISK_FULL' || code === 'STORE_FULL')
+    return { status: 507, why: 'the machine that receives the files is full' }
+  return { status: 503, why: 'the machine that receives the files cannot take them now; try again later' }
 }
 
 const roomText = ({ inbox }: Link): string => `(up to ${givenSize(inbox!.maxBytes)} in all)`

@@ -85,17 +85,22 @@ export class WebLinkHub {
     // A service worker would stay in the browser after the link has ended.
     if (!owner || !this.#deps.serves(owner) || 'service-worker' in request.headers) return refuse(visit, 'unknown')
 
-    const slots = [this.#visitors.begin(address)]
+    const freeVisitorSlot = this.#visitors.begin(address)
+    if (!freeVisitorSlot) return refuse(visit, 'busy')
+
+    let freeOwnerSlot: (() => void) | undefined
     try {
-      if (slots[0]) slots.push(await this.#slotAt(owner))
-      if (slots.includes(undefined)) return refuse(visit, 'busy')
+      freeOwnerSlot = await this.#slotAt(owner)
+      if (!freeOwnerSlot) return refuse(visit, 'busy')
+
       await this.#pass(visit, owner, url)
     } catch {
       // Only the visitor is told, since visitors and owners may leave at any time.
       if (response.headersSent) response.destroy()
       else refuse(visit, 'failed')
     } finally {
-      for (const release of slots) release?.()
+      freeVisitorSlot()
+      freeOwnerSlot?.()
     }
   }
 
@@ -120,7 +125,10 @@ export class WebLinkHub {
     const { signal } = controller
     const end = (): void => controller.abort(new BaseError('TRUNCATED', 'the visit has ended'))
     // Without this, `open` would dial an owner whose connection closes meanwhile.
-    scope.defer(network.onPeer(({ peer, connected }) => peer === owner && !connected && end()))
+    const stopWatching = network.onPeer(({ peer, connected }) => {
+      if (peer === owner && !connected) end()
+    })
+    scope.defer(stopWatching)
 
     const channel = await network.open(owner, [visitProtocol], { signal })
     channel.resetUnlessClosed?.()

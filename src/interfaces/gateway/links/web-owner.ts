@@ -53,7 +53,8 @@ export class WebLinkOwner {
 
     // The head waits for the first piece, so that an early failure gets an error status.
     const send = async (reply: Reply): Promise<void> => {
-      for await (const piece of method === 'HEAD' ? [] : piecesOf(reply)) {
+      const pieces = method === 'HEAD' ? [] : piecesOf(reply)
+      for await (const piece of pieces) {
         if (!hasBegun) await begin(reply)
         await channel.write([typeof piece === 'string' ? Buffer.from(piece) : piece], { signal })
       }
@@ -68,8 +69,10 @@ export class WebLinkOwner {
     try {
       const body = hasFiles(method, headers['content-type']) ? files : undefined
       // Without the secret, an unfinished form must not occupy one of the hub's slots.
-      const isKnown = this.#links.find(url.split(/[/?]/)[2] ?? '')?.web !== undefined
+      const secret = url.split(/[/?]/)[2] ?? ''
+      const isKnown = this.#links.find(secret)?.web !== undefined
       const form = method === 'POST' && !body && isKnown ? await formIn(content()) : undefined
+
       await this.#pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun: () => hasBegun })
     } catch (error) {
       if (hasBegun || !(error instanceof Refused)) throw error
