@@ -11,6 +11,7 @@ const otherCauses = ['keyUnprinted', 'kitOutdated', 'lock', 'held', 'unshareable
 export function copiesClaimOf({ safety, findings = [] }: Status): { isSafe: boolean; message: string } {
   const { ok, copying, message } = safety!
   if (ok || findings.length === 0) return { isSafe: ok && !copying, message }
+
   const lack = findings.find(({ level, cause }) => level !== 'note' && !otherCauses.includes(cause))
   return { isSafe: !lack, message: lack?.message ?? message }
 }

@@ -49,7 +49,8 @@ export class Dags {
   }
 
   nameOf(cid: CID): string {
-    return this.names.get(keyOfBlock(cid)) ?? `${cid.code === codecs.raw ? 'block' : 'node'} ${cid}`
+    const kind = cid.code === codecs.raw ? 'block' : 'node'
+    return this.names.get(keyOfBlock(cid)) ?? `${kind} ${cid}`
   }
 
   /**
@@ -62,7 +63,9 @@ export class Dags {
       const key = keyOfBlock(cid)
       // A manifest links to inner nodes by raw CIDs, so visit a block again when it appears with its real codec.
       const known = found.get(key)
-      if ((known && (known.code !== codecs.raw || cid.code === codecs.raw)) || impliedBytes(cid)) continue
+      const isNew = !known || (known.code === codecs.raw && cid.code !== codecs.raw)
+      if (!isNew || impliedBytes(cid)) continue
+
       found.set(key, cid)
       if (cid.code !== codecs.raw) waiting.push(...(this.#node(cid)?.links ?? []))
     }
@@ -76,11 +79,14 @@ export class Dags {
 
   /** The files and earlier versions below a directory. Throws if a node of the map has never been seen on a disk. */
   async filesOf(directory: Directory | undefined, above = ''): Promise<FileEntry[]> {
+    if (!directory) return []
+
     const files: FileEntry[] = []
-    for (const [name, { live, past, below }] of directory ? await this.#map.rows(directory.names) : []) {
-      for (const [at, { item, dot, isCopy }] of [...live, ...past].entries())
-        if (item.type !== 'folder')
-          files.push({ path: above + name, dot, cid: item.cid, isCurrent: at < live.length, isCopy })
+    for (const [name, { live, past, below }] of await this.#map.rows(directory.names)) {
+      for (const [at, { item, dot, isCopy }] of [...live, ...past].entries()) {
+        if (item.type === 'folder') continue
+        files.push({ path: above + name, dot, cid: item.cid, isCurrent: at < live.length, isCopy })
+      }
       files.push(...(await this.filesOf(below, `${above}${name}/`)))
     }
     return files
@@ -90,10 +96,13 @@ export class Dags {
     const key = keyOfBlock(cid)
     const known = this.#nodes.get(key)
     if (known) return known
+
     const bytes = impliedBytes(cid) ?? this.#read(cid)
     if (!bytes) return undefined
+
     const block = Block.known(cid, bytes)
-    this.#nodes.set(key, { block, links: linksOf(block) })
-    return this.#nodes.get(key)
+    const node = { block, links: linksOf(block) }
+    this.#nodes.set(key, node)
+    return node
   }
 }

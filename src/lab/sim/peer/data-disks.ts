@@ -22,7 +22,7 @@ async function attempt(
   work: Promise<unknown> | undefined,
 ): Promise<void> {
   const failure = await work?.then(() => undefined, codeOf)
-  if (work) history.event(`${peer.name} ${what}${failure ? `: ${failure}` : ''}`)
+  if (work) history.event(failure ? `${peer.name} ${what}: ${failure}` : `${peer.name} ${what}`)
 }
 
 /** Adds data disks until the machine has two besides its home directory. */
@@ -39,17 +39,22 @@ export async function addDisks(world: Stage, peer: Peer): Promise<void> {
 export async function removeDisk(world: World, peer: Peer): Promise<void> {
   const paths = addedPaths(peer)
   if (paths.length === 0) return await addDisks(world, peer)
-  const path = pick(world.random, [...paths, peer.run!.program!.store.disks.home.place.path])
-  await attempt(world, peer, `removes the disk ${path}`, peer.run!.program!.peer.disks.remove(path))
+
+  const { store, peer: local } = peer.run!.program!
+  const path = pick(world.random, [...paths, store.disks.home.place.path])
+  await attempt(world, peer, `removes the disk ${path}`, local.disks.remove(path))
 }
 
 /** Unmounts a disk for a while. */
 export function unplugDisk(world: World, peer: Peer): void {
   const { history, cluster, random } = world
   const paths = addedPaths(peer)
-  const path = paths.length > 0 ? pick(random, paths) : ''
+  if (paths.length === 0) return
+
+  const path = pick(random, paths)
   const volume = peer.disk.blocks.memory.volumes.get(path)
   if (!volume || volume.fault) return
+
   history.event(`${path} of ${peer.name} is unmounted`)
   volume.fault = 'unmounted'
   cluster.time.schedule(1_000 + 30_000 * random.unit(), () => {
@@ -66,17 +71,21 @@ export function killDisk(world: World, peer: Peer): string | false {
   const { blocks } = peer.disk
   const working = addedPaths(peer).filter((path) => blocks.memory.volumes.get(path)?.fault === undefined)
   if (working.length < 2) return false
+
   const path = pick(random, working)
   const lost = ledger.destroy(peer, () => blocks.kill(path))
   history.event(`${path} of ${peer.name} fails, losing ${lost.length} blocks`)
+
   const { run } = peer
   // Check later that the store has noticed the loss. The timer uses the machine's own clock, which pauses during sleep.
   // Its delay is generous, since the disk may be slow or busy with a removal.
   run!.clock.timer(10 * storeTimes.diskCheckMs, () => {
     const store = peer.run === run ? run!.program?.store : undefined
     if (!store) return
+
     const dead = store.disks.lastStatuses().find((disk) => disk.path === path)
     judged.check('a dead disk is reported', dead?.state !== 'ok', `${peer.name} reports the failed disk ${path} as ok`)
+
     const counted = lost.find((cid) => store.has(cid) && blocks.isOn(path, cid) && !blocks.isCommitting)
     judged.check('the blocks of a dead disk stop counting', !counted, `${peer.name} still counts ${counted} on ${path}`)
   })
@@ -88,15 +97,15 @@ export function killDisk(world: World, peer: Peer): string | false {
  */
 export function loseDisk(world: World, peer: Peer): void {
   const path = killDisk(world, peer)
-  if (!path) return void addDisks(world, peer)
+  if (!path) {
+    void addDisks(world, peer)
+    return
+  }
+
   if (world.random.unit() < 0.5) return
   world.cluster.time.schedule(30_000 * world.random.unit(), async () => {
-    await attempt(
-      world,
-      peer,
-      `removes the disk ${path} as lost`,
-      peer.run?.program?.peer.disks.remove(path, { lost: true }),
-    )
+    const removing = peer.run?.program?.peer.disks.remove(path, { lost: true })
+    await attempt(world, peer, `removes the disk ${path} as lost`, removing)
     await addDisks(world, peer)
   })
 }

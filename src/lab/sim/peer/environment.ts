@@ -71,17 +71,19 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   const { name, zone, capacity, invitedBy: bootstrap, clock, random, log } = ports
   const { disks, ticket, doors, assemble } = options
   await using scope = new Scope()
+
   const userFile = (path: string): Uint8Array | undefined => disks.find((disk) => disk.bytesAt(path))?.bytesAt(path)
   const store = scope.use(await ports.openStore(linksOf, userFile))
+
   const rows = ledgerRows(ticket?.statements ?? []).filter(([key]) => !store.table('members').get(key))
   if (rows.length > 0) await store.table('members').write(rows.map(([put, value]) => ({ put, value })))
+
   const home = new SimulatedHome(ports)
   const kept = await home.readSecret('cluster.key')
-  const host = hostOf(
-    ticket?.secrets.current.kind === 'storage' ? withoutSecret(ports) : ports,
-    kept ? decodeSecrets(kept) : (ticket?.secrets ?? firstSecrets),
-    doors,
-  )
+  const secrets = kept ? decodeSecrets(kept) : (ticket?.secrets ?? firstSecrets)
+  const isStorage = ticket?.secrets.current.kind === 'storage'
+  const host = hostOf(isStorage ? withoutSecret(ports) : ports, secrets, doors)
+
   const openDisk: OnlinePorts['openDisk'] = (parts, state, opened) =>
     disks.find(({ root }) => root === opened.path)!.open({ ...parts, state }, opened)
   let online: Online | undefined
@@ -100,15 +102,18 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
     makeDirectory: nothing,
     visitor: (_, seed) => doors!.visitorOf(seed),
   }
+
   const pieces = new WrittenPieces({ clock, random, log, table: store.table('pieces'), references: store.references })
   const thumbnailCache = { get: nothing, put: nothing, keepOnly: nothing, settled: nothing }
   const deps = { home, store, pieces, environment, thumbnailCache, linksOf, clock, random, log }
   const invited = bootstrap.length > 0 ? { 'cluster.expect': expectedByInvite } : {}
   const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, invited)
+
   const opened = scope.move()
   const peer = createLocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, opened)
   await scope.use(peer).goOnline()
   opened.defer(meetInviters(ports))
+
   scope.move()
   return { peer, online: online!, store }
 }
@@ -150,7 +155,10 @@ class SimulatedHome extends Home {
   }
 
   override async space(): Promise<DiskSpace> {
-    return this.#ports.space?.() ?? { freeBytes: this.#ports.isDiskFull() ? 0 : diskBytes, totalBytes: diskBytes }
+    const { space, isDiskFull } = this.#ports
+    const given = space?.()
+    if (given) return given
+    return { freeBytes: isDiskFull() ? 0 : diskBytes, totalBytes: diskBytes }
   }
 
   override async readSecret(name: string): Promise<Uint8Array | undefined> {
@@ -170,6 +178,7 @@ function hostOf(
   let secrets = first
   const relaying = { serving: false, reservations: 0, circuits: 0, relayedBytes: 0 }
   const addresses = { listening: network.addresses(), unreached: [], refusing: [] }
+
   return {
     network,
     signer,

@@ -21,10 +21,12 @@ export const faultTable = {
   },
   /** Corrupts all copies of one block of a file or a pin. */
   rotEverywhere(world) {
-    const { random, ledger, pool: { texts = [], pinned = [] } = {} } = world
+    const { random, ledger, pool } = world
+    const { texts = [], pinned = [] } = pool ?? {}
     const blocks = random.unit() < 0.6 ? texts.map(({ block }) => block) : pinned.flatMap(({ blocks }) => blocks)
     const held = blocks.filter(({ cid }) => ledger.holdersOf(cid).length > 0)
     if (held.length === 0) return
+
     const { cid } = pick(random, held)
     for (const peer of ledger.members()) rot(world, peer, [cid])
   },
@@ -44,6 +46,7 @@ export const faultTable = {
     const forMs = 40_000 + 80_000 * random.unit()
     const side = members.filter(() => random.unit() < 0.4).slice(0, Math.floor(members.length / 2))
     if (side.length === 0) return
+
     history.event(`${side.map(({ name }) => name).join(' ')} are cut off for ${seconds(forMs)} s`)
     cluster.partition(side)
     cluster.time.schedule(forMs, () => cluster.fabric.heal())
@@ -68,13 +71,17 @@ export const faultTable = {
     if (storage.has(peer) || peer.run?.clock.asleep) return
     pool!.burst(peer)
     if (random.unit() < 0.3) return
+
     const victim = pick(random, cluster.peers)
-    cluster.time.schedule(500 * random.unit() ** 2, () => users.isWorking && faults.cutPowerInWrite(victim))
+    cluster.time.schedule(500 * random.unit() ** 2, () => {
+      if (users.isWorking) faults.cutPowerInWrite(victim)
+    })
   },
   /** Wipes a storage machine, once per run. It must then get the ledger from members that it cannot authenticate. */
   wipeStorage({ storage, faults, history, cluster, users, random }) {
     const [peer, ticket] = pick(random, [...storage])
     if (faults.wiped.size > 0 || !peer.run?.program) return
+
     history.event(`${peer.name} loses its disk`)
     faults.wiped.add(peer.name)
     ticket.statements = []
@@ -84,6 +91,7 @@ export const faultTable = {
   },
   snapshot({ versions, cluster, faults, users, random }, peer) {
     if (random.unit() < 0.5) return versions!.snapshots.take(peer)
+
     versions!.observe([peer])
     void cluster.stop(peer).then(() => {
       users.abandon(peer)
@@ -109,9 +117,9 @@ export const faultTable = {
   fillDisks({ versions, history, cluster, random }, peer) {
     const { disk } = versions!.machines.get(peer.name)
     const withHome = random.unit() < 0.5
-    history.event(
-      `the folder's disk on ${peer.name} is full${withHome ? ', as is the disk of its home directory' : ''}`,
-    )
+    const also = withHome ? ', as is the disk of its home directory' : ''
+    history.event(`the folder's disk on ${peer.name} is full${also}`)
+
     const set = (isFull: boolean): void => {
       disk.isFull = isFull
       if (withHome) peer.disk.faults.isFull = isFull
@@ -122,12 +130,15 @@ export const faultTable = {
   /** Starts making the folder private. Some machines lose power or run out of space during the conversion. */
   convert({ conversion, cluster, faults, random }) {
     if (!cluster.peers[0]!.run?.clock.asleep) void conversion!.convert()
-    for (const peer of cluster.peers.filter(() => random.unit() < 0.4))
+
+    const victims = cluster.peers.filter(() => random.unit() < 0.4)
+    for (const peer of victims) {
       cluster.time.schedule(4_000 * random.unit() ** 2, () => {
         if (!conversion!.stage.users.isWorking) return
         if (random.unit() < 0.7) faults.cutPowerInWrite(peer)
         else faults.fill(peer)
       })
+    }
   },
   addDisks: (world, peer) => void addDisks(world, peer),
   removeDisk: (world, peer) => void removeDisk(world, peer),
@@ -154,11 +165,13 @@ function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
 function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
   const sealed = rights?.witness.disks
   sealed?.update()
+
   const others = cluster.peers.filter((other) => other !== peer && !faults.gone.has(other))
   const holds = (other: Peer, cid: CID): boolean =>
     other.disk.blocks.holds(cid) || (sealed?.namesOn(other, reveal(cid)).length ?? 0) > 0
   const mayRot = (cid: CID): boolean =>
     shape.rotsAnything || pool?.dags.isContent(cid) || others.filter((other) => holds(other, cid)).length >= 2
+
   const rotten = ledger.rot(peer, cids.filter(mayRot)).map((cid) => pool?.dags.nameOf(cid) ?? cid)
   const what = rotten.length > 3 ? `${rotten.length} blocks` : rotten.join(', ')
   if (rotten.length > 0) history.event(`${peer.name} has bit rot in ${what}`)

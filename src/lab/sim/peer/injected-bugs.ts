@@ -42,14 +42,20 @@ const ofPins = {
 const ofWholePins = {
   // A holder reports a pin as held when only its root has arrived.
   'held-too-soon': (real) =>
-    withSessions(real, (session) => ({ fetchDag: async (cid, options) => void (await session.get(cid, options)) })),
+    withSessions(real, (session) => ({
+      async fetchDag(cid, options) {
+        await session.get(cid, options)
+      },
+    })),
   // A coordinator receives `held` when a member responds `fetching`. The patterns are length-prefixed CBOR strings.
   'trims-too-soon': (real) => ({
     ...real,
     async openCalls(options) {
       const calls = await real.openCalls(options)
-      const spoil = (answer: Uint8Array): Uint8Array =>
-        Buffer.from(Buffer.from(answer).toString('latin1').replaceAll('\x68fetching', '\x64held'), 'latin1')
+      const spoil = (answer: Uint8Array): Uint8Array => {
+        const text = Buffer.from(answer).toString('latin1')
+        return Buffer.from(text.replaceAll('\x68fetching', '\x64held'), 'latin1')
+      }
       return overriding(calls, { call: async (...given) => spoil(await calls.call(...given)) })
     },
   }),
@@ -104,15 +110,11 @@ const ofCommits = {
   // A member confirms that it has staged a commit, and stores nothing.
   'stages-nothing': (real) => ({
     ...real,
-    openCalls: (options) =>
-      real.openCalls(
-        options.protocol === stagingProtocol
-          ? {
-              ...options,
-              answer: async () => stageAnswers.encode({ noRoom: undefined, takesBlocks: true, receipt: undefined }),
-            }
-          : options,
-      ),
+    openCalls(options) {
+      if (options.protocol !== stagingProtocol) return real.openCalls(options)
+      const answer = async () => stageAnswers.encode({ noRoom: undefined, takesBlocks: true, receipt: undefined })
+      return real.openCalls({ ...options, answer })
+    },
   }),
   // A bucket commit that has lost a race overwrites the winner's record (the "register") instead of starting over.
   'overwrites-the-register': (real) => {
@@ -155,8 +157,10 @@ const ofClaims = {
       ...real,
       vault() {
         const pool = real.vault()?.pins.pool
-        const survey = pool && !Object.hasOwn(pool, 'survey') && pool.survey.bind(pool)
-        if (survey) pool.survey = async (...given) => ({ ...(await survey(...given)), hasTrash: false })
+        if (pool && !Object.hasOwn(pool, 'survey')) {
+          const survey = pool.survey.bind(pool)
+          pool.survey = async (...given) => ({ ...(await survey(...given)), hasTrash: false })
+        }
         return real.vault()
       },
     }),
@@ -178,18 +182,19 @@ export const historyBugs = Object.keys(ofFolders) as BugName[]
 export const bugNames = [...poolBugs, ...rightsBugs, ...historyBugs, ...Object.keys(ofCommits)] as BugName[]
 
 export function bugNamed(name: BugName): Bug {
-  const [spoils, tampers]: [Record<string, Spoil>, Record<string, Tamper>] = [
-    { ...ofPins, ...ofWholePins },
-    { ...ofRights, ...ofCommits },
-  ]
-  const folder = (ofFolders as Record<string, Bug['folder']>)[name]
-  return { pins: spoils[name], components: tampers[name], folder, ...(ofClaims as Record<string, Partial<Bug>>)[name] }
+  const pins: Record<string, Spoil> = { ...ofPins, ...ofWholePins }
+  const components: Record<string, Tamper> = { ...ofRights, ...ofCommits }
+  const folders: Record<string, Bug['folder']> = ofFolders
+  const claims: Record<string, Partial<Bug>> = ofClaims
+  return { pins: pins[name], components: components[name], folder: folders[name], ...claims[name] }
 }
 
 function withWriters(state: State): State {
   const folders = Array.from(state.folders, ([id, folder]) => {
     const readers = new Map(folder.readers)
-    for (const [peer, access] of readers) if (access.level === 'read') readers.set(peer, { ...access, level: 'write' })
+    for (const [peer, access] of readers) {
+      if (access.level === 'read') readers.set(peer, { ...access, level: 'write' })
+    }
     return [id, { ...folder, readers }] as const
   })
   return { ...state, folders: new Map(folders) }

@@ -62,7 +62,8 @@ export class CopyLedger {
 
   /** Members that have lost their copy of the block, but that a status may still count as holders. */
   excusedFor(cid: CID): Peer[] {
-    return this.#lossesOf(cid).flatMap(({ peer, untilMs }) => (this.#cluster.time.nowMs < untilMs ? [peer] : []))
+    const excused = this.#lossesOf(cid).filter(({ untilMs }) => this.#cluster.time.nowMs < untilMs)
+    return excused.map(({ peer }) => peer)
   }
 
   /** Machines that have lost a copy of the block at some time. */
@@ -120,20 +121,29 @@ export class CopyLedger {
    * detectable for `noticeMs` stays excused for only another `catchUpMs`.
    */
   update(): void {
-    const { gone, wiped } = this.#deps.faults
-    for (const peer of this.#cluster.peers) {
-      const before = this.#disks.get(peer)
-      const now = gone.has(peer) ? undefined : peer.disk.blocks
-      if (before === now) continue
-      if (now) this.#disks.set(peer, now)
-      else this.#disks.delete(peer)
-      if (!before) continue
-      for (const loss of this.#losses) if (loss.peer === peer) loss.sinceMs ??= this.#nowMs
-      this.#add(before.held(), { peer, kind: wiped.has(peer.name) ? 'destroyed' : 'left', sinceMs: this.#nowMs })
+    for (const peer of this.#cluster.peers) this.#trackDisk(peer)
+
+    for (const loss of this.#losses) {
+      const isDue = loss.sinceMs !== undefined && this.#nowMs - loss.sinceMs >= noticeMs
+      if (isDue) loss.untilMs = Math.min(loss.untilMs, this.#cluster.time.nowMs + catchUpMs)
     }
-    for (const loss of this.#losses)
-      if (loss.sinceMs !== undefined && this.#nowMs - loss.sinceMs >= noticeMs)
-        loss.untilMs = Math.min(loss.untilMs, this.#cluster.time.nowMs + catchUpMs)
+  }
+
+  #trackDisk(peer: Peer): void {
+    const { gone, wiped } = this.#deps.faults
+    const before = this.#disks.get(peer)
+    const current = gone.has(peer) ? undefined : peer.disk.blocks
+    if (before === current) return
+
+    if (current) this.#disks.set(peer, current)
+    else this.#disks.delete(peer)
+    if (!before) return
+
+    for (const loss of this.#losses) {
+      if (loss.peer === peer) loss.sinceMs ??= this.#nowMs
+    }
+    const kind = wiped.has(peer.name) ? 'destroyed' : 'left'
+    this.#add(before.held(), { peer, kind, sinceMs: this.#nowMs })
   }
 
   get #nowMs(): number {

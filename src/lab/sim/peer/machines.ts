@@ -53,14 +53,17 @@ export class FolderMachines {
   start(ports: MachinePorts, blocks: BlockDisk, { isStorage }: { isStorage: boolean }): Machine {
     const { folder, roles, hasQuirks } = this.#options
     const newDisk = (): UserDisk => new UserDisk(ports, this.#writings, { isPlain: !hasQuirks, root: folder.root })
+
     let machine = this.#all.get(ports.name)
     if (!machine) {
       // The first machine shares the folder, so it cannot be a mere holder.
-      const possible = roles.filter((role) => this.#all.size > 0 || role !== 'holder' || roles.length === 1)
+      const mayBeHolder = this.#all.size > 0 || roles.length === 1
+      const possible = roles.filter((role) => mayBeHolder || role !== 'holder')
       const role = isStorage ? 'holder' : pick(this.#random, possible)
       machine = { role, disk: newDisk(), wasLean: isLean(role), added: new Set(), blocks }
       this.#all.set(ports.name, machine)
     }
+
     if (machine.blocks !== blocks && this.#random.unit() < 0.5) machine.disk = newDisk()
     machine.blocks = blocks
     machine.disk.attach(ports)
@@ -73,6 +76,7 @@ export class FolderMachines {
       const program = programOf(peer)
       const { role } = this.get(peer.name)
       if (role === 'holder' || program.folderOf(this.folder) || this.#opening.has(program)) continue
+
       this.#opening.add(program)
       void program
         .open(this.folder, role)

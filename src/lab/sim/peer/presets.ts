@@ -28,12 +28,20 @@ const poolRoles: Role[][] = [
   ['bare', 'bare', 'lean', 'partial', 'holder', 'holder'],
   ['bare', 'holder'],
 ]
+
+/** A fault that is listed `count` times, and so is that many times as likely. */
+const repeated = (count: number, fault: FaultName): FaultName[] => Array<FaultName>(count).fill(fault)
+
 const poolFaults: FaultName[] = [
-  ...(['rotFew', 'rotAll', 'rotContent', 'rotContent', 'rotEverywhere', 'rotEverywhere'] as const),
-  ...(['passDays', 'passDays', 'cutPowerInWrite'] as const),
+  'rotFew',
+  'rotAll',
+  ...repeated(2, 'rotContent'),
+  ...repeated(2, 'rotEverywhere'),
+  ...repeated(2, 'passDays'),
+  'cutPowerInWrite',
 ]
 
-const bursts = Array<FaultName>(6).fill('burstOfPins')
+const bursts = repeated(6, 'burstOfPins')
 
 const diskFaults: FaultName[] = ['addDisks', 'addDisks', 'loseDisk', 'loseDisk', 'unplugDisk', 'removeDisk']
 
@@ -50,8 +58,13 @@ const poolOf = (random: Random, longAbsences: number): NonNullable<Shape['pool']
 })
 
 const historyFaults: FaultName[] = [
-  ...(['snapshot', 'snapshot', 'snapshot', 'rollBackMachine', 'rollBackMachine', 'rollBackMachine'] as const),
-  ...(['rollBackHome', 'rollBackFiles', 'rollBackFiles', 'jumpYears', 'jumpYears', 'fillDisks', 'passDays'] as const),
+  ...repeated(3, 'snapshot'),
+  ...repeated(3, 'rollBackMachine'),
+  'rollBackHome',
+  ...repeated(2, 'rollBackFiles'),
+  ...repeated(2, 'jumpYears'),
+  'fillDisks',
+  'passDays',
 ]
 
 function historyOf(random: Random): ReturnType<Preset['shapeOf']> {
@@ -60,7 +73,7 @@ function historyOf(random: Random): ReturnType<Preset['shapeOf']> {
     trouble: 'still',
     faultEverySteps: 3,
     history: { keepMs: pick(random, [2, 30, 30]) * dayMs, isPrivate: random.unit() < 0.25 },
-    faults: [...historyFaults, ...Array<FaultName>(random.unit() < 0.25 ? 6 : 0).fill('saveOften')],
+    faults: random.unit() < 0.25 ? [...historyFaults, ...repeated(6, 'saveOften')] : historyFaults,
   }
 }
 
@@ -95,7 +108,8 @@ export const presets = {
       const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
       const kind = random.unit()
       if (kind >= 0.5 && kind < 0.8) return historyOf(random)
-      if (kind < 0.3)
+
+      if (kind < 0.3) {
         return {
           ...common,
           trouble: 'all',
@@ -103,6 +117,8 @@ export const presets = {
           pool: poolOf(random, 0.1),
           faults: [...poolFaults, ...bursts],
         }
+      }
+
       // If an admin is interrupted after a purge, holders keep the purged content for the retention period. Keep the
       // period short, since the run must outlast it.
       const pool = { ...poolOf(random, 0), keepMs: dayMs }
@@ -231,7 +247,7 @@ export const presets = {
       zones: 1,
       faultEverySteps: 4,
       trouble: 'still',
-      faults: Array<FaultName>(5).fill('convert'),
+      faults: repeated(5, 'convert'),
       conversion: { roles: ['whole', 'whole', 'lean', 'bare', 'holder'], storageMachines: pick(random, [0, 1, 1]) },
     }),
   },
@@ -245,7 +261,7 @@ export const presets = {
       trouble: 'still',
       faultEverySteps: 4,
       locks: { kind: pick(random, ['bucket', 'bucket', 'plain', 'private'] as const), hasRoles: random.unit() < 0.3 },
-      faults: ['jumpYears', 'jumpYears', 'jumpYears', 'jumpYears', 'passDays', 'passDays', 'cutPowerInWrite'],
+      faults: [...repeated(4, 'jumpYears'), ...repeated(2, 'passDays'), 'cutPowerInWrite'],
     }),
   },
   // `peersMin` allows for two admins, one member and two storage machines.

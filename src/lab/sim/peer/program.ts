@@ -88,32 +88,28 @@ export class PeerProgram implements Leaving {
     this.#clock = clock
   }
 
-  static async start(
-    ports: MachinePorts,
-    {
-      copies = 3,
-      groupBytes: mostBytes = groupBytes,
-      rowsInMemory,
-      bug,
-      watch,
-      onComponents,
-      ...options
-    }: ProgramOptions,
-  ): Promise<PeerProgram> {
+  static async start(ports: MachinePorts, options: ProgramOptions): Promise<PeerProgram> {
+    const { copies = 3, rowsInMemory, bug, watch, onComponents, disks, ticket, doors, onAlert } = options
+    const pinSettings = { groupBytes: options.groupBytes ?? groupBytes, rowsInMemory, trashMs: 60_000 }
+    const spoil: Bug['pins'] = (deps) => {
+      const watched = watch?.(deps) ?? deps
+      return bug?.pins?.(watched) ?? watched
+    }
+
     let components: Components | undefined
     const started = await startLocalPeer(ports, {
-      ...options,
+      disks,
+      ticket,
+      doors,
+      onAlert,
       settings: options.settings ?? { copies, 'repair.grace': graceMs, 'repair.concurrency': 4 },
       async assemble(real, settings) {
-        const spoil: Bug['pins'] = (deps) => [watch, bug?.pins].reduce((given, one) => one?.(given) ?? given, deps)
-        components = await assemble(
-          { ...real, spoil },
-          { ...settings, groupBytes: mostBytes, rowsInMemory, trashMs: 60_000 },
-        )
+        components = await assemble({ ...real, spoil }, { ...settings, ...pinSettings })
         onComponents?.(components)
         return bug?.components?.(components) ?? components
       },
     })
+
     const program = new PeerProgram(started, components!, ports.clock)
     program.#bug = bug
     program.#spoilFolders()
@@ -141,9 +137,9 @@ export class PeerProgram implements Leaving {
   /** The key and version of each record of a pin or group, plain or private. */
   get recordVersions(): string[] {
     const { records, vault } = this.components
-    return [...records.local(), ...(vault()?.records.local() ?? [])].flatMap(({ key, context }) =>
-      key.startsWith(groupPrefix) || key.startsWith(pinPrefix) ? [`${key} at ${context}`] : [],
-    )
+    const all = [...records.local(), ...(vault()?.records.local() ?? [])]
+    const pins = all.filter(({ key }) => key.startsWith(groupPrefix) || key.startsWith(pinPrefix))
+    return pins.map(({ key, context }) => `${key} at ${context}`)
   }
 
   folderOf({ name }: Pick<FolderSpec, 'name'>): OpenFolder | undefined {
@@ -165,7 +161,11 @@ export class PeerProgram implements Leaving {
   async share({ name, root, isPrivate }: FolderSpec, role: Role, keepMs: number): Promise<void> {
     const { folders } = this.peer
     const options = { keepMs, private: isPrivate }
-    if (role === 'bare') return void (await folders.create(name, options))
+    if (role === 'bare') {
+      await folders.create(name, options)
+      return
+    }
+
     await folders.share(root, { ...options, name, lean: role === 'lean' })
     this.#spoilFolders()
     if (role === 'partial') await folders.select(name, { only: [selected] })
@@ -185,8 +185,10 @@ export class PeerProgram implements Leaving {
   /** Changes the machine's role, in an order that never makes it `whole` in between. */
   async configure({ name }: FolderSpec, role: Role): Promise<void> {
     const { folders } = this.peer
+    const only = role === 'partial' ? [selected] : ['.']
+
     if (role === 'lean') await folders.set(name, { lean: true })
-    await folders.select(name, { only: [role === 'partial' ? selected : '.'] })
+    await folders.select(name, { only })
     if (role !== 'lean') await folders.set(name, { lean: false })
   }
 
@@ -196,11 +198,13 @@ export class PeerProgram implements Leaving {
 
   /** Reads versions of files. Returns the message of the first error, or undefined on success. */
   readAll({ name }: FolderSpec, files: readonly { path: string; cid: CID }[]): Promise<string | undefined> {
-    return this.call(({ folders }, options) =>
-      Promise.all(
-        files.map(({ path, cid }) => Array.fromAsync(folders.read(name, path, { ...options, cid: `${cid}` }))),
-      ),
-    ).then(() => undefined, sentenceOf)
+    const reading = this.call(({ folders }, options) => {
+      const reads = files.map(({ path, cid }) =>
+        Array.fromAsync(folders.read(name, path, { ...options, cid: `${cid}` })),
+      )
+      return Promise.all(reads)
+    })
+    return reading.then(() => undefined, sentenceOf)
   }
 
   /** Stores a DAG's blocks, and then pins it. The public `add` cannot make blocks as small as a simulation's. */
@@ -212,6 +216,7 @@ export class PeerProgram implements Leaving {
     await using writer = this.store.writer(lease)
     for (const block of blocks) await writer.put(block)
     await writer.flush()
+
     if (request.offload) await pinContent(this.#pinning, root, request, { dagBytes: sizeBytes })
     else await this.peer.pinAdd(`${root}`, request)
   }

@@ -27,6 +27,15 @@ const checkers = {
 const mayHaveEnded = ({ requests, removals }: Pinned): boolean =>
   removals.length > 0 || requests.some(({ expires, isDone }) => expires || !isDone)
 
+/** `#checkProven` throws only if the group's manifest is lost, and then it cannot check anything. */
+function ignoreLostManifest(): void {}
+
+/** True while a folder's new root is visible, and the folder still has the old state. */
+function isInTransaction(peer: Peer): boolean {
+  const folders = programOf(peer).online.folders?.plain.all() ?? []
+  return folders.some(({ state }) => state.roots.state?.equals(state.cid) === false)
+}
+
 export class ReleaseWatch {
   readonly #world: World
   readonly #dags: Dags
@@ -47,22 +56,34 @@ export class ReleaseWatch {
 
   /** Returns a store guard that observes the releases during one run of a machine's program. */
   guardOf(peer: Peer): Guard {
-    const { judged, pool, cluster } = this.#world
     const watched = new Map<string, OnlyCopy>()
     this.#onlyCopies.set(peer, watched)
+
     return (name, root, reason) => {
-      const release = `at ${seconds(cluster.time.nowMs)}, ${peer.name} releases ${name} as '${reason.kind}'`
-      const here = this.#dags.blocksOf(root).filter((cid) => !this.#isExcused(peer, cid) && peer.disk.blocks.holds(cid))
-      const rooted = new Set(here.length > 0 ? this.#rootedOn(peer) : [])
-      for (const cid of here) if (rooted.has(keyOfBlock(cid))) watched.set(keyOfBlock(cid), { cid, release })
-      judged.add(checkers.needed)
-      const dag =
-        reason.kind === 'ended' && typeof name !== 'string' && pool?.pinned.find((one) => one.root.equals(root))
-      if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, but ${dag.name} was never unpinned`)
-      // Ignore errors: `#checkProven` throws only if the group's manifest is lost, and then it cannot check anything.
-      if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(() => {})
+      const { nowMs } = this.#world.cluster.time
+      const release = `at ${seconds(nowMs)}, ${peer.name} releases ${name} as '${reason.kind}'`
+      for (const cid of this.#onlyCopiesBelow(peer, root)) watched.set(keyOfBlock(cid), { cid, release })
+      this.#world.judged.add(checkers.needed)
+
+      if (reason.kind === 'ended' && typeof name !== 'string') this.#checkEnded(root, release)
+      if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(ignoreLostManifest)
       return undefined
     }
+  }
+
+  /** The blocks below `root` that only `peer` has, and that its garbage collection would still keep. */
+  #onlyCopiesBelow(peer: Peer, root: CID): CID[] {
+    const here = this.#dags.blocksOf(root).filter((cid) => !this.#isExcused(peer, cid) && peer.disk.blocks.holds(cid))
+    if (here.length === 0) return []
+
+    const rooted = new Set(this.#rootedOn(peer))
+    return here.filter((cid) => rooted.has(keyOfBlock(cid)))
+  }
+
+  #checkEnded(root: CID, release: string): void {
+    const { judged, pool } = this.#world
+    const dag = pool?.pinned.find((pinned) => pinned.root.equals(root))
+    if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, but ${dag.name} was never unpinned`)
   }
 
   /**
@@ -72,35 +93,41 @@ export class ReleaseWatch {
   observe(running: readonly Peer[]): void {
     for (const peer of running) this.#noteStates(peer)
     for (const peer of running) {
-      // Skip a peer in mid-transaction, whose new root is visible while the folder has the old state. The next call
-      // checks it.
-      if (
-        programOf(peer)
-          .online.folders?.plain.all()
-          .some(({ state }) => state.roots.state?.equals(state.cid) === false)
-      )
-        continue
-      const watched = this.#onlyCopies.get(peer)!
-      for (const [key, { cid }] of watched) if (this.#isExcused(peer, cid)) watched.delete(key)
-      const rooted = new Set(watched.size > 0 ? this.#rootedOn(peer) : [])
-      const dropped = [...watched].filter(([key]) => !rooted.has(key) && watched.delete(key))
-      const needed = new Set(dropped.length > 0 ? this.#needed() : [])
-      for (const [key, { cid, release }] of dropped)
-        this.#world.judged.check(
-          checkers.needed,
-          !needed.has(key),
-          `${release}, but it has the only copy of ${this.#dags.nameOf(cid)}`,
-        )
+      // A peer in mid-transaction is checked by the next call.
+      if (!isInTransaction(peer)) this.#checkOnlyCopies(peer)
+    }
+  }
+
+  #checkOnlyCopies(peer: Peer): void {
+    const watched = this.#onlyCopies.get(peer)!
+    for (const [key, { cid }] of watched) {
+      if (this.#isExcused(peer, cid)) watched.delete(key)
+    }
+    if (watched.size === 0) return
+
+    const rooted = new Set(this.#rootedOn(peer))
+    const dropped = [...watched].filter(([key]) => !rooted.has(key))
+    if (dropped.length === 0) return
+
+    const needed = new Set(this.#needed())
+    for (const [key, { cid, release }] of dropped) {
+      watched.delete(key)
+      const sentence = `${release}, but it has the only copy of ${this.#dags.nameOf(cid)}`
+      this.#world.judged.check(checkers.needed, !needed.has(key), sentence)
     }
   }
 
   #noteStates(peer: Peer): void {
     const open = programOf(peer).online.folders?.plain.all() ?? []
-    for (const { options, state } of open)
-      this.#states.set(options.id, (this.#states.get(options.id) ?? new Map()).set(peer, state.state))
+    for (const { options, state } of open) {
+      const byPeer = this.#states.get(options.id) ?? new Map<Peer, State>()
+      this.#states.set(options.id, byPeer.set(peer, state.state))
+    }
+
     for (const [id, byPeer] of this.#states) {
-      const isClosed = !open.some(({ options }) => options.id === id) && byPeer.delete(peer)
-      if (isClosed && !this.#world.faults.wiped.has(peer.name)) this.#ended.add(id)
+      if (open.some(({ options }) => options.id === id)) continue
+      const wasOpen = byPeer.delete(peer)
+      if (wasOpen && !this.#world.faults.wiped.has(peer.name)) this.#ended.add(id)
     }
   }
 
@@ -111,7 +138,9 @@ export class ReleaseWatch {
    */
   #isExcused(peer: Peer, cid: CID): boolean {
     const { cluster, ledger, pool } = this.#world
-    if (cluster.peers.some((one) => one !== peer && one.disk.blocks.holds(cid)) || ledger.count(cid) > 0) return true
+    const isElsewhere = cluster.peers.some((other) => other !== peer && other.disk.blocks.holds(cid))
+    if (isElsewhere || ledger.count(cid) > 0) return true
+
     const machines = cluster.peers.flatMap(({ name }) => pool?.machines.get(name) ?? [])
     return machines.some(({ wasLean, added }) => wasLean && added.has(keyOfBlock(cid)))
   }
@@ -119,9 +148,12 @@ export class ReleaseWatch {
   /** The keys of the blocks that garbage collection would keep. */
   #rootedOn(peer: Peer): string[] {
     const roots = [...(peer.run?.program?.store.pins.all() ?? [])]
-    const below = (isPartial: boolean): CID[] =>
-      this.#dags.blocksOf(...roots.flatMap(({ cid, metadataOnly = false }) => (metadataOnly === isPartial ? cid : [])))
-    return [...below(false), ...below(true).filter(({ code }) => code !== codecs.raw)].map(keyOfBlock)
+    const whole = roots.filter(({ metadataOnly }) => !metadataOnly).map(({ cid }) => cid)
+    const partial = roots.filter(({ metadataOnly }) => metadataOnly).map(({ cid }) => cid)
+
+    const blocks = this.#dags.blocksOf(...whole)
+    const metadata = this.#dags.blocksOf(...partial).filter(({ code }) => code !== codecs.raw)
+    return [...blocks, ...metadata].map(keyOfBlock)
   }
 
   /**
@@ -129,40 +161,60 @@ export class ReleaseWatch {
    * counts only if all of that folder's states contain it.
    */
   #needed(): string[] {
-    const keysOf = (roots: CID[]): string[] => this.#dags.blocksOf(...roots).map(keyOfBlock)
-    const current = this.#states.entries().flatMap(([id, byPeer]) => {
-      if (this.#ended.has(id) || byPeer.size === 0) return []
-      const states = [...byPeer.values()]
-      const latest = states.find((one) => states.every((other) => includes(one, other)))
-      const files = (latest ? [latest] : states).map(({ top }) => new Set(keysOf(top ? [top.unixfsRoot] : [])))
-      return files.reduce((a, b) => a.intersection(b))
-    })
-    return [...keysOf(this.#world.pool?.pinned.flatMap((dag) => (mayHaveEnded(dag) ? [] : dag.root)) ?? []), ...current]
+    const pinned = this.#world.pool?.pinned ?? []
+    const livePins = pinned.filter((dag) => !mayHaveEnded(dag))
+    const needed = this.#keysBelow(livePins.map(({ root }) => root))
+
+    for (const [id, byPeer] of this.#states) {
+      if (this.#ended.has(id) || byPeer.size === 0) continue
+      needed.push(...this.#currentInAll([...byPeer.values()]))
+    }
+    return needed
+  }
+
+  #currentInAll(states: State[]): Set<string> {
+    const latest = states.find((state) => states.every((other) => includes(state, other)))
+    const relevant = latest ? [latest] : states
+    const keySets = relevant.map(({ top }) => new Set(top && this.#keysBelow([top.unixfsRoot])))
+    return keySets.reduce((a, b) => a.intersection(b))
+  }
+
+  #keysBelow(roots: readonly CID[]): string[] {
+    return this.#dags.blocksOf(...roots).map(keyOfBlock)
   }
 
   async #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
     const { cluster, ledger, judged, faults } = this.#world
-    const proving = cluster.peers.filter((one) => provers.includes(one.peer))
+    const proving = cluster.peers.filter((other) => provers.includes(other.peer))
+
     // Readers store the blocks of a private folder under other CIDs, so ask the provers' stores instead of the disks.
     if (name.startsWith(vaultPrefix)) {
       const { live } = await readManifest(programOf(peer).components.sealed.store, root)
-      if (proving.some((one) => !one.run?.program || faults.wiped.has(one.name) || programOf(one).store.hasLosses))
-        return
-      const last = live.find(({ cid }) => !proving.some((one) => programOf(one).components.sealed.store.has(cid)))
-      return void judged.check(checkers.proven, !last, `${release}, but none of the proven holders has ${last?.cid}`)
+      const isUnreliable = (prover: Peer): boolean =>
+        !prover.run?.program || faults.wiped.has(prover.name) || programOf(prover).store.hasLosses
+      if (proving.some(isUnreliable)) return
+
+      const last = live.find(({ cid }) => !proving.some((prover) => programOf(prover).components.sealed.store.has(cid)))
+      judged.check(checkers.proven, !last, `${release}, but none of the proven holders has ${last?.cid}`)
+      return
     }
-    const get = async (cid: CID): Promise<Block> =>
-      Block.known(cid, cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!.disk.blocks.read(cid)!)
+
+    const get = async (cid: CID): Promise<Block> => {
+      const holder = cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!
+      return Block.known(cid, holder.disk.blocks.read(cid)!)
+    }
     const manifest = name.includes(groupPrefix) ? await readManifest({ get }, root) : undefined
+
     // Find the machines whose copies remain after the release. That includes this one if it releases only the
     // `manifest/` root that it had as the group's creator, and is also a proven holder.
-    const staying = cluster.peers.filter(
-      (one) => one !== peer || (name.startsWith('manifest/') && proving.includes(one)),
-    )
+    const keepsOwnCopy = name.startsWith('manifest/') && proving.includes(peer)
+    const staying = cluster.peers.filter((other) => other !== peer || keepsOwnCopy)
     const isLast = (cid: CID): boolean =>
       peer.disk.blocks.holds(cid) && ledger.count(cid) === 0 && !staying.some(({ disk }) => disk.blocks.holds(cid))
+
     ledger.update()
-    const last = (manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)).find(isLast)
+    const released = manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)
+    const last = released.find(isLast)
     judged.check(checkers.proven, !last, () => `${release} with the only copy of ${this.#dags.nameOf(last!)}`)
   }
 }

@@ -34,16 +34,22 @@ export type PeerResult = RunResult<PeerHistory> & { moved?: Moved }
 const tightBytes = 250_000
 const wholePinBytes = 10_000_000
 const callLimitMs = 600_000
+/** The cluster settles in rounds. Each skips this much time, so that all hourly work becomes due. */
+const roundSkipMs = 65 * 60_000
+/** How long the cluster runs after each skip. */
+const roundRunMs = 22_000
+const roundsMax = 14
 /**
- * The rounds in which the cluster settles. Each skips `skipMs`, so that all hourly work becomes due, and then runs for
- * `runMs`. There are up to `most` rounds, and the ones numbered in `long` skip days instead.
+ * The rounds that skip days, after which the groups of an interrupted add or a lost writer are released. They come
+ * late, so that most runs end before versions expire.
  */
-const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14, long: [7, 11] }
+const longRounds = [7, 11]
 /**
  * The length of each skip while a writer is cut off for a year. A member distrusts its records after a long absence.
  * One skip is too short to cause that, so it happens only to the writer.
  */
 const monthMs = 27 * dayMs
+const monthsOfAbsence = Math.ceil((365 * dayMs) / monthMs)
 /**
  * A machine that causes more simulator events per second is in a busy loop. An idle one stays below a tenth of this.
  */
@@ -51,15 +57,19 @@ const eventsPerSecondMax = 200
 const atRest = 'the cluster comes to rest'
 
 type PeerOptions = RunOptions & { bug?: BugName | undefined }
+type PresetShape = ReturnType<Preset['shapeOf']>
 
 /** Runs one seed. The `peer` preset then also runs `claims`, which destroys machines and so gets its own cluster. */
 export async function runSeed(preset: PresetName, options: PeerOptions): Promise<PeerResult> {
   const first = await runPeers(preset, options)
   if (preset !== 'peer' || first.findings.length > 0) return first
+
   const second = await runPeers('claims', { ...options, peers: presets.claims.peers, steps: presets.claims.steps })
   if (second.findings.length > 0) return second
-  for (const [checker, cases] of Object.entries(second.judged))
+
+  for (const [checker, cases] of Object.entries(second.judged)) {
     first.judged[checker] = (first.judged[checker] ?? 0) + cases
+  }
   first.history.operations.push(...second.history.operations)
   first.history.events.push(...second.history.events)
   return { ...first, events: first.events + second.events, simulatedMs: first.simulatedMs + second.simulatedMs }
@@ -67,9 +77,10 @@ export async function runSeed(preset: PresetName, options: PeerOptions): Promise
 
 export async function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOptions): Promise<PeerResult> {
   const random = seededRandom(options.seed ^ 0x9001)
-  const shape: ReturnType<Preset['shapeOf']> = presets[preset].shapeOf(random)
+  const shape: PresetShape = presets[preset].shapeOf(random)
   // Forwarded writes are committed by one member, so they hardly ever race for the register.
   const commitsRace = preset === 'peer' && options.seed % 4 === 0
+
   let model!: PeerModel
   const result = await runModel(
     {
@@ -85,19 +96,31 @@ export async function runPeers(preset: PresetName, { bug, peers, ...options }: P
         return model
       },
     },
-    { ...options, peers: peers - (shape.claims ? 1 : ((shape.rights ?? shape.conversion)?.storageMachines ?? 0)) },
+    { ...options, peers: peers - peersAddedLater(shape) },
   )
+
   if (!model.pins) return result
-  const named = (checker: string): string => pinCheckers[checker] ?? checker
-  const judged = Object.fromEntries(Object.entries(result.judged).map(([checker, cases]) => [named(checker), cases]))
-  const findings = result.findings.map((finding) => ({ ...finding, checker: named(finding.checker) }))
-  return { ...result, judged, findings, moved: model.pins.moved }
+  return { ...withPinCheckerNames(result), moved: model.pins.moved }
+}
+
+/** The number of storage machines. The workload adds them itself, so the cluster starts without them. */
+function peersAddedLater({ claims, rights, conversion }: Shape): number {
+  if (claims) return 1
+  return (rights ?? conversion)?.storageMachines ?? 0
+}
+
+function withPinCheckerNames(result: PeerResult): PeerResult {
+  const renamed = (checker: string): string => pinCheckers[checker] ?? checker
+  const counts = Object.entries(result.judged).map(([checker, cases]) => [renamed(checker), cases])
+  const findings = result.findings.map((finding) => ({ ...finding, checker: renamed(finding.checker) }))
+  return { ...result, judged: Object.fromEntries(counts), findings }
 }
 
 /** Picks a machine's capacity. Only the checks of the pool workload tolerate members without space. */
 function capacityOf({ pool, rights, isTight }: Shape, random: Random): number {
   if (pool && !rights && random.unit() < 0.05) return 0
-  return isTight && random.unit() < 0.85 ? Math.round(tightBytes * (0.4 + 1.2 * random.unit())) : 100e9
+  if (isTight && random.unit() < 0.85) return Math.round(tightBytes * (0.4 + 1.2 * random.unit()))
+  return 100e9
 }
 
 class PeerModel extends Model<PeerProgram, Operation> {
@@ -109,14 +132,16 @@ class PeerModel extends Model<PeerProgram, Operation> {
   readonly #releases: ReleaseWatch
   readonly #overload: OverloadRun | undefined
 
-  constructor(deps: ModelDeps<PeerProgram, PeerHistory>, shape: ReturnType<Preset['shapeOf']>) {
+  constructor(deps: ModelDeps<PeerProgram, PeerHistory>, shape: PresetShape) {
     super(deps)
     const { cluster, random } = deps
     this.stepMs = shape.stepMs
     this.faultEverySteps = shape.faultEverySteps
     this.clients = new Users({ ...deps, random: fork(random) })
-    const more = shape.faults.map((name) => (peer: Peer) => faultTable[name](this.#world, peer))
-    this.faults = new Faults({ ...deps, random: fork(random), clients: this.clients }, { ...shape, more })
+
+    const extraFaults = shape.faults.map((name) => (peer: Peer) => faultTable[name](this.#world, peer))
+    this.faults = new Faults({ ...deps, random: fork(random), clients: this.clients }, { ...shape, more: extraFaults })
+
     const storage: World['storage'] = new Map()
     const ledger = new CopyLedger({ cluster, storage, faults: this.faults })
     this.#world = worldOf({ ...deps, shape, ledger, storage, users: this.clients, judged: this.judged }, this.faults)
@@ -131,24 +156,27 @@ class PeerModel extends Model<PeerProgram, Operation> {
   async start(ports: MachinePorts, bug: BugName | undefined): Promise<PeerProgram> {
     const peer = this.cluster.byName(ports.name)!
     const { workloads } = this.clients
-    const ticket = this.#world.storage.get(peer)
-    const { household, claims } = this.#world
-    const how = { isStorage: ticket !== undefined }
+    const { storage, shape, household, claims, kits, locks } = this.#world
+    const storageTicket = storage.get(peer)
+    const isStorage = storageTicket !== undefined
+    const ticket = claims?.second?.peer === peer ? claims.second.ticket : storageTicket
+
     const program = await PeerProgram.start(ports, {
       ...(this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }),
-      rowsInMemory: this.#world.shape.feeds?.rowsInMemory,
-      ticket: claims?.second?.peer === peer ? claims.second.ticket : ticket,
-      ...(this.#world.locks && { copies: limits.copiesMax }),
+      rowsInMemory: shape.feeds?.rowsInMemory,
+      ticket,
+      ...(locks && { copies: limits.copiesMax }),
       bug: bug && bugNamed(bug),
       settings: (household ?? claims)?.settingsOf(peer),
-      doors: (this.#world.kits ?? claims)?.doors,
+      doors: (kits ?? claims)?.doors,
       onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
-      disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),
+      disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, { isStorage }).disk ?? []),
       onComponents(components) {
         for (const workload of workloads) workload.started?.(peer, components)
       },
     })
-    if (this.#world.shape.feeds) await checkSummaries(peer.name, { ...ports, store: program.store }, this.judged)
+
+    if (shape.feeds) await checkSummaries(peer.name, { ...ports, store: program.store }, this.judged)
     program.store.pins.guard(this.#releases.guardOf(peer))
     this.#overload?.watch(program.components)
     return program
@@ -164,17 +192,22 @@ class PeerModel extends Model<PeerProgram, Operation> {
 
   override async prepare(): Promise<void> {
     const { time, peers } = this.cluster
-    const { workloads } = this.clients
-    for (const workload of workloads) if (workload.prepare) await time.until(workload.prepare(peers[0]!), callLimitMs)
-    for (const { name, machine, capacity, peer } of peers) {
-      const uses = workloads.flatMap(({ machines }) => {
-        const { role, disk } = machines?.get(name) ?? {}
-        return machines ? [`${machines.folder.name}: ${role} on ${disk?.description}`] : []
-      })
-      this.#world.history.event(
-        `${name} (${peer}) is in ${machine.zone} and offers ${capacity} bytes; ${uses.join('; ')}`,
-      )
+    for (const workload of this.clients.workloads) {
+      if (workload.prepare) await time.until(workload.prepare(peers[0]!), callLimitMs)
     }
+
+    for (const peer of peers) this.#world.history.event(this.#describe(peer))
+  }
+
+  #describe({ name, machine, capacity, peer }: Peer): string {
+    const uses: string[] = []
+    for (const { machines } of this.clients.workloads) {
+      if (!machines) continue
+      const { role, disk } = machines.get(name)
+      uses.push(`${machines.folder.name}: ${role} on ${disk.description}`)
+    }
+
+    return `${name} (${peer}) is in ${machine.zone} and offers ${capacity} bytes; ${uses.join('; ')}`
   }
 
   observe(): void {
@@ -185,74 +218,117 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   override async work(steps: number): Promise<void> {
-    const { pool, shape, history, versions, household, claims } = this.#world
-    if (claims) return await new ClaimsRun(this.#world, claims, (some) => super.work(some)).live(steps)
+    const { pool, shape, versions, household, claims } = this.#world
+    const { time } = this.cluster
+
+    if (claims) {
+      const claimsRun = new ClaimsRun(this.#world, claims, (count) => super.work(count))
+      return await claimsRun.live(steps)
+    }
     if (this.#overload) return await this.#overload.live(() => super.work(steps))
     if (household) return await new Year(this.#world, household).live(steps)
+
     if (versions) {
       await super.work(steps)
-      while (versions.isBusy) await this.cluster.time.run(shape.stepMs).then(() => this.observe())
+      while (versions.isBusy) await time.run(shape.stepMs).then(() => this.observe())
       return
     }
+
     if (!pool || !shape.pool?.hasLongAbsence) return await super.work(steps)
-    const { fabric, time } = this.cluster
+
+    // A writer is away for a year during the middle third of the steps.
     const third = Math.ceil(steps / 3)
     await super.work(third)
+
     const writers = this.members().filter((peer) => programOf(peer).folderOf(pool.machines.folder))
     if (writers.length > 0) {
       const writer = pick(this.random, writers)
-      history.event(`${writer.name} is cut off for a year`)
-      fabric.unplugged.add(writer.machine)
-      fabric.changed()
-      const months = Math.ceil((365 * dayMs) / monthMs)
-      for (let month = 0; month < months; month++) {
+      this.#beginAbsence(writer)
+
+      for (let month = 0; month < monthsOfAbsence; month++) {
         if (this.members().includes(writer) && this.random.unit() < 0.6) pool.edit(writer)
-        await super.work(Math.floor((third * (month + 1)) / months) - Math.floor((third * month) / months))
+        await super.work(stepsInMonth(month, third))
         // The other members need time to detect the writer's absence.
-        await time.run(month === 0 ? round.runMs : 1_500)
+        await time.run(month === 0 ? roundRunMs : 1_500)
         this.cluster.skip(monthMs)
       }
-      await time.run(round.runMs)
-      history.event(`${writer.name} is back after a year`)
-      fabric.unplugged.clear()
-      fabric.changed()
-      this.judged.add('years of absence')
+
+      await time.run(roundRunMs)
+      this.#endAbsence(writer)
     }
+
     await super.work(Math.max(0, steps - 2 * third))
   }
 
+  #beginAbsence(writer: Peer): void {
+    const { fabric } = this.cluster
+    this.#world.history.event(`${writer.name} is cut off for a year`)
+    fabric.unplugged.add(writer.machine)
+    fabric.changed()
+  }
+
+  #endAbsence(writer: Peer): void {
+    const { fabric } = this.cluster
+    this.#world.history.event(`${writer.name} is back after a year`)
+    fabric.unplugged.clear()
+    fabric.changed()
+    this.judged.add('years of absence')
+  }
+
   async judge(): Promise<Finding[]> {
-    const { history, ledger, pool, shape } = this.#world
+    const { history, shape } = this.#world
     this.clients.isWorking = false
     if (shape.claims || shape.overload) return this.judged.findings
+
     // Let pending calls finish first, since skipping time would make them time out.
-    await this.cluster.time.run(round.runMs, () => this.clients.isIdle)
+    await this.cluster.time.run(roundRunMs, () => this.clients.isIdle)
     await this.#check('healed', this.judged)
     if (this.judged.findings.length > 0) return this.judged.findings
+
     await this.cluster.time.run(callLimitMs, () => this.faults.areAllUp)
     this.observe()
     await this.#check('running', this.judged)
     if (this.judged.findings.length > 0) return this.judged.findings
-    let ending = new Judged()
-    let restless: string[] = []
-    for (let count = 1; count <= round.most; count++) {
-      // Some rounds skip days, after which the groups of an interrupted add or a lost writer are released. These rounds
-      // come late, so that most runs end before versions expire. The last of them may skip further, because in a
-      // cluster with roles, expired content stays in custody for one more retention period.
-      const longMs = times.folderAwayMs + dayMs + (count === round.long.at(-1) ? this.#defaultCustodyMs() : 0)
-      restless = await this.#round(round.long.includes(count) ? longMs : round.skipMs)
-      const isCalm = restless.length === 0 && this.clients.isIdle && (shape.rights?.expels || this.agree())
-      if (!this.faults.areAllUp || (count < round.most && !(isCalm && (!pool || ledger.isAllNoticeable)))) continue
-      ending = await this.#check('atRest', new Judged())
-      if (ending.findings.length === 0) break
+
+    // Repeat the checks at rest until they pass. Only the last attempt counts.
+    let lastAttempt = new Judged()
+    let unrest: string[] = []
+    for (let round = 1; round <= roundsMax; round++) {
+      unrest = await this.#runRound(this.#skipMsOf(round))
+      if (!this.#isReadyForChecks(round, unrest)) continue
+
+      lastAttempt = await this.#check('atRest', new Judged())
+      if (lastAttempt.findings.length === 0) break
     }
+
     history.event('the results are evaluated')
-    for (const [checker, cases] of Object.entries(ending.counts)) this.judged.add(checker, cases)
+    for (const [checker, cases] of Object.entries(lastAttempt.counts)) this.judged.add(checker, cases)
     this.judged.add(atRest)
+
     const unfinished = this.unfinished({ mayStay: true })
     if (this.faults.areAllUp) await this.#check('last', this.judged)
-    const changing = restless.map((sentence) => ({ checker: atRest, sentence }))
-    return [...this.judged.findings, ...ending.findings, ...unfinished, ...changing]
+    const changing = unrest.map((sentence) => ({ checker: atRest, sentence }))
+    return [...this.judged.findings, ...lastAttempt.findings, ...unfinished, ...changing]
+  }
+
+  #skipMsOf(round: number): number {
+    if (!longRounds.includes(round)) return roundSkipMs
+
+    const longMs = times.folderAwayMs + dayMs
+    // The last long round may skip further, because in a cluster with roles, expired content stays in custody for one
+    // more retention period.
+    return round === longRounds.at(-1) ? longMs + this.#defaultCustodyMs() : longMs
+  }
+
+  /** The checks at rest wait for a calm cluster, except in the last round. */
+  #isReadyForChecks(round: number, unrest: readonly string[]): boolean {
+    const { ledger, pool, shape } = this.#world
+    const isQuiet = unrest.length === 0 && this.clients.isIdle
+    const isCalm = isQuiet && (shape.rights?.expels || this.agree())
+
+    if (!this.faults.areAllUp) return false
+    if (round === roundsMax) return true
+    return isCalm && (!pool || ledger.isAllNoticeable)
   }
 
   /**
@@ -274,25 +350,31 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   /** Scrubs, skips time, runs and collects garbage. Returns a message for each state change or busy loop observed. */
-  async #round(skipMs: number): Promise<string[]> {
+  async #runRound(skipMs: number): Promise<string[]> {
     const { time, peers } = this.cluster
-    const before = new Map(this.members().map((peer) => [peer, this.#stateOf(peer)]))
     const { shape, ledger } = this.#world
-    if (!shape.pins?.isUnread || ledger.isAllNoticeable)
-      await this.onAll((peer, program) => ledger.scrub(peer, program), round.runMs)
+    const before = new Map(this.members().map((peer) => [peer, this.#stateOf(peer)]))
+
+    const mayScrub = !shape.pins?.isUnread || ledger.isAllNoticeable
+    if (mayScrub) await this.onAll((peer, program) => ledger.scrub(peer, program), roundRunMs)
+
     this.cluster.skip(skipMs)
     this.observe()
-    const { fired } = time
-    await time.run(round.runMs)
-    const rate = Math.round((time.fired - fired) / (round.runMs / 1000) / peers.length)
-    await this.onAll((_, { peer }) => peer.gc(), round.runMs)
-    const changes = this.members().flatMap((peer) => {
+
+    const firedBefore = time.fired
+    await time.run(roundRunMs)
+    const eventsPerSecond = (time.fired - firedBefore) / (roundRunMs / 1000)
+    const rate = Math.round(eventsPerSecond / peers.length)
+
+    await this.onAll((_, { peer }) => peer.gc(), roundRunMs)
+
+    const unrest: string[] = []
+    for (const peer of this.members()) {
       const [changed] = this.#stateOf(peer).symmetricDifference(before.get(peer) ?? new Set())
-      return changed === undefined ? [] : [`${peer.name} has not settled; still changing: ${changed}`]
-    })
-    return rate > eventsPerSecondMax
-      ? [...changes, `a worker is in a busy loop: ${rate} events/s per machine`]
-      : changes
+      if (changed !== undefined) unrest.push(`${peer.name} has not settled; still changing: ${changed}`)
+    }
+    if (rate > eventsPerSecondMax) unrest.push(`a worker is in a busy loop: ${rate} events/s per machine`)
+    return unrest
   }
 
   /**
@@ -302,11 +384,24 @@ class PeerModel extends Model<PeerProgram, Operation> {
    */
   #stateOf(peer: Peer): Set<string> {
     const { components, online, recordVersions } = programOf(peer)
-    const dags = this.#world.pool?.dags
-    const leaves = dags ? peer.disk.blocks.held().flatMap((cid) => (dags.isLeaf(cid) ? [dags.nameOf(cid)] : [])) : []
+    const leaves = this.#leavesOn(peer)
     const folders = online.folders?.all().map(({ options, state }) => `${options.name} at ${state.root}`) ?? []
     return new Set([...leaves, ...folders, ...recordVersions, `the ledger at ${components.ledger.heads()}`])
   }
+
+  #leavesOn(peer: Peer): string[] {
+    const dags = this.#world.pool?.dags
+    if (!dags) return []
+
+    const leaves = peer.disk.blocks.held().filter((cid) => dags.isLeaf(cid))
+    return leaves.map((cid) => dags.nameOf(cid))
+  }
+}
+
+/** Spreads `steps` evenly over the months of an absence. */
+function stepsInMonth(month: number, steps: number): number {
+  const stepsBefore = (months: number): number => Math.floor((steps * months) / monthsOfAbsence)
+  return stepsBefore(month + 1) - stepsBefore(month)
 }
 
 export function peerStoryOf({ findings, history }: Pick<PeerResult, 'findings' | 'history'>): string[] {

@@ -15,11 +15,13 @@ export async function addStorageMachines(
   for (let added = 0; added < count; added++) {
     const peer = cluster.add(place)
     await access!.roles.assign(peer.peer, () => 'storage')
+
     const { current, generation } = host.secrets()!
     const secrets = secretsOf({ kind: 'storage', bytes: keysOf(current).networkKey }, generation)
     storage.set(peer, { secrets, statements: components.ledger.statements() })
     await cluster.start(peer)
   }
-  while (new Set(cluster.peers.map((peer) => programOf(peer).epoch)).size > 1)
-    await new Promise<void>((resolve) => cluster.time.schedule(100, resolve))
+
+  const epochs = (): Set<string> => new Set(cluster.peers.map((peer) => programOf(peer).epoch))
+  while (epochs().size > 1) await new Promise<void>((resolve) => cluster.time.schedule(100, resolve))
 }

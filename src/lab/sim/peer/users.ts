@@ -40,13 +40,15 @@ export class PeerHistory extends RunHistory<Operation> {
   /** Records an outcome. Only the first counts, since a call may return after its client has given up. */
   end(operation: Operation, error?: string): void {
     if (operation.outcome !== 'pending') return
-    Object.assign(operation, { endMs: this.nowMs, outcome: error === undefined ? 'done' : 'unknown', error })
+    const outcome = error === undefined ? 'done' : 'unknown'
+    Object.assign(operation, { endMs: this.nowMs, outcome, error })
   }
 }
 
 export function lineOf(operation: Operation): string {
   const { peer, what, error } = operation
-  return `${spanOf(operation)} ${peer} ${what}${error === undefined ? '' : `: ${error}`}`
+  const line = `${spanOf(operation)} ${peer} ${what}`
+  return error === undefined ? line : `${line}: ${error}`
 }
 
 export class Users extends Clients<PeerProgram, Operation> {
@@ -71,6 +73,7 @@ export class Users extends Clients<PeerProgram, Operation> {
   async run(peer: Peer, what: string, work: (program: PeerProgram) => Promise<unknown>): Promise<boolean> {
     const program = peer.run?.program
     if (!program) return false
+
     const operation = this.#history.begin(peer.name, what)
     const returned = this.track(operation, peer, program)
     try {
@@ -81,6 +84,7 @@ export class Users extends Clients<PeerProgram, Operation> {
     } finally {
       returned()
     }
+
     return operation.outcome === 'done'
   }
 

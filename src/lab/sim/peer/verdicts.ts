@@ -8,7 +8,7 @@ import { keptIn } from '../../../folders/map/contents.ts'
 import { converted } from '../conversion/workload.ts'
 import type { Judged } from '../judged.ts'
 import { copiesClaimOf } from './copies-claim.ts'
-import { Dags } from './dags.ts'
+import { Dags, type FileEntry } from './dags.ts'
 import { isLean } from './machines.ts'
 import { type Peer, programOf } from './program.ts'
 import { checkWaitEnds } from './waiting.ts'
@@ -26,28 +26,32 @@ interface Content {
 }
 
 const zonesOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine }) => machine.zone)).size
+const currentCids = (files: readonly FileEntry[]): CID[] =>
+  files.filter(({ isCurrent }) => isCurrent).map(({ cid }) => cid)
 
 export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
   const { ledger, shape, rights } = world
   // Skip runs that expel members. An expelled member's folders have stopped, and its verdict is about its role instead
   // of copies.
   if (shape.rights?.expels) return
+
   const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
   const isReplicated = contents.flat().every(({ all, wanted, isInOneZone }) => all >= wanted && !isInOneZone)
+
   // Lean machines hold no copy of the private folder. If leaving them out reduces the cluster from several zones to
   // one, do not require a safe verdict.
   const able = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
   const lacksZone = zonesOf([...able, ...world.storage.keys()]) < Math.min(2, zonesOf(ledger.members()))
+
   const check = async (peer: Peer, at: number): Promise<void> => {
     const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
     const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
     const said = `${peer.name} reports '${message}'`
-    if (isSafe)
-      judged.check(
-        'what status calls safe is safe',
-        !exposed,
-        `${said}, but ${exposed?.name} has ${exposed?.current} copies`,
-      )
+    if (isSafe) {
+      const sentence = `${said}, but ${exposed?.name} has ${exposed?.current} copies`
+      judged.check('what status calls safe is safe', !exposed, sentence)
+    }
+
     if (!isReplicated || lacksZone || shape.isTight) return
     judged.check('status calls safe what is safe', isSafe, said)
     await checkWaitEnds(world, peer, judged)
@@ -59,12 +63,14 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
 async function privateContentOf({ versions, ledger }: World, peer: Peer): Promise<Content[]> {
   const folder = versions?.machines.folder.isPrivate ? versions.folderAt(peer) : undefined
   if (!versions || !folder) return []
+
   const { nodes, state } = folder.state
   const content = { name: folder.options.name, wanted: programOf(peer).peer.settings.copies }
   let current = content.wanted
   let all = content.wanted
   for await (const { cid, isCurrent } of keptIn(nodes, state, new Breaks(peer.run!.clock), {})) {
-    const copies = ledger.members().some((one) => versions.folderAt(one)?.store.has(cid)) ? content.wanted : 0
+    const isStored = ledger.members().some((member) => versions.folderAt(member)?.store.has(cid))
+    const copies = isStored ? content.wanted : 0
     all = Math.min(all, copies)
     if (isCurrent) current = Math.min(current, copies)
   }
@@ -78,19 +84,19 @@ async function privateContentOf({ versions, ledger }: World, peer: Peer): Promis
 async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Promise<Content[]> {
   const folder = conversion && programOf(peer).folderOf(converted)
   if (!conversion || !folder?.isPrivate || !folder.state.cid) return []
+
   const { disks, machines } = conversion
   disks.update()
   const dags = new Dags((cid) => disks.get(cid)?.bytes)
-  const able = [...ledger.members(), ...conversion.stage.storage.keys()].filter(
-    ({ name }) => !isLean(machines.get(name).role),
-  )
-  const copiesOf = (roots: readonly CID[]): number =>
-    Math.min(
-      ...roots
-        .flatMap((root) => dags.blocksOf(root))
-        .map((cid) => able.filter((one) => disks.namesOn(one, cid).length > 0).length),
-    )
-  const current = (await dags.filesOf(folder.state.state.top)).flatMap(({ cid, isCurrent }) => (isCurrent ? [cid] : []))
+  const all = [...ledger.members(), ...conversion.stage.storage.keys()]
+  const able = all.filter(({ name }) => !isLean(machines.get(name).role))
+  const copiesOfBlock = (cid: CID): number => able.filter((holder) => disks.namesOn(holder, cid).length > 0).length
+  const copiesOf = (roots: readonly CID[]): number => {
+    const blocks = roots.flatMap((root) => dags.blocksOf(root))
+    return Math.min(...blocks.map(copiesOfBlock))
+  }
+
+  const current = currentCids(await dags.filesOf(folder.state.state.top))
   const wanted = programOf(peer).peer.settings.copies
   return [{ name: converted.name, wanted, current: copiesOf(current), all: copiesOf([folder.state.cid]) }]
 }
@@ -98,14 +104,18 @@ async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Pr
 async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
   const { ledger, cluster, pool } = world
   const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
-  const copiesOf = (roots: readonly CID[]): number =>
-    Math.min(...roots.flatMap((root) => dags.blocksOf(root)).map((cid) => ledger.holdersOf(cid).length))
+  const copiesOf = (roots: readonly CID[]): number => {
+    const blocks = roots.flatMap((root) => dags.blocksOf(root))
+    return Math.min(...blocks.map((cid) => ledger.holdersOf(cid).length))
+  }
+
   const hasZones = zonesOf(ledger.members().filter(({ capacity }) => capacity > 0)) > 1
   const isInOneZone = (root: CID, wanted: number): boolean =>
     hasZones && wanted > 1 && dags.blocksOf(root).some((cid) => zonesOf(ledger.holdersOf(cid)) < 2)
+
   const { online, peer: local } = programOf(peer)
   const folders = online.folders!.plain.all().map(async ({ options: { name }, state }): Promise<Content> => {
-    const current = (await dags.filesOf(state.state.top)).flatMap(({ cid, isCurrent }) => (isCurrent ? [cid] : []))
+    const current = currentCids(await dags.filesOf(state.state.top))
     return {
       name,
       wanted: local.settings.copies,
@@ -114,15 +124,17 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
       isInOneZone: state.cid !== undefined && isInOneZone(state.cid, local.settings.copies),
     }
   })
+
   const pins = (pool?.kept ?? []).map(({ dag: { name, root, offloaders }, wanted }) => ({
     name,
     wanted,
     current: copiesOf([root]),
     // Cap the count at the number of members that have not offloaded this pin. A copy left by an unfinished offload is
     // never audited, so `status` does not count it.
-    all: Math.min(copiesOf([root]), ledger.members().filter((one) => !offloaders.has(one.name)).length),
+    all: Math.min(copiesOf([root]), ledger.members().filter((member) => !offloaders.has(member.name)).length),
     isInOneZone: isInOneZone(root, wanted),
   }))
+
   return [
     ...(await Promise.all(folders)),
     ...pins,

@@ -18,44 +18,41 @@ const timeoutMs = 60_000
  * files or revoked access.
  */
 export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged: Judged): Promise<void> {
-  const failure = await programOf(peer)
-    .peer.wait({ timeoutMs })
-    .then(
-      () => undefined,
-      (error: UnsettledError) => error,
-    )
+  const waiting = programOf(peer).peer.wait({ timeoutMs })
+  const failure = await waiting.then(
+    () => undefined,
+    (error: UnsettledError) => error,
+  )
   const kinds = failure?.reasons?.map(({ kind }) => kind)
+  const folders = programOf(peer).online.folders!.all()
+
   // Accept unshareable files on a partial machine: the user may have written one before the selection excluded it.
-  const isPartial = programOf(peer)
-    .online.folders!.all()
-    .some(({ options }) => options.only)
+  const isPartial = folders.some(({ options }) => options.only)
+
   // Accept held files on a machine that lost its home directory. It reopens the folder over its existing files, and any
   // that the folder has replaced or deleted meanwhile are held for the user to decide.
-  const holds = programOf(peer)
-    .online.folders!.all()
-    .flatMap(({ disk }) => disk.status().held?.reasons ?? [])
+  const holds = folders.flatMap(({ disk }) => disk.status().held?.reasons ?? [])
   const isReopened =
     faults.wiped.has(peer.name) && holds.every(({ reason }) => ['outdated', 'deleted'].includes(reason))
-  const isExcused = (kind: string): boolean =>
-    kind === 'localChanges' ||
-    kind === 'revoked' ||
-    (kind === 'held' && isReopened) ||
-    (kind === 'unshareable' && isPartial) ||
-    (kind === 'unwritten' && (shape.disks || kinds!.includes('localChanges')))
-  judged.check(
-    'wait returns in a healthy cluster',
-    !failure || kinds?.every(isExcused) === true,
-    `${peer.name}: ${failure?.message}`,
-  )
+
+  const isExcused = (kind: string): boolean => {
+    if (kind === 'held') return isReopened
+    if (kind === 'unshareable') return isPartial
+    if (kind === 'unwritten') return shape.disks || kinds!.includes('localChanges')
+    return kind === 'localChanges' || kind === 'revoked'
+  }
+  const isAcceptable = !failure || kinds?.every(isExcused) === true
+  judged.check('wait returns in a healthy cluster', isAcceptable, `${peer.name}: ${failure?.message}`)
 }
 
 export async function checkWait(world: World, judged: Judged): Promise<void> {
   // Skip leaving members, which may be switched off during the call.
-  const staying = world.cluster
-    .running()
-    .filter((peer) => !world.faults.gone.has(peer) && !world.faults.leaving.has(peer))
+  const { gone, leaving } = world.faults
+  const staying = world.cluster.running().filter((peer) => !gone.has(peer) && !leaving.has(peer))
+
   const editors = staying.filter((peer) => !world.storage.has(peer))
   for (const workload of world.users.workloads) workload.edit?.(pick(world.random, editors))
+
   await Promise.all(staying.map((peer) => checkReturn(world, peer, judged)))
 }
 
@@ -64,6 +61,7 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
   const waiting = programOf(peer)
     .peer.wait({ timeoutMs })
     .catch(() => undefined)
+
   const folder = pool && programOf(peer).folderOf(pool.machines.folder)
   const copiesIn = ({ folders }: Settled): number =>
     folders.find(({ name }) => name === folder!.options.name)?.copies ?? 0
@@ -73,6 +71,7 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
       const settled = await waiting
       return { said: 'wait', copies: settled ? copiesIn(settled) : 0 }
     })
+
   const settled = await waiting
   const checking = users.workloads.map(
     ({ machines }) => settled && machines && checkDirectory(peer, machines, settled, judged),
@@ -82,15 +81,23 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
 
 async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Settled, judged: Judged): Promise<void> {
   const folder = programOf(peer).folderOf(machines.folder)
-  const named = settled.folders.find(({ name }) => name === machines.folder.name)
-  if (!named || folder?.options.path === undefined || folder.options.only || folder.access !== 'write') return
+  const reported = settled.folders.find(({ name }) => name === machines.folder.name)
+  if (!reported || !folder) return
+  const isFullDirectory = folder.options.path !== undefined && !folder.options.only
+  if (!isFullDirectory || folder.access !== 'write') return
+
   const { disk } = machines.get(peer.name)
   const { top } = folder.state.state
   const unshared = disk.unreported
+
   // Compare only if the state is still the reported one: another machine's change may have arrived since.
-  const differences = named.cid === `${top?.unixfsRoot}` ? await differencesOf(folder, disk) : []
-  for await (const cid of contentsSince(folder.state.nodes, undefined, { ...folder.state.state, top }))
+  const differences = reported.cid === `${top?.unixfsRoot}` ? await differencesOf(folder, disk) : []
+
+  for await (const cid of contentsSince(folder.state.nodes, undefined, { ...folder.state.state, top })) {
     unshared.delete(`${cid}`)
-  const [wrong] = [...differences, ...unshared.values().map((path) => `has not shared ${path}`)]
-  judged.check(checker, wrong === undefined, `after wait, ${peer.name} ${wrong} in ${named.name}`)
+  }
+  for (const path of unshared.values()) differences.push(`has not shared ${path}`)
+
+  const [wrong] = differences
+  judged.check(checker, wrong === undefined, `after wait, ${peer.name} ${wrong} in ${reported.name}`)
 }

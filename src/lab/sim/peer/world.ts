@@ -36,6 +36,7 @@ export interface World extends Stage {
 export function worldOf(stage: Stage, faults: World['faults']): World {
   const { shape, users } = stage
   const own = (): Stage => ({ ...stage, random: fork(stage.random) })
+
   const rights = shape.rights && new RightsWorkload(own(), shape.rights)
   const workloads = {
     rights,
@@ -51,6 +52,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     reads: shape.reads && new ReadsWorkload(own()),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
+
   const pins = shape.pins && workloads.pool && new PinsWatch(stage, workloads.pool)
   return { ...own(), ...workloads, pins, faults }
 }
