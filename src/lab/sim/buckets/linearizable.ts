@@ -24,43 +24,52 @@ export interface Request {
 
 export function checkObjects(requests: readonly Request[], judged: Judged): void {
   for (const [key, ofKey] of Map.groupBy(requests, ({ key }) => key)) {
-    // Find the acknowledged conditional writes. Skip writes whose condition is `absent`: a key can be deleted
-    // repeatedly, so more than one of them may succeed.
-    const replacing = ofKey.filter(
-      ({ written, found, endMs }) => written && found && found !== absent && endMs < Infinity,
-    )
-    for (const [found, winners] of Map.groupBy(replacing, ({ found }) => found))
-      judged.check(
-        'conditional writes have one winner',
-        winners.length === 1,
-        () => `${winners.map(lineOf).join(' and ')} replaced ${found}`,
-      )
+    checkWinners(ofKey, judged)
+
     const checker = 'acknowledged writes are visible through every member'
+    const sentence = () => `the history of key ${key} is not linearizable: ${ofKey.map(lineOf).join('; ')}`
     judged.add(checker, ofKey.length - 1)
-    judged.check(
-      checker,
-      isLinearizable(ofKey),
-      () => `the history of key ${key} is not linearizable: ${ofKey.map(lineOf).join('; ')}`,
-    )
+    judged.check(checker, isLinearizable(ofKey), sentence)
+  }
+}
+
+/** Checks that at most one acknowledged conditional write has replaced each value of a key. */
+function checkWinners(requests: readonly Request[], judged: Judged): void {
+  const acknowledged = requests.filter(({ written, endMs }) => written && endMs < Infinity)
+  // Skip writes whose condition is `absent`: a key can be deleted repeatedly, so more than one of them may succeed.
+  const replacing = acknowledged.filter(({ found }) => found && found !== absent)
+
+  for (const [found, winners] of Map.groupBy(replacing, ({ found }) => found)) {
+    const sentence = () => `${winners.map(lineOf).join(' and ')} replaced ${found}`
+    judged.check('conditional writes have one winner', winners.length === 1, sentence)
   }
 }
 
 export function isLinearizable(requests: readonly Request[]): boolean {
   const tried = new Set<string>()
+
+  /** True if the requests with the indexes in `left` can be ordered, starting from `value`. */
   const search = (left: readonly number[], value: string): boolean => {
     const firstEndMs = Math.min(...left.map((at) => requests[at]!.endMs))
     if (firstEndMs === Infinity) return true
-    if (tried.size === tried.add(`${left} ${value}`).size) return false
+
+    const position = `${left} ${value}`
+    if (tried.has(position)) return false
+    tried.add(position)
+
     const possible = left.filter((at) => {
       const { startMs, found = value, notFound } = requests[at]!
       return startMs <= firstEndMs && found === value && notFound !== value
     })
+
     // If a read can come next, try only that order. A read leaves the value unchanged, so placing it first cannot make
     // another request impossible.
     const read = possible.find((at) => requests[at]!.written === undefined)
     const without = (taken: number): number[] => left.filter((at) => at !== taken)
-    return (read === undefined ? possible : [read]).some((at) => search(without(at), requests[at]!.written ?? value))
+    const choices = read === undefined ? possible : [read]
+    return choices.some((at) => search(without(at), requests[at]!.written ?? value))
   }
+
   return search([...requests.keys()], absent)
 }
 

@@ -42,31 +42,39 @@ export class BucketWorkload implements Workload {
     const { random, storage } = this.#stage
     const servers = awake.filter((peer) => !storage.has(peer))
     if (servers.length === 0) return
+
     const roll = random.unit()
     const key = pick(random, keys)
     const peer = pick(random, servers)
     const found = this.#known.get(key) ?? absent
-    if (roll < 0.45) for (const one of [peer, pick(random, servers)]) void this.#write(one, { key, found })
-    else if (roll < 0.75) void this.#write(peer, { key })
+
+    if (roll < 0.45) {
+      // Two conditional writes race.
+      const rival = pick(random, servers)
+      void this.#write(peer, { key, found })
+      void this.#write(rival, { key, found })
+    } else if (roll < 0.75) void this.#write(peer, { key })
     else if (roll < 0.85) void this.#write(peer, { key, written: absent })
-    else void this.#read(peer, roll < 0.92 ? key : undefined)
+    else if (roll < 0.92) void this.#read(peer, key)
+    else void this.#read(peer, undefined)
   }
 
   /** Reads and lists the keys through every member, and returns all requests of the run. */
   async readEverywhere(): Promise<Request[]> {
     const { ledger, judged, users } = this.#stage
+
     // One voter of two is not a majority. After the loss of the other, the manual tells the admin to run `recover`,
     // which must keep every object.
     const [voter, ...others] = ledger.members().filter(({ capacity }) => capacity > 0)
-    if (voter && others.length === 0 && programOf(voter).components.members.formerPeers().length > 0)
+    const isLastVoter = voter && others.length === 0 && programOf(voter).components.members.formerPeers().length > 0
+    if (isLastVoter) {
       await users.call(voter, 'recovers', (peer, options) => peer.recover({ ...options, acceptLoss: true }))
+    }
+
     const reads = ledger.members().flatMap((peer) =>
       [undefined, ...keys].map(async (key) => {
-        judged.check(
-          checkers.readable,
-          await this.#read(peer, key),
-          `${peer.name} cannot read ${key ?? 'the bucket listing'}`,
-        )
+        const isRead = await this.#read(peer, key)
+        judged.check(checkers.readable, isRead, `${peer.name} cannot read ${key ?? 'the bucket listing'}`)
       }),
     )
     await Promise.all(reads)
@@ -81,24 +89,43 @@ export class BucketWorkload implements Workload {
     const check = (current: ObjectInfo | undefined): void => {
       if (found !== undefined && valueIn(current) !== found) throw refusal
     }
-    const what = `sets the object ${key} to ${written}${found === undefined ? '' : ` if it is ${found}`}`
-    const isDone = await this.#use(peer, what, 'write', async (bucket, { served }, options) => {
-      await using content =
-        written === absent ? undefined : await served.ingestObject(bucket.folder, streamOf(bytes), options)
-      const object = content && { content, mtimeMs: 0, extension: Buffer.from(written) }
-      this.#requests.add(request)
-      const stored = await bucket.write({ key, object, check }).catch((error: unknown) => {
-        const refused = { found: undefined, written: undefined, notFound: found, endMs: history.nowMs }
-        if (error === refusal) Object.assign(request, refused)
-        else if (['NO_ROOM', 'COPIES_UNAVAILABLE'].includes(codeOf(error) ?? '')) this.#requests.delete(request)
-        throw error
-      })
-      request.endMs = history.nowMs
-      this.#known.set(key, written)
-      if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
-    })
+
+    const condition = found === undefined ? '' : ` if it is ${found}`
+    const isDone = await this.#use(
+      peer,
+      `sets the object ${key} to ${written}${condition}`,
+      'write',
+      async (bucket, { served }, options) => {
+        await using content =
+          written === absent ? undefined : await served.ingestObject(bucket.folder, streamOf(bytes), options)
+        const object = content && { content, mtimeMs: 0, extension: Buffer.from(written) }
+
+        this.#requests.add(request)
+        const stored = await bucket.write({ key, object, check }).catch((error: unknown) => {
+          this.#recordFailure(request, error)
+          throw error
+        })
+
+        request.endMs = history.nowMs
+        this.#known.set(key, written)
+        if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
+      },
+    )
+
     const others = ledger.members().filter((other) => other !== peer && other.run?.program && !other.run.clock.asleep)
     if (isDone && others.length > 0) await this.#read(pick(random, others), key)
+  }
+
+  /** A refused write has only observed the key. Some errors mean that nothing was written; after others it is unknown. */
+  #recordFailure(request: Request, error: unknown): void {
+    if (error === refusal) {
+      const endMs = this.#stage.history.nowMs
+      Object.assign(request, { found: undefined, written: undefined, notFound: request.found, endMs })
+      return
+    }
+
+    const code = codeOf(error)
+    if (code === 'NO_ROOM' || code === 'COPIES_UNAVAILABLE') this.#requests.delete(request)
   }
 
   /**
@@ -108,10 +135,12 @@ export class BucketWorkload implements Workload {
    */
   #checkDurable(peer: Peer, object: ObjectInfo): void {
     const { ledger, judged } = this.#stage
-    const givers = programOf(peer)
-      .components.circles.readable.membership.view()
-      .members.filter(({ capacity }) => capacity > 0)
-    const majority = Math.floor(Math.min(programOf(peer).peer.settings.copies, givers.length) / 2) + 1
+    const program = programOf(peer)
+    const { members } = program.components.circles.readable.membership.view()
+    const withSpace = members.filter(({ capacity }) => capacity > 0)
+    const target = Math.min(program.peer.settings.copies, withSpace.length)
+    const majority = Math.floor(target / 2) + 1
+
     ledger.update()
     const copies = new Set([...ledger.holdersOf(object.cid), ...ledger.losersOf(object.cid)]).size
     judged.check(checkers.durable, copies >= majority, `${valueIn(object)} was acknowledged with only ${copies} copies`)
@@ -121,24 +150,26 @@ export class BucketWorkload implements Workload {
   #read(peer: Peer, key: string | undefined): Promise<boolean> {
     const { history, judged } = this.#stage
     const startMs = history.nowMs
-    return this.#use(
-      peer,
-      key ? `gets the object ${key}` : 'lists the bucket',
-      'read',
-      async (bucket, { served }, options) => {
-        const query = { prefix: '', delimiter: '', after: '', limit: keys.length }
-        const objects = key ? [(await bucket.head(key)) as ObjectInfo | undefined] : (await bucket.list(query)).items
-        for (const each of key ? [key] : keys) {
-          const found = valueIn(objects.find((object) => object?.key === each))
-          this.#requests.add({ key: each, found, peer: peer.name, startMs, endMs: history.nowMs })
-          this.#known.set(each, found)
-        }
-        if (!key || !objects[0]) return
-        const content = Buffer.concat(await Array.fromAsync(served.read(bucket.folder, objects[0].cid, options)))
-        const isRight = content.toString().startsWith(`${valueIn(objects[0])} `)
-        judged.check(checkers.readable, isRight, `${peer.name} reads the wrong content for ${valueIn(objects[0])}`)
-      },
-    )
+    const what = key ? `gets the object ${key}` : 'lists the bucket'
+    const keysRead = key ? [key] : keys
+
+    return this.#use(peer, what, 'read', async (bucket, { served }, options) => {
+      const query = { prefix: '', delimiter: '', after: '', limit: keys.length }
+      const objects = key ? [(await bucket.head(key)) as ObjectInfo | undefined] : (await bucket.list(query)).items
+      for (const each of keysRead) {
+        const found = valueIn(objects.find((object) => object?.key === each))
+        this.#requests.add({ key: each, found, peer: peer.name, startMs, endMs: history.nowMs })
+        this.#known.set(each, found)
+      }
+
+      const [object] = objects
+      if (!key || !object) return
+      const chunks = await Array.fromAsync(served.read(bucket.folder, object.cid, options))
+      const isRight = Buffer.concat(chunks)
+        .toString()
+        .startsWith(`${valueIn(object)} `)
+      judged.check(checkers.readable, isRight, `${peer.name} reads the wrong content for ${valueIn(object)}`)
+    })
   }
 
   #use(

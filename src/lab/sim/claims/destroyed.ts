@@ -18,11 +18,15 @@ export function destroyedTexts({ stage, leanTexts }: ClaimsWorkload, claimant: P
   const programs = stage.cluster.running().map(programOf)
   const open = programOf(claimant).folderOf(folder)
   if (!open || programs.length < stage.cluster.peers.length) return new Set()
+
   const keys = programOf(claimant).components.keys.held(open.options.id)
   const isStored = ({ cid, bytes }: Block): boolean => {
     const names = [cid, ...keys.map(({ key }) => key.nameOf(bytes, cid.multihash.digest).cid)]
-    return programs.some((one) => one.folderOf(folder)?.store.has(cid) || names.some((name) => one.store.has(name)))
+    return programs.some(
+      (program) => program.folderOf(folder)?.store.has(cid) || names.some((name) => program.store.has(name)),
+    )
   }
+
   const blocks = leanTexts.map((text) => Block.of(codecs.raw, Buffer.from(text)))
   return new Set(blocks.filter((block) => !isStored(block)).map(({ cid }) => `${cid}`))
 }
@@ -35,7 +39,11 @@ export async function lacksOnlyDestroyed(
 ): Promise<boolean> {
   const open = programOf(peer).folderOf(folder)
   if (!open || !onlyVersions.test(failure)) return false
-  for await (const { cid, isCurrent } of keptIn(open.state.nodes, open.state.state, new Breaks(peer.run!.clock), {}))
-    if (!open.store.has(cid) && (isCurrent || !destroyed.has(`${cid}`))) return false
+
+  const { nodes, state } = open.state
+  for await (const { cid, isCurrent } of keptIn(nodes, state, new Breaks(peer.run!.clock), {})) {
+    if (open.store.has(cid)) continue
+    if (isCurrent || !destroyed.has(`${cid}`)) return false
+  }
   return true
 }

@@ -31,9 +31,8 @@ export type Feature = NonNullable<Features[keyof Features]>
 export const pairPrefix = 'pair: '
 
 export function drawFeatures(random: Random): Features {
-  return Object.fromEntries(
-    Object.entries(options).map(([key, some]) => [key, pick<unknown>(random, some)]),
-  ) as Features
+  const drawn = Object.entries(options).map(([key, choices]) => [key, pick<unknown>(random, choices)])
+  return Object.fromEntries(drawn) as Features
 }
 
 /**
@@ -41,11 +40,17 @@ export function drawFeatures(random: Random): Features {
  * plain folder has no key to print, and the single-survivor test does not use the trash.
  */
 export function pairsOf(used?: ReadonlySet<Feature>): string[] {
-  const groups = Object.values(options).map((some) =>
-    some.filter((one) => one !== undefined && (used?.has(one) ?? true)),
-  )
-  return groups
-    .flatMap((some, at) => some.flatMap((a) => groups.slice(at + 1).flatMap((rest) => rest.map((b) => `${a} + ${b}`))))
-    .filter((pair) => pair !== 'plain + printed key' && pair !== 'trash + single survivor')
-    .map((pair) => pairPrefix + pair)
+  const isUsed = (feature: Feature | undefined): boolean => feature !== undefined && (used?.has(feature) ?? true)
+  const groups = Object.values(options).map((choices) => [...choices].filter(isUsed))
+
+  const pairs: string[] = []
+  for (const [at, group] of groups.entries()) {
+    const laterFeatures = groups.slice(at + 1).flat()
+    for (const first of group) {
+      for (const second of laterFeatures) pairs.push(`${first} + ${second}`)
+    }
+  }
+
+  const possible = pairs.filter((pair) => pair !== 'plain + printed key' && pair !== 'trash + single survivor')
+  return possible.map((pair) => pairPrefix + pair)
 }

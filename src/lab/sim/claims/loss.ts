@@ -2,6 +2,7 @@
 // Destroys those machines, restores with only the means that a user would have, and compares the result with what the
 // users wrote.
 
+import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
@@ -27,31 +28,37 @@ export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: Cl
   const asking = programOf(peer).call(async (local, options) => {
     if (kind === 'risk' || kind === 'risk home') {
       const zone = kind === 'risk' ? undefined : peer.machine.zone
-      return ['nothing', 'access'].includes((await local.overview.risk(undefined, { ...options, zone })).verdict)
+      const { verdict } = await local.overview.risk(undefined, { ...options, zone })
+      return verdict === 'nothing' || verdict === 'access'
     }
+
     if (kind === 'status') {
       await local.folders.scan(name, options).catch(mayFailUnderFaults)
       return (await local.status(options)).findings!.length === 0
     }
+
     const kit = papers.findLast((paper) => paper.kind === 'kit')
     const checked = kit && (await local.kits.check(kit.key, options))
     return checked !== undefined && checked.folders.length > 0 && !checked.unshared
   })
+
   return await asking.catch(() => false)
 }
 
 export async function testClaim(world: World, claims: ClaimsWorkload, claimant: Peer, kind: ClaimKind): Promise<void> {
   const { cluster, faults, history, judged } = world
   const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
+
   const lost = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
   const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
   const destroyed = destroyedTexts(claims, claimant)
   const reader = claims.house.find((peer) => !lost.includes(peer) && canRead(claims, claimant, peer))
-  history.event(
-    `'${kind}' on ${claimant.name} reports that losing ${lost.map((one) => one.name).join(' and ')} is safe`,
-  )
-  const isInTrash =
-    claims.features.trash !== undefined && !reader && kind === 'risk home' && (await trash(world, claims, claimant))
+  const lostNames = lost.map((peer) => peer.name).join(' and ')
+  history.event(`'${kind}' on ${claimant.name} reports that losing ${lostNames} is safe`)
+
+  const triesTrash = claims.features.trash !== undefined && !reader && kind === 'risk home'
+  const isInTrash = triesTrash && (await trash(world, claims, claimant))
+
   for (const peer of lost) {
     faults.gone.add(peer)
     cluster.crash(peer, { power: true })
@@ -59,26 +66,28 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   }
   cluster.fabric.unplugged.clear()
   faults.heal()
+
   // Wait less if the folder is in the trash, because the simulator's trash keeps it for only a minute.
   await cluster.time.run(isInTrash ? 30_000 : 60_000)
-  if (reader && claims.features.trash && files.values().some((texts) => !texts.has(undefined)))
-    await throughTrash(world, claims, reader)
+  const hasFiles = files.values().some((texts) => !texts.has(undefined))
+  if (reader && claims.features.trash && hasFiles) await throughTrash(world, claims, reader)
+
   const survivor = reader ?? (await newMachine(world))
-  const failure = await call(
-    (reader ? reopen(reader) : restore(claims, survivor, isInTrash)).then(() => undefined, sentenceOf),
-  )
+  const restoring = reader ? reopen(reader) : restore(claims, survivor, isInTrash)
+  const failure = await call(restoring.then(() => undefined, sentenceOf))
   await cluster.time.run(reader ? 30_000 : 0)
+
   const hasFailed = failure !== undefined && !(await call(lacksOnlyDestroyed(survivor, failure, destroyed)))
-  const lacking = hasFailed
-    ? failure
-    : await call(lackingOn(claims, survivor, files, kind !== 'kit check').catch(sentenceOf))
+  const hasSnapshots = kind !== 'kit check'
+  const lacking = hasFailed ? failure : await call(lackingOn(claims, survivor, files, hasSnapshots).catch(sentenceOf))
   judged.check(checkerOf(kind), !lacking, `on ${survivor.name}: ${lacking}`)
   for (const pair of pairsOf(claims.used)) judged.add(pair)
 }
 
 export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer): boolean {
   const program = programOf(claimant)
-  return program.folderOf(folder)?.isPrivate ? program.levelOf(peer.peer) !== 'none' : features.secrecy !== 'private'
+  if (program.folderOf(folder)?.isPrivate) return program.levelOf(peer.peer) !== 'none'
+  return features.secrecy !== 'private'
 }
 
 /**
@@ -87,8 +96,10 @@ export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer
  */
 async function trash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
   if (claims.papers.at(-1)?.kind !== 'kit') return false
+
   const removing = users.call(peer, 'removes the folder', ({ folders }, options) => folders.remove(name, options))
   const isRemoved = await cluster.time.until(removing, 600_000)
+
   await cluster.time.run(3_000)
   claims.used.add('trash')
   return isRemoved
@@ -123,9 +134,14 @@ export async function restore(
 ): Promise<void> {
   const paper = papers.at(-1)
   const { kits, folders } = programOf(fresh).peer
+
   if (!paper) throw new Error('no recovery kit or recovery key was printed')
-  if (paper.kind === 'key')
-    return void (await folders.recover(paper.key, folder.root, { from: (holder ?? friend).machine.address }))
+
+  if (paper.kind === 'key') {
+    await folders.recover(paper.key, folder.root, { from: (holder ?? friend).machine.address })
+    return
+  }
+
   const { trash = [] } = await kits.restore(paper.key, restoredInto, { from: holder?.machine.address })
   if (isInTrash && trash.includes(name)) await kits.restore(paper.key, restoredInto, { trash: true })
 }
@@ -139,22 +155,38 @@ export async function lackingOn(
 ): Promise<string | undefined> {
   const open = programOf(peer).folderOf(folder)
   if (!open) return 'the folder is not open after the restore'
+
   const { nodes, state } = open.state
-  const states: [string, typeof state.top, Expected][] = [['the folder', state.top, files]]
-  for (const [label, expected] of hasSnapshots ? claims.snapshots : [])
-    states.push([`the snapshot ${label}`, (await open.kept.snapshots.open(label, {})).top, expected])
-  for (const [where, top, expected] of states)
+  const trees = [{ where: 'the folder', top: state.top, expected: files }]
+  if (hasSnapshots) {
+    for (const [label, expected] of claims.snapshots) {
+      const { top } = await open.kept.snapshots.open(label, {})
+      trees.push({ where: `the snapshot ${label}`, top, expected })
+    }
+  }
+
+  for (const { where, top, expected } of trees) {
     for (const [path, texts] of expected) {
       const item = top && (await nodes.shownAt(top, path.split('/')))?.item
       const cid = item && item.type !== 'folder' ? item.cid : undefined
-      const isRight = [...texts].some((text) =>
-        text === undefined ? !cid : Block.of(codecs.raw, Buffer.from(text)).cid.equals(cid),
-      )
-      if (!isRight)
-        return `${where} has ${cid ?? 'nothing'} at ${path}; expected ${[...texts][0]?.split(' .')[0] ?? 'nothing'}`
+      if (!isAmong(texts, cid)) {
+        const [firstText] = texts
+        const wanted = firstText?.split(' .')[0] ?? 'nothing'
+        return `${where} has ${cid ?? 'nothing'} at ${path}; expected ${wanted}`
+      }
       if (!cid) continue
+
       await programOf(peer).call((_, { signal }) => open.state.fetchAll([cid], { linksOf: () => [], signal }))
       await open.store.get(cid)
     }
+  }
   return undefined
+}
+
+/** True if `cid` is the CID of one of the texts. For both, undefined means that the file is absent. */
+function isAmong(texts: ReadonlySet<string | undefined>, cid: CID | undefined): boolean {
+  return texts.values().some((text) => {
+    if (text === undefined) return !cid
+    return Block.of(codecs.raw, Buffer.from(text)).cid.equals(cid)
+  })
 }

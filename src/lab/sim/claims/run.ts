@@ -40,80 +40,96 @@ export class ClaimsRun {
     this.#world = world
     this.#claims = claims
     this.#work = work
-    for (const name of [
+
+    const names = [
       ...claimKinds.map(checkerOf),
       ...Object.values(checkers),
       inviteChecker,
       survivorChecker,
       ...pairsOf(),
-    ])
-      world.judged.add(name, 0)
+    ]
+    for (const name of names) world.judged.add(name, 0)
   }
 
   async live(steps: number): Promise<void> {
     const { random, cluster, faults } = this.#world
+    const { features } = this.#claims
     const third = Math.ceil(steps / 3)
-    for (const peer of this.#claims.features.disks === 'several disks' ? cluster.peers : [])
-      await this.#runUntilDone(addDisks(this.#world, peer))
+
+    if (features.disks === 'several disks') {
+      for (const peer of cluster.peers) await this.#runUntilDone(addDisks(this.#world, peer))
+    }
     await this.#work(third)
-    if (this.#claims.features.second) await addSecondLaptop(this.#world, this.#claims)
+    if (features.second) await addSecondLaptop(this.#world, this.#claims)
+
     await this.#injectFaults()
     for (let part = 0; part < 2; part++) {
       await this.#work(third)
-      if (this.#claims.features.ending) continue
-      if (random.unit() < 0.4 && (await this.#claim(pick(random, [0, 2_000, 20_000])))) return
+      if (features.ending) continue
+
+      const asksNow = random.unit() < 0.4
+      if (!asksNow) continue
+      const isTested = await this.#claim(pick(random, [0, 2_000, 20_000]))
+      if (isTested) return
     }
+
     cluster.fabric.unplugged.clear()
     faults.heal()
     await cluster.time.run(600_000, () => faults.areAllUp && this.#claims.isIdle)
+
     // Write a file, since machines give no assurances about an empty folder.
     await this.#runUntilDone(this.#claims.edit(this.#claims.laptop))
     const isResolved = await this.#followAdvice()
     await this.#checkSnapshots()
     if (!isResolved || this.#world.judged.findings.length > 0) return
-    if (!(this.#claims.features.ending && (await testSurvivor(this.#world, this.#claims)))) await this.#claim(0)
+
+    const isTested = features.ending && (await testSurvivor(this.#world, this.#claims))
+    if (!isTested) await this.#claim(0)
   }
 
   /** Checks that snapshots keep their files. Skipped after the loss of a disk, which may have had the only copy. */
   async #checkSnapshots(): Promise<void> {
     const { laptop, snapshots, incomplete } = this.#claims
     if (this.#hasLostDisk || snapshots.size === 0) return
-    const listed =
-      (await this.#runUntilDone(Array.fromAsync(programOf(laptop).peer.folders.snapshots(folder.name)))) ?? []
+
+    const listing = programOf(laptop).peer.folders.snapshots(folder.name)
+    const listed = (await this.#runUntilDone(Array.fromAsync(listing))) ?? []
     for (const label of snapshots.keys()) {
-      const found = listed.find((one) => one.label === label)
+      const found = listed.find((snapshot) => snapshot.label === label)
+      const isIntact = found !== undefined && (!found.lostFiles || incomplete.has(label))
       const what = found ? `lacks ${found.lostFiles} files` : 'is gone'
-      this.#world.judged.check(
-        checkers.snapshots,
-        found !== undefined && (!found.lostFiles || incomplete.has(label)),
-        `the snapshot ${label} ${what}`,
-      )
+      this.#world.judged.check(checkers.snapshots, isIntact, `the snapshot ${label} ${what}`)
     }
   }
 
   async #injectFaults(): Promise<void> {
     const { cluster, history, random } = this.#world
     const { features, friend, laptop } = this.#claims
-    for (const { name, machine } of [
-      features.friend === 'friend away' ? friend : [],
-      random.unit() < 0.3 ? laptop : [],
-    ].flat()) {
+
+    const cutOff: Peer[] = []
+    if (features.friend === 'friend away') cutOff.push(friend)
+    if (random.unit() < 0.3) cutOff.push(laptop)
+    for (const { name, machine } of cutOff) {
       history.event(`${name} is cut off`)
       cluster.fabric.unplugged.add(machine)
       cluster.fabric.changed()
     }
+
     if (features.friend === 'friend quits') {
       this.#hasLapsed = features.secrecy === 'private'
       this.#setCapacity(friend, 0)
     }
+
     if (features.sleepers) {
       history.event(`${laptop.name} sleeps`)
       cluster.sleep(laptop)
       cluster.time.schedule(60_000 * random.unit(), () => cluster.wake(laptop))
     }
+
     // Choose a machine to lose an added disk. Exclude the second laptop, which has none.
     const running = cluster.running().filter((peer) => peer !== this.#claims.second?.peer)
     if (features.disks !== 'several disks' || running.length === 0) return
+
     this.#hasLostDisk = true
     loseDisk(this.#world, pick(random, running))
     // Give the periodic disk check time to detect the loss.
@@ -128,13 +144,19 @@ export class ClaimsRun {
     const { cluster, random, users } = this.#world
     await cluster.time.run(afterMs)
     await cluster.time.run(60_000, () => this.#claims.isIdle)
+
     const able = users.awake().filter((peer) => programOf(peer).folderOf(folder))
     if (able.length === 0 || !this.#claims.isIdle) return false
+
     const peer = pick(random, able)
     const first = Math.floor(random.unit() * claimKinds.length)
-    for (const kind of [...claimKinds.slice(first), ...claimKinds.slice(0, first)]) {
-      if (!users.awake().includes(peer) || !(await this.#runUntilDone(isClaimed(this.#claims, peer, kind)))) continue
+    const kinds = [...claimKinds.slice(first), ...claimKinds.slice(0, first)]
+    for (const kind of kinds) {
+      if (!users.awake().includes(peer)) continue
+      const isAssured = await this.#runUntilDone(isClaimed(this.#claims, peer, kind))
+      if (!isAssured) continue
       if (!peer.run?.program) return false
+
       await testClaim(this.#world, this.#claims, peer, kind)
       return true
     }
@@ -146,30 +168,35 @@ export class ClaimsRun {
     const { cluster, judged } = this.#world
     const followed = new Map<string, number>()
     const { laptop, features } = this.#claims
+
     for (;;) {
       await cluster.time.run(calmMs)
       this.#claims.observe(cluster.running())
       const { findings = [], problems = [] } = (await this.#runUntilDone(programOf(laptop).peer.status()))!
-      if (findings.some(({ cause }) => cause === 'offSiteEnded'))
-        judged.check(
-          checkers.lapse,
-          problems.some(({ kind }) => kind === 'copies'),
-          'status lists the end of the off-site copy as a finding, but not as a problem',
-        )
+      if (findings.some(({ cause }) => cause === 'offSiteEnded')) {
+        const isProblem = problems.some(({ kind }) => kind === 'copies')
+        const sentence = 'status lists the end of the off-site copy as a finding, but not as a problem'
+        judged.check(checkers.lapse, isProblem, sentence)
+      }
+
       const [first] = findings
       if (!first) break
+
       // Accept permanently lost content if a disk was lost, or if the folder is lean or partial. In such a folder, an
       // edit destroys the previous content if it has not been replicated yet.
       const mayLose = this.#hasLostDisk || features.use === 'lean' || features.use === 'partial'
       const rounds = followed.get(first.cause) ?? 0
-      if (rounds >= patience && mayLose && first.loss === 'none') return false
-      if (rounds >= patience)
+      if (rounds >= patience) {
+        if (mayLose && first.loss === 'none') return false
         return judged.check(checkers.advice, false, `${first.message}; ${first.mend ?? 'no advice'}`)
+      }
+
       followed.set(first.cause, rounds + 1)
       // If the finding persists, skip ahead an hour, because some work is retried only hourly.
       if (rounds >= patience / 2) cluster.skip(hourMs)
       if (first.remedy) await this.#follow(first)
     }
+
     judged.add(checkers.advice, followed.size)
     await this.#checkQuiet()
     return true
@@ -188,23 +215,29 @@ export class ClaimsRun {
   async #checkQuiet(): Promise<void> {
     const { cluster, judged } = this.#world
     const { laptop, friend } = this.#claims
+    const isExpected = (problem: string): boolean => this.#hasLostDisk && (problem === 'disk' || problem === 'rot')
     let alarms: string[] = []
+
     for (let round = 0; round < patience; round++) {
       const { peer } = programOf(laptop)
       const { problems = [] } = (await this.#runUntilDone(peer.status()))!
       const { findings } = (await this.#runUntilDone(peer.overview.risk(undefined, { zone: laptop.machine.zone })))!
+
+      const unexpected = problems.filter(({ kind }) => !isExpected(kind))
+      const risks = findings.filter(({ severity }) => severity !== 'access')
       alarms = [
-        ...problems.flatMap(({ kind, message }) =>
-          this.#hasLostDisk && (kind === 'disk' || kind === 'rot') ? [] : message,
-        ),
-        ...findings.flatMap((one) => (one.severity === 'access' ? [] : `'risk home' finds ${JSON.stringify(one)}`)),
+        ...unexpected.map(({ message }) => message),
+        ...risks.map((risk) => `'risk home' finds ${JSON.stringify(risk)}`),
       ]
       if (alarms.length === 0) break
       await cluster.time.run(calmMs)
     }
-    if (friend.capacity === 0)
+
+    if (friend.capacity === 0) {
       judged.check(checkers.lapse, !this.#hasLapsed, 'the friend offers no space, but status reports no finding')
-    else judged.check(checkers.quiet, alarms.length === 0, alarms.join('; '))
+    } else {
+      judged.check(checkers.quiet, alarms.length === 0, alarms.join('; '))
+    }
   }
 
   /** Sets the capacity and restarts the peer, since a simulated machine reads its capacity only at startup. */

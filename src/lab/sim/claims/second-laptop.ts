@@ -15,13 +15,16 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
   const { cluster, faults, history, judged } = world
   faults.heal()
   await cluster.time.run(600_000, () => faults.areAllUp && claims.isIdle)
+
   const peer = cluster.add({ zone: claims.laptop.machine.zone })
   history.event(`${claims.laptop.name} invites ${peer.name} with all private folders`)
   const ticket = await cluster.time.until(redeemInvite(claims, peer).catch(sentenceOf), 600_000)
   if (typeof ticket !== 'object') {
     faults.gone.add(peer)
-    return void judged.check(inviteChecker, false, `the second laptop could not join: ${ticket}`)
+    judged.check(inviteChecker, false, `the second laptop could not join: ${ticket}`)
+    return
   }
+
   claims.second = { peer, ticket }
   faults.start(peer)
   const hasFolder = (): boolean => peer.run?.program?.folderOf(folder) !== undefined
@@ -29,6 +32,7 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
     claims.observe(cluster.running())
     await cluster.time.run(1_000, hasFolder)
   }
+
   judged.check(inviteChecker, hasFolder(), `${peer.name} cannot open the folder`)
   claims.used.add('second laptop')
 }

@@ -21,20 +21,27 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   const { cluster, faults, history, judged, random, users } = world
   const { laptop, house, papers } = claims
   const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
+
   const others = house.filter((peer) => peer !== laptop)
   if (others.length === 0 || house.length > claims.settingsOf(laptop).copies!) return false
   const survivor = pick(random, others)
+
   const hasPaper = papers.length > 0 && programOf(laptop).folderOf(folder)!.isPrivate
-  const ways = [canRead(claims, laptop, survivor) ? 'recover' : [], hasPaper ? 'paper' : []].flat()
+  const ways: ('recover' | 'paper')[] = []
+  if (canRead(claims, laptop, survivor)) ways.push('recover')
+  if (hasPaper) ways.push('paper')
   if (ways.length === 0) return false
   const way = pick(random, ways)
+
   if (!(await writeLast(world, claims, survivor))) return false
   const files = claims.expected()
+
   if (way === 'recover') {
     // Start one more write for the power cut to interrupt. It may be lost, but earlier writes must survive.
     upload(programOf(laptop), 'interrupted', Buffer.from('interrupted')).catch(mayFailUnderFaults)
     await cluster.time.run(pick(random, [0, 30, 100, 250]) * random.unit())
   }
+
   history.event(`the power fails, and only ${survivor.name} comes back`)
   for (const peer of house) {
     if (peer !== survivor) faults.gone.add(peer)
@@ -43,10 +50,12 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   }
   await cluster.startAll([survivor])
   await cluster.time.run(60_000)
+
   const reader = way === 'paper' ? await newMachine(world) : survivor
   const recovering = way === 'paper' ? restore(claims, reader, false, survivor) : recover(claims, survivor)
   const failure = await call(recovering.then(() => undefined, sentenceOf))
   await cluster.time.run(way === 'paper' ? 0 : 30_000)
+
   const lacking = failure ?? (await call(lackingOn(claims, reader, files, true).catch(sentenceOf)))
   judged.check(survivorChecker, !lacking, `on ${reader.name} (recovery method: ${way}): ${lacking}`)
   claims.used.add('single survivor')
@@ -59,14 +68,21 @@ async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, sur
   const { laptop, house, features } = claims
   const { voters } = programOf(laptop).components.records.votes.status()
   const isVoted = features.use === 'bucket' && voters.includes(survivor.peer)
+
   if (isVoted && voters.length > 2) {
     // Unplug the other machines, so that every majority includes the survivor.
-    for (const peer of house) if (peer !== laptop && peer !== survivor) cluster.fabric.unplugged.add(peer.machine)
+    for (const peer of house) {
+      if (peer !== laptop && peer !== survivor) cluster.fabric.unplugged.add(peer.machine)
+    }
     cluster.fabric.changed()
     await cluster.time.run(20_000)
   }
-  for (let left = pick(random, [1, 2, 4]); left > 0; left--)
+
+  const edits = pick(random, [1, 2, 4])
+  for (let count = 0; count < edits; count++) {
     await cluster.time.until(claims.edit(laptop, { isCommit: isVoted }), 600_000)
+  }
+
   // Writes that did not need the survivor's vote are guaranteed only once `wait` returns.
   try {
     if (!isVoted) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
@@ -79,7 +95,10 @@ async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, sur
 
 async function recover({ house }: ClaimsWorkload, survivor: Peer): Promise<void> {
   const program = programOf(survivor)
-  for (const { peer } of house) if (peer !== survivor.peer) await program.peer.forget(peer)
+  for (const { peer } of house) {
+    if (peer !== survivor.peer) await program.peer.forget(peer)
+  }
+
   await program.peer.recover({ acceptLoss: true })
   await reopen(survivor)
   await saveInBucket(program, 'after the recovery', Buffer.from('text'))

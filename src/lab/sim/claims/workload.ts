@@ -75,7 +75,9 @@ export class ClaimsWorkload implements Workload {
 
   get house(): Peer[] {
     const { peers } = this.stage.cluster
-    return [...peers.slice(0, peers.indexOf(this.friend)), ...(this.second ? [this.second.peer] : [])]
+    const house = peers.slice(0, peers.indexOf(this.friend))
+    if (this.second) house.push(this.second.peer)
+    return house
   }
 
   get isIdle(): boolean {
@@ -83,24 +85,36 @@ export class ClaimsWorkload implements Workload {
   }
 
   settingsOf(peer: Peer): Partial<Config> {
+    return { copies: 3, 'repair.grace': 40_000, presence: this.#presenceOf(peer) }
+  }
+
+  #presenceOf(peer: Peer): Config['presence'] {
+    if (!this.features.sleepers) return ''
     const isLaptop = peer === this.laptop || peer === this.second?.peer
-    const presence = !this.features.sleepers ? '' : isLaptop ? 'sometimes' : 'always'
-    return { copies: 3, 'repair.grace': 40_000, presence }
+    return isLaptop ? 'sometimes' : 'always'
   }
 
   async prepare(laptop: Peer): Promise<void> {
     const { secrecy, use, nas, friend, disks, sleepers, paper } = this.features
     const capacity = friend === 'friend full' ? fullBytes : 100e9
     await addStorageMachines(this.stage, laptop, 1, { zone: 'cabin', capacity })
-    const role: Role = use === 'mounted' || use === 'bucket' ? 'bare' : use
-    for (const peer of this.house)
-      this.machines.get(peer.name).role = peer === laptop ? role : nas === 'reader' ? 'whole' : 'holder'
-    for (const peer of this.features.names === 'names too long for the NAS' ? this.house.slice(1) : [])
-      this.machines.get(peer.name).disk.files.nameBytesMax = limits.nameBytesMax
-    await programOf(laptop).share({ ...folder, isPrivate: secrecy === 'private' }, role, 30 * dayMs)
-    for (const { peer } of secrecy === 'private' && nas === 'reader' ? this.house.slice(1) : [])
-      await programOf(laptop).peer.folders.grant(name, peer)
-    for (const one of [nas, friend, disks, sleepers]) if (one) this.used.add(one)
+
+    const laptopRole: Role = use === 'mounted' || use === 'bucket' ? 'bare' : use
+    const nasRole: Role = nas === 'reader' ? 'whole' : 'holder'
+    for (const peer of this.house) this.machines.get(peer.name).role = peer === laptop ? laptopRole : nasRole
+
+    if (this.features.names === 'names too long for the NAS') {
+      for (const peer of this.house.slice(1)) this.machines.get(peer.name).disk.files.nameBytesMax = limits.nameBytesMax
+    }
+
+    await programOf(laptop).share({ ...folder, isPrivate: secrecy === 'private' }, laptopRole, 30 * dayMs)
+    if (secrecy === 'private' && nas === 'reader') {
+      for (const { peer } of this.house.slice(1)) await programOf(laptop).peer.folders.grant(name, peer)
+    }
+
+    for (const feature of [nas, friend, disks, sleepers]) {
+      if (feature) this.used.add(feature)
+    }
     if (secrecy !== 'converted') this.used.add(secrecy)
     if (paper === 'no paper') this.used.add(paper)
   }
@@ -113,7 +127,9 @@ export class ClaimsWorkload implements Workload {
     const { random } = this.stage
     const able = awake.filter((peer) => programOf(peer).folderOf(folder) && !this.#busy.has(programOf(peer)))
     if (able.length === 0) return
-    const peer = able.includes(this.laptop) && random.unit() < 0.6 ? this.laptop : pick(random, able)
+
+    const prefersLaptop = able.includes(this.laptop) && random.unit() < 0.6
+    const peer = prefersLaptop ? this.laptop : pick(random, able)
     const program = programOf(peer)
     this.#busy.add(program)
     void this.#act(peer, random.unit()).finally(() => this.#busy.delete(program))
@@ -124,14 +140,16 @@ export class ClaimsWorkload implements Workload {
    * directory, the content is read from there, since a power cut may undo a write.
    */
   expected(peers: readonly Peer[] = this.house): Expected {
-    const all = peers.flatMap((peer) => {
+    const expected: Expected = new Map()
+    for (const peer of peers) {
       const { role, disk } = this.machines.get(peer.name)
-      return Array.from(this.#files.get(peer) ?? [], ([path, texts]) => {
+      for (const [path, texts] of this.#files.get(peer) ?? []) {
         const bytes = disk.bytesAt(`${folder.root}/${path}`)
-        return [path, new Set(hasDirectory(role) ? [bytes && Buffer.from(bytes).toString()] : texts)] as const
-      })
-    })
-    return new Map(all)
+        const onDisk = bytes && Buffer.from(bytes).toString()
+        expected.set(path, new Set(hasDirectory(role) ? [onDisk] : texts))
+      }
+    }
+    return expected
   }
 
   async convert(): Promise<void> {
@@ -157,40 +175,66 @@ export class ClaimsWorkload implements Workload {
     const { random, users, history } = this.stage
     const files: Expected = this.#files.get(peer) ?? new Map()
     this.#files.set(peer, files)
-    const number = pick(random, isCommit && this.features.names ? [1, 2] : [1, 2, 3])
-    const long = peer === this.laptop && number === 3 ? this.features.names : undefined
-    if (long) this.used.add(long)
-    const path = `${selected}/${`${peer.name}-${number}`.padEnd(long ? limits.nameUnitsMax : 0, '文')}`
+
+    const { path, isLong } = this.#pickPath(peer, { isCommit })
     const isDeleted = !isCommit && files.has(path) && random.unit() < 0.2
-    const text = isDeleted ? undefined : `text ${++this.#count} `.padEnd(pick(random, [300, 5_000, 20_000]), '.')
+    const text = isDeleted ? undefined : this.#newText()
     const what = text ? `writes ${text.split(' .')[0]} to ${path}` : `deletes ${path}`
+
     const { role, disk } = this.machines.get(peer.name)
-    files.set(path, (files.get(path) ?? new Set([undefined])).add(text))
+    const possible = files.get(path) ?? new Set([undefined])
+    files.set(path, possible.add(text))
     if (peer === this.laptop) this.used.add(this.features.use)
     if (text && isLean(role)) this.leanTexts.push(text)
+
     if (hasDirectory(role)) {
       history.event(`${peer.name} ${what}`)
-      return void (text ? disk.write(path, text, { isPrivate: false }) : disk.remove(path))
+      if (text) disk.write(path, text, { isPrivate: false })
+      else disk.remove(path)
+      return
     }
-    // Long names are uploaded, since S3 would escape them and a mount would refuse them.
-    const write = long ? upload : this.features.use === 'bucket' ? saveInBucket : saveInMount
-    const isDone = await users.run(peer, what, (program) =>
-      text
-        ? write(program, path, Buffer.from(text))
-        : program.call(({ folders }, options) => folders.delete(name, path, options)),
-    )
+
+    const isDone = await users.run(peer, what, (program) => {
+      if (!text) return program.call(({ folders }, options) => folders.delete(name, path, options))
+
+      // Long names are uploaded, since S3 would escape them and a mount would refuse them.
+      if (isLong) return upload(program, path, Buffer.from(text))
+      const save = this.features.use === 'bucket' ? saveInBucket : saveInMount
+      return save(program, path, Buffer.from(text))
+    })
+
     // Only the new text is possible now, unless an earlier write failed: that write may still be applied later.
     if (isDone && files.get(path)!.size <= 2) files.set(path, new Set([text]))
+  }
+
+  /** Each user has three files. With the `names` feature, the laptop's third file has the longest possible name. */
+  #pickPath(peer: Peer, { isCommit }: { isCommit: boolean }): { path: string; isLong: boolean } {
+    const { names } = this.features
+    const numbers = isCommit && names ? [1, 2] : [1, 2, 3]
+    const number = pick(this.stage.random, numbers)
+    const path = `${peer.name}-${number}`
+    if (!names || peer !== this.laptop || number !== 3) return { path: `${selected}/${path}`, isLong: false }
+
+    this.used.add(names)
+    return { path: `${selected}/${path.padEnd(limits.nameUnitsMax, '文')}`, isLong: true }
+  }
+
+  #newText(): string {
+    this.#count++
+    const length = pick(this.stage.random, [300, 5_000, 20_000])
+    return `text ${this.#count} `.padEnd(length, '.')
   }
 
   #act(peer: Peer, roll: number): Promise<unknown> {
     const { secrecy, snapshots, locks, paper } = this.features
     const isPrivate = programOf(peer).folderOf(folder)!.isPrivate
+
     if (peer === this.laptop && roll < 0.25) {
       if (secrecy === 'converted' && !isPrivate && this.#count > 1) return this.convert()
       if (paper === 'kit' && this.papers.length === 0) return this.print('kit')
       if (paper === 'printed key' && isPrivate && this.papers.length === 0) return this.print('key')
     }
+
     if (snapshots && roll > 0.85) return this.#snapshot(peer, 'snapshots')
     if (locks && roll > 0.7 && roll <= 0.85) return this.#snapshot(peer, 'locks')
     return this.edit(peer)
@@ -200,16 +244,17 @@ export class ClaimsWorkload implements Workload {
     const label = `s${++this.#count}`
     const files = this.expected([peer])
     const lockMs = feature === 'locks' ? Math.round(peer.run!.clock.nowMs()) + 40 * dayMs : undefined
-    const isDone = await this.stage.users.call(
-      peer,
-      `takes the ${lockMs ? 'locked ' : ''}snapshot ${label}`,
-      async ({ folders }, options) => {
-        if ((await folders.snapshot(name, label, { ...options, lockMs })).lostFiles) this.incomplete.add(label)
-      },
-    )
+    const what = lockMs ? `takes the locked snapshot ${label}` : `takes the snapshot ${label}`
+
+    const isDone = await this.stage.users.call(peer, what, async ({ folders }, options) => {
+      const { lostFiles } = await folders.snapshot(name, label, { ...options, lockMs })
+      if (lostFiles) this.incomplete.add(label)
+    })
     if (!isDone) return
+
     this.snapshots.set(label, files)
     this.used.add(feature)
+
     // Edit afterwards, so that some content exists only in the snapshot.
     await this.edit(peer)
   }
@@ -220,21 +265,28 @@ export function upload(program: PeerProgram, path: string, bytes: Uint8Array): P
 }
 
 export function saveInBucket(program: PeerProgram, key: string, bytes: Uint8Array): Promise<unknown> {
-  const folders = new Map([program.folderOf(folder)!.options.id, name].map((one) => [one, true]))
+  const { id } = program.folderOf(folder)!.options
+  const folders = new Map([
+    [id, true],
+    [name, true],
+  ])
   return putObject(program, { bucket: name, folders }, key, bytes)
 }
 
 function saveInMount(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {
   const block = Block.of(codecs.raw, bytes)
   const stored = { cid: `${block.cid}`, sizeBytes: bytes.length, dagBytes: bytes.length }
+
   return program.call((_, { signal }) =>
     program.online.folders!.write(name, signal, async (open) => {
       using lease = open.store.lease('changes of a mount')
       await using writer = open.store.writer(lease)
       await writer.put(block)
       await writer.flush({ signal })
+
       const { entries } = await lookUp({ nodes: open.state.nodes, state: open.state.state, isFrozen: false }, path)
-      const before = entries.find(([name]) => name === path.split('/').at(-1))?.[1].tag ?? null
+      const fileName = path.split('/').at(-1)
+      const before = entries.find(([name]) => name === fileName)?.[1].tag ?? null
       await commitChanges(open, [{ path, before, now: { type: 'file', mode: 0o644, mtimeMs: 1e12, stored } }], signal)
     }),
   )

@@ -5,7 +5,7 @@ import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'
 import { hasDirectory } from '../peer/machines.ts'
-import { programOf } from '../peer/program.ts'
+import { type Peer, programOf } from '../peer/program.ts'
 import { bytesOn } from '../rights/disks.ts'
 import { Needles } from '../rights/needles.ts'
 import { type ConversionWorkload, converted, mark } from './workload.ts'
@@ -27,40 +27,52 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
   const { stage, machines, disks, writes } = workload
   const members = stage.ledger.members()
   workload.observe(members)
-  for (const peer of members) {
-    const { conversions, plain, private: folders } = programOf(peer).online.folders!
-    const left = [
-      ...folders.all().flatMap(({ id }) => conversions.obstacleOf(id) ?? []),
-      ...plain.all().map(() => 'open'),
-    ]
-    judged.check('the conversion ends', left.length === 0, () => `${peer.name}: ${JSON.stringify(left)}`)
-    // Skip the check if this peer has plain copies in custody. That is allowed, because a holder ignores a release
-    // that, by its own clock, is more than an hour older than the copy.
-    const isInCustody = programOf(peer)
-      .store.pins.names('custody/group/')
-      .some((name) => !name.includes('/private-'))
-    for (const { name, block } of isInCustody ? [] : writes)
-      judged.check('plain copies go', !peer.disk.blocks.holds(block.cid), `${peer.name} has ${name} unencrypted`)
-  }
+  for (const peer of members) checkPlainFolderIsGone(workload, peer, judged)
+
   const users = members.filter(({ name }) => machines.get(name).role !== 'holder')
   const open = users.map((peer) => programOf(peer).folderOf(converted))
-  const isSame = open.every((one) => one?.isPrivate && one.state.root === open[0]!.state.root)
-  if (!judged.check('all go on in one private folder', isSame, `states: ${open.map((one) => one?.state.root)}`)) return
+  const isSame = open.every((folder) => folder?.isPrivate && folder.state.root === open[0]!.state.root)
+  const roots = open.map((folder) => folder?.state.root)
+  if (!judged.check('all go on in one private folder', isSame, `states: ${roots}`)) return
+
   const files = await new Dags((cid) => disks.get(cid)?.bytes).filesOf(open[0]!.state.state.top)
   for (const { name, text, block, author, isOnDisk, isAcknowledged } of writes) {
-    if (!isAcknowledged || (isOnDisk && !machines.get(author.name).disk.owed.has(text))) continue
+    const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
+    if (!isOwed) continue
     const isKept = files.some(({ cid }) => cid.equals(block.cid))
     judged.check('conversion loses no write', isKept, `${name}, written by ${author.name}, is not in the folder`)
   }
-  const labels = (await open[0]!.kept.snapshots.list()).map(({ snapshot }) => snapshot.label)
-  for (const label of workload.snapshots)
+
+  const snapshots = await open[0]!.kept.snapshots.list()
+  const labels = snapshots.map(({ snapshot }) => snapshot.label)
+  for (const label of workload.snapshots) {
     judged.check('conversion loses no snapshot', labels.includes(label), `the snapshot ${label} is missing`)
+  }
+
   for (const [at, peer] of users.entries()) {
     const { role, disk } = machines.get(peer.name)
     const wrong = hasDirectory(role) ? [...(await differencesOf(open[at]!, disk)), ...disk.inventions] : []
     judged.check('directories go on as they were', wrong.length === 0, `${peer.name}: ${wrong.join('; ')}`)
+
     const failure = await programOf(peer).readAll(converted, files)
     judged.check('converted versions can be read', failure === undefined, `${peer.name}: ${failure}`)
+  }
+}
+
+function checkPlainFolderIsGone({ writes }: ConversionWorkload, peer: Peer, judged: Judged): void {
+  const { online, store } = programOf(peer)
+  const { conversions, plain, private: folders } = online.folders!
+  const obstacles = folders.all().flatMap(({ id }) => conversions.obstacleOf(id) ?? [])
+  const left = [...obstacles, ...plain.all().map(() => 'open')]
+  judged.check('the conversion ends', left.length === 0, () => `${peer.name}: ${JSON.stringify(left)}`)
+
+  // Skip the check if this peer has plain copies in custody. That is allowed, because a holder ignores a release that,
+  // by its own clock, is more than an hour older than the copy.
+  const isInCustody = store.pins.names('custody/group/').some((name) => !name.includes('/private-'))
+  if (isInCustody) return
+
+  for (const { name, block } of writes) {
+    judged.check('plain copies go', !peer.disk.blocks.holds(block.cid), `${peer.name} has ${name} unencrypted`)
   }
 }
 
@@ -72,20 +84,25 @@ export function searchPlaintext({ stage, writes, messages }: ConversionWorkload,
   const all = new Needles<string>()
   const later = new Needles<string>()
   all.add(mark, 'a name or content')
-  for (const { name, text, block, isPrivate } of writes)
-    for (const needles of isPrivate ? [all, later] : [all]) {
+  for (const { name, text, block, isPrivate } of writes) {
+    const needleSets = isPrivate ? [all, later] : [all]
+    for (const needles of needleSets) {
       needles.add(text.slice(0, 40), name)
       needles.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
     }
-  const look = (checker: string, needles: Needles<string>, where: string, bytes: Uint8Array): void => {
+  }
+
+  const search = (checker: string, needles: Needles<string>, where: string, bytes: Uint8Array): void => {
     const [found] = needles.find(bytes)
     judged.check(checker, found === undefined, () => `${found} is in ${where}`)
   }
+
   const onStorage = 'storage machines see nothing of a converted folder'
   for (const { to, bytes } of messages) {
-    look('no message shows a write after the conversion', later, `a message to ${to.name}`, bytes)
-    if (stage.storage.has(to)) look(onStorage, all, `a message to ${to.name}`, bytes)
+    search('no message shows a write after the conversion', later, `a message to ${to.name}`, bytes)
+    if (stage.storage.has(to)) search(onStorage, all, `a message to ${to.name}`, bytes)
   }
-  for (const peer of stage.storage.keys())
-    for (const [where, bytes] of bytesOn(peer)) look(onStorage, all, `${peer.name}: ${where}`, bytes)
+  for (const peer of stage.storage.keys()) {
+    for (const [where, bytes] of bytesOn(peer)) search(onStorage, all, `${peer.name}: ${where}`, bytes)
+  }
 }

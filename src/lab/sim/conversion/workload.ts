@@ -50,29 +50,38 @@ export class ConversionWorkload implements Workload {
     const { cluster, random } = this.stage
     const program = programOf(first)
     const others = cluster.peers.slice(1)
+
     if (this.#options.storageMachines > 0) {
-      for (const { peer } of others) if (random.unit() < 0.7) await program.peer.role(peer, 'member')
+      for (const { peer } of others) {
+        if (random.unit() < 0.7) await program.peer.role(peer, 'member')
+      }
       await addStorageMachines(this.stage, first, this.#options.storageMachines)
     }
+
     await program.share(converted, this.machines.get(first.name).role, 365 * dayMs)
   }
 
   started(peer: Peer): void {
-    peer.machine.tap = (bytes) => void this.messages.push({ to: peer, bytes: bytes.slice() })
+    peer.machine.tap = (bytes) => {
+      this.messages.push({ to: peer, bytes: bytes.slice() })
+    }
   }
 
   observe(members: readonly Peer[]): void {
     this.machines.open(members)
     for (const peer of members) this.disks.learn(programOf(peer).components.ledger.all())
     this.disks.update()
+
     const { cluster, judged } = this.stage
     // Do not count lean machines towards `wasReplicated`, because they store blocks only temporarily.
     const able = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
     for (const write of this.writes) {
       const { cid } = write.block
-      const holders = cluster.peers.filter((peer) => peer.disk.blocks.holds(cid) || this.disks.namesOn(peer, cid)[0])
-      write.wasReplicated ||= able.filter(({ disk }) => disk.blocks.holds(cid)).length >= 3
+      const plainCopies = able.filter(({ disk }) => disk.blocks.holds(cid)).length
+      if (plainCopies >= 3) write.wasReplicated = true
       if (!write.wasReplicated) continue
+
+      const holders = cluster.peers.filter((peer) => peer.disk.blocks.holds(cid) || this.disks.namesOn(peer, cid)[0])
       const sentence = (): string => `${write.name} is only on [${holders.map(({ name }) => name)}]`
       judged.check('plain copies outlast the making of encrypted ones', holders.length >= 3, sentence)
     }
@@ -81,17 +90,27 @@ export class ConversionWorkload implements Workload {
   step(awake: readonly Peer[]): void {
     const { random, users, ledger } = this.stage
     const roll = random.unit()
-    if (roll < 0.75) this.edit(pick(random, ledger.members()))
-    if (roll < 0.75 || awake.length === 0) return
+    if (roll < 0.75) {
+      this.edit(pick(random, ledger.members()))
+      return
+    }
+    if (awake.length === 0) return
+
     const peer = pick(random, awake)
-    if (roll < 0.93 || !programOf(peer).folderOf(converted))
-      return void users.run(peer, 'collects', (program) => program.peer.gc())
-    const label = `${mark}-${++this.#snapshotCount}`
-    void users
-      .call(peer, `takes the snapshot ${label}`, ({ folders }, options) =>
-        folders.snapshot(converted.name, label, options),
-      )
-      .then((isTaken) => isTaken && this.snapshots.push(label))
+    if (roll >= 0.93 && programOf(peer).folderOf(converted)) this.#takeSnapshot(peer)
+    else void users.run(peer, 'collects', (program) => program.peer.gc())
+  }
+
+  #takeSnapshot(peer: Peer): void {
+    this.#snapshotCount++
+    const label = `${mark}-${this.#snapshotCount}`
+
+    const taking = this.stage.users.call(peer, `takes the snapshot ${label}`, ({ folders }, options) =>
+      folders.snapshot(converted.name, label, options),
+    )
+    void taking.then((isTaken) => {
+      if (isTaken) this.snapshots.push(label)
+    })
   }
 
   /** Makes one random edit. Users also edit a directory while the program is not running. */
@@ -103,17 +122,39 @@ export class ConversionWorkload implements Workload {
     const roll = random.unit()
     const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!open || random.unit() < 0.85)
     if (role === 'holder' || !(isOnDisk || open)) return
+
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
-    const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
-    const path = short.replace(/[^/]+/g, (one) => `${mark}-${one}`)
-    const did = (what: string): void => history.end(history.begin(peer.name, what))
-    if (roll > 0.9 && isOnDisk && short !== name) return void (disk.remove(path) && did(`deletes ${short}`))
-    const text = `${mark} ${name} `.padEnd(random.unit() < 0.15 ? 20_000 : 300, '.')
+    const isNewPath = roll < 0.5 || (isOnDisk && isLean(role))
+    const short = isNewPath ? name : pick(random, commonPaths)
+    const path = short.replace(/[^/]+/g, (part) => `${mark}-${part}`)
+    const log = (what: string): void => history.end(history.begin(peer.name, what))
+
+    if (roll > 0.9 && isOnDisk && !isNewPath) {
+      if (disk.remove(path)) log(`deletes ${short}`)
+      return
+    }
+
+    const length = random.unit() < 0.15 ? 20_000 : 300
+    const text = `${mark} ${name} `.padEnd(length, '.')
     const block = Block.of(codecs.raw, Buffer.from(text))
-    const facts = { isPrivate: open?.isPrivate === true, isOnDisk, isAcknowledged: isOnDisk, wasReplicated: false }
-    const write: Write = { name, text, block, author: peer, ...facts }
+    const isPrivate = open?.isPrivate === true
+    const write: Write = {
+      name,
+      text,
+      block,
+      author: peer,
+      isPrivate,
+      isOnDisk,
+      isAcknowledged: isOnDisk,
+      wasReplicated: false,
+    }
     this.writes.push(write)
-    if (isOnDisk) return void (disk.write(path, text, { isPrivate: false }) && did(`writes ${name} to ${short}`))
+
+    if (isOnDisk) {
+      if (disk.write(path, text, { isPrivate: false })) log(`writes ${name} to ${short}`)
+      return
+    }
+
     void users.run(peer, `puts ${name} to ${short}`, async (program) => {
       await program.put(converted, path, block.bytes)
       write.isAcknowledged = true

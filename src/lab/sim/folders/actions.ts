@@ -58,7 +58,8 @@ export class UserActions {
 
   #write(disk: UserDisk, path: string, mtimeMs?: number): string | false {
     const text = `text ${String(++this.#written).padStart(5, '0')}`
-    return disk.write(path, text, { isPrivate: this.#random.unit() < 0.2, mtimeMs }) && `writes '${text}' to ${path}`
+    const isPrivate = this.#random.unit() < 0.2
+    return disk.write(path, text, { isPrivate, mtimeMs }) && `writes '${text}' to ${path}`
   }
 
   #rename(disk: UserDisk, from: string, to: string): string | false {
@@ -88,27 +89,34 @@ export class UserActions {
   /** Deletes a file, and creates another with the same size and timestamp. Some disks give it the same file ID too. */
   #reuseId(disk: UserDisk, path: string): string | false {
     const mtimeMs = disk.files.nodeAt(`${disk.root}/${path}`)?.mtimeMs
-    return all(this.#remove(disk, path), this.#write(disk, pathIn(parentOf(path), `new ${this.#written}`), mtimeMs))
+    const removed = this.#remove(disk, path)
+    const written = this.#write(disk, pathIn(parentOf(path), `new ${this.#written}`), mtimeMs)
+    return all(removed, written)
   }
 
   #open({ files, root }: UserDisk, path: string): string | false {
     const place = `${root}/${path}`
     const forMs = Math.round(this.#random.unit() * openMsMax)
     if (files.nodeAt(place)?.kind !== 'file') return false
+
     files.openFiles.add(place)
     this.#time.schedule(forMs, () => files.openFiles.delete(place))
     return `opens ${path} for ${forMs} ms`
   }
 
   #newPath(): string {
-    return Array.from({ length: pick(this.#random, [1, 2, 2]) }, () => pick(this.#random, this.#names)).join('/')
+    const depth = pick(this.#random, [1, 2, 2])
+    return Array.from({ length: depth }, () => pick(this.#random, this.#names)).join('/')
   }
 
   #existing(disk: UserDisk, kind?: 'file' | 'folder'): string {
-    const found = [...disk.tree].filter(
-      ([path, cid]) => path !== 'keep' && !isTemporary(path) && kind !== (cid ? 'folder' : 'file'),
-    )
-    return pick(this.#random, found)?.[0] ?? this.#newPath()
+    const paths: string[] = []
+    for (const [path, cid] of disk.tree) {
+      if (path === 'keep' || isTemporary(path)) continue
+      const found = cid ? 'file' : 'folder'
+      if (kind === undefined || kind === found) paths.push(path)
+    }
+    return pick(this.#random, paths) ?? this.#newPath()
   }
 }
 

@@ -16,40 +16,35 @@ const same = 'all have the same'
 export async function checkDisks({ stage, machines }: DisksWorkload, judged: Judged): Promise<void> {
   const members = stage.ledger.members()
   const roots = new Set(members.map((peer) => programOf(peer).folderOf(machines.folder)?.state.root))
-  if (
-    !judged.check(
-      same,
-      roots.size === 1 && !roots.has(undefined),
-      `the folder is not open with the same state on all members (${roots.size} distinct states)`,
-    )
-  )
-    return
+  const isSame = roots.size === 1 && !roots.has(undefined)
+  const sentence = `the folder is not open with the same state on all members (${roots.size} distinct states)`
+  if (!judged.check(same, isSame, sentence)) return
+
   const owed = new Set(members.flatMap(({ name }) => [...machines.get(name).disk.owed]))
   for (const peer of members) {
     const { name } = peer
     const program = programOf(peer)
     const folder = program.folderOf(machines.folder)!
     const { disk } = machines.get(name)
-    judged.check(
-      same,
-      folder.state.done === folder.state.root,
-      `${name} has not applied the folder's state to its directory`,
-    )
+
+    const isApplied = folder.state.done === folder.state.root
+    judged.check(same, isApplied, `${name} has not applied the folder's state to its directory`)
     judged.add(same, disk.tree.size)
     for (const difference of await differencesOf(folder, disk)) judged.check(same, false, `${name} ${difference}`)
+
     // Expect one proven copy per member, because every machine here is a preferred holder of the folder.
     const [status] = await Array.fromAsync(program.peer.folders.status(machines.folder.name))
     const { state, copies } = status!.replication!
-    judged.check(
-      'all copies are proven',
-      state === 'safe' && copies >= members.length,
-      `${name} reports '${state}' with ${copies} copies`,
-    )
+    const isProven = state === 'safe' && copies >= members.length
+    judged.check('all copies are proven', isProven, `${name} reports '${state}' with ${copies} copies`)
+
     const kept = new Set<string>()
-    for await (const cid of contentsSince(folder.state.nodes, undefined, folder.state.state))
+    for await (const cid of contentsSince(folder.state.nodes, undefined, folder.state.state)) {
       kept.add(Buffer.from(peer.disk.blocks.read(cid) ?? []).toString())
-    for (const text of owed)
+    }
+    for (const text of owed) {
       judged.check('no text is lost', kept.has(text), `${name} has no file or version with '${text}'`)
+    }
   }
 }
 
@@ -66,26 +61,37 @@ export async function differencesOf(
 ): Promise<string[]> {
   const { missing, why } = disk.status()
   const { tree, files } = user
-  const [sentences, extra]: [string[], Set<string>] = [[], new Set(tree.keys())]
+  const extra = new Set(tree.keys())
   const all = await Array.fromAsync(wantedBetween(state.nodes, undefined, state.state.top))
-  const isThere = ({ path, item }: Wanted): boolean =>
-    tree.get(user.normalized(path)) === (item?.type === 'folder' ? null : `${item?.cid}`)
+
+  const isThere = ({ path, item }: Wanted): boolean => {
+    const expected = item?.type === 'folder' ? null : `${item?.cid}`
+    return tree.get(user.normalized(path)) === expected
+  }
   const occupied = new Set(all.filter(isThere).map(({ path }) => files.keyOf(path)))
   const unstorable = new Set<string>()
-  let lacks = false
+  const isUnstorable = (path: string): boolean =>
+    occupied.has(files.keyOf(path)) ||
+    Boolean(files.personality.refusalOf(nameOf(path))) ||
+    unstorable.has(parentOf(path))
+
+  const sentences: string[] = []
+  let lacksFiles = false
   for (const wanted of all) {
     const { path, item } = wanted
-    extra.delete(user.normalized(path))
+    const onDisk = user.normalized(path)
+    extra.delete(onDisk)
     if (isThere(wanted)) continue
-    lacks = true
+
+    lacksFiles = true
     const isLost = item?.type === 'file' && lost.has(`${item.cid}`)
-    if (occupied.has(files.keyOf(path)) || files.personality.refusalOf(nameOf(path)) || unstorable.has(parentOf(path)))
-      unstorable.add(path)
-    else if (!isLost)
-      sentences.push(`${tree.has(user.normalized(path)) ? 'has the wrong content at' : 'lacks'} ${path}`)
+    if (isUnstorable(path)) unstorable.add(path)
+    else if (!isLost) sentences.push(tree.has(onDisk) ? `has the wrong content at ${path}` : `lacks ${path}`)
   }
-  sentences.push(...extra.values().map((path) => `has ${path} on disk, but not in the folder's state`))
-  if (lacks !== missing.files > 0 || why)
+  for (const path of extra) sentences.push(`has ${path} on disk, but not in the folder's state`)
+
+  const reportsMissing = missing.files > 0
+  if (lacksFiles !== reportsMissing || why)
     sentences.push(`reports ${missing.files} missing files: ${why ?? missing.why}`)
   return sentences
 }
@@ -95,7 +101,8 @@ export function checkReports({ stage, machines }: DisksWorkload, judged: Judged)
   for (const { name } of stage.ledger.members()) {
     const { inventions, checked } = machines.get(name).disk
     judged.add(checker, checked)
-    for (const what of checked === 0 ? ['nothing'] : inventions)
-      judged.check(checker, false, `${name} reported ${what}`)
+
+    const wrongReports = checked === 0 ? ['nothing'] : inventions
+    for (const what of wrongReports) judged.check(checker, false, `${name} reported ${what}`)
   }
 }

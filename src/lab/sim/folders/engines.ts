@@ -50,6 +50,7 @@ export class Engines {
     const log = (name: string): typeof silentLog =>
       isVerbose ? lineLog('debug', (line) => this.log.push(`${seconds(this.time.nowMs)} ${name} ${line}`)) : silentLog
     this.cluster = new Cluster({ start: (ports) => this.#open(ports), log }, { seed, zones: 1 })
+
     const writings: Writings = new Map()
     const ports = { clock: new PeerClock(this.time), random: this.cluster.random, log: silentLog }
     this.machines = personalities.map((personality) => ({
@@ -87,26 +88,31 @@ export class Engines {
 
   /** Every machine merges the state of every other. */
   async exchange(): Promise<void> {
-    for (const into of this.machines) for (const from of this.machines) await this.merge(into, from)
+    for (const into of this.machines) {
+      for (const from of this.machines) await this.merge(into, from)
+    }
   }
 
   /** Reads a block from any machine's store. */
   bytesOf(cid: CID): Uint8Array | undefined {
-    return this.machines
-      .values()
-      .map(({ peer }) => peer.disk.blocks.read(cid))
-      .find(Boolean)
+    for (const { peer } of this.machines) {
+      const bytes = peer.disk.blocks.read(cid)
+      if (bytes) return bytes
+    }
+    return undefined
   }
 
   async #open(ports: MachinePorts): Promise<Engine> {
     const { name, clock, log } = ports
     const user = this.machines.find(({ peer }) => peer.name === name)!.disk
     user.attach(ports)
+
     const store = await ports.openStore(linksOf, (path) => user.bytesAt(path))
     const writer = `${name}~1`
     const deps = { store, clock, log, fetcher: this.#fetcherFor(store), sources: () => [], isSafe: async () => true }
     const state = await SharedState.open(deps, { id: 'folder', writer })
     if (this.#firstState) await state.join(this.#firstState)
+
     const disk = await user.open(
       { state, store, table: ports.table('folders') },
       {
@@ -117,6 +123,7 @@ export class Engines {
         passed: { expiredBeforeMs: (periodMs) => clock.nowMs() - periodMs },
       },
     )
+
     const loops = disk.workers.map((worker) => new WorkerLoop({ worker, clock, log }))
     for (const loop of loops) loop.start()
     const stop = async (): Promise<void> => {
@@ -131,12 +138,14 @@ export class Engines {
       const bytes = this.bytesOf(cid)
       return bytes ? Block.of(cid.code, new Uint8Array(bytes)) : await store.get(cid)
     }
+
     const keep = async (blocks: AsyncIterable<Block> | Block[]): Promise<void> => {
       using lease = store.lease('fetch')
       await using writer = store.writer(lease)
       for await (const block of blocks) await writer.put(block)
       await writer.flush()
     }
+
     const session: Pick<FetchSession, 'get' | 'fetchAll' | typeof Symbol.asyncDispose> = {
       get: async (cid) => await keep([await read(cid)]).then(() => store.get(cid)),
       fetchAll: (cids) => keep(walkDag({ get: read }, [...cids])),

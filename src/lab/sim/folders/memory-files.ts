@@ -8,6 +8,7 @@ import type { Capabilities } from '../../../content/files/system/capabilities.ts
 import { fileIdOf } from '../../../content/files/system/file-id.ts'
 import type { FileStat, UserFiles } from '../../../folders/disk/fs/user-files.ts'
 import { nameOf, parentOf } from '../../../folders/disk/index/file-index.ts'
+import { pick } from '../random.ts'
 import { type MemoryNode, type MemoryTree, processOf } from './memory-process.ts'
 import { FileIds, ideal, type Personality } from './personalities.ts'
 
@@ -90,6 +91,7 @@ export class MemoryFiles implements MemoryTree {
     this.makeFoldersAbove(path)
     const old = this.nodeAt(path)
     if (old?.kind === 'folder') this.delete(path)
+
     const { id, bornMs } = old?.kind === kind ? old : this.#identity()
     this.#cached.set(bytes, this.#clock.nowMs())
     this.#set(path, { kind, bytes, mode, ...this.#times(), id, bornMs, device: this.deviceOf(path) })
@@ -136,11 +138,14 @@ export class MemoryFiles implements MemoryTree {
     const to = this.#newPath(target)
     const { changedMs } = this.#times()
     const moved = this.personality.fileIds === 'positional' ? { id: this.#identity().id } : {}
-    const renamed = [...this.#nodes].flatMap(([path, node]): [string, MemoryNode][] => {
-      if (!isWithin(path, from)) return isWithin(path, replaced) ? [] : [[path, node]]
-      return [[to + path.slice(from.length), path === from ? { ...node, ...moved, changedMs } : node]]
-    })
-    this.#change(new Map(renamed), [from, to])
+
+    const renamed = new Map<string, MemoryNode>()
+    for (const [path, node] of this.#nodes) {
+      if (path === from) renamed.set(to, { ...node, ...moved, changedMs })
+      else if (isWithin(path, from)) renamed.set(to + path.slice(from.length), node)
+      else if (!isWithin(path, replaced)) renamed.set(path, node)
+    }
+    this.#change(renamed, [from, to])
   }
 
   /** Swaps the entries at two paths atomically. */
@@ -148,12 +153,16 @@ export class MemoryFiles implements MemoryTree {
     const a = this.#spelt(first)
     const b = this.#spelt(second)
     const { changedMs } = this.#times()
-    const swapped = Array.from(this.#nodes, ([path, node]): [string, MemoryNode] => {
-      const [from, to] = isWithin(path, a) ? [a, b] : [b, a]
-      if (!isWithin(path, from)) return [path, node]
-      return [to + path.slice(from.length), path === from ? { ...node, changedMs } : node]
-    })
-    this.#change(new Map(swapped), [a, b])
+
+    const swapped = new Map<string, MemoryNode>()
+    for (const [path, node] of this.#nodes) {
+      if (path === a) swapped.set(b, { ...node, changedMs })
+      else if (isWithin(path, a)) swapped.set(b + path.slice(a.length), node)
+      else if (path === b) swapped.set(a, { ...node, changedMs })
+      else if (isWithin(path, b)) swapped.set(a + path.slice(b.length), node)
+      else swapped.set(path, node)
+    }
+    this.#change(swapped, [a, b])
   }
 
   /** Unmounts the disk at a path, leaving an empty directory if `leaves`. Returns a function that mounts it again. */
@@ -162,6 +171,7 @@ export class MemoryFiles implements MemoryTree {
     const isBound = this.bindMounts.delete(path)
     this.delete(path)
     if (leaves) this.makeFolder(path)
+
     return () => {
       this.delete(path)
       if (isBound) this.bindMounts.add(path)
@@ -176,6 +186,7 @@ export class MemoryFiles implements MemoryTree {
   statAt(path: string): FileStat | undefined {
     const node = this.nodeAt(path)
     if (!node) return undefined
+
     const { modes, timeStepMs, earliestMs, stableInodes, birthTimes } = this.capabilities
     const { kind, id, bornMs, device } = node
     const mtimeMs = Math.max(earliestMs, node.mtimeMs - (node.mtimeMs % timeStepMs))
@@ -187,20 +198,26 @@ export class MemoryFiles implements MemoryTree {
       device,
       inode: fileIdOf(id),
     }
-    if (kind === 'folder')
+
+    if (kind === 'folder') {
+      const birth = birthTimes ? bornMs : '-'
       return {
         ...common,
-        fingerprint: `${Number(id)} ${birthTimes ? bornMs : '-'}`,
+        fingerprint: `${Number(id)} ${birth}`,
         changedMs: 0,
         directoryChangedMs: node.changedMs,
         isFingerprintWeak: !birthTimes,
       }
+    }
+
     // FAT has no change time.
+    const isFat = timeStepMs > 1 && !modes
+    const inode = stableInodes ? Number(id) : '-'
     return {
       ...common,
       bornMs: birthTimes ? bornMs : undefined,
-      fingerprint: `${stableInodes ? Number(id) : '-'} ${mtimeMs}`,
-      changedMs: timeStepMs > 1 && !modes ? mtimeMs : node.changedMs - (node.changedMs % timeStepMs),
+      fingerprint: `${inode} ${mtimeMs}`,
+      changedMs: isFat ? mtimeMs : node.changedMs - (node.changedMs % timeStepMs),
     }
   }
 
@@ -216,9 +233,8 @@ export class MemoryFiles implements MemoryTree {
 
   /** Absolute paths of all files and links below a directory, sorted. */
   filesBelow(folder: string): string[] {
-    return [...this.#nodes]
-      .flatMap(([path, { kind }]) => (kind !== 'folder' && path.startsWith(`${folder}/`) ? [path] : []))
-      .sort()
+    const files = [...this.#nodes].filter(([path, { kind }]) => kind !== 'folder' && path.startsWith(`${folder}/`))
+    return files.map(([path]) => path).sort()
   }
 
   deviceOf(path: string): number {
@@ -233,26 +249,31 @@ export class MemoryFiles implements MemoryTree {
   }
 
   losePower(random: Random): void {
-    const isRecent = (atMs = Number.NEGATIVE_INFINITY): boolean => Math.abs(this.#clock.nowMs() - atMs) < writeBackMs
-    const states = [...this.#unsynced.filter(({ atMs }) => isRecent(atMs)).map(({ nodes }) => nodes), this.#nodes]
-    const after = (node: MemoryNode): MemoryNode => {
-      const { kind, bytes } = node
-      const isKept = this.capabilities.stableInodes || this.personality.fileIds !== 'counted'
-      const { id } = isKept ? node : this.#identity()
-      if (kind !== 'file' || !isRecent(this.#cached.get(bytes))) return { ...node, id }
-      const remnants = [
-        bytes,
-        new Uint8Array(0),
-        new Uint8Array(bytes.byteLength),
-        bytes.slice(0, bytes.byteLength >> 1),
-      ]
-      return { ...node, id, bytes: remnants[Math.floor(random.unit() * remnants.length)]! }
-    }
-    this.#nodes = new Map(
-      Array.from(states[Math.floor(random.unit() * states.length)]!, ([path, node]) => [path, after(node)]),
-    )
+    const recent = this.#unsynced.filter(({ atMs }) => this.#isRecent(atMs))
+    const restored = pick(random, [...recent.map(({ nodes }) => nodes), this.#nodes])
+
+    const survivors = new Map<string, MemoryNode>()
+    for (const [path, node] of restored) survivors.set(path, this.#afterPowerCut(node, random))
+
+    this.#nodes = survivors
     this.#unsynced = []
     this.#cached = new WeakMap()
+  }
+
+  /** A node may get a new ID. Content that was not durable yet may be intact, empty, zeroed or truncated. */
+  #afterPowerCut(node: MemoryNode, random: Random): MemoryNode {
+    const { kind, bytes } = node
+    const keepsId = this.capabilities.stableInodes || this.personality.fileIds !== 'counted'
+    const { id } = keepsId ? node : this.#identity()
+    if (kind !== 'file' || !this.#isRecent(this.#cached.get(bytes))) return { ...node, id }
+
+    const zeroed = new Uint8Array(bytes.byteLength)
+    const truncated = bytes.slice(0, bytes.byteLength >> 1)
+    return { ...node, id, bytes: pick(random, [bytes, new Uint8Array(0), zeroed, truncated]) }
+  }
+
+  #isRecent(atMs = Number.NEGATIVE_INFINITY): boolean {
+    return Math.abs(this.#clock.nowMs() - atMs) < writeBackMs
   }
 
   /** Returns a function that restores the current files and their timestamps, without notifying watchers. */
@@ -272,12 +293,15 @@ export class MemoryFiles implements MemoryTree {
 
   /** A key that is equal for all spellings that this disk treats as one path. */
   keyOf(path: string): string {
-    if (!this.#keys.has(path)) {
-      const { foldsCase, unicode } = this.capabilities
-      const formed = unicode === 'distinct' ? path : path.normalize('NFD')
-      this.#keys.set(path, foldsCase ? (this.personality.foldCase?.(formed) ?? formed.toLowerCase()) : formed)
-    }
+    if (!this.#keys.has(path)) this.#keys.set(path, this.#fold(path))
     return this.#keys.get(path)!
+  }
+
+  #fold(path: string): string {
+    const { foldsCase, unicode } = this.capabilities
+    const normalized = unicode === 'distinct' ? path : path.normalize('NFD')
+    if (!foldsCase) return normalized
+    return this.personality.foldCase?.(normalized) ?? normalized.toLowerCase()
   }
 
   /** The error code with which this disk refuses a name. */
@@ -301,7 +325,9 @@ export class MemoryFiles implements MemoryTree {
   /** The spelling under which the disk stores, or would store, a path. */
   #spelt(path: string): string {
     const { foldsCase, unicode } = this.capabilities
-    if (path === '' || this.#nodes.has(path) || (!foldsCase && unicode === 'distinct')) return path
+    const hasOneSpelling = !foldsCase && unicode === 'distinct'
+    if (path === '' || hasOneSpelling || this.#nodes.has(path)) return path
+
     const key = this.keyOf(path)
     return this.#nodes.keys().find((other) => this.keyOf(other) === key) ?? this.#newPath(path)
   }
@@ -325,15 +351,17 @@ export class MemoryFiles implements MemoryTree {
   #change(nodes: Map<string, MemoryNode>, paths: readonly string[]): void {
     for (const path of paths) {
       const parent = nodes.get(parentOf(path))
-      if (parent && nodes.has(path) !== this.#nodes.has(path))
-        nodes.set(parentOf(path), { ...parent, ...this.#times() })
+      const isAddedOrRemoved = nodes.has(path) !== this.#nodes.has(path)
+      if (parent && isAddedOrRemoved) nodes.set(parentOf(path), { ...parent, ...this.#times() })
     }
+
     this.#unsynced.push({ nodes: this.#nodes, atMs: this.#clock.nowMs() })
     this.#nodes = nodes
+
     for (const path of paths) {
       const isLost = this.losesEvent()
-      if (!isLost || this.personality.reportsLostEvents)
-        for (const watcher of this.watchers) watcher(isLost ? '' : path)
+      if (isLost && !this.personality.reportsLostEvents) continue
+      for (const watcher of this.watchers) watcher(isLost ? '' : path)
     }
   }
 }

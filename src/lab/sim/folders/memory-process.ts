@@ -57,12 +57,22 @@ export interface MemoryTree {
 
 type Gate = () => Promise<void>
 type Writing = Pick<UserFiles, 'write' | 'writeAll' | 'removeLeftovers' | 'setAttributes' | 'sync' | 'syncAll'>
+type Inspecting = Pick<UserFiles, 'stat' | 'statAll' | 'list' | 'open' | 'read' | 'readLink'>
 type Naming = Pick<UserFiles, 'makeLink' | 'makeFolder' | 'move' | 'moveAll' | 'rename' | 'remove' | 'removeFolder'>
+
+/** A change of directory entries. It fails if one of `paths` is locked or not writable. */
+interface NameChange {
+  paths: string[]
+  /** If the result is falsy, the change is not made. */
+  isPossible(): unknown
+  apply(): void
+}
 
 export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
   return {
     ...writing(tree, gate),
     ...naming(tree, gate),
+    ...inspecting(tree),
     capabilities: async () => tree.capabilities,
     exchange: async (a, b) => {
       await gate()
@@ -72,13 +82,33 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
       return isPossible
     },
     mountPoints: async () => new Set(tree.bindMounts),
-    inUse: async (paths) =>
-      new Set(paths.filter((path) => tree.openFiles.values().some((open) => tree.keyOf(open) === tree.keyOf(path)))),
+    inUse: async (paths) => new Set(paths.filter((path) => isOpen(tree, path))),
     lockedBySqlite: async (paths) => tree.sqliteLocks.intersection(new Set(paths)),
     hasExtendedAttributes: async () => false,
     inherit: async () => [],
     note: async (path, name) => tree.notes.get(`${path}\0${name}`),
-    setNote: async (path, name, text) => void tree.notes.set(`${path}\0${name}`, text),
+    setNote: async (path, name, text) => {
+      tree.notes.set(`${path}\0${name}`, text)
+    },
+    add: (run, path) => add(tree, run, path),
+    addAll: (run, paths) => Promise.all(paths.map((path) => add(tree, run, path).catch(useFallback))),
+    watch: (folder, onChange) => {
+      // A watcher stays with its inode, even if another directory takes the path.
+      const id = tree.nodeAt(folder)?.id
+      const isWatched = (path: string): boolean => path.startsWith(`${folder}/`) && tree.nodeAt(folder)?.id === id
+      const watcher = (path: string): void => {
+        if (path === '') onChange(undefined)
+        else if (isWatched(path)) onChange(path.slice(folder.length + 1))
+      }
+
+      tree.watchers.add(watcher)
+      return { isStarting: false, close: () => tree.watchers.delete(watcher) }
+    },
+  }
+}
+
+function inspecting(tree: MemoryTree): Inspecting {
+  return {
     stat: async (path) => {
       const refusal = nameRefusal(tree, path)
       if (refusal) throw refusal
@@ -98,59 +128,55 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     },
     read: async (path) => need(tree, path).bytes,
     readLink: async (path) => need(tree, path).bytes,
-    add: (run, path) => add(tree, run, path),
-    addAll: (run, paths) => Promise.all(paths.map((path) => add(tree, run, path).catch(useFallback))),
-    watch: (folder, onChange) => {
-      // A watcher stays with its inode, even if another directory takes the path.
-      const id = tree.nodeAt(folder)?.id
-      const watcher = (path: string): void => {
-        if (path === '') onChange(undefined)
-        else if (path.startsWith(`${folder}/`) && tree.nodeAt(folder)?.id === id)
-          onChange(path.slice(folder.length + 1))
-      }
-      tree.watchers.add(watcher)
-      return { isStarting: false, close: () => tree.watchers.delete(watcher) }
-    },
   }
 }
 
 function writing(tree: MemoryTree, gate: Gate): Writing {
   const underWay = new Set<string>()
   let count = 0
+
   const write = async (path: string, bytes: Uint8Array, attributes: Attributes): Promise<string> => {
     await gate()
     requireWritable(tree, path)
+
     const usedBytes = tree.nodes.values().reduce((sum, node) => sum + node.bytes.byteLength, bytes.byteLength)
     if (usedBytes > tree.capacityBytes) throw new FilesError('DISK_FULL', 'the disk is full')
-    const temporary = `${parentOf(path)}/.new.potluck-1-${String(++count).padStart(16, '0')}`
+
+    count++
+    const temporary = `${parentOf(path)}/.new.potluck-1-${String(count).padStart(16, '0')}`
     tree.put(temporary, new Uint8Array(bytes))
     tree.setAttributes(temporary, attributes)
     underWay.add(temporary)
     return temporary
   }
+
   const syncAll = async (paths: readonly string[]): Promise<void> => {
     if (paths.length > 0) await gate()
     for (const path of paths) tree.sync(path)
   }
+
   return {
     write: async (path, { reader, cid, signal }, { isSynced = true, ...attributes }, place) => {
-      const temporary = await write(
-        path,
-        Buffer.concat(await Array.fromAsync(readFile(reader, cid, { signal }))),
-        attributes,
-      )
+      const chunks = await Array.fromAsync(readFile(reader, cid, { signal }))
+      const temporary = await write(path, Buffer.concat(chunks), attributes)
       if (isSynced) tree.sync(temporary)
-      await place(temporary).finally(() => tree.nodeAt(temporary) && tree.delete(temporary))
+
+      await place(temporary).finally(() => {
+        if (tree.nodeAt(temporary)) tree.delete(temporary)
+      })
     },
     writeAll: async (files, place) => {
       const written: (string | Error)[] = []
-      for (const { path, bytes, ...attributes } of files)
+      for (const { path, bytes, ...attributes } of files) {
         written.push(await write(path, bytes, attributes).catch((error: Error) => error))
+      }
       await place(written)
     },
     removeLeftovers: async (folder) => {
-      for (const path of tree.namesIn(folder).map((name) => `${folder}/${name}`))
+      for (const name of tree.namesIn(folder)) {
+        const path = `${folder}/${name}`
         if (isTemporary(path) && !underWay.has(path)) tree.delete(path)
+      }
     },
     setAttributes: async (path, attributes) => {
       await gate()
@@ -163,66 +189,62 @@ function writing(tree: MemoryTree, gate: Gate): Writing {
 }
 
 function naming(tree: MemoryTree, gate: Gate): Naming {
-  /** Runs `act`, or returns false if `possible()` is falsy. Throws if one of `paths` is locked or not writable. */
-  const change = async (paths: string[], possible: () => unknown, act: () => void): Promise<boolean> => {
+  const change = async ({ paths, isPossible, apply }: NameChange): Promise<boolean> => {
     await gate()
-    if (!possible()) return false
+    if (!isPossible()) return false
+
     for (const path of paths) {
       requireWritable(tree, path)
       requireUnlocked(tree, path)
     }
-    act()
+    apply()
     return true
   }
-  const isVacant = (from: string, to: string): boolean => [undefined, tree.nodeAt(from)].includes(tree.nodeAt(to))
+
+  const mayRename = (from: string, to: string): boolean => {
+    const source = need(tree, from)
+    if (source.device !== tree.deviceOf(to)) return false
+    const target = tree.nodeAt(to)
+    return source.kind !== 'folder' || target === undefined || target === source
+  }
+
   const move = (from: string, to: string): Promise<boolean> =>
-    change(
-      [from, to],
-      () => need(tree, from) && !tree.nodeAt(to),
-      () => tree.rename(from, to),
-    )
+    change({
+      paths: [from, to],
+      isPossible: () => need(tree, from) && !tree.nodeAt(to),
+      apply: () => tree.rename(from, to),
+    })
+
   return {
     move,
     moveAll: async (moves) => {
       const moved: (FileStat | null | undefined | Error)[] = []
-      for (const { from, to } of moves)
-        moved.push(
-          await move(from, to).then(
-            (isMoved) => (isMoved ? (tree.statAt(to) ?? null) : undefined),
-            (error: Error) => error,
-          ),
+      for (const { from, to } of moves) {
+        const outcome = await move(from, to).then(
+          (isMoved) => (isMoved ? (tree.statAt(to) ?? null) : undefined),
+          (error: Error) => error,
         )
+        moved.push(outcome)
+      }
       return moved
     },
     rename: (from, to) =>
-      change(
-        [from, to],
-        () =>
-          need(tree, from).device === tree.deviceOf(to) && (need(tree, from).kind !== 'folder' || isVacant(from, to)),
-        () => tree.rename(from, to),
-      ),
-    remove: async (path) =>
-      void (await change(
-        [path],
-        () => need(tree, path),
-        () => tree.delete(path),
-      )),
+      change({ paths: [from, to], isPossible: () => mayRename(from, to), apply: () => tree.rename(from, to) }),
+    remove: async (path) => {
+      await change({ paths: [path], isPossible: () => need(tree, path), apply: () => tree.delete(path) })
+    },
     makeFolder: (path) =>
-      change(
-        [path],
-        () => !tree.nodeAt(path),
-        () => tree.makeFolder(path),
-      ),
+      change({ paths: [path], isPossible: () => !tree.nodeAt(path), apply: () => tree.makeFolder(path) }),
     removeFolder: (path) =>
-      change(
-        [path],
-        () => need(tree, path, 'folder') && tree.namesIn(path).length === 0,
-        () => tree.delete(path),
-      ),
+      change({
+        paths: [path],
+        isPossible: () => need(tree, path, 'folder') && tree.namesIn(path).length === 0,
+        apply: () => tree.delete(path),
+      }),
     makeLink: async (target, path) => {
-      const make = (): void => tree.put(path, target, { kind: 'link', mode: 0o777 })
-      if (!(await change([path], () => !tree.nodeAt(path), make)))
-        throw new FilesError('TARGET_EXISTS', `'${path}' is there`)
+      const apply = (): void => tree.put(path, target, { kind: 'link', mode: 0o777 })
+      const isMade = await change({ paths: [path], isPossible: () => !tree.nodeAt(path), apply })
+      if (!isMade) throw new FilesError('TARGET_EXISTS', `'${path}' is there`)
     },
   }
 }
@@ -232,12 +254,20 @@ async function add(tree: MemoryTree, run: AddRun, path: string): Promise<Part> {
   const clone = await run.clone(path, node.bytes.byteLength)
   const layout = new FileLayout(run.profile)
   const { chunkBytes } = run.profile
-  for (let at = 0; at === 0 || at < node.bytes.byteLength; at += chunkBytes)
-    await run.putAll(layout.add(await run.putLeaf(node.bytes.slice(at, at + chunkBytes), at, path, { clone })))
+
+  for (let at = 0; at === 0 || at < node.bytes.byteLength; at += chunkBytes) {
+    const leaf = await run.putLeaf(node.bytes.slice(at, at + chunkBytes), at, path, { clone })
+    await run.putAll(layout.add(leaf))
+  }
+
   const { root, done } = layout.finish()
   await run.putAll(done)
   if (tree.nodeAt(path)?.mtimeMs !== node.mtimeMs) throw new FilesError('FILE_CHANGED', `'${path}' changed`)
   return root
+}
+
+function isOpen(tree: MemoryTree, path: string): boolean {
+  return tree.openFiles.values().some((open) => tree.keyOf(open) === tree.keyOf(path))
 }
 
 function need(tree: MemoryTree, path: string, kind?: MemoryNode['kind']): MemoryNode {
@@ -251,6 +281,7 @@ function need(tree: MemoryTree, path: string, kind?: MemoryNode['kind']): Memory
 /** The error for a name that is too long. As on Linux, there is none if the parent directory is missing. */
 function nameRefusal(tree: MemoryTree, path: string): Error | undefined {
   if (tree.refusalOf(path) !== 'ENAMETOOLONG') return undefined
+
   const names = path.split('/')
   const at = names.findIndex((name) => tree.refusalOf(name) === 'ENAMETOOLONG')
   if (at < 0 || !tree.nodeAt(names.slice(0, at).join('/'))) return undefined
@@ -266,9 +297,11 @@ function requireUnlocked(tree: MemoryTree, path: string): void {
 }
 
 function requireWritable(tree: MemoryTree, path: string): void {
-  const code = tree.refusalOf(nameOf(path))
-  const refusal = nameRefusal(tree, path) ?? (code === 'EINVAL' && systemError(code, path))
+  const refusal = nameRefusal(tree, path)
   if (refusal) throw refusal
-  if (!(need(tree, parentOf(path), 'folder').mode & 0o200) && tree.capabilities.modes)
-    throw new FilesError('PERMISSION', `the directory of '${path}' is read-only`)
+  if (tree.refusalOf(nameOf(path)) === 'EINVAL') throw systemError('EINVAL', path)
+
+  const parent = need(tree, parentOf(path), 'folder')
+  const isReadOnly = tree.capabilities.modes && (parent.mode & 0o200) === 0
+  if (isReadOnly) throw new FilesError('PERMISSION', `the directory of '${path}' is read-only`)
 }

@@ -34,8 +34,10 @@ const upcase = (name: string): string =>
 
 const byBytes: Personality['refusalOf'] = (name) => (Buffer.byteLength(name) > 255 ? 'ENAMETOOLONG' : undefined)
 const byUnits: Personality['refusalOf'] = (name) => (name.length > 255 ? 'ENAMETOOLONG' : undefined)
+const hasForbiddenCharacter = (name: string): boolean =>
+  /[\\:*?"<>|]/.test(name) || [...name].some((character) => character < ' ')
 const byCharacters: Personality['refusalOf'] = (name) =>
-  byUnits(name) ?? (/[\\:*?"<>|]/.test(name) || [...name].some((one) => one < ' ') ? 'EINVAL' : undefined)
+  byUnits(name) ?? (hasForbiddenCharacter(name) ? 'EINVAL' : undefined)
 const isReservedByWindows = (name: string): boolean => /[. ]$|^(con|prn|aux|nul|com[1-9]|lpt[1-9])(\.|$)/i.test(name)
 
 /** An idealized file system, which accepts every name and never reuses an ID. */
@@ -104,7 +106,7 @@ export type PersonalityName = keyof typeof personalities
 
 /** The initial reuse count. It simulates a well-used disk, whose file IDs exceed 2^53. */
 const firstSequence = 1_000n
-const recordBits = 48
+const slotBits = 48
 
 /** Hands out the file IDs of one disk. */
 export class FileIds {
@@ -118,12 +120,14 @@ export class FileIds {
 
   next(existing: Iterable<{ id: bigint }>): bigint {
     if (this.#scheme === 'counted') return ++this.#last
-    const used = new Set(Array.from(existing, ({ id }) => BigInt.asUintN(recordBits, id)))
-    let record = 2n
-    while (used.has(record)) record++
-    if (this.#scheme !== 'sequenced') return record
-    const sequence = this.#sequences.get(record) ?? firstSequence
-    this.#sequences.set(record, sequence + 1n)
-    return (sequence << BigInt(recordBits)) + record
+
+    const used = new Set(Array.from(existing, ({ id }) => BigInt.asUintN(slotBits, id)))
+    let slot = 2n
+    while (used.has(slot)) slot++
+    if (this.#scheme !== 'sequenced') return slot
+
+    const sequence = this.#sequences.get(slot) ?? firstSequence
+    this.#sequences.set(slot, sequence + 1n)
+    return (sequence << BigInt(slotBits)) + slot
   }
 }

@@ -59,11 +59,13 @@ export async function runFileSystems({
   const random = fork(engines.cluster.random)
   const history = new PeerHistory(() => time.nowMs)
   const actions = new UserActions(fork(random), time)
+
   for (const machine of machines) {
     history.end(history.begin(machine.peer.name, `has ${machine.disk.description}`))
     await engines.start(machine)
   }
   await time.run(1_000)
+
   for (let step = 0; step < steps; step++) {
     const machine = pick(random, machines)
     const done = actions.step(machine.disk)
@@ -71,9 +73,13 @@ export async function runFileSystems({
     await time.run(pick(random, pausesMs))
     await disturb(engines, random, history)
   }
-  for (const machine of machines) if (!machine.folder) await engines.start(machine)
+
+  for (const machine of machines) {
+    if (!machine.folder) await engines.start(machine)
+  }
   const judged = await settle(engines)
-  const findings = judged.findings.map((one) => ({ ...one, sentence: legible(one.sentence) }))
+
+  const findings = judged.findings.map((finding) => ({ ...finding, sentence: legible(finding.sentence) }))
   return {
     seed,
     findings,
@@ -91,6 +97,7 @@ async function disturb(engines: Engines, random: Random, history: PeerHistory): 
   const other = pick(random, engines.machines)
   const chance = random.unit()
   const { name } = machine.peer
+
   if (!machine.folder) {
     history.event(`${name} starts`)
     await engines.start(machine)
@@ -113,12 +120,10 @@ async function settle(engines: Engines): Promise<Judged> {
     await engines.exchange()
     const before = roots()
     await engines.time.run(roundMs)
+
     const judged = new Judged()
-    const isStill = judged.check(
-      'all have the same',
-      new Set([...before, ...roots()]).size === 1,
-      'the folder states do not converge',
-    )
+    const states = new Set([...before, ...roots()])
+    const isStill = judged.check('all have the same', states.size === 1, 'the folder states do not converge')
     if (isStill) await judge(engines, judged)
     if (judged.findings.length === 0 || round === roundsMax) return judged
   }
@@ -128,31 +133,25 @@ async function judge(engines: Engines, judged: Judged): Promise<void> {
   const { nodes, state } = engines.machines[0]!.folder!.state
   const textOf = (cid: CID): string => Buffer.from(engines.bytesOf(cid) ?? []).toString()
   const kept = new Set(await Array.fromAsync(contentsSince(nodes, undefined, state), textOf))
-  for (const {
-    peer: { name },
-    disk,
-    folder,
-  } of engines.machines) {
+
+  for (const { peer, disk, folder } of engines.machines) {
     const report = (checker: string, cases: number, faults: readonly string[]): void => {
       judged.add(checker, cases)
-      for (const fault of faults) judged.check(checker, false, `${name} ${fault}`)
+      for (const fault of faults) judged.check(checker, false, `${peer.name} ${fault}`)
     }
+
     const { held, problems } = folder!.disk.status()
     report(`${disk.personality} has all that it can store`, disk.tree.size, await differencesOf(folder!, disk))
-    report(
-      'only changes of users are reported',
-      disk.checked,
-      disk.inventions.map((what) => `reported ${what}`),
-    )
-    report(
-      'no text is lost',
-      disk.owed.size,
-      Array.from(disk.owed.difference(kept), (text) => `has lost '${text}'`),
-    )
-    report('nothing is held or unshared', 1, [
-      ...(held?.paths ?? []).map(({ path, reason }) => `holds ${path} as ${reason}`),
-      ...problems.map(({ path, why }) => `cannot share ${path}: ${why}`),
-    ])
+
+    const inventions = disk.inventions.map((what) => `reported ${what}`)
+    report('only changes of users are reported', disk.checked, inventions)
+
+    const losses = Array.from(disk.owed.difference(kept), (text) => `has lost '${text}'`)
+    report('no text is lost', disk.owed.size, losses)
+
+    const holds = (held?.paths ?? []).map(({ path, reason }) => `holds ${path} as ${reason}`)
+    const unshared = problems.map(({ path, why }) => `cannot share ${path}: ${why}`)
+    report('nothing is held or unshared', 1, [...holds, ...unshared])
   }
 }
 

@@ -67,7 +67,9 @@ export class UserDisk {
     this.#random = random
     this.#ports = ports
     this.#writings = writings
-    this.personality = personality ?? pick(random, isPlain ? [undefined] : drawn)
+
+    const candidates = isPlain ? [undefined] : drawn
+    this.personality = personality ?? pick(random, candidates)
     const lostShare = isPlain ? 0 : pick(random, [0, 0, 0.3, 1])
     this.#files = new MemoryFiles({
       clock: { nowMs: () => this.#ports.clock.nowMs() },
@@ -75,11 +77,14 @@ export class UserDisk {
     })
     this.#files.losesEvent = () => random.unit() < lostShare
     this.#files.liesAbout = isPlain ? 'nothing' : pick(random, ['nothing', 'bytes'] as const)
+
     this.#files.makeFolder(home, pick(random, [1, 2]))
     // Create a file that no user action changes. On a disk without birth times, the sync engine needs such a file to
     // recognize the disk.
     this.write('keep', `keep ${root}`, { isPrivate: false })
-    this.description = `${this.personality ?? 'an ideal disk'}, loses ${lostShare * 100} % of watcher events, fsync skips ${this.#files.liesAbout}`
+
+    const fileSystem = this.personality ?? 'an ideal disk'
+    this.description = `${fileSystem}, loses ${lostShare * 100} % of watcher events, fsync skips ${this.#files.liesAbout}`
   }
 
   get files(): MemoryFiles {
@@ -93,13 +98,12 @@ export class UserDisk {
 
   /** The CID of each file, and null for each directory, by `normalized` path. */
   get tree(): Map<string, string | null> {
-    const entries = [...this.#files.nodes].filter(([path]) => path.startsWith(`${this.root}/`) && !isAsidePath(path))
-    return new Map(
-      entries.map(([path, { kind, bytes }]) => [
-        this.normalized(path.slice(this.root.length + 1)),
-        kind === 'folder' ? null : cidOf(bytes),
-      ]),
-    )
+    const tree = new Map<string, string | null>()
+    for (const [path, { kind, bytes }] of this.#files.nodes) {
+      if (!path.startsWith(`${this.root}/`) || isAsidePath(path)) continue
+      tree.set(this.#relative(path), kind === 'folder' ? null : cidOf(bytes))
+    }
+    return tree
   }
 
   /** By CID, the paths of the user's own files that the program has never reported. */
@@ -132,6 +136,7 @@ export class UserDisk {
     { isPrivate, mtimeMs }: { isPrivate: boolean; mtimeMs?: number | undefined },
   ): boolean {
     if (!this.#mayCreate(path) || this.#files.nodeAt(this.#at(path))?.kind === 'folder') return false
+
     const bytes = Buffer.from(text)
     this.#writings.set(cidOf(bytes), { text, isPrivate: isPrivate && this.#files.capabilities.modes })
     this.#act(path, () => {
@@ -143,15 +148,21 @@ export class UserDisk {
   }
 
   rename(from: string, to: string): boolean {
-    const [node, target] = [from, to].map((path) => this.#files.nodeAt(this.#at(path)))
+    const node = this.#files.nodeAt(this.#at(from))
+    const target = this.#files.nodeAt(this.#at(to))
     const isBelow = (path: string): boolean => this.#files.keyOf(path).startsWith(this.#files.keyOf(`${from}/`))
-    if (!node || from === to || isBelow(to) || !this.#mayCreate(to)) return false
-    if (target && target !== node && [node.kind, target.kind].includes('folder')) return false
-    if ([from, to].some((path) => this.#files.isLocked(this.#at(path)))) return false
-    const moved = [...this.tree].filter(([path]) => isBelow(`${path}/`))
+    if (!node || from === to) return false
+    if (isBelow(to) || !this.#mayCreate(to)) return false
+
+    const replacesOther = target !== undefined && target !== node
+    if (replacesOther && (node.kind === 'folder' || target.kind === 'folder')) return false
+    if (this.#files.isLocked(this.#at(from)) || this.#files.isLocked(this.#at(to))) return false
+
     // Refuse to move a file that a power cut has damaged. The rename would make the damaged content look like a file
     // that the user created.
+    const moved = [...this.tree].filter(([path]) => isBelow(`${path}/`))
     if (moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))) return false
+
     this.#act(to, () => {
       this.#files.makeFoldersAbove(this.#at(to))
       this.#files.rename(this.#at(from), this.#at(to))
@@ -186,21 +197,23 @@ export class UserDisk {
       const onTags = await this.onEdits?.(state, edits)
       const tags = await edit(edits, how)
       onTags?.(tags)
-      for (const one of edits) this.#check(one)
+      for (const reported of edits) this.#check(reported)
       return tags
     }
+
     // Each change waits for a timer, so none completes after a crash has stopped the clock.
     const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
+
     // When the program renames a directory, the user's unreported changes in it move too. Copy the user's logged
     // actions to the new paths, so that `#check` accepts reports of them there.
     const rename: typeof files.rename = (from, to) => {
-      const [before, after] = [from, to].map((path) => `${this.normalized(path.slice(this.root.length + 1))}/`) as [
-        string,
-        string,
-      ]
-      for (const done of [...this.#done]) if (done.startsWith(before)) this.#done.add(after + done.slice(before.length))
+      const before = `${this.#relative(from)}/`
+      const after = `${this.#relative(to)}/`
+      const moved = [...this.#done].filter((action) => action.startsWith(before))
+      for (const action of moved) this.#done.add(after + action.slice(before.length))
       return files.rename(from, to)
     }
+
     return await Disk.open({ ...deps, files: { ...files, rename }, home, asides: home, clock, random, log }, options)
   }
 
@@ -208,18 +221,27 @@ export class UserDisk {
     const path = this.normalized(stored)
     if (now?.type === 'folder') return
     this.checked++
+
     if (!now) {
       if (!this.#done.has(path)) this.inventions.push(`the deletion of ${path}`)
       return
     }
+
     const written = this.#writings.get(`${now.cid}`)
-    if (!written) return void this.inventions.push(`${now.sizeBytes} damaged bytes at ${path}`)
+    if (!written) {
+      this.inventions.push(`${now.sizeBytes} damaged bytes at ${path}`)
+      return
+    }
+
     this.#reported.add(written.text)
     this.owed.add(written.text)
-    if (copyOfMs === undefined && !this.#done.has(`${path} ${now.cid}`))
-      this.inventions.push(`'${written.text}' at ${path}`)
-    if (now.type === 'file' && (now.mode & 0o111 || (written.isPrivate && now.mode !== 0o600)))
-      this.inventions.push(`mode ${now.mode.toString(8)} of '${written.text}' at ${path}`)
+    const isExplained = copyOfMs !== undefined || this.#done.has(`${path} ${now.cid}`)
+    if (!isExplained) this.inventions.push(`'${written.text}' at ${path}`)
+
+    if (now.type !== 'file') return
+    const isExecutable = (now.mode & 0o111) !== 0
+    const isExposed = written.isPrivate && now.mode !== 0o600
+    if (isExecutable || isExposed) this.inventions.push(`mode ${now.mode.toString(8)} of '${written.text}' at ${path}`)
   }
 
   /** Applies and records a user's change. It is durable at once, so a power cut damages only the program's writes. */
@@ -227,16 +249,21 @@ export class UserDisk {
     const before = this.tree
     change()
     const after = this.tree
+
     for (const [each, cid] of after) {
       if (before.get(each) === cid) continue
       this.#done.add(`${each} ${cid}`)
       this.#files.sync(this.#at(each), 'nothing')
     }
     this.#files.sync(this.#at(path), 'nothing')
+
     for (const [each, cid] of before) {
       if (!after.has(each)) this.#done.add(each)
+
       const text = this.#writings.get(cid ?? '')?.text
-      if (text && !this.#reported.has(text) && !after.values().some((other) => other === cid)) this.owed.delete(text)
+      if (!text || this.#reported.has(text)) continue
+      const isStillThere = after.values().some((other) => other === cid)
+      if (!isStillThere) this.owed.delete(text)
     }
   }
 
@@ -244,9 +271,15 @@ export class UserDisk {
     return `${this.root}/${path}`
   }
 
+  /** The `normalized` path below the shared directory. */
+  #relative(absolutePath: string): string {
+    return this.normalized(absolutePath.slice(this.root.length + 1))
+  }
+
   #mayCreate(path: string): boolean {
-    for (let above = parentOf(path); above !== ''; above = parentOf(above))
+    for (let above = parentOf(path); above !== ''; above = parentOf(above)) {
       if (this.#files.nodeAt(this.#at(above))?.kind === 'file') return false
+    }
     return !path.split('/').some((name) => this.#files.personality.refusalOf(name))
   }
 }

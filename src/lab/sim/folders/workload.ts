@@ -29,6 +29,7 @@ export class DisksWorkload implements Workload {
 
   observe(members: readonly Peer[]): void {
     this.machines.open(members)
+
     // Accept held files: users wrote them before the folder was open, and want to keep them.
     for (const program of members.map(programOf)) {
       if (!program.folderOf(folder)?.disk.status().held || this.#accepting.has(program)) continue
@@ -47,15 +48,19 @@ export class DisksWorkload implements Workload {
   edit({ name }: Peer): void {
     const { random, history } = this.stage
     const { disk } = this.machines.get(name)
-    const did = (what: string): void => history.end(history.begin(name, `${what} in ${folder.name}`))
-    const chance = random.unit()
+    const log = (what: string): void => history.end(history.begin(name, `${what} in ${folder.name}`))
+
+    const roll = random.unit()
     const path = pick(random, paths)
     const to = pick(random, paths)
-    if (chance < 0.6) {
+
+    if (roll < 0.6) {
       const text = `text ${++this.#written} of ${name}`
-      if (disk.write(path, text, { isPrivate: chance < 0.2 })) did(`writes '${text}' to ${path}`)
-    } else if (chance < 0.8) {
-      if (disk.rename(path, to)) did(`renames ${path} to ${to}`)
-    } else if (disk.remove(path)) did(`deletes ${path}`)
+      if (disk.write(path, text, { isPrivate: roll < 0.2 })) log(`writes '${text}' to ${path}`)
+    } else if (roll < 0.8) {
+      if (disk.rename(path, to)) log(`renames ${path} to ${to}`)
+    } else if (disk.remove(path)) {
+      log(`deletes ${path}`)
+    }
   }
 }

@@ -5,6 +5,7 @@ import { sentenceOf } from '../../../base/errors.ts'
 import { times } from '../../../core/times.ts'
 import { hasSeen, keyOfDot, machineOf } from '../../../folders/map/entries.ts'
 import type { Entry, Row, Version } from '../../../folders/map/types.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { SharedState } from '../../../folders/state/state.ts'
 import { startWallMs } from '../clock.ts'
 import { differencesOf } from '../folders/ending.ts'
@@ -17,15 +18,19 @@ import type { HistoryView } from './view.ts'
 const finalRestores = 4
 
 const isEntryOf = ({ cid }: SharedVersion, { item }: Entry): boolean => item.type === 'file' && item.cid.equals(cid)
-export const isCurrentIn = (row: Row | undefined, one: SharedVersion): boolean =>
-  row?.live.some((entry) => isEntryOf(one, entry)) === true
+export const isCurrentIn = (row: Row | undefined, version: SharedVersion): boolean =>
+  row?.live.some((entry) => isEntryOf(version, entry)) === true
 const named = ({ text, path }: SharedVersion): string => `'${text}' of ${path}`
 
-const endOf = (version: Version | undefined): string =>
-  version ? `it was superseded by ${version.by ? keyOfDot(version.by) : 'a merge'}` : 'it is not in the version history'
+function endOf(version: Version | undefined): string {
+  if (!version) return 'it is not in the version history'
+  const successor = version.by ? keyOfDot(version.by) : 'a merge'
+  return `it was superseded by ${successor}`
+}
 
 export async function rowOf({ nodes, state }: SharedState, path: string): Promise<Row | undefined> {
-  let [directory, row]: [typeof state.top, Row | undefined] = [state.top, undefined]
+  let directory = state.top
+  let row: Row | undefined
   for (const name of path.split('/')) {
     row = directory && (await nodes.row(directory.names, name))
     directory = row?.below
@@ -40,55 +45,62 @@ function usersOf({ stage, machines }: HistoryView): Peer[] {
 export async function checkVersions(view: HistoryView, judged: Judged): Promise<void> {
   const { record, machines, realMs } = view
   const users = usersOf(view)
-  // Compare full states only among machines whose clocks are not behind. A machine with a slow clock still keeps
-  // versions that have expired for the others, so only its current files must match.
   const timely = users.filter((peer) => view.momentAt(peer).clockMs > startWallMs + realMs - times.folderClockSlackMs)
-  const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.unixfsRoot}`))
-  const roots = new Set(timely.map((peer) => view.folderAt(peer)?.state.root))
-  const count = Math.max(unixfsRoots.size, roots.size)
-  if (
-    !judged.check(
-      'all have the same',
-      count === 1 && !unixfsRoots.has('undefined'),
-      `the members have ${count} distinct folder states`,
-    )
-  )
-    return
+  if (!checkSameState(view, { users, timely }, judged)) return
+
   const isStored = (cid: CID): boolean => users.some((peer) => view.folderAt(peer)!.store.has(cid))
-  const lost = new Set(
-    record.all.flatMap(({ cid, wasRolledBack }) => (wasRolledBack && !isStored(cid) ? `${cid}` : [])),
-  )
+  const lost = record.all.filter(({ cid, wasRolledBack }) => wasRolledBack && !isStored(cid))
+  const lostCids = new Set(lost.map(({ cid }) => `${cid}`))
   for (const peer of users) {
-    const folder = view.folderAt(peer)!
-    const [difference] = await differencesOf(folder, machines.get(peer.name).disk, lost)
+    const [difference] = await differencesOf(view.folderAt(peer)!, machines.get(peer.name).disk, lostCids)
     judged.check('all have the same', difference === undefined, `${peer.name} ${difference}`)
   }
-  const judge = timely[0] ?? users[0]!
-  const folder = view.folderAt(judge)!
-  const onDisk = new Set(machines.get(judge.name).disk.tree.values())
-  for (const one of record.all.filter((one) => record.isOwed(one, realMs))) {
-    const { live = [], past = [] } = (await rowOf(folder.state, one.path)) ?? {}
+
+  const reference = timely[0] ?? users[0]!
+  const folder = view.folderAt(reference)!
+  const onDisk = new Set(machines.get(reference.name).disk.tree.values())
+  const owed = record.all.filter((version) => record.isOwed(version, realMs))
+  for (const version of owed) {
+    const { live = [], past = [] } = (await rowOf(folder.state, version.path)) ?? {}
+    const superseded = past.find((entry) => isEntryOf(version, entry))
+
     // Also search the disk: an edit of a version that became a conflict copy ends up under the copy's name.
-    const isLive = live.some((entry) => isEntryOf(one, entry)) || onDisk.has(`${one.cid}`)
-    if (!one.endedMs)
-      judged.check(
-        'a file stays until it is replaced',
-        isLive,
-        () => `${named(one)} is not current: ${endOf(past.find((version) => isEntryOf(one, version)))}`,
-      )
-    const isListed = isLive || past.some((version) => isEntryOf(one, version))
-    judged.check(
-      'every shared version is kept',
-      isListed && isStored(one.cid),
-      `${named(one)} is not ${isListed ? 'stored' : 'listed'}`,
-    )
+    const isLive = live.some((entry) => isEntryOf(version, entry)) || onDisk.has(`${version.cid}`)
+    if (!version.endedMs) {
+      const sentence = () => `${named(version)} is not current: ${endOf(superseded)}`
+      judged.check('a file stays until it is replaced', isLive, sentence)
+    }
+
+    const isListed = isLive || superseded !== undefined
+    const lack = isListed ? 'stored' : 'listed'
+    judged.check('every shared version is kept', isListed && isStored(version.cid), `${named(version)} is not ${lack}`)
   }
+
   await view.name.check(users[0]!, judged)
 }
 
+/**
+ * Compares full states only among the `timely` machines, whose clocks are not behind. A machine with a slow clock still
+ * keeps versions that have expired for the others, so only its current files must match.
+ */
+function checkSameState(
+  view: HistoryView,
+  { users, timely }: { users: Peer[]; timely: Peer[] },
+  judged: Judged,
+): boolean {
+  const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.unixfsRoot}`))
+  const roots = new Set(timely.map((peer) => view.folderAt(peer)?.state.root))
+  const count = Math.max(unixfsRoots.size, roots.size)
+
+  const isSame = count === 1 && !unixfsRoots.has('undefined')
+  return judged.check('all have the same', isSame, `the members have ${count} distinct folder states`)
+}
+
 export async function checkRestores(view: HistoryView, judged: Judged): Promise<void> {
-  for (let count = 0; count < finalRestores; count++)
-    await restoreAndCheck(view, pick(view.stage.random, usersOf(view)), judged, { isHealed: true })
+  for (let count = 0; count < finalRestores; count++) {
+    const peer = pick(view.stage.random, usersOf(view))
+    await restoreAndCheck(view, peer, judged, { isHealed: true })
+  }
 }
 
 /**
@@ -103,53 +115,71 @@ export async function restoreAndCheck(
 ): Promise<void> {
   const { record, stage } = view
   const folder = view.folderAt(peer)
-  // Choose only versions that a time identifies. For example, if a machine with a slower clock replaced a version,
-  // there may be no time at which that version was current.
-  const isTimed = (one: SharedVersion): boolean =>
-    !one.wasRolledBack && !record.hasExpired(one, view.realMs) && one.atMs < one.untilMs && !record.isAmbiguous(one)
-  const known = record.all.filter((one) => folder && hasSeen(folder.state.state.vector, one.dot) && isTimed(one))
-  if (!folder || known.length === 0) return
-  const path = pick(stage.random, [...new Set(known.map((one) => one.path))])
-  const versions = known.filter((one) => one.path === path)
-  const one = versions[Math.floor(versions.length * stage.random.unit() ** 3)]!
-  await stage.users.call(peer, `restores ${named(one)}`, async ({ folders }, options) => {
+  if (!folder) return
+  const version = pickVersion(view, folder)
+  if (!version) return
+  const { path } = version
+
+  await stage.users.call(peer, `restores ${named(version)}`, async ({ folders }, options) => {
     const before = await rowOf(folder.state, path)
     const { vector } = folder.state.state
-    const wasOwed = record.isOwed(one, view.realMs)
+    const wasOwed = record.isOwed(version, view.realMs)
     record.changing(path, (other) => isCurrentIn(before, other), view.momentAt(peer))
     const changes = record.changes.get(path)
     const began = view.momentAt(peer)
-    // `one.atMs` was taken after the write finished, so on a slow disk it is later than the time that the folder lists
-    // for `one`. If another version falls between the two times, restore to the listed time.
-    const entries = [...(before?.live ?? []), ...(before?.past ?? [])]
-    const listedMs =
-      entries.find(({ dot }) => dot.writer === one.dot.writer && dot.count === one.dot.count)?.atMs ?? one.atMs
-    const isOvertaken = entries.some(({ atMs }) => atMs > listedMs && atMs <= one.atMs)
-    const restoring = folders.restore(folder.options.name, isOvertaken ? listedMs : one.atMs, {
-      ...options,
-      file: path,
-    })
+
+    const restoring = folders.restore(folder.options.name, restoreTimeOf(version, before), { ...options, file: path })
     const failure = await restoring.then(() => undefined, sentenceOf)
+
     const isOwnOrOld = ([writer, count]: [string, number]): boolean =>
       machineOf({ writer }) === peer.name || hasSeen(vector, { writer, count })
     const isAlone = changes === record.changes.get(path) && [...folder.state.state.vector].every(isOwnOrOld)
-    // Record the change again, because the restore may also have replaced versions that arrived while it ran.
+
+    // Log the change again, because the restore may also have replaced versions that arrived while it ran.
     const hasArrived = ({ dot }: SharedVersion): boolean =>
       !hasSeen(vector, dot) && hasSeen(folder.state.state.vector, dot)
-    record.changing(path, (other) => hasArrived(other) || isCurrentIn(before, other), {
-      ...view.momentAt(peer),
-      clockMs: began.clockMs,
-    })
-    const live = (await rowOf(folder.state, path))?.live ?? []
+    const moment = { ...view.momentAt(peer), clockMs: began.clockMs }
+    record.changing(path, (other) => hasArrived(other) || isCurrentIn(before, other), moment)
+
+    const after = await rowOf(folder.state, path)
+    const live = after?.live ?? []
     record.restored(path, live.length)
     if (!isAlone || (failure && !isHealed)) return
-    const said = `${peer.name} restored ${named(one)}: ${failure ?? `${live.length} other versions are current`}`
-    if (wasOwed)
-      judged.check(
-        'a restore brings a version back',
-        live.some((entry) => isEntryOf(one, entry)),
-        said,
-      )
-    else judged.check('a restore takes no gap for a deletion', live.length > 0 || !before?.live.length, said)
+
+    const outcome = failure ?? `${live.length} other versions are current`
+    const sentence = `${peer.name} restored ${named(version)}: ${outcome}`
+    if (wasOwed) judged.check('a restore brings a version back', isCurrentIn(after, version), sentence)
+    else judged.check('a restore takes no gap for a deletion', live.length > 0 || !before?.live.length, sentence)
   })
+}
+
+/** Picks a version that `folder` has seen, with a bias towards the early versions of a path. */
+function pickVersion(view: HistoryView, folder: OpenFolder): SharedVersion | undefined {
+  const { record, stage } = view
+  // Choose only versions that a time identifies. For example, if a machine with a slower clock replaced a version,
+  // there may be no time at which that version was current.
+  const isTimed = (version: SharedVersion): boolean => {
+    if (version.wasRolledBack || record.hasExpired(version, view.realMs)) return false
+    return version.atMs < version.untilMs && !record.isAmbiguous(version)
+  }
+  const known = record.all.filter((version) => hasSeen(folder.state.state.vector, version.dot) && isTimed(version))
+  if (known.length === 0) return undefined
+
+  const paths = new Set(known.map((version) => version.path))
+  const path = pick(stage.random, [...paths])
+  const versions = known.filter((version) => version.path === path)
+  return versions[Math.floor(versions.length * stage.random.unit() ** 3)]
+}
+
+/**
+ * `version.atMs` was taken after the write finished, so on a slow disk it is later than the time that the folder lists
+ * for the version. If another version falls between the two times, the listed time must be used.
+ */
+function restoreTimeOf(version: SharedVersion, row: Row | undefined): number {
+  const entries = row ? [...row.live, ...row.past] : []
+  const listed = entries.find(({ dot }) => dot.writer === version.dot.writer && dot.count === version.dot.count)
+  const listedMs = listed?.atMs ?? version.atMs
+
+  const isOvertaken = entries.some(({ atMs }) => atMs > listedMs && atMs <= version.atMs)
+  return isOvertaken ? listedMs : version.atMs
 }

@@ -8,7 +8,8 @@ import type { Stage } from '../peer/stage.ts'
 const key = 'growing'
 
 function wordsIn({ siblings }: { siblings: readonly { value: Uint8Array | undefined }[] }): string[] {
-  return [...new Set(siblings.flatMap(({ value }) => (value ? Buffer.from(value).toString().split(' ') : [])))]
+  const words = siblings.flatMap(({ value }) => (value ? Buffer.from(value).toString().split(' ') : []))
+  return [...new Set(words)]
 }
 
 export class GrowingName {
@@ -29,22 +30,28 @@ export class GrowingName {
       const found = acceptPartial(await records.get(key))
       await records.put(key, Buffer.from([...wordsIn(found), word].join(' ')), { context: found.context })
     })
-    const isStored = (): boolean => this.#stage.cluster.running().some((one) => this.storedAt(one).includes(word))
+
+    const isStored = (): boolean => this.#stage.cluster.running().some((other) => this.storedAt(other).includes(word))
     if (isDone && (rollbacks === this.#rollbacks || isStored())) this.owed.add(word)
   }
 
   rolledBack(remains: (word: string) => boolean): void {
     this.#rollbacks++
-    for (const word of this.owed) if (!remains(word)) this.owed.delete(word)
+    for (const word of this.owed) {
+      if (!remains(word)) this.owed.delete(word)
+    }
   }
 
   storedAt(peer: Peer): string[] {
-    return [...programOf(peer).components.records.local()].flatMap((found) => (found.key === key ? wordsIn(found) : []))
+    const records = [...programOf(peer).components.records.local()]
+    return records.filter((record) => record.key === key).flatMap(wordsIn)
   }
 
   async check(peer: Peer, judged: Judged): Promise<void> {
-    const words = wordsIn(requireConclusive(await programOf(peer).components.records.get(key, { r: 'all' })))
-    for (const word of this.owed)
+    const found = await programOf(peer).components.records.get(key, { r: 'all' })
+    const words = wordsIn(requireConclusive(found))
+    for (const word of this.owed) {
       judged.check('no write of a name is lost', words.includes(word), `${word} is missing from the name's value`)
+    }
   }
 }

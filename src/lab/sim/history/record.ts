@@ -45,13 +45,13 @@ export class VersionRecord {
   }
 
   /** Records that a machine changes a path, which may replace the versions that are current in its state. */
-  changing(path: string, isCurrent: (one: SharedVersion) => boolean, { realMs, clockMs }: Moment): void {
+  changing(path: string, isCurrent: (version: SharedVersion) => boolean, { realMs, clockMs }: Moment): void {
     this.changes.set(path, (this.changes.get(path) ?? 0) + 1)
-    for (const one of this.all) {
-      if (one.path !== path || !isCurrent(one)) continue
-      one.endedMs = { first: one.endedMs?.first ?? realMs, last: realMs }
-      one.untilMs = Math.min(one.untilMs, clockMs)
-      one.datedMs = Math.max(one.datedMs, clockMs)
+    for (const version of this.all) {
+      if (version.path !== path || !isCurrent(version)) continue
+      version.endedMs = { first: version.endedMs?.first ?? realMs, last: realMs }
+      version.untilMs = Math.min(version.untilMs, clockMs)
+      version.datedMs = Math.max(version.datedMs, clockMs)
     }
   }
 
@@ -70,9 +70,10 @@ export class VersionRecord {
       const at = key.lastIndexOf('.')
       return { writer: key.slice(0, at), count: Number(key.slice(at + 1)) }
     })
-    const added = dots.filter((dot) => machineOf(dot) === machine && !hasSeen(before, dot))
-    const open = { untilMs: Number.POSITIVE_INFINITY, datedMs: what.atMs, wasRolledBack: false }
-    if (added[0]) this.all.push({ ...what, dot: added[0], ...open })
+    const dot = dots.find((dot) => machineOf(dot) === machine && !hasSeen(before, dot))
+    if (!dot) return
+
+    this.all.push({ ...what, dot, untilMs: Number.POSITIVE_INFINITY, datedMs: what.atMs, wasRolledBack: false })
   }
 
   /** The versions named by a file's tag, the string that lists the dots of its writes. */
@@ -89,8 +90,8 @@ export class VersionRecord {
    * Marks the versions that a rollback destroyed. `remains` must return true if some machine still has the version and
    * its content.
    */
-  rolledBack(remains: (one: SharedVersion) => boolean): void {
-    for (const one of this.all) one.wasRolledBack ||= !remains(one)
+  rolledBack(remains: (version: SharedVersion) => boolean): void {
+    for (const version of this.all) version.wasRolledBack ||= !remains(version)
   }
 
   hasExpired({ endedMs }: SharedVersion, realMs: number): boolean {
@@ -99,31 +100,38 @@ export class VersionRecord {
 
   /**
    * Whether thinning may drop a version. A file keeps its most recent versions, and those that were current at a full
-   * hour. If the path's newest version does not descend from `one`, as after a lost conflict, versions that only have a
-   * later timestamp also count as more recent.
+   * hour. If the path's newest version does not descend from `version`, as after a lost conflict, versions that only
+   * have a later timestamp also count as more recent.
    */
-  mayBeThinned(one: SharedVersion): boolean {
-    const { path, endedMs, atMs, untilMs } = one
-    if (!endedMs || Math.ceil(atMs / hourMs) * hourMs < untilMs) return false
-    let last = this.all.findLast((other) => other.path === path)
-    while (last && last !== one) last = last.replaced
-    const isLater = (other: SharedVersion): boolean =>
-      other.endedMs !== undefined && (other.endedMs.last >= endedMs.first || (!last && other.datedMs >= untilMs))
-    const later = this.all.filter((other) => other !== one && other.path === path && isLater(other))
+  mayBeThinned(version: SharedVersion): boolean {
+    const { path, endedMs, atMs, untilMs } = version
+    const nextFullHourMs = Math.ceil(atMs / hourMs) * hourMs
+    if (!endedMs || nextFullHourMs < untilMs) return false
+
+    let ancestor = this.all.findLast((other) => other.path === path)
+    while (ancestor && ancestor !== version) ancestor = ancestor.replaced
+    const isAncestorOfNewest = ancestor !== undefined
+
+    const isLater = (other: SharedVersion): boolean => {
+      if (!other.endedMs) return false
+      return other.endedMs.last >= endedMs.first || (!isAncestorOfNewest && other.datedMs >= untilMs)
+    }
+    const later = this.all.filter((other) => other !== version && other.path === path && isLater(other))
     return later.length + (this.#restored.get(path) ?? 0) >= mapLimits.versionsLast
   }
 
   /**
-   * True if a later write to the same path has a timestamp at or shortly before `one.atMs`, because its machine's clock
-   * was slightly slow. A restore to that time could then bring back either version.
+   * True if a later write to the same path has a timestamp at or shortly before `version.atMs`, because its machine's
+   * clock was slightly slow. A restore to that time could then bring back either version.
    */
-  isAmbiguous(one: SharedVersion): boolean {
+  isAmbiguous(version: SharedVersion): boolean {
     const isJustBefore = ({ atMs }: SharedVersion): boolean =>
-      atMs <= one.atMs && atMs >= one.atMs - times.folderClockSlackMs
-    return this.all.slice(this.all.indexOf(one) + 1).some((later) => later.path === one.path && isJustBefore(later))
+      atMs <= version.atMs && atMs >= version.atMs - times.folderClockSlackMs
+    const laterWrites = this.all.slice(this.all.indexOf(version) + 1)
+    return laterWrites.some((later) => later.path === version.path && isJustBefore(later))
   }
 
-  isOwed(one: SharedVersion, realMs: number): boolean {
-    return !one.wasRolledBack && !this.hasExpired(one, realMs) && !this.mayBeThinned(one)
+  isOwed(version: SharedVersion, realMs: number): boolean {
+    return !version.wasRolledBack && !this.hasExpired(version, realMs) && !this.mayBeThinned(version)
   }
 }

@@ -6,6 +6,7 @@ import type { Edit, Held } from '../../../folders/types.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
 import type { Faults } from '../faults.ts'
 import { differencesOf } from '../folders/ending.ts'
+import type { UserDisk } from '../folders/user-disk.ts'
 import type { Peer, PeerProgram } from '../peer/program.ts'
 import { pick } from '../random.ts'
 import type { SharedVersion } from './record.ts'
@@ -40,6 +41,7 @@ export class Snapshots {
   take(peer: Peer): void {
     const { stage, machines, kept } = this.#workload
     this.#workload.observe(stage.cluster.running())
+
     const { disk } = machines.get(peer.name)
     const folder = this.#workload.folderAt(peer)
     const snapshot: Snapshot = {
@@ -51,11 +53,11 @@ export class Snapshots {
     }
     stage.history.event(`a snapshot of ${peer.name} is taken`)
     this.#taken.set(peer, [...(this.#taken.get(peer) ?? []), snapshot])
-    if (folder && folder.state.done === folder.state.root)
-      differencesOf(folder, disk).then(
-        (differences) => Object.assign(snapshot, { wasInStep: differences.length === 0 }),
-        mayFailUnderFaults,
-      )
+
+    if (!folder || folder.state.done !== folder.state.root) return
+    differencesOf(folder, disk).then((differences) => {
+      snapshot.wasInStep = differences.length === 0
+    }, mayFailUnderFaults)
   }
 
   /**
@@ -65,61 +67,66 @@ export class Snapshots {
   rollBack(peer: Peer, part: Part, faults: Faults<PeerProgram>, work: () => void): void {
     const { stage, machines, record, name, kept } = this.#workload
     const { cluster, random, history, users } = stage
+
     const taken = this.#taken.get(peer)!
     const snapshot = pick(random, taken)
     taken.length = taken.indexOf(snapshot) + 1
+
     this.#workload.observe(cluster.running())
     const { disk } = machines.get(peer.name)
     const before = disk.tree
     history.event(`${peer.name} (${part}) is rolled back to its snapshot from ${(snapshot.atMs / 1000).toFixed(3)} s`)
     cluster.crash(peer, { power: false })
     users.abandon(peer)
+
     this.#outdated.delete(peer)
     if (part !== 'home') snapshot.restoreFiles()
     if (part !== 'files') {
       snapshot.restoreHome()
       kept.set(peer.name, snapshot.kept)
-      const remains = (one: SharedVersion | string): boolean => kept.values().some((set) => set.has(one))
+      const remains = (version: SharedVersion | string): boolean => kept.values().some((set) => set.has(version))
       record.rolledBack(remains)
       name.rolledBack(remains)
     } else if (snapshot.wasInStep && !this.#rolledBack.has(peer) && this.#hasRightClock(peer)) {
-      const after = disk.tree
-      const isDistinct = (path: string): boolean => before.get(path) !== after.get(path)
-      this.#outdated.set(
-        peer,
-        new Map([...before.keys(), ...after.keys()].filter(isDistinct).map((path) => [path, after.get(path)])),
-      )
+      this.#outdated.set(peer, changedEntries(before, disk.tree))
     }
+
     this.#rolledBack.add(peer)
     if (random.unit() < 0.5) {
       cluster.partition([peer])
       cluster.time.schedule(3_000 + 12_000 * random.unit(), () => cluster.fabric.heal())
     }
     faults.start(peer)
-    cluster.time.schedule(500 + 1_000 * random.unit(), () => users.isWorking && work())
+    cluster.time.schedule(500 + 1_000 * random.unit(), () => {
+      if (users.isWorking) work()
+    })
   }
 
   /** True until the program has scanned a rolled-back disk. The user makes no edits there before that. */
   awaitsScan(peer: Peer): boolean {
     const status = this.#workload.folderAt(peer)?.disk.status()
-    const doubtful = this.#outdated.get(peer)
-    if (doubtful && status?.scannedAtMs !== undefined && status.state !== 'scanning') {
-      this.#workload.stage.judged.add(checker, doubtful.size)
+    const isScanned = status?.scannedAtMs !== undefined && status.state !== 'scanning'
+    const outdated = this.#outdated.get(peer)
+    if (outdated && isScanned) {
+      this.#workload.stage.judged.add(checker, outdated.size)
       this.#outdated.delete(peer)
     }
     return this.#outdated.has(peer)
   }
 
   reported(peer: Peer, { path, now }: Edit): void {
-    const older = this.#outdated.get(peer)
+    const outdated = this.#outdated.get(peer)
+    if (!outdated?.has(path) || !this.#hasRightClock(peer)) return
+
     const content = now && (now.type === 'folder' ? null : `${now.cid}`)
-    if (older?.has(path) && older.get(path) === content && this.#hasRightClock(peer))
+    if (outdated.get(path) === content) {
       this.#workload.stage.judged.check(checker, false, `${peer.name} has shared ${path} from its rolled-back disk`)
+    }
   }
 
   deciding(peer: Peer, { reasons }: Held): void {
-    const isExpected =
-      reasons.every(({ reason }) => reason === 'suspect') || this.#rolledBack.has(peer) || !this.#hasRightClock(peer)
+    const areAllSuspect = reasons.every(({ reason }) => reason === 'suspect')
+    const isExpected = areAllSuspect || this.#rolledBack.has(peer) || !this.#hasRightClock(peer)
     this.#workload.stage.judged.check('files are held for a reason', isExpected, `${peer.name} has held files`)
     this.awaitsScan(peer)
   }
@@ -127,4 +134,11 @@ export class Snapshots {
   #hasRightClock(peer: Peer): boolean {
     return !this.#workload.stage.cluster.skewed.has(peer)
   }
+}
+
+/** The paths at which two trees differ, each with its entry in `after`. */
+function changedEntries(before: UserDisk['tree'], after: UserDisk['tree']): Map<string, string | null | undefined> {
+  const paths = [...before.keys(), ...after.keys()]
+  const changed = paths.filter((path) => before.get(path) !== after.get(path))
+  return new Map(changed.map((path) => [path, after.get(path)]))
 }

@@ -66,13 +66,16 @@ export class HistoryWorkload implements Workload, HistoryView {
   async prepare(first: Peer): Promise<void> {
     const { folder } = this.machines
     await programOf(first).share(folder, 'whole', this.#shape.keepMs)
+
     const { peers, time } = this.stage.cluster
-    const pause = (): Promise<void> => new Promise((resolve) => time.schedule(3_000, resolve))
     const others = peers.slice(1).filter(({ name }) => this.machines.get(name).role !== 'holder')
-    for (const { peer } of folder.isPrivate ? others : []) await programOf(first).peer.folders.grant(folder.name, peer)
+    if (folder.isPrivate) {
+      for (const { peer } of others) await programOf(first).peer.folders.grant(folder.name, peer)
+    }
     for (const peer of others) await programOf(peer).open(folder, 'whole')
+
     for (const peer of peers) this.edit(peer)
-    await pause()
+    await new Promise<void>((resolve) => time.schedule(3_000, resolve))
     for (const peer of peers) this.snapshots.take(peer)
   }
 
@@ -85,7 +88,9 @@ export class HistoryWorkload implements Workload, HistoryView {
       const folder = this.folderAt(peer)
       const has = ({ dot, cid }: SharedVersion): boolean =>
         hasSeen(folder!.state.state.vector, dot) && folder!.store.has(cid)
-      this.kept.set(peer.name, new Set([...(folder ? this.record.all.filter(has) : []), ...this.name.storedAt(peer)]))
+      const versions = folder ? this.record.all.filter(has) : []
+      this.kept.set(peer.name, new Set([...versions, ...this.name.storedAt(peer)]))
+
       if (folder?.disk.status().held) void this.#decide(peer, folder)
     }
   }
@@ -102,21 +107,28 @@ export class HistoryWorkload implements Workload, HistoryView {
     const { random, history } = this.stage
     const path = pick(random, paths)
     if (!this.#mayEdit(peer)) return
-    const text = random.unit() < 0.8 ? this.#save(peer, path) : undefined
-    if (text || this.machines.get(peer.name).disk.remove(path))
-      history.end(history.begin(peer.name, text ? `writes '${text}' to ${path}` : `deletes ${path}`))
+
+    if (random.unit() < 0.8) {
+      const text = this.#save(peer, path)
+      history.end(history.begin(peer.name, `writes '${text}' to ${path}`))
+    } else if (this.machines.get(peer.name).disk.remove(path)) {
+      history.end(history.begin(peer.name, `deletes ${path}`))
+    }
   }
 
   /** Saves one file more times than the folder keeps recent versions. Happens at most once in a run. */
   saveOften(peer: Peer): void {
     const { random, history, cluster } = this.stage
     if (this.#savesLeft !== undefined || !this.#mayEdit(peer)) return
+
     const path = pick(random, paths)
     history.event(`${peer.name} begins to save ${path} ${burst.saves} times`)
     this.#savesLeft = burst.saves
+
     const next = (): void => {
       if (this.#mayEdit(peer)) this.#save(peer, path)
-      if (--this.#savesLeft! > 0) cluster.time.schedule(burst.everyMs, next)
+      this.#savesLeft!--
+      if (this.isBusy) cluster.time.schedule(burst.everyMs, next)
     }
     next()
   }
@@ -140,27 +152,35 @@ export class HistoryWorkload implements Workload, HistoryView {
   ): Promise<(tags: (string | undefined)[]) => void> {
     const { vector } = shared.state
     const before = this.momentAt(peer)
+
     // Paths at which the folder has already replaced the version that was on this disk. Deleting such a file does not
     // change the folder, so the deletion is not passed to `snapshots.reported`.
     const overtaken = new Set<string>()
     for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
-      this.record.changing(path, (one) => isCurrentIn(row, one), before)
+      this.record.changing(path, (version) => isCurrentIn(row, version), before)
+
       // Editing a conflict copy replaces a version that is logged under the original path, so record a change there
       // too.
-      for (const copy of this.record.tagged(tag).filter((one) => one.path !== path))
-        this.record.changing(copy.path, (one) => one === copy, before)
-      if (!row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))) overtaken.add(path)
+      const copies = this.record.tagged(tag).filter((version) => version.path !== path)
+      for (const copy of copies) this.record.changing(copy.path, (version) => version === copy, before)
+
+      const isCurrent = row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))
+      if (!isCurrent) overtaken.add(path)
     }
+
     return (tags) => {
       const after = this.momentAt(peer)
       // Treat the write's time as unknown if the machine's clock jumped during the write.
-      const isTimed = Math.abs(after.clockMs - before.clockMs - (after.realMs - before.realMs)) < 1
+      const jumpMs = after.clockMs - before.clockMs - (after.realMs - before.realMs)
+      const isTimed = Math.abs(jumpMs) < 1
+
       for (const [at, { path, now, before: tag, isSuspect }] of edits.entries()) {
         // Skip suspect edits, whose files are held for the user to decide. They occur here because a save looks like
         // corruption if it coincides with the program setting the file's time.
         if (isSuspect) continue
         if (now || !overtaken.has(path)) this.snapshots.reported(peer, edits[at]!)
+
         const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)
         const atMs = isTimed ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
         const [replaced] = this.record.tagged(tag)
@@ -171,6 +191,7 @@ export class HistoryWorkload implements Workload, HistoryView {
 
   async #decide(peer: Peer, folder: OpenFolder): Promise<void> {
     if (this.#deciding.has(folder) || folder.disk.status().state === 'scanning') return
+
     const decision = pick(this.stage.random, ['accept', 'revert'] as const)
     this.snapshots.deciding(peer, folder.disk.status().held!)
     this.#deciding.add(folder)

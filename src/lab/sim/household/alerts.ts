@@ -24,12 +24,21 @@ export class AlertChecker {
     const { judged, history } = this.#stage
     const { event, id, title, message } = alert
     history.event(`${peer.name} alerts (${event}): ${message}`)
-    if (event === 'end') return void this.#open.delete(`${peer.name} ${id}`)
-    this.#open.set(`${peer.name} ${id}`, { peer, alert })
-    const said = `${peer.name} raised the alert '${title}'`
-    if (!this.#begun) return void judged.check('sleep raises no alert', false, said)
-    judged.check('no alert is repeated', !this.#begun.has(said), said)
-    this.#begun.add(said)
+
+    const key = `${peer.name} ${id}`
+    if (event === 'end') {
+      this.#open.delete(key)
+      return
+    }
+    this.#open.set(key, { peer, alert })
+
+    const sentence = `${peer.name} raised the alert '${title}'`
+    if (this.#begun) {
+      judged.check('no alert is repeated', !this.#begun.has(sentence), sentence)
+      this.#begun.add(sentence)
+    } else {
+      judged.check('sleep raises no alert', false, sentence)
+    }
   }
 
   failureBegins(): void {
@@ -37,7 +46,7 @@ export class AlertChecker {
   }
 
   has(peer: Peer, kind: Alert['kind']): boolean {
-    return this.#open.values().some((one) => one.peer === peer && one.alert.kind === kind)
+    return this.#open.values().some((open) => open.peer === peer && open.alert.kind === kind)
   }
 
   failureEnds(): void {

@@ -63,6 +63,7 @@ export class HouseholdWorkload implements Workload {
     const [first, ...others] = this.laptops
     for (const { name } of this.#stage.cluster.peers) this.machines.get(name).role = 'holder'
     for (const { name } of this.laptops) this.machines.get(name).role = 'whole'
+
     await programOf(first!).share(this.machines.folder, 'whole', 30 * dayMs)
     for (const peer of others) await programOf(peer).open(this.machines.folder, 'whole')
     await programOf(this.nas).call(({ served }, options) => served.create(grant, bucket, options))
@@ -77,6 +78,7 @@ export class HouseholdWorkload implements Workload {
     const path = `f${this.#blocks.length}`
     const text = this.#textOf(path)
     this.machines.get(peer.name).disk.write(path, text, { isPrivate: false })
+
     const { name } = this.machines.folder
     const isShared = await users.call(peer, `saves ${path}`, ({ folders }, options) => folders.scan(name, options))
     if (judged.check('folders go on', isShared, `${peer.name} cannot share ${path}`)) this.#files.set(path, text)
@@ -86,6 +88,7 @@ export class HouseholdWorkload implements Workload {
     const { users, judged } = this.#stage
     const key = `o${this.#blocks.length}`
     const text = this.#textOf(key)
+
     const isDone = await users.run(this.nas, `backs up ${key}`, (program) =>
       putObject(program, { bucket }, key, Buffer.from(text)),
     )
@@ -95,24 +98,28 @@ export class HouseholdWorkload implements Workload {
 
   /** Lists the written blocks that each machine has, as strings of the form `MACHINE has block INDEX`. */
   holdings(peers: readonly Peer[] = this.#stage.cluster.peers): Set<string> {
-    const held = ({ name, disk }: Peer): string[] =>
-      this.#blocks.flatMap((cid, at) => (disk.blocks.holds(cid) ? [`${name} has block ${at}`] : []))
-    return new Set(peers.flatMap(held))
+    const holdings = new Set<string>()
+    for (const { name, disk } of peers) {
+      for (const [at, cid] of this.#blocks.entries()) {
+        if (disk.blocks.holds(cid)) holdings.add(`${name} has block ${at}`)
+      }
+    }
+    return holdings
   }
 
   /** The indexes of the written blocks that fewer than `least` of these machines have. */
   shortOn(peers: readonly Peer[], least: number): number[] {
-    return this.#blocks.flatMap((cid, at) =>
-      peers.filter(({ disk }) => disk.blocks.holds(cid)).length < least ? [at] : [],
-    )
+    const copiesOf = (cid: CID): number => peers.filter(({ disk }) => disk.blocks.holds(cid)).length
+    return [...this.#blocks.keys()].filter((at) => copiesOf(this.#blocks[at]!) < least)
   }
 
   checkFiles(): void {
     for (const { name } of this.laptops) {
       const { disk } = this.machines.get(name)
       const textAt = (path: string): string => Buffer.from(disk.bytesAt(`${disk.root}/${path}`) ?? []).toString()
-      for (const [path, text] of this.#files)
+      for (const [path, text] of this.#files) {
         this.#stage.judged.check(kept, textAt(path) === text, `${name} lacks ${path}`)
+      }
     }
   }
 

@@ -35,13 +35,19 @@ export class Year {
     const { random, judged } = this.#world
     const events = [() => this.#holiday(), () => this.#deadNas(), () => this.#deadDisk()]
     const dayOf = events.map(() => Math.floor(random.unit() * days))
+
     await this.#until(addDisks(this.#world, this.#home.nas))
     await this.#settle()
+
     for (let day = 0; day < days; day++) {
       await this.#day()
-      for (const [at, event] of events.entries()) if (dayOf[at] === day) await event()
+      for (const [at, event] of events.entries()) {
+        if (dayOf[at] === day) await event()
+      }
       if (judged.findings.length > 0) return
-      const behindMs = ((day + 1) / days) * 365 * dayMs - this.#cluster.skippedMs
+
+      const elapsedMs = ((day + 1) / days) * 365 * dayMs
+      const behindMs = elapsedMs - this.#cluster.skippedMs
       if (behindMs > dayMs) await this.#rest()
       for (let leftMs = behindMs; leftMs > dayMs; leftMs -= skipMostMs) await this.#pass(Math.min(leftMs, skipMostMs))
     }
@@ -51,12 +57,17 @@ export class Year {
   async #day(): Promise<void> {
     const { random } = this.#world
     const home = this.#home
+
     const awake = home.sleepers.filter(() => random.unit() < 0.6)
     await this.#onlyAwake(awake)
-    for (const peer of home.laptops) if (awake.includes(peer)) await this.#until(home.save(peer))
+    for (const peer of home.laptops) {
+      if (awake.includes(peer)) await this.#until(home.save(peer))
+    }
+
     await this.#pass(14 * hourMs)
     await this.#onlyAwake([])
     await this.#pass(10 * hourMs)
+
     await this.#until(home.backUp())
     if (random.unit() < 0.3) await this.#until(home.checkObjects(home.nas))
     this.#world.judged.add('sleep raises no alert')
@@ -68,22 +79,23 @@ export class Year {
     await this.#rest()
     const before = this.#home.holdings()
     const absent = pick(random, this.#home.sleepers)
+
     const compare = async (): Promise<void> => {
       await this.#collect()
       const after = this.#home.holdings()
       const [moved] = after.symmetricDifference(before)
-      judged.check(
-        'sleep alone moves no data',
-        !moved,
-        `${after.has(moved!) ? 'copy added' : 'copy dropped'}: ${moved}`,
-      )
+      const change = after.has(moved!) ? 'copy added' : 'copy dropped'
+      judged.check('sleep alone moves no data', !moved, `${change}: ${moved}`)
     }
+
     history.event(`${absent.name} is on holiday`)
     for (const days of [1, 5, 7]) {
-      await this.#onlyAwake(this.#home.sleepers.filter((peer) => peer !== absent && random.unit() < 0.6))
+      const awake = this.#home.sleepers.filter((peer) => peer !== absent && random.unit() < 0.6)
+      await this.#onlyAwake(awake)
       await this.#pass(days * dayMs)
       await compare()
     }
+
     await this.#settle()
     await compare()
   }
@@ -93,20 +105,26 @@ export class Year {
     const { random, judged, history } = this.#world
     const home = this.#home
     await this.#rest()
+
     history.event('the NAS is dead')
     home.alerts.failureBegins()
     this.#cluster.crash(home.nas, { power: true })
     await this.#expectAlerts(home.sleepers, 'absent')
+
     const before = home.holdings(home.sleepers)
     await this.#until(home.save(pick(random, home.laptops)))
     await this.#pass(2 * dayMs)
+
     const wanted = Math.min(home.settingsOf(home.nas).copies!, home.sleepers.length)
     await this.#cluster.time.run(limitMs, () => home.shortOn(home.sleepers, wanted).length === 0)
     await this.#collect()
-    const [[short], [dropped]] = [home.shortOn(home.sleepers, wanted), before.difference(home.holdings())]
+
+    const [short] = home.shortOn(home.sleepers, wanted)
+    const [dropped] = before.difference(home.holdings())
     judged.check('without voters, copies are added', short === undefined, `block ${short} lacks copies`)
     judged.check('without voters, no copy is dropped', !dropped, `copy dropped: ${dropped}`)
     home.checkFiles()
+
     history.event('the NAS is back')
     await this.#recover()
   }
@@ -118,9 +136,11 @@ export class Year {
   async #deadDisk(): Promise<void> {
     const { nas, alerts } = this.#home
     await this.#settle()
+
     alerts.failureBegins()
     const path = killDisk(this.#world, nas) as string
     await this.#expectAlerts(this.#cluster.peers, 'disk')
+
     await this.#checkAll()
     await this.#until(programOf(nas).peer.disks.remove(path, { lost: true }))
     await this.#until(addDisks(this.#world, nas))
@@ -130,12 +150,10 @@ export class Year {
   async #expectAlerts(peers: readonly Peer[], kind: Alert['kind']): Promise<void> {
     const { alerts } = this.#home
     await this.#cluster.time.run(3 * noticeMs, () => peers.every((peer) => alerts.has(peer, kind)))
-    for (const peer of peers)
-      this.#world.judged.check(
-        'every failure raises an alert',
-        alerts.has(peer, kind),
-        `${peer.name} has no alert '${kind}'`,
-      )
+    for (const peer of peers) {
+      const sentence = `${peer.name} has no alert '${kind}'`
+      this.#world.judged.check('every failure raises an alert', alerts.has(peer, kind), sentence)
+    }
   }
 
   async #recover(): Promise<void> {
@@ -149,25 +167,27 @@ export class Year {
     const home = this.#home
     await this.#settle()
     home.checkFiles()
+
     await this.#until(home.checkObjects(pick(this.#world.random, this.#cluster.peers)))
     await this.#cluster.time.run(limitMs, () => home.shortOn([home.nas], 1).length === 0)
     const [missing] = home.shortOn([home.nas], 1)
-    this.#world.judged.check(
-      'the NAS has a copy of everything',
-      missing === undefined,
-      `the NAS lacks block ${missing}`,
-    )
+    const sentence = `the NAS lacks block ${missing}`
+    this.#world.judged.check('the NAS has a copy of everything', missing === undefined, sentence)
   }
 
   /** Wakes these sleepers, and suspends or shuts down the others. */
   async #onlyAwake(awake: readonly Peer[]): Promise<void> {
     const { random, history } = this.#world
-    history.event(`awake: ${awake.map(({ name }) => name).join(', ') || 'only the NAS'}`)
+    const names = awake.map(({ name }) => name).join(', ')
+    history.event(`awake: ${names || 'only the NAS'}`)
+
     for (const peer of this.#home.sleepers) {
-      if (awake.includes(peer)) await this.#wake(peer)
-      else if (peer.run?.clock.asleep !== false) continue
-      else if (random.unit() < 0.7) this.#cluster.sleep(peer)
-      else await this.#until(this.#cluster.stop(peer))
+      if (awake.includes(peer)) {
+        await this.#wake(peer)
+      } else if (peer.run && !peer.run.clock.asleep) {
+        if (random.unit() < 0.7) this.#cluster.sleep(peer)
+        else await this.#until(this.#cluster.stop(peer))
+      }
     }
     await this.#cluster.time.run(noticeMs)
   }
@@ -183,6 +203,7 @@ export class Year {
     this.#world.history.event('all machines are awake')
     for (const peer of peers) await this.#wake(peer)
     await this.#cluster.time.run(10_000)
+
     for (const peer of peers) {
       const waiting = programOf(peer).peer.wait({ timeoutMs: limitMs / 2 })
       const failure = await this.#until(waiting.then(() => undefined).catch((error: Error) => error.message))
@@ -205,8 +226,9 @@ export class Year {
   }
 
   async #collect(): Promise<void> {
-    for (const peer of this.#cluster.running())
+    for (const peer of this.#cluster.running()) {
       if (!peer.run!.clock.asleep) await this.#until(programOf(peer).peer.gc())
+    }
   }
 
   #until<T>(work: Promise<T>): Promise<T> {

@@ -10,6 +10,14 @@ import type { Visitor } from '../../../peer/node/recovery.ts'
 import type { Cluster } from '../cluster.ts'
 import { simulatedEnvelopes } from '../proofs.ts'
 
+/** The messages that one end of a channel has not read yet. Undefined marks the end of the stream. */
+interface Inbox {
+  messages: (Uint8Array[] | undefined)[]
+  wakeReader: () => void
+}
+
+const newInbox = (): Inbox => ({ messages: [], wakeReader: () => {} })
+
 export class Doors {
   /** Every message between visitors and holders. */
   readonly sent: Uint8Array[] = []
@@ -24,8 +32,11 @@ export class Doors {
   doorOf(peer: PeerId): { handle(service: string, handler: DoorHandler): () => void } {
     return {
       handle: (service, handler) => {
-        this.#handlers.set(`${peer} ${service}`, handler)
-        return () => void this.#handlers.delete(`${peer} ${service}`)
+        const key = `${peer} ${service}`
+        this.#handlers.set(key, handler)
+        return () => {
+          this.#handlers.delete(key)
+        }
       },
     }
   }
@@ -37,8 +48,10 @@ export class Doors {
         .running()
         .find(({ machine, run }) => machine.address === address && !run!.clock.asleep)
       if (!holder) throw new NetError('DIAL_FAILED', `nothing answers at ${address}`)
+
       const handler = this.#handlers.get(`${holder.peer} ${service}`)
       if (!handler) throw new NetError('PROTOCOL_UNSUPPORTED', `${address} has no such service`)
+
       const [inner, outer] = this.#pair(service, identity, holder.peer)
       handler(inner, () => {}, identity).then(() => inner.close(), inner.abort)
       return outer
@@ -48,15 +61,14 @@ export class Doors {
 
   #pair(protocol: string, first: PeerId, second: PeerId): [Channel, Channel] {
     const broken = new AbortController()
-    const queues = [0, 1].map(() => ({ waiting: [] as (Uint8Array[] | undefined)[], wake: (): void => {} }))
-    const endOf = (peer: PeerId, side: number): Channel => {
-      const own = queues[side]!
-      const other = queues[1 - side]!
+
+    const endOf = (peer: PeerId, own: Inbox, other: Inbox): Channel => {
       const push = (pieces: Uint8Array[] | undefined): void => {
         broken.signal.throwIfAborted()
-        other.waiting.push(pieces)
-        other.wake()
+        other.messages.push(pieces)
+        other.wakeReader()
       }
+
       return {
         peer,
         protocol,
@@ -66,14 +78,23 @@ export class Doors {
           push([Buffer.concat(pieces)])
         },
         async read({ signal } = {}) {
-          const arrival = (): Promise<void> => new Promise((wake) => Object.assign(own, { wake }))
-          if (own.waiting.length === 0) await abortable(abortable(arrival(), broken.signal), signal)
-          return own.waiting.shift()
+          if (own.messages.length === 0) {
+            const arrival = new Promise<void>((resolve) => {
+              own.wakeReader = resolve
+            })
+            await abortable(abortable(arrival, broken.signal), signal)
+          }
+          return own.messages.shift()
         },
-        close: async () => void (broken.signal.aborted || push(undefined)),
+        close: async () => {
+          if (!broken.signal.aborted) push(undefined)
+        },
         abort: (reason) => broken.abort(reason),
       }
     }
-    return [endOf(first, 0), endOf(second, 1)]
+
+    const firstInbox = newInbox()
+    const secondInbox = newInbox()
+    return [endOf(first, firstInbox, secondInbox), endOf(second, secondInbox, firstInbox)]
   }
 }

@@ -34,36 +34,47 @@ interface Before {
 export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<void> {
   const { cluster, storage, random, history } = kits.stage
   for (const checker of Object.values(checkers)) judged.add(checker, 0)
+
   const holders = [...storage.keys()]
   const { ledger } = programOf(holders[0]!).components
   const isWriter = (peer: Peer): boolean => programOf(holders[0]!).levelOf(peer.peer) === 'write'
   const writer = cluster.peers.find((peer) => isWriter(peer) && programOf(peer).folderOf(privateFolder))
   if (!writer || !holders.every(({ peer }) => ledger.roleOf(peer))) return
+
   const trouble = pick(random, troubles)
   const write = (): Promise<void> =>
     programOf(writer).put(privateFolder, `${marks.private}-late`, Buffer.from(lateText))
   const pass = (ms: number): Promise<void> => new Promise((resolve) => cluster.time.schedule(ms, resolve))
+
   const stale = trouble === 'stale' && holders.length > 1 ? holders.at(-1) : undefined
   if (stale) {
     await cluster.stop(stale)
     await write()
     await pass(60_000)
   }
+
   const before = await stateOf(kits, writer, holders)
   if (trouble === 'interrupted') {
     write().catch(mayFailUnderFaults)
     await pass(1_500 * random.unit())
   }
+
   history.event(`the house burns down; additional fault: ${trouble}`)
-  for (const peer of cluster.peers) if (!storage.has(peer)) cluster.crash(peer, { power: true })
+  for (const peer of cluster.peers) {
+    if (!storage.has(peer)) cluster.crash(peer, { power: true })
+  }
   if (stale) {
     cluster.partition([stale])
     await cluster.start(stale)
   }
-  if (trouble === 'rot')
-    for (const { disk } of holders)
-      disk.blocks.lose(disk.blocks.held().filter((cid) => isSealed(cid) && random.unit() < 0.3))
+  if (trouble === 'rot') {
+    for (const { disk } of holders) {
+      const rotten = disk.blocks.held().filter((cid) => isSealed(cid) && random.unit() < 0.3)
+      disk.blocks.lose(rotten)
+    }
+  }
   await pass(30_000)
+
   const isHeld = before.isHeld && trouble !== 'rot' && trouble !== 'interrupted'
   for (const paper of kits.papers) await restore(kits, paper, { ...before, isHeld }, judged)
   kits.rights.witness.searchSent(kits.doors.sent.map((bytes) => ['a message of the recovery protocol', bytes]))
@@ -87,21 +98,26 @@ async function restore(kits: KitsWorkload, paper: Paper, before: Before, judged:
   fresh.invitedBy = []
   cluster.fabric.unplugged.add(fresh.machine)
   const program = await cluster.start(fresh)
+
   const error = await program.peer.kits.restore(paper.key, restoredInto).then(
     () => undefined,
     (error: unknown) => error,
   )
-  const said = `the kit ${paper.id} ${error ? `fails: ${sentenceOf(error)}` : 'succeeds'}`
+  const outcome = error ? `fails: ${sentenceOf(error)}` : 'succeeds'
+  const said = `the kit ${paper.id} ${outcome}`
   history.event(`on ${fresh.name}, ${said}`)
-  const [, kit] = before.ledger.kits.entries().find(([, { key }]) => key === paper.identity) ?? []
+
+  const kit = before.ledger.kits.values().find(({ key }) => key === paper.identity)
   const folder = program.folderOf(privateFolder)
   if (kit?.isRevoked) judged.check(checkers.refused, codeOf(error) === 'RECOVERY_REFUSED' && !folder, said)
   if (isServed(before.ledger, paper) && before.isHeld) judged.check(checkers.works, !error && !!folder, said)
+
   // Check for missing files only if the folder was restored, or if the ledger gives this kit the folder's keys.
   const isMeant = folder !== undefined || isServed(before.ledger, paper)
   const lacking = isMeant ? await lackingOn(kits, fresh, before.files) : undefined
   if (lacking) judged.check(checkers.fails, error !== undefined, `${said}, and ${lacking} is missing`)
   if (isMeant && !error) judged.check(checkers.whole, !lacking, `${said}, and ${lacking} is missing`)
+
   await cluster.stop(fresh)
 }
 
@@ -113,8 +129,9 @@ async function lackingOn(
 ): Promise<string | undefined> {
   const onDisk = new Set(machines.get(peer.name).disk.tree.values())
   for (const { path, cid, isCurrent } of files) {
-    const isHere = (await programOf(peer).readAll(privateFolder, [{ path, cid }])) === undefined
-    if (!isHere || (isCurrent && !onDisk.has(`${cid}`))) return `${path} (${cid})`
+    const failure = await programOf(peer).readAll(privateFolder, [{ path, cid }])
+    const isUnwritten = isCurrent && !onDisk.has(`${cid}`)
+    if (failure !== undefined || isUnwritten) return `${path} (${cid})`
   }
   return undefined
 }

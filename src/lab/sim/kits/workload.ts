@@ -60,17 +60,15 @@ export class KitsWorkload implements Workload {
 
   async prepare(): Promise<void> {
     const { cluster, storage, random } = this.stage
-    await this.#create(
-      pick(
-        random,
-        cluster.peers.filter((peer) => !storage.has(peer)),
-      ),
-    )
+    const users = cluster.peers.filter((peer) => !storage.has(peer))
+    await this.#create(pick(random, users))
   }
 
   started(_peer: Peer, { ledger }: Components): void {
-    const note = (): void =>
-      void this.#states.push({ ids: new Set(ledger.all().map(({ id }) => id)), state: ledger.state })
+    const note = (): void => {
+      const ids = new Set(ledger.all().map(({ id }) => id))
+      this.#states.push({ ids, state: ledger.state })
+    }
     note()
     ledger.onChange(note)
   }
@@ -79,12 +77,20 @@ export class KitsWorkload implements Workload {
     const { random, storage, users } = this.stage
     const able = awake.filter((peer) => !storage.has(peer))
     if (able.length === 0) return
+
     const peer = pick(random, able)
     const roll = random.unit()
-    if (this.papers.length === 0 || (roll < 0.12 && this.#begun < kitsMost)) return void this.#create(peer)
+    const makesKit = this.papers.length === 0 || (roll < 0.12 && this.#begun < kitsMost)
+    if (makesKit) {
+      void this.#create(peer)
+      return
+    }
+
     const { id, key, maker } = pick(random, this.papers)
-    const call = (what: string, work: Parameters<typeof users.call>[2]): void =>
+    const call = (what: string, work: Parameters<typeof users.call>[2]): void => {
       void users.call(peer, `${what} the kit ${id}`, work)
+    }
+
     if (roll < 0.25) call('confirms', ({ kits }, options) => kits.confirm(id, options))
     else if (roll < 0.3) call('revokes', ({ kits }, options) => kits.revoke(id, options))
     else if (roll < 0.38) call('checks', ({ kits }, options) => kits.check(key, options))
@@ -98,20 +104,27 @@ export class KitsWorkload implements Workload {
     const { disks, writes } = this.rights.witness
     const { judged } = this.stage
     const { statements } = disks
+
     for (const paper of this.papers) {
       const ring = new KeyRing(paper.identity, simulatedEnvelopes(paper.identity))
       ring.read(statements)
+
       for (const { name, author, block, known } of writes) {
         const graph = new Graph()
-        for (const statement of statements) if (known.has(statement.id)) graph.add(statement)
+        for (const statement of statements) {
+          if (known.has(statement.id)) graph.add(statement)
+        }
         if (isServed(graph.state, paper) !== false) continue
+
         // Skip the write if the kit may have regained access since, by being admitted again or because its revocation
         // was overruled. The kit then rightly gets the keys of the whole history.
-        if (statements.some((statement) => !known.has(statement.id) && mayAdmit(statement, paper, graph.state)))
-          continue
+        const unknown = statements.filter(({ id }) => !known.has(id))
+        if (unknown.some((statement) => mayAdmit(statement, paper, graph.state))) continue
         if (this.#states.some(({ ids, state }) => known.isSubsetOf(ids) && isServed(state, paper))) continue
-        for (const keyId of disks.get(block.cid)?.keyIds ?? [])
+
+        for (const keyId of disks.get(block.cid)?.keyIds ?? []) {
           judged.check(cutOff, !ring.byId(keyId), `the kit ${paper.id} decrypts ${name}, written by ${author.name}`)
+        }
       }
     }
   }
@@ -121,15 +134,19 @@ export class KitsWorkload implements Workload {
     return this.stage.users.call(maker, 'makes a kit', async ({ kits }, options) => {
       const { id, key } = await kits.create(options)
       const { secret } = parseKitKey(key)
-      for (const form of [secret, seedOf({ secret }), key.slice(0, 40)])
+      const seed = seedOf({ secret })
+
+      for (const form of [secret, seed, key.slice(0, 40)]) {
         this.rights.witness.unkept.add(form, `the secret of the kit ${id}`)
-      this.papers.push({ id, key, maker, identity: this.doors.visitorOf(seedOf({ secret })).identity })
+      }
+      this.papers.push({ id, key, maker, identity: this.doors.visitorOf(seed).identity })
     })
   }
 }
 
 function mayAdmit({ content }: Statement, { id }: Paper, { kits }: State): boolean {
   if (content.kind === 'confirm') return kitIdOf(content.kit) === id
+
   const isGrant = content.kind === 'access' && ['write', 'read'].includes(content.level)
   const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
   const [, kit] = kits.entries().find(([statement]) => kitIdOf(statement) === id)!

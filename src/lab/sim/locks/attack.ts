@@ -38,11 +38,14 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
     await new Promise<void>((resolve) => cluster.time.schedule(runMs, resolve))
     for (const peer of cluster.running()) await programOf(peer).peer.gc()
   }
+
   await workload.lock(thief)
   await pass(0, 3 * settleMs)
   await attack(workload, thief, () => pass(0))
-  const endMs = Math.min(cluster.skippedMs, ...workload.locked.map(({ skippedMs }) => skippedMs)) + lockMs
+  const firstLockedMs = Math.min(cluster.skippedMs, ...workload.locked.map(({ skippedMs }) => skippedMs))
+  const endMs = firstLockedMs + lockMs
   await pass(8 * dayMs)
+
   cluster.crash(thief, { power: true })
   for (const peer of holders) {
     const years = pick(random, [-10, 0, 1, 10])
@@ -52,19 +55,21 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
     cluster.skew(peer, years * 365 * dayMs)
     await cluster.start(peer)
   }
+
+  // Read an hour before the first lock expires.
   await pass(Math.max(0, endMs - cluster.skippedMs - dayMs / 24))
   for (const peer of holders) {
     const { components, store } = programOf(peer)
     const found = await readableIn(lockedFolders(components, store, name, {}))
-    for (const { path, block } of workload.locked)
-      judged.check(
-        'each holder alone can read what is locked',
-        found.has(keyOfBlock(block.cid)),
-        `${peer.name} cannot read ${path}`,
-      )
+    for (const { path, block } of workload.locked) {
+      const isReadable = found.has(keyOfBlock(block.cid))
+      judged.check('each holder alone can read what is locked', isReadable, `${peer.name} cannot read ${path}`)
+    }
   }
+
   // Skip past `lock.max`. A wrong clock may have set an expiry far in the future, and only that limit ends such a lock.
   await pass(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
+
   // If locks remain, reconnect the machines and allow more time. A folder that survived the attack copies its locks
   // into new groups, which can delay their end.
   const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
@@ -79,25 +84,31 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
   const { records } = options.kind === 'private' ? components.vault()! : components
   const { copies, capacity } = peer.settings
   components.changePins({ copies, capacity, graceMs: 0, concurrency: 1, lockMaxMs: 0 })
+
   const forge = async (change: (pin: GroupPin) => Pin): Promise<void> => {
     for (const record of acceptPartial(await records.list(groupPrefix)).entries) {
       const pin = pinOf(record)
       if (!isGroup(pin)) continue
-      const over = (pin.group.locks ?? []).map((one) => ({ ...one, isOver: true }))
-      await records.put(record.key, encodePin(change(withNotices(pin, over))), { context: record.context })
+
+      const endedLocks = (pin.group.locks ?? []).map((lock) => ({ ...lock, isOver: true }))
+      const forged = change(withNotices(pin, endedLocks))
+      await records.put(record.key, encodePin(forged), { context: record.context })
       await records.put(lockReleasePrefix + record.key, lockReleases.encode({ serial: 2 ** 40, isReplaced: false }))
     }
   }
+
   const empty = buildManifest(noContents, undefined, options.kind === 'private')
   using lease = store.lease('a forged manifest')
   await using writer = store.writer(lease)
   await writer.put(empty.blocks[0]!)
   await writer.flush()
+
   const deeds: Record<string, (program: PeerProgram) => Promise<unknown>> = {
     'purges everything': (program) =>
       program.call(async ({ folders }, options) => {
-        for await (const { label } of folders.snapshots(name, options))
+        for await (const { label } of folders.snapshots(name, options)) {
           await folders.removeSnapshot(name, label, options)
+        }
         await folders.set(name, { ...options, keepMs: 0 })
         await folders.purge(name, '', options)
       }),
@@ -112,18 +123,26 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
     'unpins the groups': () => forge((pin) => withoutRequests(pin, () => true, 0)),
     'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
   }
-  for (const [what, deed] of Object.entries(deeds))
+
+  for (const [what, deed] of Object.entries(deeds)) {
     if (random.unit() < 0.6) await users.run(thief, what, deed).then(pause)
+  }
 }
 
 /** The blocks that can be reached from a locked state. */
 async function readableIn(folders: readonly LockedFolder[]): Promise<Set<string>> {
   const found = new Set<string>()
   for (const folder of folders) {
-    const waiting: CID[] = (await folder.snapshots()).map(({ snapshot }) => snapshot.top.unixfsRoot)
-    for (const one of folder.states) waiting.push(...[(await folder.read(one))?.state.bucket?.names ?? []].flat())
+    const snapshots = await folder.snapshots()
+    const waiting: CID[] = snapshots.map(({ snapshot }) => snapshot.top.unixfsRoot)
+    for (const state of folder.states) {
+      const names = (await folder.read(state))?.state.bucket?.names
+      if (names) waiting.push(names)
+    }
+
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
-      const block = found.has(keyOfBlock(cid)) ? undefined : await folder.get(cid).catch(missingBlock)
+      if (found.has(keyOfBlock(cid))) continue
+      const block = await folder.get(cid).catch(missingBlock)
       if (!block) continue
       found.add(keyOfBlock(cid))
       waiting.push(...linksOf(block))

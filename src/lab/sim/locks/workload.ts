@@ -29,13 +29,18 @@ export class LocksWorkload implements Workload {
     const { kind, hasRoles } = this.options
     const others = this.stage.cluster.peers.slice(1)
     if (hasRoles) await program.peer.role(others.at(-1)!.peer, 'member')
+
     await program.peer.folders.create(name, { keepMs: dayMs, private: kind === 'private' })
-    if (kind === 'private') for (const { peer } of others) await program.peer.folders.grant(name, peer)
-    const defaultRetention = { mode: 'COMPLIANCE', unit: 'Days', count: lockMs / dayMs } as const
-    if (kind === 'bucket')
+    if (kind === 'private') {
+      for (const { peer } of others) await program.peer.folders.grant(name, peer)
+    }
+
+    if (kind === 'bucket') {
+      const defaultRetention = { mode: 'COMPLIANCE', unit: 'Days', count: lockMs / dayMs } as const
       await onBucket(program, { bucket: name }, (bucket) =>
         bucket.configure({ versioning: 'Enabled', hasLock: true, defaultRetention }),
       )
+    }
   }
 
   step(awake: readonly Peer[]): void {
@@ -43,8 +48,13 @@ export class LocksWorkload implements Workload {
     // The last machine only stores copies, and never writes.
     const writers = awake.filter((peer) => peer !== cluster.peers.at(-1))
     if (writers.length === 0) return
+
     const peer = pick(random, writers)
-    if (this.locked.length === 0 || random.unit() < 0.6) return void this.lock(peer)
+    if (this.locked.length === 0 || random.unit() < 0.6) {
+      void this.lock(peer)
+      return
+    }
+
     const { path } = pick(random, this.locked)
     void users.call(peer, `deletes and purges ${path}`, async ({ folders }, options) => {
       await folders.delete(name, path, options)
@@ -55,9 +65,12 @@ export class LocksWorkload implements Workload {
   async lock(peer: Peer): Promise<void> {
     const path = `f${++this.#count}`
     const { skippedMs } = this.stage.cluster
-    const block = Block.of(codecs.raw, Buffer.from(`${path} `.padEnd(pick(this.stage.random, [300, 20_000]), '.')))
+    const length = pick(this.stage.random, [300, 20_000])
+    const block = Block.of(codecs.raw, Buffer.from(`${path} `.padEnd(length, '.')))
+
     const isDone = await this.stage.users.run(peer, `locks ${path}`, async (program) => {
       if (this.options.kind === 'bucket') return await putObject(program, { bucket: name }, path, block.bytes)
+
       await program.put({ name }, path, block.bytes)
       const untilMs = Math.round(peer.run!.clock.nowMs()) + lockMs
       await program.call(({ folders }, options) => folders.snapshot(name, path, { ...options, lockMs: untilMs }))

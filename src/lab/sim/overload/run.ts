@@ -28,7 +28,8 @@ export class OverloadRun {
   watch({ members }: Components): void {
     let before = new Set<PeerId>()
     members.onChange(() => {
-      const dead = new Set(members.members().flatMap(({ peer, liveness }) => (liveness === 'dead' ? [peer] : [])))
+      const deadMembers = members.members().filter(({ liveness }) => liveness === 'dead')
+      const dead = new Set(deadMembers.map(({ peer }) => peer))
       this.#deaths += dead.difference(before).size
       before = dead
     })
@@ -42,8 +43,8 @@ export class OverloadRun {
     await work()
 
     const obstacle = await this.#settle()
-    if (!judged.check('overload passes', obstacle === undefined, `after ${seconds(settleLimitMs)} s, ${obstacle}`))
-      return
+    judged.check('overload passes', obstacle === undefined, `after ${seconds(settleLimitMs)} s, ${obstacle}`)
+    if (obstacle !== undefined) return
 
     const hadOtherFaults = Number.isFinite(shape.faultEverySteps)
     const areFew = this.#deaths <= cluster.peers.length
@@ -85,7 +86,10 @@ export class OverloadRun {
       const obstacles = cluster.peers.flatMap((peer) => this.#obstacleOf(peer) ?? [])
       if (!users.isIdle) obstacles.push('a call has not returned')
 
-      if (obstacles.length === 0) return void history.event('the cluster has settled')
+      if (obstacles.length === 0) {
+        history.event('the cluster has settled')
+        return undefined
+      }
       if (cluster.time.nowMs >= untilMs) return obstacles.join('; ')
       await cluster.time.run(pollMs)
     }

@@ -27,7 +27,7 @@ const versionShare = 0.3
 /** The number of recent leaves that a new DAG may reuse. */
 const sharedMost = 30
 /** A feed needs some length before its blocks are remembered. */
-const recordsPerAppend = [1, 1, 2, 32]
+const nodesPerAppend = [1, 1, 2, 32]
 
 /** The minimal UnixFS data field, which only gives the type as "file". */
 const fileData = Uint8Array.of(8, 2)
@@ -52,6 +52,7 @@ export class ContentMaker {
     const leaves = new Map([this.#newLeaf(), ...before].map((leaf) => [leaf.cid.toString(), leaf]))
     const blocks = [...leaves.values()]
     this.#contents.push(blocks)
+
     const parts = blocks.map((block) => partOf(block, block.bytes.byteLength))
     const root = isFile ? fileBlock(unixfsV1, parts) : nodeOf(blocks.map(({ cid }) => cid))
     const all = [...blocks, root]
@@ -59,12 +60,12 @@ export class ContentMaker {
     return { name: `d${++this.#made}`, root: root.cid, blocks: all, sizeBytes }
   }
 
-  /** The next head of a feed: some new records, each linking to the one before, over an earlier DAG. */
+  /** The next head of a feed: some new nodes, each linking to the one before, over an earlier DAG. */
   extend(earlier: Dag): Dag {
     const blocks = [...earlier.blocks]
-    for (let left = pick(this.#random, recordsPerAppend); left > 0; left--) {
-      const record = { before: blocks.at(-1)!.cid, data: this.#random.bytes(leafLeastBytes) }
-      blocks.push(Block.of(codecs.dagCbor, encodeCbor(record)))
+    for (let left = pick(this.#random, nodesPerAppend); left > 0; left--) {
+      const node = { before: blocks.at(-1)!.cid, data: this.#random.bytes(leafLeastBytes) }
+      blocks.push(Block.of(codecs.dagCbor, encodeCbor(node)))
     }
 
     const sizeBytes = blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
@@ -91,6 +92,7 @@ export class ContentMaker {
     const sizeBytes = Math.round(leafLeastBytes * (leafMostBytes / leafLeastBytes) ** this.#random.unit())
     const bytes = this.#noise.slice(0, sizeBytes)
     bytes.set(this.#random.bytes(16))
+
     const leaf = Block.of(codecs.raw, bytes)
     this.#leaves.push(leaf)
     if (this.#leaves.length > sharedMost) this.#leaves.shift()

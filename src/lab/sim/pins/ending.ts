@@ -1,6 +1,7 @@
 // Checks ungrouped pins in a settled cluster, in addition to ../pool/ending.ts. Compares their records with the users'
 // requests, and with the roots and blocks on the disks.
 
+import type { PinInfo } from '../../../api/pins.ts'
 import { copiesOf, isWanted, offloadersOf, type Pin } from '../../../content/pins/pin.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import type { Judged } from '../judged.ts'
@@ -28,32 +29,43 @@ export async function checkPins(world: World, { pinned }: PoolWorkload, judged: 
     if (pin && isWanted(pin)) live.set(dag, pin)
     checkRequests(world, dag, live.get(dag), judged)
   }
+
   const lost = [...live.keys()].filter(({ blocks }) => blocks.some(({ cid }) => !world.ledger.holdersOf(cid).length))
-  for (const dag of pinned.filter((one) => !lost.includes(one))) {
+  for (const dag of pinned) {
+    if (lost.includes(dag)) continue
     const pin = live.get(dag)
-    for (const peer of members.filter(({ disk }) => disk.blocks.isPinned(dag.root))) {
-      const mayKeep = pin?.holders.includes(peer.peer) || dag.requests.some((request) => request.peer === peer)
-      judged.check(
-        'nobody else keeps it',
-        !!pin && (mayKeep || programOf(peer).isLeaving),
-        `${peer.name} still pins ${dag.name} unnecessarily`,
-      )
-    }
+    checkKeepers(members, dag, pin, judged)
     if (pin) await checkPlacement(members, dag, pin, { judged, mayCount: lost.length === 0 })
   }
+
+  // Skip the last check if a pin is lost, since its remaining blocks also take space.
+  if (lost.length > 0) return
   for (const peer of members) {
-    // Skip this check if a pin is lost, since its remaining blocks also take space.
-    if (lost.length > 0 || programOf(peer).isLeaving) continue
-    const blocks = [...live].flatMap(([dag, pin]) => (pin.holders.includes(peer.peer) ? dag.blocks : []))
-    const sizes = new Map(blocks.map(({ cid, bytes }) => [keyOfBlock(cid), bytes.byteLength]))
-    const heldBytes = sizes.values().reduce((sum, bytes) => sum + bytes, 0)
-    const said = usedBytesOf(peer)
-    judged.check(
-      'room is counted right',
-      said === heldBytes,
-      `${peer.name} reports ${said} bytes used, but holds ${heldBytes}`,
-    )
+    if (!programOf(peer).isLeaving) checkUsedBytes(peer, live, judged)
   }
+}
+
+/** Checks that only the holders and requesters of a live pin, and leaving members, keep its root. */
+function checkKeepers(members: readonly Peer[], dag: Pinned, pin: Pin | undefined, judged: Judged): void {
+  const keepers = members.filter(({ disk }) => disk.blocks.isPinned(dag.root))
+  for (const peer of keepers) {
+    const mayKeep = pin?.holders.includes(peer.peer) || dag.requests.some((request) => request.peer === peer)
+    const isJustified = pin !== undefined && (mayKeep || programOf(peer).isLeaving)
+    judged.check('nobody else keeps it', isJustified, `${peer.name} still pins ${dag.name} unnecessarily`)
+  }
+}
+
+function checkUsedBytes(peer: Peer, live: ReadonlyMap<Pinned, Pin>, judged: Judged): void {
+  const sizes = new Map<string, number>()
+  for (const [dag, pin] of live) {
+    if (!pin.holders.includes(peer.peer)) continue
+    for (const { cid, bytes } of dag.blocks) sizes.set(keyOfBlock(cid), bytes.byteLength)
+  }
+
+  const heldBytes = sizes.values().reduce((sum, bytes) => sum + bytes, 0)
+  const reported = usedBytesOf(peer)
+  const sentence = `${peer.name} reports ${reported} bytes used, but holds ${heldBytes}`
+  judged.check('room is counted right', reported === heldBytes, sentence)
 }
 
 function usedBytesOf(peer: Peer): number {
@@ -72,6 +84,7 @@ function checkRequests(
   judged: Judged,
 ): void {
   const wanted = pin ? copiesOf(pin) : 0
+
   // Find the requests that must still be in force. Leave out requests from machines that lost their disk: one durable
   // copy of the record suffices for an acknowledgement, and it may have been on that disk.
   const standing = requests.filter(
@@ -79,21 +92,21 @@ function checkRequests(
       isDone && !expires && !faults.wiped.has(peer.name) && removals.every(({ endMs }) => endMs < startMs),
   )
   // A machine's later request replaces its earlier one.
-  const latest = standing.filter((one) => !requests.some(({ peer, endMs }) => peer === one.peer && endMs > one.endMs))
+  const latest = standing.filter(
+    (request) => !requests.some(({ peer, endMs }) => peer === request.peer && endMs > request.endMs),
+  )
   const copies = Math.max(0, ...latest.map((request) => request.copies))
-  if (copies > 0)
-    judged.check(
-      'a pin stays',
-      wanted >= copies,
-      `${name} has a request for ${copies} copies, but its record asks for ${wanted}`,
-    )
-  const lastMs = removals.findLast(({ isDone, isInformed }) => isDone && isInformed)?.startMs ?? 0
-  if (requests.every(({ expires, endMs }) => expires || endMs < lastMs))
-    judged.check(
-      'unpinned stays unpinned',
-      wanted === 0,
-      `${name} was unpinned or has expired, but its record asks for ${wanted} copies`,
-    )
+  if (copies > 0) {
+    const sentence = `${name} has a request for ${copies} copies, but its record asks for ${wanted}`
+    judged.check('a pin stays', wanted >= copies, sentence)
+  }
+
+  const lastRemovalMs = removals.findLast(({ isDone, isInformed }) => isDone && isInformed)?.startMs ?? 0
+  const haveAllEnded = requests.every(({ expires, endMs }) => expires || endMs < lastRemovalMs)
+  if (haveAllEnded) {
+    const sentence = `${name} was unpinned or has expired, but its record asks for ${wanted} copies`
+    judged.check('unpinned stays unpinned', wanted === 0, sentence)
+  }
 }
 
 /**
@@ -107,15 +120,16 @@ async function checkPlacement(
   { judged, mayCount }: { judged: Judged; mayCount: boolean },
 ): Promise<void> {
   const staying = members.filter((peer) => !programOf(peer).isLeaving)
-  const { holders = [], others = [] } = Object.groupBy(staying, ({ peer }) =>
-    pin.holders.includes(peer) ? 'holders' : 'others',
-  )
+  const holders = staying.filter(({ peer }) => pin.holders.includes(peer))
+  const others = staying.filter(({ peer }) => !pin.holders.includes(peer))
   const able = others.filter(
     (peer) => mayCount && !offloadersOf(pin).has(peer.peer) && peer.capacity - usedBytesOf(peer) >= dag.sizeBytes,
   )
+
   const inZoneOf = ({ machine }: Peer): number =>
     holders.filter((holder) => holder.machine.zone === machine.zone).length
   const crowded = Math.max(0, ...holders.map(inZoneOf))
+
   const faults = {
     'is incomplete or unpinned on a holder': holders.some(
       (peer) => !hasAllBlocks(peer, dag) || !peer.disk.blocks.isPinned(dag.root),
@@ -124,24 +138,26 @@ async function checkPlacement(
     'has too few copies': able.length > 0 && holders.length < copiesOf(pin),
     'could be in more zones': able.some((peer) => inZoneOf(peer) + 1 < crowded),
     'has a recorded holder that is not a member':
-      able.length > 0 && pin.holders.some((one) => !members.some(({ peer }) => peer === one)),
+      able.length > 0 && pin.holders.some((holder) => !members.some(({ peer }) => peer === holder)),
   }
   const [fault] = Object.entries(faults).find(([, isFound]) => isFound) ?? []
-  judged.check(
-    'every pin has its copies where it should',
-    !fault,
-    `${dag.name} is on ${namesOf(holders)}, and ${fault}`,
-  )
+  const sentence = `${dag.name} is on ${namesOf(holders)}, and ${fault}`
+  judged.check('every pin has its copies where it should', !fault, sentence)
 
   const info = await programOf(members[0]!).components.pins.status(dag.root)
   const shown = members.filter(({ peer }) =>
     info?.places.some((place) => place.peerId === peer && place.state === 'held'),
   )
   const real = members.filter((peer) => pin.holders.includes(peer.peer) && hasAllBlocks(peer, dag))
-  const isConsistent =
-    info?.held === shown.length &&
-    info.held >= copiesOf(pin) === (info.state === 'held') &&
-    (info.state !== 'waiting' || !!info.why)
+
+  const isConsistent = info !== undefined && info.held === shown.length && hasFittingState(info, copiesOf(pin))
   const what = `${dag.name} is shown as ${info?.state} with ${info?.held} copies on ${namesOf(shown)}, but is on ${namesOf(real)}`
   judged.check('a status is true', isConsistent && namesOf(shown) === namesOf(real), what)
+}
+
+/** A pin is shown as held exactly if it has its copies, and a waiting pin has a reason. */
+function hasFittingState({ held, state, why }: PinInfo, copies: number): boolean {
+  const hasCopies = held >= copies
+  if (hasCopies !== (state === 'held')) return false
+  return state !== 'waiting' || Boolean(why)
 }

@@ -36,7 +36,10 @@ const slackBytes = 200_000
  */
 export function neededBytesOf({ sizeBytes, copies, holders, gains }: PinMoves): number {
   const placed = copies - holders.slice(0, copies).filter(({ hasAdded }) => hasAdded).length
-  const changes = holders.reduce((sum, one) => sum + one.losses + one.absences + Number(one.isNewcomer), 0)
+  const changes = holders.reduce(
+    (sum, { losses, absences, isNewcomer }) => sum + losses + absences + Number(isNewcomer),
+    0,
+  )
   return sizeBytes * Math.min(gains, placed + changes)
 }
 

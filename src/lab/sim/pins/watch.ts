@@ -24,9 +24,17 @@ const noticeAfterStartMs = 60_000
 
 /** By CID, the pins whose records a member owns. */
 export function pinsKnownTo(peer: Peer): Map<string, Pin> {
-  const records = [...programOf(peer).components.records.local()]
-  const pins = records.flatMap((record) => (record.key.startsWith(pinPrefix) && !record.standIn && pinOf(record)) || [])
-  return new Map(pins.map((pin) => [pin.cid, pin]))
+  const pins = new Map<string, Pin>()
+  for (const record of programOf(peer).components.records.local()) {
+    if (!record.key.startsWith(pinPrefix) || record.standIn) continue
+    const pin = pinOf(record)
+    if (pin) pins.set(pin.cid, pin)
+  }
+  return pins
+}
+
+function hasAdded(peer: Peer, { requests }: Pinned): boolean {
+  return requests.some((request) => request.peer === peer && request.copies > 0)
 }
 
 export class PinsWatch {
@@ -65,51 +73,65 @@ export class PinsWatch {
   }
 
   observe(running: readonly Peer[]): void {
-    const { judged, ledger } = this.#stage
-    this.#founders ??= ledger.members()
+    this.#founders ??= this.#stage.ledger.members()
     for (const peer of running) {
-      const { heldBytes, reservedBytes, capacity } = programOf(peer).components.pins.summary()
-      const what = `${peer.name} has stored and reserved more than its capacity of ${capacity} bytes`
-      judged.check('nobody promises more than it has', heldBytes + reservedBytes <= capacity, what)
-      for (const [cid, { holders }] of pinsKnownTo(peer))
-        this.#listed.set(cid, new Set([...(this.#listed.get(cid) ?? []), ...holders]))
+      this.#checkCapacity(peer)
+      this.#noteListedHolders(peer)
     }
-    for (const dag of this.#pool.pinned) {
-      const { complete: before, gains } = this.#copies.get(dag) ?? { complete: new Set<Peer>(), gains: 0 }
-      const complete = new Set(
-        ledger.members().filter(({ disk }) => dag.blocks.every(({ cid }) => disk.blocks.holds(cid))),
-      )
-      const gained = [...complete.difference(before)].filter((peer) => !dag.requests.some((one) => one.peer === peer))
-      this.#copies.set(dag, { complete, gains: gains + gained.length })
-    }
+
+    for (const dag of this.#pool.pinned) this.#countGains(dag)
     this.#countArrivals()
     this.#checkPartitions(running.filter(({ run }) => !run!.clock.asleep))
   }
 
   get moved(): Moved {
-    const { ledger, cluster } = this.#stage
-    const countIn = (peers: readonly Peer[], peer: Peer): number => peers.filter((one) => one === peer).length
     let needed = 0
-    for (const [{ root, requests, blocks, sizeBytes }, { gains }] of this.#copies) {
-      const listed = [...(this.#listed.get(`${root}`) ?? [])].flatMap((id) =>
-        cluster.peers.filter(({ peer }) => peer === id),
-      )
-      const holders = listed.map((peer) => ({
-        hasAdded: requests.some((request) => request.peer === peer && request.copies > 0),
-        isNewcomer: !this.#founders?.includes(peer),
-        losses: Math.max(...blocks.map(({ cid }) => countIn(ledger.losersOf(cid), peer))),
-        absences: countIn(this.#absences, peer),
-      }))
-      needed += neededBytesOf({
-        sizeBytes,
-        holders,
-        gains,
-        copies: Math.max(0, ...requests.map(({ copies }) => copies)),
-      })
-    }
+    for (const [dag, { gains }] of this.#copies) needed += this.#neededBytesOf(dag, gains)
+
+    const bytes = this.#sessions.reduce((sum, session) => sum + session.report().bytes, 0)
     // Cap the total at the bytes that arrived, because a block that several pins share has to arrive only once.
-    needed = Math.min(needed, this.#arrivedBytes)
-    return { bytes: this.#sessions.reduce((sum, session) => sum + session.report().bytes, 0), needed }
+    return { bytes, needed: Math.min(needed, this.#arrivedBytes) }
+  }
+
+  #neededBytesOf(dag: Pinned, gains: number): number {
+    const { ledger, cluster } = this.#stage
+    const { root, requests, blocks, sizeBytes } = dag
+    const countIn = (peers: readonly Peer[], peer: Peer): number => peers.filter((other) => other === peer).length
+
+    const ids = [...(this.#listed.get(`${root}`) ?? [])]
+    const listed = ids.flatMap((id) => cluster.peers.filter(({ peer }) => peer === id))
+    const holders = listed.map((peer) => ({
+      hasAdded: hasAdded(peer, dag),
+      isNewcomer: !this.#founders?.includes(peer),
+      losses: Math.max(...blocks.map(({ cid }) => countIn(ledger.losersOf(cid), peer))),
+      absences: countIn(this.#absences, peer),
+    }))
+
+    const copies = Math.max(0, ...requests.map((request) => request.copies))
+    return neededBytesOf({ sizeBytes, holders, gains, copies })
+  }
+
+  #checkCapacity(peer: Peer): void {
+    const { heldBytes, reservedBytes, capacity } = programOf(peer).components.pins.summary()
+    const what = `${peer.name} has stored and reserved more than its capacity of ${capacity} bytes`
+    this.#stage.judged.check('nobody promises more than it has', heldBytes + reservedBytes <= capacity, what)
+  }
+
+  #noteListedHolders(peer: Peer): void {
+    for (const [cid, { holders }] of pinsKnownTo(peer)) {
+      const earlier = this.#listed.get(cid) ?? []
+      this.#listed.set(cid, new Set([...earlier, ...holders]))
+    }
+  }
+
+  #countGains(dag: Pinned): void {
+    const { complete: before, gains } = this.#copies.get(dag) ?? { complete: new Set<Peer>(), gains: 0 }
+    const hasAllBlocks = ({ disk }: Peer): boolean => dag.blocks.every(({ cid }) => disk.blocks.holds(cid))
+    const hasRequested = (peer: Peer): boolean => dag.requests.some((request) => request.peer === peer)
+
+    const complete = new Set(this.#stage.ledger.members().filter(hasAllBlocks))
+    const gained = [...complete.difference(before)].filter((peer) => !hasRequested(peer))
+    this.#copies.set(dag, { complete, gains: gains + gained.length })
   }
 
   #countArrivals(): void {
@@ -117,61 +139,96 @@ export class PinsWatch {
     const before = this.#stored
     const arrived = new Map<string, number>()
     this.#stored = new Set()
-    for (const peer of ledger.members())
-      for (const { blocks, requests } of this.#pool.pinned) {
-        const hasAdded = requests.some((request) => request.peer === peer && request.copies > 0)
-        for (const { cid, bytes } of blocks.filter((block) => peer.disk.blocks.holds(block.cid))) {
+
+    for (const peer of ledger.members()) {
+      for (const dag of this.#pool.pinned) {
+        const isAdder = hasAdded(peer, dag)
+        for (const { cid, bytes } of dag.blocks) {
+          if (!peer.disk.blocks.holds(cid)) continue
           const key = `${peer.name} ${cid}`
           this.#stored.add(key)
-          if (!before.has(key) && (!hasAdded || ledger.losersOf(cid).includes(peer))) arrived.set(key, bytes.byteLength)
+          if (before.has(key)) continue
+
+          const isReplicated = !isAdder || ledger.losersOf(cid).includes(peer)
+          if (isReplicated) arrived.set(key, bytes.byteLength)
         }
       }
+    }
+
     for (const sizeBytes of arrived.values()) this.#arrivedBytes += sizeBytes
   }
 
   #checkPartitions(awake: Peer[]): void {
-    const { cluster, ledger, judged } = this.#stage
-    const before = this.#minorities
-    const { nowMs } = cluster.time
+    const { nowMs } = this.#stage.cluster.time
     const sides = sidesOf(this.#stage, awake)
+    this.#countAbsences(sides)
+    this.#upSinceMs = new Map(awake.map(programOf).map((program) => [program, this.#upSinceMs.get(program) ?? nowMs]))
+
+    const before = this.#minorities
+    this.#minorities = new Map()
+    for (const side of sides) {
+      const isMajority = side.some((peer) => 2 * side.length > programOf(peer).components.members.view().members.length)
+      if (!isMajority) this.#checkMinority(side, before)
+    }
+  }
+
+  #countAbsences(sides: readonly Peer[][]): void {
+    const { cluster, ledger } = this.#stage
+    const { nowMs } = cluster.time
     const members = ledger.members()
-    const majority = sides.find(({ length }) => 2 * length > members.length) ?? []
+    const majority = sides.find((side) => 2 * side.length > members.length) ?? []
+
     for (const peer of members) {
       const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs
       // Count the absence a little early, since the other members measure from their last contact with the peer.
       const isReplaced = nowMs - sinceMs >= graceMs - 5_000
       if (isReplaced) this.#absences.push(peer)
+
       if (majority.includes(peer)) this.#awaySinceMs.delete(peer)
       else this.#awaySinceMs.set(peer, isReplaced ? Number.POSITIVE_INFINITY : sinceMs)
     }
-    this.#upSinceMs = new Map(awake.map(programOf).map((program) => [program, this.#upSinceMs.get(program) ?? nowMs]))
-    this.#minorities = new Map()
-    for (const side of sides) {
-      if (side.some((peer) => 2 * side.length > programOf(peer).components.members.view().members.length)) continue
-      const name = side.map((peer) => peer.name).join(' ')
-      const upMs = nowMs - Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
-      const pins = side.flatMap((peer) => [...pinsKnownTo(peer).values()])
-      const recorded = new Set(
-        pins.flatMap(({ cid, holders }) => holders.map((holder) => `${holder} as a holder of ${cid}`)),
-      )
-      const known = upMs === 0 ? undefined : before.get(name)
-      const [added] = recorded.difference(known?.recorded ?? recorded)
-      if (known && nowMs > known.knownAtMs) judged.check(isolation, !added, `${name} recorded ${added} while isolated`)
-      const knownAtMs = known?.knownAtMs ?? nowMs + (upMs < noticeAfterStartMs ? noticeAfterStartMs : noticeMs)
-      this.#minorities.set(name, { knownAtMs, recorded })
+  }
+
+  /** `before`: the minorities after the previous step. */
+  #checkMinority(side: readonly Peer[], before: ReadonlyMap<string, Minority>): void {
+    const { cluster, judged } = this.#stage
+    const { nowMs } = cluster.time
+    const name = side.map((peer) => peer.name).join(' ')
+    const upMs = nowMs - Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
+
+    const pins = side.flatMap((peer) => [...pinsKnownTo(peer).values()])
+    const recorded = new Set(
+      pins.flatMap(({ cid, holders }) => holders.map((holder) => `${holder} as a holder of ${cid}`)),
+    )
+
+    const known = upMs === 0 ? undefined : before.get(name)
+    if (known && nowMs > known.knownAtMs) {
+      const [added] = recorded.difference(known.recorded)
+      judged.check(isolation, !added, `${name} recorded ${added} while isolated`)
     }
+
+    const detectionMs = upMs < noticeAfterStartMs ? noticeAfterStartMs : noticeMs
+    this.#minorities.set(name, { knownAtMs: known?.knownAtMs ?? nowMs + detectionMs, recorded })
   }
 }
 
 /** Groups peers into connected components. A link counts if it works in either direction. */
 function sidesOf({ cluster: { fabric } }: Stage, peers: Peer[]): Peer[][] {
+  const areLinked = (a: Peer, b: Peer): boolean =>
+    fabric.reaches(a.machine, b.machine) || fabric.reaches(b.machine, a.machine)
   const left = new Set(peers)
-  return peers.flatMap((first) => {
-    const side = left.delete(first) ? [first] : []
-    for (const { machine } of side)
-      for (const other of left)
-        if ((fabric.reaches(machine, other.machine) || fabric.reaches(other.machine, machine)) && left.delete(other))
-          side.push(other)
-    return side.length > 0 ? [side] : []
-  })
+  const sides: Peer[][] = []
+
+  for (const first of left) {
+    left.delete(first)
+    const side = [first]
+    // This loop also visits the peers that it appends.
+    for (const peer of side) {
+      const neighbors = [...left].filter((other) => areLinked(peer, other))
+      for (const neighbor of neighbors) left.delete(neighbor)
+      side.push(...neighbors)
+    }
+    sides.push(side)
+  }
+  return sides
 }

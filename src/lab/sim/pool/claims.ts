@@ -66,12 +66,15 @@ export class Claims {
   async ofPin(peer: Peer, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
     const cids = blocks.map(({ cid }) => cid)
     const before = this.#holders(cids)
+
     const asking = programOf(peer).peer.status(`${root}`)
     const info = await asking.catch((error: unknown) =>
       codeOf(error) === 'NOT_PINNED' ? undefined : Promise.reject(error),
     )
     // A status without a size does not describe a cluster pin.
-    if (!info?.held || info.size === null) return info?.size === null ? undefined : info
+    if (info?.size === null) return undefined
+    if (!info?.held) return info
+
     const sentence = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
     const claim = { sentence, copies: info.held, wanted: info.copies, before }
     this.#deps.ledger.update()
@@ -107,23 +110,25 @@ export class Claims {
     const { dags, history, ledger } = this.#deps
     const first = state.cid
     const before = this.#holders(first ? dags.blocksOf(first) : [])
+
     // The answer may be about any state that the folder had during the call.
     const roots = first ? [first] : []
-    const stop = state.onChange(() => state.cid && roots.push(state.cid))
+    const stop = state.onChange(() => {
+      if (state.cid) roots.push(state.cid)
+    })
     const status = await ask().finally(stop)
-    const copies = Math.max(status.copies, status.state === 'safe' ? Math.min(2, status.wanted) : 0)
+
+    const impliedCopies = status.state === 'safe' ? Math.min(2, status.wanted) : 0
+    const copies = Math.max(status.copies, impliedCopies)
     if (!first || copies === 0) return status
+
     const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
     const claim = { sentence, copies, wanted: status.wanted, before }
     ledger.update()
     const candidates = await Promise.all(roots.map((root) => this.#claimedIn(root, claim, status.lost?.versions ?? 0)))
-    if (
-      !this.#judge(
-        claim,
-        candidates.map(({ blocks }) => blocks),
-      )
-    )
-      return status
+    const candidateBlocks = candidates.map(({ blocks }) => blocks)
+    if (!this.#judge(claim, candidateBlocks)) return status
+
     this.states.set(first.toString(), first)
     this.#promise(first.toString(), [first], claim)
     // Record guarantees only for files of the first state that have the claimed copies. If a file lacks them, the
@@ -138,8 +143,10 @@ export class Claims {
     const { dags } = this.#deps
     const blocks = dags.blocksOf(root)
     const files = await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])
+
     const short = files.filter(({ cid }) => this.#counted(cid, claim).size < claim.copies)
     if (short.length > lostVersions || short.some(({ isCurrent }) => isCurrent)) return { blocks, files }
+
     // If the status reports any lost version, guarantee only current files. The lost version cannot be identified for
     // certain, since `#counted` may still include its missing copies.
     return {
@@ -165,7 +172,9 @@ export class Claims {
   #judge(claim: Claim, candidates: CID[][]): boolean {
     const { ledger, dags, judged } = this.#deps
     const short = candidates.map((cids) => cids.find((cid) => this.#counted(cid, claim).size < claim.copies))
-    if (candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)) judged.add(afterDamage)
+    const wasDamaged = candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)
+    if (wasDamaged) judged.add(afterDamage)
+
     return judged.check(checker, short.includes(undefined), () => {
       const where = Array.from(this.#counted(short[0]!, claim), ({ name }) => name).join(' ') || 'no machine'
       return `${claim.sentence}, but ${dags.nameOf(short[0]!)} is on ${where}`
@@ -176,11 +185,16 @@ export class Claims {
     const { ledger } = this.#deps
     const promises = this.#promises.get(owner) ?? new Map<string, Promised>()
     this.#promises.set(owner, promises)
+
     for (const cid of cids) {
       // Add the guaranteed copies to the losses so far. Leave out losses that may still be undetected, since the claim
       // may have counted those copies.
-      const losses = ledger.count(cid) - ledger.excusedFor(cid).length + Math.min(copies, wanted)
-      if (losses > (promises.get(keyOfBlock(cid))?.losses ?? 0)) promises.set(keyOfBlock(cid), { losses, claim })
+      const noticedLosses = ledger.count(cid) - ledger.excusedFor(cid).length
+      const losses = noticedLosses + Math.min(copies, wanted)
+
+      const key = keyOfBlock(cid)
+      const earlierLosses = promises.get(key)?.losses ?? 0
+      if (losses > earlierLosses) promises.set(key, { losses, claim })
     }
   }
 }

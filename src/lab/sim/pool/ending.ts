@@ -4,7 +4,7 @@
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
 import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/pin.ts'
-import { codecs, keyOfBlock } from '../../../core/block.ts'
+import { type Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import { machineOf } from '../../../folders/map/entries.ts'
 import { includes } from '../../../folders/map/join.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
@@ -48,7 +48,9 @@ export class PoolEnding {
 
   async judge(): Promise<void> {
     const { workload } = this.#deps
-    Object.assign(workload, { kept: [], readable: [] })
+    workload.kept = []
+    workload.readable = []
+
     const [isFolderKnown] = await Promise.all([
       this.#checkFolder(),
       ...workload.pinned.map((dag) => this.#checkPin(dag)),
@@ -61,7 +63,7 @@ export class PoolEnding {
   }
 
   async #checkFolder(): Promise<boolean> {
-    const { machines, claims, dags, ledger, workload } = this.#deps
+    const { machines, claims, dags, workload } = this.#deps
     const users = this.#members.filter(({ name }) => machines.get(name).role !== 'holder')
     const folders = users.map(folderAt)
     const roots = folders.map((folder) => folder?.state.root ?? 'not open')
@@ -69,35 +71,56 @@ export class PoolEnding {
     this.#check('same', isSame, () => users.map(({ name }, at) => `${name}: ${roots[at]!.slice(-8)}`).join(', '))
     const { cid: root, state } = folders[0]?.state ?? {}
     if (!isSame || !root || !state) return false
+
     const blocks = dags.blocksOf(root)
     const files = await dags.filesOf(state.top)
     for (const cid of blocks) {
       this.#ofFolder.add(keyOfBlock(cid))
       this.#wanted.set(keyOfBlock(cid), cid)
     }
+
     for (const [name, cid] of claims.states) {
       const earlier = dags.stateAt(cid)
       if (earlier && !includes(state, earlier)) this.#checkLoss(name, cid, { what: 'a state', wasStored: true })
     }
-    const gone = files.filter((file) => {
-      const isBlind = file.isCopy || workload.movedBlindly.has(`${machineOf(file.dot)} ${file.path}`)
-      const wasStored = !isBlind && !machines.get(machineOf(file.dot)).wasLean
-      return !this.#exists(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
-    })
-    workload.readable.push(...files.filter((file) => file.isCurrent && !gone.includes(file)).map(({ cid }) => cid))
-    if (!gone.some(({ isCurrent }) => isCurrent))
+
+    const gone = files.filter((file) => !this.#fileExists(file))
+    const readable = files.filter((file) => file.isCurrent && !gone.includes(file))
+    workload.readable.push(...readable.map(({ cid }) => cid))
+
+    const areCurrentFilesIntact = !gone.some(({ isCurrent }) => isCurrent)
+    if (areCurrentFilesIntact) {
       for (const [at, folder] of folders.entries()) this.#checkDirectory(users[at]!, folder!)
+    }
+
     const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
-    const keeps = (peer: Peer) => folderAt(peer)?.state.roots.keeps
-    const whole = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
-    const able = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
-    const wanted = statuses[0]!.wanted
-    this.#checkCopies('the folder', blocks, { wanted, able: [...whole, ...able] })
-    this.#checkCopies('the folder', blocks, { wanted: this.#members.length, able: whole })
-    const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
-    const isSafe = isComplete && new Set([...whole, ...able]).size >= wanted
+    const isSafe = this.#checkFolderCopies(blocks, statuses[0]!.wanted)
     for (const [at, status] of statuses.entries()) this.#checkStatus(users[at]!, status, { gone, isSafe })
     return true
+  }
+
+  /** Like `#exists`. No store need ever have had a file whose writer was lean, or copied or moved it without reading. */
+  #fileExists(file: FileEntry): boolean {
+    const { machines, dags, workload } = this.#deps
+    const writer = machineOf(file.dot)
+    const isBlind = file.isCopy || workload.movedBlindly.has(`${writer} ${file.path}`)
+    const wasStored = !isBlind && !machines.get(writer).wasLean
+    return this.#exists(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
+  }
+
+  /** Returns true if the folder must be reported as safe: no block is lost, and enough members can keep it. */
+  #checkFolderCopies(blocks: readonly CID[], wanted: number): boolean {
+    const { ledger } = this.#deps
+    const keeps = (peer: Peer) => folderAt(peer)?.state.roots.keeps
+    const whole = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
+    const withRoom = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
+    const able = [...whole, ...withRoom]
+
+    this.#checkCopies('the folder', blocks, { wanted, able })
+    this.#checkCopies('the folder', blocks, { wanted: this.#members.length, able: whole })
+
+    const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
+    return isComplete && new Set(able).size >= wanted
   }
 
   #checkDirectory({ name }: Peer, { options, state, disk }: OpenFolder): void {
@@ -110,40 +133,45 @@ export class PoolEnding {
 
   #checkStatus({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
     const { state, copies, why = '', lost } = status
-    if (isSafe)
+    if (isSafe) {
       this.#check('copies', state === 'safe', () => `${name} reports '${state}' with ${copies} copies: ${why}`)
+    }
+
     // Do not expect content to be reported as lost while a lean machine can serve it from its user's file. That happens
     // when no store has room for it.
     const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.store.readable.has(cid))
-    const { current = [], past = [] } = Object.groupBy(
-      gone.filter((file) => !isServed(file)),
-      ({ isCurrent }) => (isCurrent ? 'current' : 'past'),
-    )
-    const truth = `[${current.map(({ path }) => path).sort()}] and ${past.length} versions`
-    const said = `[${lost?.paths ?? []}] and ${lost?.versions ?? 0} versions`
+    const unserved = gone.filter((file) => !isServed(file))
+    const current = unserved.filter(({ isCurrent }) => isCurrent)
+    const pastCount = unserved.length - current.length
+
+    const expected = `[${current.map(({ path }) => path).sort()}] and ${pastCount} versions`
+    const reported = `[${lost?.paths ?? []}] and ${lost?.versions ?? 0} versions`
     const names = gone.map(({ cid }) => this.#deps.dags.nameOf(cid))
-    this.#check(
-      'lost',
-      said === truth,
-      () => `${name} reports ${said} as lost ('${state}'); expected ${truth}: ${names}`,
-    )
-    this.#judged.add(`${checkers.lost}, when something is`, Number(current.length + past.length > 0))
+    const sentence = () => `${name} reports ${reported} as lost ('${state}'); expected ${expected}: ${names}`
+    this.#check('lost', reported === expected, sentence)
+    this.#judged.add(`${checkers.lost}, when something is`, Number(unserved.length > 0))
   }
 
   async #checkPin(dag: Pinned): Promise<void> {
     const { claims, random, workload } = this.#deps
     const peer = pick(random, this.#members)
     const info = await claims.ofPin(peer, dag)
+
     const cids = dag.blocks.map(({ cid }) => cid)
     const mayExpire = dag.requests.some(({ expires }) => expires)
     if (mayExpire) claims.withdraw(dag)
     const wasStored = dag.requests.some(({ isDone }) => isDone) && dag.removals.length === 0 && !mayExpire
-    if (!info)
-      return void (wasStored && this.#checkLoss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
+    if (!info) {
+      if (wasStored) this.#checkLoss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored })
+      return
+    }
+
     workload.kept.push({ dag, wanted: info.copies })
     for (const cid of cids) this.#wanted.set(keyOfBlock(cid), cid)
     const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
-    const absent = (await (await programOf(peer).components.pins.losses(dag.root))?.absent(cids)) ?? []
+
+    const losses = await programOf(peer).components.pins.losses(dag.root)
+    const absent = (await losses?.absent(cids)) ?? []
     const gone = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
     this.#check(
       'lost',
@@ -151,16 +179,18 @@ export class PoolEnding {
       () => `${peer.name} reports ${absent.length} lost blocks of ${dag.name}; actually lost: ${gone.length}`,
     )
     this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
+
     if (!exists) return
+
     workload.readable.push(dag.root)
-    const able = this.#members.filter((one) => this.#hasRoom(one, dag.sizeBytes) && !dag.offloaders.has(one.name))
+    const able = this.#members.filter(
+      (member) => this.#hasRoom(member, dag.sizeBytes) && !dag.offloaders.has(member.name),
+    )
     this.#checkCopies(dag.name, cids, { wanted: info.copies, able })
-    if (able.length >= info.copies)
-      this.#check(
-        'copies',
-        info.state === 'held',
-        () => `${dag.name} is '${info.state}' with ${info.held} copies: ${info.why}`,
-      )
+    if (able.length >= info.copies) {
+      const sentence = () => `${dag.name} is '${info.state}' with ${info.held} copies: ${info.why}`
+      this.#check('copies', info.state === 'held', sentence)
+    }
   }
 
   /**
@@ -171,9 +201,11 @@ export class PoolEnding {
     const { ledger, claims } = this.#deps
     const gone = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
     for (const cid of gone) this.#checkLoss(owner, cid, how)
+
     const here = cids.filter((cid) => !gone.includes(cid))
     this.#judged.add(checkers.kept, how.wasStored ? here.length : 0)
-    this.#judged.add(checkers.safe, here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0).length)
+    const survivors = here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0)
+    this.#judged.add(checkers.safe, survivors.length)
     return gone.length === 0
   }
 
@@ -181,14 +213,15 @@ export class PoolEnding {
     const { ledger, claims, dags } = this.#deps
     const promised = claims.promised(owner, cid)
     const lost = `${what} (${owner}) has lost ${dags.nameOf(cid)}`
-    if (wasStored || promised)
+
+    if (wasStored || promised) {
       this.#check('kept', ledger.count(cid, 'destroyed') > 0, () => `${lost}, although no fault destroyed a copy`)
-    if (promised)
-      this.#check(
-        'safe',
-        ledger.count(cid) >= promised.losses,
-        () => `${lost} after ${ledger.count(cid)} of ${promised.losses} losses; ${promised.claim}`,
-      )
+    }
+
+    if (promised) {
+      const sentence = () => `${lost} after ${ledger.count(cid)} of ${promised.losses} losses; ${promised.claim}`
+      this.#check('safe', ledger.count(cid) >= promised.losses, sentence)
+    }
   }
 
   /** Checks that each surviving block has `wanted` copies, or is on all members that are able to take it. */
@@ -196,13 +229,11 @@ export class PoolEnding {
     const { ledger, dags } = this.#deps
     for (const cid of cids) {
       const holders = ledger.holdersOf(cid)
+      if (holders.length === 0) continue
+
       const lacking = new Set(able).difference(new Set(holders))
-      if (holders.length > 0)
-        this.#check(
-          'copies',
-          holders.length >= wanted || lacking.size === 0,
-          () => `${dags.nameOf(cid)} of ${what} is on ${namesOf(holders)}, and not on ${namesOf(lacking)}`,
-        )
+      const sentence = () => `${dags.nameOf(cid)} of ${what} is on ${namesOf(holders)}, and not on ${namesOf(lacking)}`
+      this.#check('copies', holders.length >= wanted || lacking.size === 0, sentence)
     }
   }
 
@@ -212,10 +243,11 @@ export class PoolEnding {
    */
   #hasRoom({ capacity, run }: Peer, pinBytes = 0): boolean {
     const { isLeaving, components } = run!.program!
-    return (
-      !isLeaving &&
-      capacity - components.pins.summary().heldBytes >= (this.#deps.shape.pins ? pinBytes : 1.25 * groupBytes)
-    )
+    if (isLeaving) return false
+
+    const freeBytes = capacity - components.pins.summary().heldBytes
+    const neededBytes = this.#deps.shape.pins ? pinBytes : 1.25 * groupBytes
+    return freeBytes >= neededBytes
   }
 
   /**
@@ -225,20 +257,40 @@ export class PoolEnding {
   #settleOrphans(holder: Peer, removed: CID): void {
     const { components, store, peer } = programOf(holder)
     for (const { id, cid } of components.pins.orphansHere()) {
-      const groups = store.pins.names(prefixOfSet(id)).map((name) => store.pins.kept(name)!)
-      if (!this.#deps.dags.blocksOf(...groups, ...(cid ? [CID.parse(cid)] : [])).some((one) => one.equals(removed)))
-        continue
+      const roots = store.pins.names(prefixOfSet(id)).map((name) => store.pins.kept(name)!)
+      if (cid) roots.push(CID.parse(cid))
+      const hasRemoved = this.#deps.dags.blocksOf(...roots).some((block) => block.equals(removed))
+      if (!hasRemoved) continue
+
       const ruling = peer.pinOrphans({ release: id }).catch(() => peer.pinOrphans({ restore: id }))
       void this.#deps.users.run(holder, `releases or restores the orphan ${id}`, () => ruling)
     }
   }
 
   #checkStores(): void {
-    const { workload, ledger, dags, machines } = this.#deps
+    const { workload, ledger, dags } = this.#deps
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
-    const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
-    // Find the machines to exempt from the checks below (`blind`). A store that has permanently lost an inner node
-    // cannot tell which blocks it linked to, so it keeps all blocks that it had at that time.
+    const blocks = new Map(all.map((block) => [keyOfBlock(block.cid), block]))
+    const exempt = this.#losersOfInnerNodes()
+
+    for (const [key, { cid }] of blocks) {
+      if (this.#wanted.has(key)) continue
+      const holders = ledger.holdersOf(cid).filter((peer) => !exempt.has(peer))
+      this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
+      for (const peer of holders) this.#settleOrphans(peer, cid)
+    }
+
+    for (const peer of this.#members) {
+      if (!exempt.has(peer)) this.#checkCapacity(peer, blocks)
+    }
+  }
+
+  /**
+   * A store that has permanently lost an inner node cannot tell which blocks it linked to, so it keeps all blocks that
+   * it had at that time.
+   */
+  #losersOfInnerNodes(): Set<Peer> {
+    const { ledger, dags } = this.#deps
     const manifests = this.#members.flatMap((peer) => {
       const { pins } = programOf(peer).store
       // Look under both kinds of root. Holders keep a group's manifest. The group's creator also keeps it, under
@@ -246,31 +298,30 @@ export class PoolEnding {
       const names = ['', 'manifest/'].flatMap((kind) => pins.names(kind + groupPrefix + pinSetPrefix))
       return names.flatMap((name) => dags.blocksOf(pins.kept(name)!))
     })
-    const lostNodes = [...this.#wanted.values(), ...manifests].filter(
-      (cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0,
-    )
-    const blind = new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))
-    for (const [key, { cid }] of blocks) {
-      const holders = ledger.holdersOf(cid).filter((peer) => !blind.has(peer))
-      if (this.#wanted.has(key)) continue
-      this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
-      for (const peer of holders) this.#settleOrphans(peer, cid)
+
+    const needed = [...this.#wanted.values(), ...manifests]
+    const lostNodes = needed.filter((cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0)
+    return new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))
+  }
+
+  /** `blocks`: by key, all content that the users have added. */
+  #checkCapacity({ name, capacity, disk, run }: Peer, blocks: ReadonlyMap<string, Block>): void {
+    const { added, role } = this.#deps.machines.get(name)
+    // Do not count the folder's blocks against the capacity of a machine that keeps them for itself. Even a lean
+    // machine keeps its directory's files, including any from before it became lean, until others have them.
+    const hasFiles = role !== 'holder' && run!.program!.folderOf(poolFolder)?.state.roots.keeps !== 'nothing'
+    const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#ofFolder.has(key))
+
+    let allBytes = 0
+    let heldBytes = 0
+    for (const [key, { cid, bytes }] of blocks) {
+      allBytes += bytes.byteLength
+      if (!isOwn(key) && disk.blocks.holds(cid)) heldBytes += bytes.byteLength
     }
-    for (const { name, capacity, disk, run } of this.#members.filter((peer) => !blind.has(peer))) {
-      const { added, role } = machines.get(name)
-      // Do not count the folder's blocks against the capacity of a machine that keeps them for itself. Even a lean
-      // machine keeps its directory's files, including any from before it became lean, until others have them.
-      const hasFiles = role !== 'holder' && run!.program!.folderOf(poolFolder)?.state.roots.keeps !== 'nothing'
-      const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#ofFolder.has(key))
-      const held = blocks.filter(([key, { cid }]) => !isOwn(key) && disk.blocks.holds(cid))
-      const bytes = held.reduce((sum, [, block]) => sum + block.bytes.byteLength, 0)
-      const isTight = capacity < blocks.reduce((sum, [, block]) => sum + block.bytes.byteLength, 0)
-      if (isTight)
-        this.#check(
-          'capacity',
-          bytes <= capacity,
-          () => `${name} holds ${bytes} bytes for others, but offers only ${capacity}`,
-        )
+
+    if (capacity < allBytes) {
+      const sentence = () => `${name} holds ${heldBytes} bytes for others, but offers only ${capacity}`
+      this.#check('capacity', heldBytes <= capacity, sentence)
     }
   }
 }

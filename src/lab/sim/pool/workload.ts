@@ -77,8 +77,8 @@ export class PoolWorkload implements Workload {
   }
 
   async prepare(first: Peer): Promise<void> {
-    if (!this.stage.shape.pins)
-      await programOf(first).share(poolFolder, this.machines.get(first.name).role, this.#keepMs)
+    if (this.stage.shape.pins) return
+    await programOf(first).share(poolFolder, this.machines.get(first.name).role, this.#keepMs)
   }
 
   observe(members: readonly Peer[]): void {
@@ -86,22 +86,29 @@ export class PoolWorkload implements Workload {
   }
 
   step(all: readonly Peer[]): void {
-    const { random, ledger, storage, users, shape } = this.stage
+    const { random, storage } = this.stage
     const awake = all.filter((peer) => !storage.has(peer))
     if (awake.length === 0) return
-    const peer = pick(random, awake)
+
+    this.#act(pick(random, awake))
+
+    const asked = pick(random, awake)
+    const isAboutPin = random.unit() < 0.5 && this.pinned.length > 0
+    const dag = isAboutPin ? pick(random, this.pinned) : undefined
+    this.#checkStatus(asked, dag)
+  }
+
+  #act(peer: Peer): void {
+    const { random, ledger, users, shape } = this.stage
     const roll = random.unit()
-    if (shape.pins && roll < 0.4) this.#read(peer)
+    const mayScrub = !shape.pins?.isUnread
+
+    if (roll < 0.4 && shape.pins) this.#read(peer)
     else if (roll < 0.65 && !shape.pins) this.edit(peer)
     else if (roll < 0.85) this.#usePins(peer)
     else if (roll < 0.88) this.#changeRole(peer)
-    else if (roll < 0.92 && !shape.pins?.isUnread)
-      void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
+    else if (roll < 0.92 && mayScrub) void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
     else void users.run(peer, 'collects', (program) => program.peer.gc())
-    this.#checkStatus(
-      pick(random, awake),
-      random.unit() < 0.5 && this.pinned.length > 0 ? pick(random, this.pinned) : undefined,
-    )
   }
 
   async checkReadable(judged: Judged): Promise<void> {
@@ -110,39 +117,30 @@ export class PoolWorkload implements Workload {
       const peer = pick(random, ledger.members())
       const reading = programOf(peer).call((local, options) => Array.fromAsync(local.exportCar(`${root}`, options)))
       const failure = await reading.then(() => undefined, sentenceOf)
-      judged.check(
-        'what exists can be read',
-        !failure,
-        `${peer.name} cannot read ${this.dags.nameOf(root)}: ${failure}`,
-      )
+
+      const sentence = `${peer.name} cannot read ${this.dags.nameOf(root)}: ${failure}`
+      judged.check('what exists can be read', !failure, sentence)
     })
     await Promise.all(reads)
   }
 
   /** Makes one random change to the folder, unless the machine is only a holder. */
   edit(peer: Peer): void {
-    const { random, users } = this.stage
-    const { role, disk } = this.machines.get(peer.name)
+    const { random } = this.stage
+    const { role } = this.machines.get(peer.name)
     if (role === 'holder') return
+
     const own = paths.filter((path) => role !== 'partial' || path.startsWith(`${selected}/`))
     const roll = random.unit()
     const path = pick(random, own)
     const to = pick(random, own)
     const isOnDisk = hasDirectory(role) && random.unit() < 0.9
+
     if (roll < 0.55) this.#write(peer, path, isOnDisk)
-    else if (roll < 0.67) {
-      if (!isOnDisk) this.movedBlindly.add(`${peer.name} ${to}`)
-      void users.call(
-        peer,
-        `renames ${path} to ${to}${isOnDisk ? '' : ' through the API'}`,
-        async ({ folders }, options) =>
-          isOnDisk ? disk.rename(path, to) : folders.move(poolFolder.name, path, to, options),
-      )
-    } else if (roll < 0.8)
-      void users.call(peer, `deletes ${path}`, async ({ folders }, options) =>
-        isOnDisk ? disk.remove(path) : folders.delete(poolFolder.name, path, options),
-      )
+    else if (roll < 0.67) this.#rename(peer, path, to, isOnDisk)
+    else if (roll < 0.8) this.#delete(peer, path, isOnDisk)
     else this.#purge(peer, random.unit() < 0.5 ? '' : path)
+
     this.#checkStatusSoon(peer, undefined)
   }
 
@@ -150,37 +148,65 @@ export class PoolWorkload implements Workload {
   burst(peer: Peer): void {
     const { random, users } = this.stage
     const copies = pick(random, [2, 3])
+
     for (let count = 0; count < burstPins; count++) {
       const dag = this.#register(this.#content.small())
       this.machines.get(peer.name).added.add(keyOfBlock(dag.root))
-      void this.#note(dag.requests, { peer, copies, expires: false }, () =>
+      void this.#track(dag.requests, { peer, copies, expires: false }, () =>
         users.run(peer, `adds ${dag.name} with ${copies} copies`, (program) => program.add(dag, copies)),
       )
     }
+
     this.#checkStatusSoon(peer, this.pinned.at(-1))
   }
 
   #write(peer: Peer, path: string, isOnDisk: boolean): void {
-    const { random } = this.stage
     const { disk, added } = this.machines.get(peer.name)
-    const roll = random.unit()
-    const earlier = roll < 0.3 ? this.#purged : roll < 0.45 ? this.texts : []
-    const written = earlier.length > 0 ? pick(random, earlier) : this.#newText()
+    const written = this.#pickText()
     this.#written.set(path, [...(this.#written.get(path) ?? []), written])
     added.add(keyOfBlock(written.block.cid))
-    void this.stage.users.run(peer, `${isOnDisk ? 'writes' : 'puts'} ${written.name} to ${path}`, async (program) =>
-      isOnDisk
-        ? disk.write(path, written.text, { isPrivate: false })
-        : program.put(poolFolder, path, Buffer.from(written.text)),
+
+    const verb = isOnDisk ? 'writes' : 'puts'
+    void this.stage.users.run(peer, `${verb} ${written.name} to ${path}`, async (program) => {
+      if (isOnDisk) return disk.write(path, written.text, { isPrivate: false })
+      return program.put(poolFolder, path, Buffer.from(written.text))
+    })
+  }
+
+  #rename(peer: Peer, path: string, to: string, isOnDisk: boolean): void {
+    const { disk } = this.machines.get(peer.name)
+    if (!isOnDisk) this.movedBlindly.add(`${peer.name} ${to}`)
+
+    const what = isOnDisk ? `renames ${path} to ${to}` : `renames ${path} to ${to} through the API`
+    void this.stage.users.call(peer, what, async ({ folders }, options) =>
+      isOnDisk ? disk.rename(path, to) : folders.move(poolFolder.name, path, to, options),
     )
+  }
+
+  #delete(peer: Peer, path: string, isOnDisk: boolean): void {
+    const { disk } = this.machines.get(peer.name)
+    void this.stage.users.call(peer, `deletes ${path}`, async ({ folders }, options) =>
+      isOnDisk ? disk.remove(path) : folders.delete(poolFolder.name, path, options),
+    )
+  }
+
+  /** Picks a text that was just purged, any earlier text, or a new one. */
+  #pickText(): Text {
+    const { random } = this.stage
+    const roll = random.unit()
+    const earlier = roll < 0.3 ? this.#purged : this.texts
+    if (roll < 0.45 && earlier.length > 0) return pick(random, earlier)
+    return this.#newText()
   }
 
   #newText(): Text {
     const { random } = this.stage
     const name = `t${this.texts.length + 1}`
     // Include large blocks, because a store keeps them in files, and only they can be repaired from the user's file.
-    const sizeBytes = random.unit() < 0.3 ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
+    const isLarge = random.unit() < 0.3
+    const sizeBytes = isLarge ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
     const text = `${name} `.padEnd(Math.round(sizeBytes), '.')
+
     const made = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }
     this.dags.names.set(keyOfBlock(made.block.cid), name)
     this.texts.push(made)
@@ -188,10 +214,15 @@ export class PoolWorkload implements Workload {
   }
 
   #purge(peer: Peer, path: string): void {
-    const purged = (path === '' ? paths : [path]).flatMap(
-      (each) => this.#written.get(each)?.splice(0, this.#written.get(each)!.length - 1) ?? [],
-    )
+    const purgedPaths = path === '' ? paths : [path]
+    const purged: Text[] = []
+    for (const each of purgedPaths) {
+      const texts = this.#written.get(each) ?? []
+      const allButCurrent = texts.splice(0, texts.length - 1)
+      purged.push(...allButCurrent)
+    }
     if (purged.length > 0) this.#purged = purged
+
     void this.stage.users.call(peer, `purges ${path || 'all versions'}`, ({ folders }, options) =>
       folders.purge(poolFolder.name, path, options),
     )
@@ -200,11 +231,14 @@ export class PoolWorkload implements Workload {
   #changeRole(peer: Peer): void {
     const machine = this.machines.get(peer.name)
     if (!hasDirectory(machine.role)) return
+
     const role = pick(this.stage.random, ['whole', 'lean', 'partial'] as const)
     machine.wasLean ||= isLean(role)
+
     void this.stage.users.run(peer, `becomes ${role}`, async (program) => {
       const { cid, roots } = program.folderOf(poolFolder)?.state ?? {}
       if (cid && roots?.keeps === 'all' && isLean(role)) this.stage.ledger.giveUp(peer, this.dags.blocksOf(cid))
+
       await program.configure(poolFolder, role)
       machine.role = role
     })
@@ -213,35 +247,59 @@ export class PoolWorkload implements Workload {
   #read(peer: Peer): void {
     const { random, users } = this.stage
     if (this.pinned.length === 0) return
+
     const { name, root } = pick(random, this.pinned)
     void users.call(peer, `reads ${name}`, (local, options) => Array.fromAsync(local.exportCar(`${root}`, options)))
   }
 
   #usePins(peer: Peer): void {
-    const { random, users, ledger } = this.stage
+    const { random } = this.stage
     const roll = random.unit()
-    if (this.pinned.length === 0 || roll < 0.5) return void this.#pin(peer, this.#newDag())
+    if (this.pinned.length === 0 || roll < 0.5) {
+      void this.#pin(peer, this.#newDag())
+      return
+    }
+
+    const isRestore = roll >= 0.8
     const removed = this.pinned.filter(({ removals }) => removals.length > 0)
-    const dag = pick(random, roll >= 0.8 && removed.length > 0 ? removed : this.pinned)
-    if (roll < 0.6) return void this.#pin(peer, dag)
-    if (roll >= 0.8)
-      return void this.#note(dag.requests, { peer, copies: 0, expires: false }, () =>
-        users.call(peer, `restores ${dag.name}`, (local, options) => local.pinRestore(`${dag.root}`, options)),
-      )
-    const key = pinKey(dag.root)
-    const versions = ledger.members().flatMap(({ run }) => run?.program?.recordVersions ?? `${key} is unknown`)
-    const isInformed =
-      new Set(versions.filter((version) => version.startsWith(`${key} at `))).size === 1 &&
-      !versions.includes(`${key} is unknown`)
+    const candidates = isRestore && removed.length > 0 ? removed : this.pinned
+    const dag = pick(random, candidates)
+
+    if (roll < 0.6) void this.#pin(peer, dag)
+    else if (isRestore) this.#restore(peer, dag)
+    else this.#unpin(peer, dag)
+  }
+
+  #restore(peer: Peer, dag: Pinned): void {
+    const { users } = this.stage
+    void this.#track(dag.requests, { peer, copies: 0, expires: false }, () =>
+      users.call(peer, `restores ${dag.name}`, (local, options) => local.pinRestore(`${dag.root}`, options)),
+    )
+  }
+
+  #unpin(peer: Peer, dag: Pinned): void {
+    const { users } = this.stage
+    const isInformed = this.#doAllAgreeOn(dag)
+
     this.claims.withdraw(dag)
-    void this.#note(dag.removals, { peer, isInformed }, () =>
+    void this.#track(dag.removals, { peer, isInformed }, () =>
       users.call(peer, `unpins ${dag.name}`, (local, options) =>
         local.pinRemove(`${dag.root}`, options).finally(() => this.claims.withdraw(dag)),
       ),
     )
   }
 
-  async #note<T extends Pick<Call, 'peer'>>(
+  /** True if all members are running, and those that have the pin's record have the same version of it. */
+  #doAllAgreeOn(dag: Pinned): boolean {
+    const key = pinKey(dag.root)
+    const unknown = `${key} is unknown`
+    const all = this.stage.ledger.members().flatMap(({ run }) => run?.program?.recordVersions ?? unknown)
+    const versions = new Set(all.filter((version) => version.startsWith(`${key} at `)))
+    return versions.size === 1 && !all.includes(unknown)
+  }
+
+  /** Runs `work`, and adds it to `calls` with its start, end and outcome. */
+  async #track<T extends Pick<Call, 'peer'>>(
     calls: NoInfer<T & Call>[],
     what: T,
     work: () => Promise<boolean>,
@@ -249,6 +307,7 @@ export class PoolWorkload implements Workload {
     const { time } = this.stage.cluster
     const call = { ...what, startMs: time.nowMs, endMs: Number.POSITIVE_INFINITY, isDone: false }
     calls.push(call)
+
     call.isDone = await work()
     if (call.isDone) call.endMs = time.nowMs
     return call.isDone
@@ -256,8 +315,11 @@ export class PoolWorkload implements Workload {
 
   #newDag(): Pinned {
     const { random, shape } = this.stage
-    if (shape.feeds && this.pinned.length > 0 && random.unit() < 0.6)
-      return this.#register(this.#content.extend(pick(random, this.pinned.slice(-2))))
+    const extendsEarlier = shape.feeds && this.pinned.length > 0 && random.unit() < 0.6
+    if (extendsEarlier) {
+      const earlier = pick(random, this.pinned.slice(-2))
+      return this.#register(this.#content.extend(earlier))
+    }
 
     const isLarge = random.unit() < 0.6 && !shape.pins
     return this.#register(this.#content.make({ isFile: true, ...(isLarge && { leavesMost: largeLeavesMost }) }))
@@ -265,29 +327,41 @@ export class PoolWorkload implements Workload {
 
   #register(dag: Dag): Pinned {
     const { dags } = this
-    for (const [at, { cid }] of dag.blocks.entries())
-      if (!dags.names.has(keyOfBlock(cid))) dags.names.set(keyOfBlock(cid), `block ${at} of ${dag.name}`)
-    for (const { cid } of dag.blocks) if (cid.code !== codecs.raw) dags.linking.add(keyOfBlock(cid))
-    this.pinned.push({ ...dag, requests: [], removals: [], offloaders: new Set() })
-    return this.pinned.at(-1)!
+    for (const [at, { cid }] of dag.blocks.entries()) {
+      const key = keyOfBlock(cid)
+      if (!dags.names.has(key)) dags.names.set(key, `block ${at} of ${dag.name}`)
+      if (cid.code !== codecs.raw) dags.linking.add(key)
+    }
+
+    const pinned: Pinned = { ...dag, requests: [], removals: [], offloaders: new Set() }
+    this.pinned.push(pinned)
+    return pinned
   }
 
   async #pin(peer: Peer, dag: Pinned): Promise<void> {
     const { random, shape, users } = this.stage
     const copies = pick(random, shape.pins ? [1, 2, 3, 4] : [1, 2, 2, 3])
-    const elsewhere = random.unit() < 0.4
+    const offload = random.unit() < 0.4
     const expires = shape.pins !== undefined && random.unit() < 0.15
     const expiry = expires && { expiresMs: Math.round(peer.run!.clock.nowMs() + 1_000 + 60_000 * random.unit()) }
+
     for (const { cid } of dag.blocks) this.machines.get(peer.name).added.add(keyOfBlock(cid))
-    if (elsewhere) dag.offloaders.add(peer.name)
-    const isStreamed = elsewhere && !shape.pins && dag.sizeBytes > leafMostBytes && random.unit() < 0.5
-    const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies${expires ? ' for a minute' : ''}`
+    if (offload) dag.offloaders.add(peer.name)
+
+    const canStream = offload && !shape.pins && dag.sizeBytes > leafMostBytes
+    const isStreamed = canStream && random.unit() < 0.5
+    const verb = isStreamed ? 'streams' : 'pins'
+    let what = `${verb} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies`
+    if (expires) what += ' for a minute'
+    if (offload) what += ', keeping no local copy'
+
     const add = (program: PeerProgram): Promise<void> =>
-      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload: elsewhere, ...expiry })
-    const adding = (): Promise<boolean> => users.run(peer, elsewhere ? `${what}, keeping no local copy` : what, add)
-    if (!(await this.#note(dag.requests, { peer, copies, expires }, adding))) return
+      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload, ...expiry })
+    const isDone = await this.#track(dag.requests, { peer, copies, expires }, () => users.run(peer, what, add))
+    if (!isDone) return
+
     this.#checkStatusSoon(peer, dag)
-    if (elsewhere) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
+    if (offload) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
   }
 
   /** Requests the status soon after a change, when the reported number of copies is most likely to be wrong. */
@@ -301,9 +375,15 @@ export class PoolWorkload implements Workload {
     const { claims } = this
     const program = peer.run?.program
     if (!program || !ledger.members().includes(peer)) return
+
     const folder = program.folderOf(poolFolder)
-    if (dag) void claims.ofPin(peer, dag).catch(mayFailUnderFaults)
-    else if (folder)
-      void claims[random.unit() < 0.35 ? 'ofVerdict' : 'ofFolder'](peer, folder).catch(mayFailUnderFaults)
+    if (dag) {
+      void claims.ofPin(peer, dag).catch(mayFailUnderFaults)
+      return
+    }
+
+    if (!folder) return
+    if (random.unit() < 0.35) void claims.ofVerdict(peer, folder).catch(mayFailUnderFaults)
+    else void claims.ofFolder(peer, folder).catch(mayFailUnderFaults)
   }
 }

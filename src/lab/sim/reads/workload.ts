@@ -63,8 +63,12 @@ export class ReadsWorkload implements Workload {
     if (awake.length === 0) return
 
     const peer = pick(random, awake)
-    if (random.unit() < writeShare) void this.#write(peer)
-    else for (const question of this.#questions()) void this.#read(peer, question, judged)
+    if (random.unit() < writeShare) {
+      void this.#write(peer)
+      return
+    }
+
+    for (const question of this.#questions()) void this.#read(peer, question, judged)
   }
 
   /** Once all members are back, any of them must answer every question. */
@@ -91,14 +95,14 @@ export class ReadsWorkload implements Workload {
   #read(peer: Peer, { what, expected, ask }: Question, judged: Judged): Promise<boolean> {
     return this.#stage.users.call(peer, what, async (local, options) => {
       const { components } = programOf(peer)
-      const owed = expected.filter((one) => !this.#mayMiss(components, one))
+      const owed = expected.filter((item) => !this.#mayMiss(components, item))
       const answer = await ask(local, options).catch((error: unknown) => {
         const claimsAbsence = describeError(error).http === 404
         judged.check('unknown is never absent', !claimsAbsence, `${peer.name} ${what}, and gets ${codeOf(error)}`)
         throw error
       })
 
-      const missing = owed.filter((one) => !answer.includes(one) && !this.#mayMiss(components, one))
+      const missing = owed.filter((item) => !answer.includes(item) && !this.#mayMiss(components, item))
       judged.check('a part is never the whole', missing.length === 0, `${peer.name} ${what}, and misses ${missing}`)
     })
   }
@@ -129,7 +133,7 @@ export class ReadsWorkload implements Workload {
       {
         what: 'lists the names',
         expected: [...this.#names],
-        ask: (peer, options) => Array.fromAsync(peer.names.list('', options), (one) => one.name),
+        ask: (peer, options) => Array.fromAsync(peer.names.list('', options), ({ name }) => name),
       },
       {
         what: `asks for the status of ${pin}`,
@@ -139,17 +143,17 @@ export class ReadsWorkload implements Workload {
       {
         what: 'lists the pins',
         expected: this.#pins,
-        ask: (peer, options) => Array.fromAsync(peer.pinList(options), (one) => one.cid),
+        ask: (peer, options) => Array.fromAsync(peer.pinList(options), ({ cid }) => cid),
       },
       {
         what: 'lists the folders',
         expected: this.#folders,
-        ask: (peer, options) => Array.fromAsync(peer.folders.list(options), (one) => one.name),
+        ask: (peer, options) => Array.fromAsync(peer.folders.list(options), ({ name }) => name),
       },
       {
         what: `lists the files of ${folder}`,
         expected: ['file'],
-        ask: (peer, options) => Array.fromAsync(peer.folders.files(folder, '', options), (one) => one.name),
+        ask: (peer, options) => Array.fromAsync(peer.folders.files(folder, '', options), ({ name }) => name),
       },
     ]
   }

@@ -17,6 +17,13 @@ export interface Replica {
   owned: ReadonlyMap<string, Held>
 }
 
+/** One value of a key on one peer. `values` lists all siblings there, including this one. */
+interface Sibling extends Pick<Held, 'values'> {
+  peer: string
+  key: string
+  write: WriteName
+}
+
 /** The values that a watcher has received since `sinceMs`, by key. */
 export interface Watched {
   peer: string
@@ -61,7 +68,9 @@ export class Past {
   /** These writes and all their causal predecessors. */
   closure(writes: Iterable<WriteName>): Set<WriteName> {
     const all = new Set(writes)
-    for (const write of all) for (const earlier of this.#byName.get(write)?.saw ?? []) all.add(earlier)
+    for (const write of all) {
+      for (const earlier of this.#byName.get(write)?.saw ?? []) all.add(earlier)
+    }
     return all
   }
 
@@ -79,9 +88,11 @@ export class Past {
 export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
   const judge = judged.checker('no acknowledged write is lost')
   const removals = past.writes.filter(({ kind, outcome }) => kind === 'remove' && outcome !== 'failed')
+
   for (const operation of past.writes) {
     const { id, key, write, outcome, acknowledgedBy, kind } = operation
     if (outcome !== 'done' || kind === 'remove' || isWiped(operation, wiped)) continue
+
     const known = past.closure(replicas.flatMap(({ owned }) => owned.get(key)?.values ?? []))
     const isRemoved = removals.some((removal) => removal.key === key && past.before(removal.write).has(write))
     const sentence = `#${id}: ${write} of ${key} was acknowledged by ${acknowledgedBy.join(' ')}; no owner has it or a write that replaced it`
@@ -92,18 +103,20 @@ export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Endi
 /** Every sibling was written to this key, was not refused, occurs once, and is not replaced by another sibling. */
 export function falseSiblings(judged: Judged, past: Past, { replicas }: Ending): void {
   const judge = judged.checker('siblings are neither lost nor false')
-  for (const { peer, key, write, values } of siblingsIn(replicas)) {
-    const operation = past.operation(write)
-    const newer = values.find((other) => past.before(other).has(write))
-    if (!operation) judge(`${peer} has ${write} of ${key}, which nobody wrote`, key)
-    else if (operation.key !== key) judge(`${peer} has ${write} at ${key}; it was written to ${operation.key}`, key)
-    else if (operation.outcome === 'failed')
-      judge(`${peer} has ${write} of ${key}; its writer was told that it failed`, key)
-    else if (newer !== undefined)
-      judge(`${peer} shows ${write} of ${key} as a sibling of ${newer}, which replaced it`, key)
-    else
-      judge(new Set(values).size < values.length && `${peer} has a sibling of ${key} twice: ${values.join(' ')}`, key)
-  }
+  for (const sibling of siblingsIn(replicas)) judge(faultOf(sibling, past), sibling.key)
+}
+
+function faultOf({ peer, key, write, values }: Sibling, past: Past): string | undefined {
+  const operation = past.operation(write)
+  if (!operation) return `${peer} has ${write} of ${key}, which nobody wrote`
+  if (operation.key !== key) return `${peer} has ${write} at ${key}; it was written to ${operation.key}`
+  if (operation.outcome === 'failed') return `${peer} has ${write} of ${key}; its writer was told that it failed`
+
+  const newer = values.find((other) => past.before(other).has(write))
+  if (newer !== undefined) return `${peer} shows ${write} of ${key} as a sibling of ${newer}, which replaced it`
+
+  if (new Set(values).size < values.length) return `${peer} has a sibling of ${key} twice: ${values.join(' ')}`
+  return undefined
 }
 
 /** A value that an acknowledged write or removal has replaced never reappears. */
@@ -115,8 +128,9 @@ export function resurrections(judged: Judged, past: Past, { replicas, wiped }: E
     if (operation.outcome !== 'done' || isWiped(operation, wiped)) continue
     for (const write of past.before(operation.write)) gone.set(write, operation)
   }
+
   for (const [write, by] of gone) {
-    const { peer, key } = siblings.find((one) => one.write === write) ?? {}
+    const { peer, key } = siblings.find((sibling) => sibling.write === write) ?? {}
     judge(peer && `${peer} has ${write} of ${key} again, which #${by.id} (${by.kind} ${by.write}) had replaced`, key)
   }
 }
@@ -126,9 +140,11 @@ export function lostUpdates(judged: Judged, past: Past): void {
   const judge = judged.checker('no lost update among strict callers')
   const first = new Map<string, number>()
   const read = new Set(past.operations.filter(isStrictRead).flatMap(({ values }) => values))
+
   for (const { id, kind, outcome, write, key, saw } of past.writes) {
     // A write whose answer was lost has succeeded if somebody has read it.
     if (kind !== 'cas' || (outcome !== 'done' && !read.has(write))) continue
+
     const base = `${key} over ${[...saw].sort().join(' ')}`
     judge(first.has(base) && `#${first.get(base)} and #${id} both succeeded in setting ${base}`, key)
     first.set(base, id)
@@ -140,12 +156,14 @@ export function staleReads(judged: Judged, past: Past): void {
   const judge = judged.checker('a quorum read sees the latest quorum write')
   for (const { id, key, values, startMs, endMs } of past.operations.filter(isStrictRead)) {
     const seen = past.closure(values)
-    const removals = past.writes.filter((one) => one.kind === 'remove' && one.key === key && one.startMs < endMs)
-    const isMissed = (write: WriteName): boolean =>
-      !seen.has(write) && !removals.some((one) => past.before(one.write).has(write))
-    const missed = past.writes.find(
-      (one) => one.kind !== 'remove' && isStrictBefore(one, key, startMs) && isMissed(one.write),
+    const removals = past.writes.filter(
+      (other) => other.kind === 'remove' && other.key === key && other.startMs < endMs,
     )
+    const isMissed = (write: WriteName): boolean =>
+      !seen.has(write) && !removals.some((removal) => past.before(removal.write).has(write))
+
+    const completed = past.writes.filter((other) => other.kind !== 'remove' && isStrictBefore(other, key, startMs))
+    const missed = completed.find(({ write }) => isMissed(write))
     const said = `#${id} read ${values.join(' ') || 'nothing'} at ${key}`
     judge(missed && `${said} after #${missed.id} had written ${missed.write}`, key)
   }
@@ -158,6 +176,7 @@ export function reversedReads(judged: Judged, past: Past): void {
     const earlier = past.operations.filter((other) => isStrictBefore(other, key, startMs))
     const settled = [...new Set(earlier.flatMap((other) => other.write ?? other.values))]
     const replaced = new Set(settled.flatMap((write) => [...past.before(write)]))
+
     const wrong = values.find((write) => replaced.has(write) || past.operation(write)?.outcome === 'failed')
     const isDenied = values.length === 0 && settled.length > 0 && !mayBeRemoved(past, key, endMs)
     if (wrong) judge(`#${id} read ${wrong} at ${key}, which had failed or been replaced`, key)
@@ -175,7 +194,7 @@ export function falseAbsences(judged: Judged, past: Past, { wiped }: Ending): vo
   }
 }
 
-function siblingsIn(replicas: readonly Replica[]): (Pick<Held, 'values'> & Record<'peer' | 'key' | 'write', string>)[] {
+function siblingsIn(replicas: readonly Replica[]): Sibling[] {
   return replicas.flatMap(({ peer, owned }) =>
     [...owned].flatMap(([key, { values }]) => values.map((write) => ({ peer, key, write, values }))),
   )
@@ -202,13 +221,20 @@ function isWiped({ acknowledgedBy }: Operation, wiped: Ending['wiped']): boolean
 export function divergences(judged: Judged, { replicas }: Ending): void {
   const judge = judged.checker('replicas converge')
   const first = new Map<string, { peer: string; shown: string }>()
-  for (const { peer, owned } of replicas)
+  for (const { peer, owned } of replicas) {
     for (const [key, held] of owned) {
-      const shown = `${[...held.values].sort().join(' ')}${held.removed ? ' (removed)' : ''}` || 'nothing'
+      const shown = describe(held)
       const other = first.get(key)
       if (other) judge(other.shown !== shown && `${other.peer} has ${other.shown} at ${key}, ${peer} has ${shown}`, key)
       else first.set(key, { peer, shown })
     }
+  }
+}
+
+function describe({ values, removed }: Held): string {
+  const sorted = values.toSorted().join(' ')
+  if (removed) return `${sorted} (removed)`
+  return sorted || 'nothing'
 }
 
 export function epochsApart(judged: Judged, { epochs }: Ending): void {
@@ -228,10 +254,15 @@ export function undeliveredHints(judged: Judged, { hints }: Ending): void {
  */
 export function missedByWatchers(judged: Judged, past: Past, { watchers, replicas }: Ending): void {
   const judge = judged.checker('watchers see every final version')
-  for (const { peer, sinceMs, shown } of watchers)
-    for (const [key, { values }] of replicas.find((replica) => replica.peer === peer)?.owned ?? []) {
+  for (const { peer, sinceMs, shown } of watchers) {
+    const owned = replicas.find((replica) => replica.peer === peer)?.owned ?? []
+    for (const [key, { values }] of owned) {
       const fresh = values.filter((write) => (past.operation(write)?.startMs ?? 0) > sinceMs)
-      const missed = [...new Set(fresh).difference(past.closure(shown.get(key) ?? []))].join(' ')
-      if (fresh.length > 0) judge(missed && `the watcher at ${peer} was not notified of ${missed} of ${key}`, key)
+      if (fresh.length === 0) continue
+
+      const notified = past.closure(shown.get(key) ?? [])
+      const missed = [...new Set(fresh).difference(notified)].join(' ')
+      judge(missed && `the watcher at ${peer} was not notified of ${missed} of ${key}`, key)
     }
+  }
 }

@@ -71,6 +71,7 @@ export class RecordHistory extends RunHistory<Operation> {
   end(operation: Operation, ended: Ended): void {
     if (operation.isGuess) operation.saw = this.#replaceable(operation, ended.left ?? [])
     if (operation.outcome !== 'pending') return
+
     operation.endMs = this.nowMs
     operation.outcome = ended.outcome
     operation.values = ended.values ?? []
@@ -96,11 +97,20 @@ export function isWrite(operation: Operation): operation is Operation & { write:
 
 /** Formats an operation as one line of a failure report. */
 export function lineOf(operation: Operation): string {
-  const { id, peer, kind, key, strict, write, saw, isGuess, outcome, values, acknowledgedBy, error } = operation
-  const wrote =
-    write === undefined ? '' : ` ${write}${isGuess ? '' : saw.length > 0 ? ` over ${saw.join(' ')}` : ' blind'}`
-  const got = write === undefined && outcome === 'done' ? `: ${values.join(' ') || 'nothing'}` : ''
-  const acknowledged = acknowledgedBy.length > 0 ? ` by ${acknowledgedBy.join(' ')}` : ''
-  const why = error === undefined ? '' : ` (${error})`
-  return `#${id} ${spanOf(operation)} ${peer} ${strict ? 'strict ' : ''}${kind} ${key}${wrote} -> ${outcome}${got}${acknowledged}${why}`
+  const { id, peer, kind, key, strict, write, outcome, values, acknowledgedBy, error } = operation
+
+  let request = strict ? `strict ${kind} ${key}` : `${kind} ${key}`
+  if (write !== undefined) request += ` ${write}${replacedBy(operation)}`
+
+  let result: string = outcome
+  if (write === undefined && outcome === 'done') result += `: ${values.join(' ') || 'nothing'}`
+  if (acknowledgedBy.length > 0) result += ` by ${acknowledgedBy.join(' ')}`
+  if (error !== undefined) result += ` (${error})`
+
+  return `#${id} ${spanOf(operation)} ${peer} ${request} -> ${result}`
+}
+
+function replacedBy({ saw, isGuess }: Operation): string {
+  if (isGuess) return ''
+  return saw.length > 0 ? ` over ${saw.join(' ')}` : ' blind'
 }

@@ -47,12 +47,12 @@ type LocalRecord = ReturnType<ClusterComponents['records']['local']> extends Ite
 export async function startPeer(ports: MachinePorts, options: PeerOptions): Promise<Program> {
   const { zone, capacity } = ports
   const rules = rulesWithBug(options.bug)
+  const admission = admissionWithBug(options.bug, ports.admission)
+  const settings = { zone, capacity, copies: options.copies, isInvited: ports.invitedBy.length > 0 }
+
   await using scope = new Scope()
   const components = scope.use(
-    await openCluster(
-      { ...clusterPorts(ports), admission: admissionWithBug(options.bug, ports.admission), ...(rules && { rules }) },
-      { zone, capacity, copies: options.copies, isInvited: ports.invitedBy.length > 0 },
-    ),
+    await openCluster({ ...clusterPorts(ports), admission, ...(rules && { rules }) }, settings),
   )
   const rotations = ports.secrets && (await startRotations(scope, ports, ports.secrets, components))
   scope.defer(meetInviters(ports))
@@ -75,10 +75,14 @@ async function startRotations(
 export async function startMember(ports: MachinePorts): Promise<MemberProgram> {
   const components = await openMembership(clusterPorts(ports), ports)
   const stopMeeting = meetInviters(ports)
+
   return {
     epoch: () => components.members.view().epoch,
     newsLeft: () => components.members.pendingUpdates,
-    notAlive: () => components.members.members().flatMap(({ peer, liveness }) => (liveness === 'alive' ? [] : [peer])),
+    notAlive() {
+      const doubted = components.members.members().filter(({ liveness }) => liveness !== 'alive')
+      return doubted.map(({ peer }) => peer)
+    },
     livenessOf: (peer) => components.members.member(peer)?.liveness,
     async [Symbol.asyncDispose]() {
       stopMeeting()
@@ -95,10 +99,12 @@ function clusterPorts(ports: MachinePorts) {
 export function meetInviters({ network, clock, invitedBy }: MachinePorts): () => void {
   let isStopped = false
   const meet = async () => {
-    if (network.connected().length === 0)
+    if (network.connected().length === 0) {
       for (const address of invitedBy.slice(0, invitersMax)) await network.connect(address).catch(mayFailUnderFaults)
+    }
     if (!isStopped) clock.timer(meetEveryMs, () => void meet())
   }
+
   void meet()
   return () => {
     isStopped = true
@@ -125,9 +131,8 @@ class RecordsProgram implements Program {
   }
 
   async get(key: string, { strict, quorum }: { strict: boolean; quorum?: boolean }): Promise<Shown> {
-    const found = requireConclusive(
-      await this.#components.records.get(key, strict || quorum ? { strict, r: 'quorum' } : {}),
-    )
+    const options = strict || quorum ? { strict, r: 'quorum' as const } : {}
+    const found = requireConclusive(await this.#components.records.get(key, options))
     if (strict && found.stale) throw new StaleRead()
     return { values: valuesOf(found.siblings), context: found.context }
   }
@@ -135,12 +140,13 @@ class RecordsProgram implements Program {
   async write(key: string, { value, context, strict, isConditional }: ClientWrite): Promise<Written> {
     const { records } = this.#components
     const seen = (context as string | undefined) ?? 'none'
-    const over = isConditional ? { ifVersion: seen } : seen === 'unread' ? {} : { context: seen }
-    const options = { ...over, ...(strict && { strict }) }
+    const options = { ...precedenceOf(seen, { isConditional }), ...(strict && { strict }) }
+
     const written =
       value === undefined
         ? await records.remove(key, options)
         : await records.put(key, new TextEncoder().encode(value), options)
+
     const acknowledgedBy = [...written.from.owners, ...written.from.standIns].map((peer) => this.#ports.nameOf(peer))
     return { acknowledgedBy, left: valuesOf(written.siblings) }
   }
@@ -214,6 +220,12 @@ class RecordsProgram implements Program {
 /** A read that could not ask enough owners. */
 class StaleRead extends Error {
   readonly code = 'STALE'
+}
+
+/** The options that say which version a write replaces. */
+function precedenceOf(seen: string, { isConditional }: Pick<ClientWrite, 'isConditional'>) {
+  if (isConditional) return { ifVersion: seen }
+  return seen === 'unread' ? {} : { context: seen }
 }
 
 function valuesOf(siblings: readonly { value: Uint8Array | undefined }[]): string[] {

@@ -21,6 +21,7 @@ export interface RecordsOptions extends RunOptions {
 }
 
 export type RecordsResult = RunResult<RecordHistory>
+type Fault = (peer: SimulatedPeer<Program>) => void
 
 /** A rotation of the secret is this many times as likely as each other fault. */
 const rotationsForEachKind = 4
@@ -82,13 +83,10 @@ class RecordsModel extends Model<Program, Operation> {
     const { cluster, history, random } = deps
     this.#history = history
     this.#shape = shape
+
     const { strictShare, trouble } = shape
     this.clients = new Workload({ cluster, history, random: fork(random) }, { hotKeys: 2, coldKeys: 20, strictShare })
-    const more = shape.rotates
-      ? new Array(rotationsForEachKind).fill((peer: SimulatedPeer<Program>) => this.#rotate(peer))
-      : trouble === 'still'
-        ? []
-        : this.#reconfigurations()
+    const more = this.#extraFaults()
     this.faults = new Faults({ cluster, history, random: fork(random), clients: this.clients }, { trouble, more })
     this.#watchers = new WatcherLog(cluster)
   }
@@ -110,9 +108,11 @@ class RecordsModel extends Model<Program, Operation> {
     this.#isHealed = true
     for (const { run } of this.members()) run!.program!.setCopies?.(copiesAtStart)
     await this.#settle()
+
     const secrets = new Set(this.#inspected().map(({ inspected }) => inspected.secret))
     if (this.#shape.rotates) this.judged.check('one secret', secrets.size <= 1, `${secrets.size} secrets are in use`)
     else this.judged.add('one secret', 0)
+
     checkRecords(this.#history, this.#ending(), this.judged)
     return [
       ...this.unfinished(),
@@ -128,8 +128,10 @@ class RecordsModel extends Model<Program, Operation> {
   async #stuckKeys(): Promise<Finding[]> {
     const checker = 'strict operations resume'
     const program = pick(this.random, this.members()).run!.program!
-    const keys = new Set(this.#history.operations.flatMap(({ kind, key }) => (kind === 'cas' ? [key] : [])))
+    const swaps = this.#history.operations.filter(({ kind }) => kind === 'cas')
+    const keys = new Set(swaps.map(({ key }) => key))
     this.judged.add(checker, keys.size)
+
     try {
       const recovered = this.faults.wiped.size > 0 && (await program.recover?.()) === true
       this.judged.add(`${checker} after a recovery`, recovered ? keys.size : 0)
@@ -143,34 +145,46 @@ class RecordsModel extends Model<Program, Operation> {
     }
   }
 
+  #extraFaults(): Fault[] {
+    if (this.#shape.rotates) return new Array<Fault>(rotationsForEachKind).fill((peer) => this.#rotate(peer))
+    if (this.#shape.trouble === 'still') return []
+    return this.#reconfigurations()
+  }
+
   /** Faults that change owners or layouts, besides joins and leaves. A restart undoes a changed setting. */
-  #reconfigurations(): ((peer: SimulatedPeer<Program>) => void)[] {
+  #reconfigurations(): Fault[] {
     const { random, cluster } = this
     const move = ({ name, run }: SimulatedPeer<Program>, zone: string, capacity: number): void => {
       this.#history.event(`${name} now offers ${capacity} bytes in ${zone}`)
       run?.program?.move?.({ zone, capacity }).catch(mayFailUnderFaults)
     }
+
     const changeCopies = (): void => {
       const copies = pick(random, [3, 4, 5])
       this.#history.event(`the members set copies to ${copies}, one after another`)
-      for (const peer of cluster.peers)
+      for (const peer of cluster.peers) {
         cluster.time.schedule(random.unit() * 5_000, () => {
           if (!this.#isHealed) peer.run?.program?.setCopies?.(copies)
         })
+      }
     }
+
     const changePolicy = ({ name, run }: SimulatedPeer<Program>): void => {
       const isStrict = random.unit() < 0.7
       this.#history.event(`${name} makes the counters ${isStrict ? 'strict' : 'available'}`)
       run?.program?.setPolicy?.('count/', isStrict).catch(mayFailUnderFaults)
     }
+
     const forgetLiving = (peer: SimulatedPeer<Program>): void => this.faults.forgetLiving(peer)
-    return [
+
+    const faults: Fault[] = [
       (peer) => move(peer, peer.machine.zone, pick(random, [10e9, 50e9, 400e9])),
       (peer) => move(peer, `zone-${Math.floor(random.unit() * 4)}`, peer.capacity),
       changeCopies,
       changePolicy,
-      ...(this.#shape.trouble === 'all' ? [forgetLiving, forgetLiving] : []),
     ]
+    if (this.#shape.trouble === 'all') faults.push(forgetLiving, forgetLiving)
+    return faults
   }
 
   #rotate({ name, run }: SimulatedPeer<Program>): void {
@@ -196,6 +210,7 @@ class RecordsModel extends Model<Program, Operation> {
 
   #isSettled(): boolean {
     if (!this.faults.isIdle || !this.clients.isIdle || !this.agree()) return false
+
     const judged = new Judged()
     const ending = this.#ending()
     for (const check of [divergences, undeliveredHints]) check(judged, ending)
@@ -214,6 +229,7 @@ class RecordsModel extends Model<Program, Operation> {
       const nothing = { values: [], removed: false }
       return { peer: name, owned: new Map(owned.map((key) => [key, inspected.held(key) ?? nothing])) }
     })
+
     return {
       replicas,
       wiped: this.faults.wiped,
@@ -227,9 +243,6 @@ class RecordsModel extends Model<Program, Operation> {
 export function recordsStoryOf({ findings, history }: RecordsResult): string[] {
   const keys = new Set(findings.flatMap(({ key }) => key ?? []))
   const concerned = history.operations.filter(({ key }) => keys.has(key))
-  return failureReportOf(
-    findings,
-    history.events,
-    concerned.map((operation) => ({ atMs: operation.startMs, line: lineOf(operation) })),
-  )
+  const lines = concerned.map((operation) => ({ atMs: operation.startMs, line: lineOf(operation) }))
+  return failureReportOf(findings, history.events, lines)
 }

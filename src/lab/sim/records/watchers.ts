@@ -18,6 +18,7 @@ export class WatcherLog {
     for (const { run } of this.#cluster.running()) {
       const program = run!.program!
       if (this.#shown.has(program)) continue
+
       const shown = new Map<string, Set<string>>()
       this.#shown.set(program, { sinceMs: this.#cluster.time.nowMs, shown })
       program.watch((key, values) => {

@@ -54,9 +54,11 @@ export class Workload extends Clients<Program, Operation> {
   step(): void {
     const awake = this.awake()
     if (awake.length === 0) return
+
     const peer = pick(this.#random, awake)
     const strict = this.#random.unit() < this.#options.strictShare
     const roll = this.#random.unit()
+
     if (roll < 0.2) void this.#count(peer)
     else if (roll < 0.3) void this.#overwrite(peer, strict)
     else if (roll < 0.38) void this.#get(peer, this.#writtenKey(), false, 'quorum get')
@@ -78,13 +80,17 @@ export class Workload extends Clients<Program, Operation> {
 
   #writtenKey(): string {
     const written = this.#history.operations.filter(({ write, strict }) => write && strict)
-    return written.length > 0 ? pick(this.#random, [...new Set(written.map(({ key }) => key))]) : this.#key()
+    if (written.length === 0) return this.#key()
+
+    const keys = new Set(written.map(({ key }) => key))
+    return pick(this.#random, [...keys])
   }
 
   async #get(peer: Peer, key: string, strict: boolean, kind: 'get' | 'quorum get' = 'get'): Promise<Seen | undefined> {
     const program = peer.run?.program
     if (!program) return undefined
-    const [operation, returned] = this.#begin(peer, program, { kind, key, strict })
+
+    const { operation, returned } = this.#begin(peer, program, { kind, key, strict })
     try {
       const shown = await program.get(key, { strict, quorum: kind === 'quorum get' })
       this.#history.end(operation, { outcome: 'done', values: shown.values })
@@ -141,10 +147,14 @@ export class Workload extends Clients<Program, Operation> {
   async #write(peer: Peer, { kind, key, strict, seen }: WriteRequest): Promise<void> {
     const program = peer.run?.program
     if (!program) return
-    const write = `w${++this.#writes}`
+
+    this.#writes++
+    const write = `w${this.#writes}`
     const isGuess = seen === 'unread'
-    const [saw, context] = isGuess ? [[], seen] : [seen?.values ?? [], seen?.context]
-    const [operation, returned] = this.#begin(peer, program, { kind, key, strict, write, saw, isGuess })
+    const saw = isGuess ? [] : (seen?.values ?? [])
+    const context = isGuess ? seen : seen?.context
+
+    const { operation, returned } = this.#begin(peer, program, { kind, key, strict, write, saw, isGuess })
     try {
       const written = await program.write(key, {
         value: kind === 'remove' ? undefined : write,
@@ -154,15 +164,16 @@ export class Workload extends Clients<Program, Operation> {
       })
       this.#history.end(operation, { outcome: 'done', ...written })
     } catch (error) {
-      this.#history.end(operation, { outcome: program.isRefusal(error) ? 'failed' : 'unknown', error: describe(error) })
+      const outcome = program.isRefusal(error) ? 'failed' : 'unknown'
+      this.#history.end(operation, { outcome, error: describe(error) })
     } finally {
       returned()
     }
   }
 
-  #begin(peer: Peer, program: Program, begun: Omit<Begun, 'peer'>): [Operation, () => void] {
+  #begin(peer: Peer, program: Program, begun: Omit<Begun, 'peer'>): { operation: Operation; returned: () => void } {
     const operation = this.#history.begin({ ...begun, peer: peer.name })
-    return [operation, this.track(operation, peer, program)]
+    return { operation, returned: this.track(operation, peer, program) }
   }
 }
 

@@ -57,9 +57,14 @@ export class PrivateBlocks {
   }
 
   keys(): FolderKey[] {
-    const folders = new Set(this.statements.flatMap(({ content }) => (content.kind === 'keys' ? [content.folder] : [])))
+    const folders = new Set<string>()
+    for (const { content } of this.statements) {
+      if (content.kind === 'keys') folders.add(content.folder)
+    }
+
     const held = this.#peers.flatMap((peer) => [...folders].flatMap((folder) => this.ringOf(peer).held(folder)))
-    return [...new Map(held.map(({ key }) => [key.id, key])).values()]
+    const byId = new Map(held.map(({ key }) => [key.id, key]))
+    return [...byId.values()]
   }
 
   /** Reads the blocks that are new since the last call. */
@@ -70,15 +75,19 @@ export class PrivateBlocks {
       const { blocks } = peer.disk
       if (seen.changes === blocks.memory.changes) continue
       seen.changes = blocks.memory.changes
+
       for (const name of blocks.held(seen.names)) {
         seen.names.add(keyOfBlock(name))
         const bytes = blocks.read(name)!
         if (secretIn(name)) this.#note(reveal(name), bytes, { peer, name })
         if (!isSealed(name)) continue
+
         keys ??= this.keys()
         const key = keys.find(({ id }) => id === keyIdIn(bytes))
         const opened = key?.open(bytes)
-        if (opened) this.#note(plainCid(opened.digest), opened.plain, { peer, name }).keyIds.add(key!.id)
+        if (!key || !opened) continue
+        const block = this.#note(plainCid(opened.digest), opened.plain, { peer, name })
+        block.keyIds.add(key.id)
       }
     }
   }
@@ -91,12 +100,10 @@ export class PrivateBlocks {
   }
 
   #seenOn(peer: Peer): { changes: number; names: Set<string>; ring: KeyRing } {
-    if (!this.#seen.has(peer))
-      this.#seen.set(peer, {
-        changes: -1,
-        names: new Set(),
-        ring: new KeyRing(peer.peer, simulatedEnvelopes(peer.peer)),
-      })
+    if (!this.#seen.has(peer)) {
+      const ring = new KeyRing(peer.peer, simulatedEnvelopes(peer.peer))
+      this.#seen.set(peer, { changes: -1, names: new Set(), ring })
+    }
     return this.#seen.get(peer)!
   }
 }
@@ -104,10 +111,12 @@ export class PrivateBlocks {
 /** The keys and values of all tables of a machine's store, and its block files. */
 export function* bytesOn({ disk }: Peer): Generator<[where: string, bytes: Uint8Array]> {
   const { maps, files } = disk.blocks.memory
-  for (const [name, map] of maps)
+  for (const [name, map] of maps) {
     for (const [key, value] of map) {
+      const bytes = value instanceof Uint8Array ? value : Buffer.from(JSON.stringify(value) ?? '')
       yield [`a key of its table '${name}'`, Buffer.from(key, 'latin1')]
-      yield [`its table '${name}'`, value instanceof Uint8Array ? value : Buffer.from(JSON.stringify(value) ?? '')]
+      yield [`its table '${name}'`, bytes]
     }
+  }
   for (const { bytes } of files.values()) yield ['a block file', bytes]
 }

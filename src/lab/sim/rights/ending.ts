@@ -2,6 +2,7 @@
 // writer's changes, edits made without write access are still on their authors' disks, and the copies that the status
 // reports exist.
 import type { CID } from 'multiformats/cid'
+import type { FolderInfo } from '../../../api/folders.ts'
 import { isSealed, sha256 } from '../../../core/block.ts'
 import { type FolderKey, sealedCid } from '../../../core/sealed.ts'
 import { includes } from '../../../folders/map/join.ts'
@@ -28,6 +29,13 @@ const checkers = {
   safe: 'the folder gets its copies',
 } as const
 
+/** A block of the folder, with the members that have a copy. */
+interface HeldBlock {
+  cid: CID
+  holders: Peer[]
+}
+
+const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
 const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(privateFolder)
 
 export class RightsEnding {
@@ -60,24 +68,26 @@ export class RightsEnding {
    */
   #members(): Peer[] | undefined {
     const { peers } = this.#deps.cluster
-    const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
-    const members = peers.filter((peer) =>
-      peers.some((other) => other !== peer && ledgerOf(other).roleOf(other.peer) && ledgerOf(other).roleOf(peer.peer)),
-    )
-    const viewOf = (peer: Peer): string =>
-      `${ledgerOf(peer)
-        .heads()
-        .map((id) =>
-          id.slice(0, 6),
-        )} ${peers.map((one) => `${ledgerOf(peer).standingOf(one.peer)}/${programOf(peer).levelOf(one.peer)}`)}`
-    const sentence = (): string => peers.map((peer) => `${peer.name}: ${viewOf(peer)}`).join('; ')
-    if (!this.#check('ledgers', new Set(members.map(viewOf)).size === 1, sentence)) return undefined
-    this.#check(
-      'admin',
-      members.some((peer) => ledgerOf(peer).roleOf(peer.peer) === 'admin'),
-      sentence,
-    )
+    const isAdmittedBy = (peer: Peer, other: Peer) =>
+      other !== peer && ledgerOf(other).roleOf(other.peer) && ledgerOf(other).roleOf(peer.peer)
+    const members = peers.filter((peer) => peers.some((other) => isAdmittedBy(peer, other)))
+
+    const sentence = (): string => peers.map((peer) => `${peer.name}: ${this.#viewOf(peer)}`).join('; ')
+    const views = new Set(members.map((peer) => this.#viewOf(peer)))
+    if (!this.#check('ledgers', views.size === 1, sentence)) return undefined
+
+    const hasAdmin = members.some((peer) => ledgerOf(peer).roleOf(peer.peer) === 'admin')
+    this.#check('admin', hasAdmin, sentence)
     return members
+  }
+
+  /** The heads of a machine's ledger, and the rights that it gives every machine. */
+  #viewOf(peer: Peer): string {
+    const ledger = ledgerOf(peer)
+    const heads = ledger.heads().map((id) => id.slice(0, 6))
+    const { peers } = this.#deps.cluster
+    const rights = peers.map((other) => `${ledger.standingOf(other.peer)}/${programOf(peer).levelOf(other.peer)}`)
+    return `${heads} ${rights}`
   }
 
   #checkRejectedEdits(): void {
@@ -94,52 +104,62 @@ export class RightsEnding {
     const writers = readers.filter((peer) => programOf(peer).levelOf() === 'write')
     // An admin can forget the last writer, or make it a storage machine.
     if (writers.length === 0) return
+
     const rootOf = (peer: Peer): string => folderAt(peer)?.state.root.slice(-8) ?? 'not open'
     const isSame = new Set(readers.map(rootOf)).size === 1 && folderAt(readers[0]!) !== undefined
     const roots = (): string =>
       readers.map((peer) => `${peer.name} (${programOf(peer).levelOf()}): ${rootOf(peer)}`).join(', ')
     if (!this.#check('same', isSame, roots)) return
+
     const { cid: root, state } = folderAt(writers[0]!)!.state
     const files = await this.#dags.filesOf(state.top)
     this.#checkWrites(writers, files)
     for (const peer of readers) this.#checkDirectory(peer, files)
     await Promise.all(readers.map((peer) => this.#checkVersions(peer, files)))
-    const keys = this.#deps.witness.disks.keys()
-    const copies = (root ? this.#dags.blocksOf(root) : []).map((cid) => ({
-      cid,
-      holders: this.#holders(members, cid, keys),
-    }))
-    const changed = readers.flatMap((peer) => (folderAt(peer)!.disk.status().localChanges?.length ? [peer.peer] : []))
+
+    const weakest = root && this.#weakestBlock(members, root)
+    const changed = readers.filter((peer) => folderAt(peer)!.disk.status().localChanges?.length)
     // Count the members that can hold a copy. A lean machine cannot, since it keeps the folder only as files.
     const able = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
-    const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
+
     for (const peer of readers) {
-      const { folders } = programOf(peer).peer
-      const [status] = await Array.fromAsync(folders.status(privateFolder.name))
-      const { state: said, why, behind } = status!
-      const replication = status!.replication!
-      // A read-only machine reports the files that its user has changed as missing. That is not a sync failure, so do
-      // not count such a machine as late.
-      const late = behind.filter(({ peerId: id = peer.peer, files }) => !(files && changed.includes(id)))
-      const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
-      const isInStep = said === 'in step' || said === 'conflicts' || (behind.length > 0 && reasons === '')
-      this.#check('inStep', isInStep, () => `${peer.name} reports '${said}': ${reasons}`)
+      const [status] = await Array.fromAsync(programOf(peer).peer.folders.status(privateFolder.name))
+      this.#checkInStep(peer, status!, changed)
       if (!weakest) continue
+
+      const replication = status!.replication!
+      const { holders } = weakest
       const claim = `${peer.name} reports '${replication.state}' with ${replication.copies} copies`
-      const truth = `${weakest.cid} is on [${weakest.holders.map(({ name }) => name)}]`
-      this.#check('copies', replication.copies <= weakest.holders.length, () => `${claim}, but ${truth}`)
+      const truth = `${weakest.cid} is on [${holders.map(({ name }) => name)}]`
+      this.#check('copies', replication.copies <= holders.length, () => `${claim}, but ${truth}`)
+
       const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
-      this.#check(
-        'verdict',
-        !isSafe || weakest.holders.length > 1,
-        () => `${peer.name} reports '${message}', but ${truth}`,
-      )
-      this.#check(
-        'safe',
-        replication.state === 'safe' || (able < replication.wanted && weakest.holders.length >= able),
-        () => `${claim} (${replication.why}); ${truth}`,
-      )
+      this.#check('verdict', !isSafe || holders.length > 1, () => `${peer.name} reports '${message}', but ${truth}`)
+
+      const hasAllPossibleCopies = able < replication.wanted && holders.length >= able
+      const isReplicated = replication.state === 'safe' || hasAllPossibleCopies
+      this.#check('safe', isReplicated, () => `${claim} (${replication.why}); ${truth}`)
     }
+  }
+
+  /** The block with the fewest copies. */
+  #weakestBlock(members: readonly Peer[], root: CID): HeldBlock | undefined {
+    const keys = this.#deps.witness.disks.keys()
+    const blocks = this.#dags.blocksOf(root).map((cid) => ({ cid, holders: this.#holders(members, cid, keys) }))
+    return blocks.sort((a, b) => a.holders.length - b.holders.length)[0]
+  }
+
+  /** `changed`: the readers that have local changes. */
+  #checkInStep(peer: Peer, { state, why, behind }: FolderInfo, changed: readonly Peer[]): void {
+    // A read-only machine reports the files that its user has changed as missing. That is not a sync failure, so do not
+    // count such a machine as late.
+    const hasChanges = (id: string): boolean => changed.some((reader) => reader.peer === id)
+    const late = behind.filter(({ peerId = peer.peer, files }) => !(files && hasChanges(peerId)))
+    const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
+
+    const isExcused = behind.length > 0 && reasons === ''
+    const isInStep = state === 'in step' || state === 'conflicts' || isExcused
+    this.#check('inStep', isInStep, () => `${peer.name} reports '${state}': ${reasons}`)
   }
 
   /**
@@ -150,8 +170,10 @@ export class RightsEnding {
     const { cluster, machines } = this.#deps
     const own = folderAt(peer)?.state.state
     if (!own || programOf(peer).levelOf() !== 'read' || hasDirectory(machines.get(peer.name).role)) return false
+
     const writer = cluster.peers.find((other) => programOf(peer).levelOf(other.peer) === 'write')
     const shared = writer && folderAt(writer)?.state.state
+
     const isRejected = ([id, count]: [string, number]): boolean =>
       id.startsWith(`${peer.name}~`) && count > (shared?.vector.get(id) ?? 0)
     return shared !== undefined && includes(own, shared) && [...own.vector].some(isRejected)
@@ -159,42 +181,30 @@ export class RightsEnding {
 
   #checkWrites(writers: readonly Peer[], files: readonly FileEntry[]): void {
     const { witness, machines } = this.#deps
-    for (const {
-      name,
-      text,
-      author,
-      block,
-      isOnDisk,
-      isAcknowledged,
-      mayBePurged,
-      isReplaced,
-      wasInterrupted,
-    } of witness.writes) {
-      const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
+    for (const write of witness.writes) {
+      const { name, text, author, block } = write
+      const isOwed = write.isAcknowledged && (!write.isOnDisk || machines.get(author.name).disk.owed.has(text))
+      if (!isOwed || write.mayBePurged || !writers.includes(author)) continue
       // A replaced write may be lost if its author became read-only after making it. When a read-only machine's changes
       // are rejected, its current files survive, but their earlier versions do not.
-      if (!isOwed || mayBePurged || (isReplaced && wasInterrupted) || !writers.includes(author)) continue
-      this.#check(
-        'kept',
-        files.some(({ cid }) => cid.equals(block.cid)),
-        () => `${name}, written by ${author.name}, is not in the folder`,
-      )
+      if (write.isReplaced && write.wasInterrupted) continue
+
+      const isKept = files.some(({ cid }) => cid.equals(block.cid))
+      this.#check('kept', isKept, () => `${name}, written by ${author.name}, is not in the folder`)
     }
   }
 
   /** Checks that the directory has all current files. Skips a read-only machine that keeps local changes to them. */
   #checkDirectory(peer: Peer, files: readonly FileEntry[]): void {
     const { role, disk } = this.#deps.machines.get(peer.name)
-    if (
-      !hasDirectory(role) ||
-      folderAt(peer)!
-        .disk.status()
-        .localChanges?.some(({ change }) => change !== 'added')
-    )
-      return
+    if (!hasDirectory(role)) return
+    const { localChanges } = folderAt(peer)!.disk.status()
+    if (localChanges?.some(({ change }) => change !== 'added')) return
+
     const present = new Set(disk.tree.values())
-    for (const { path, cid } of files.filter(({ isCurrent }) => isCurrent))
-      this.#check('written', present.has(cid.toString()), () => `${peer.name} lacks ${path}`)
+    for (const { path, cid, isCurrent } of files) {
+      if (isCurrent) this.#check('written', present.has(cid.toString()), () => `${peer.name} lacks ${path}`)
+    }
   }
 
   async #checkVersions(peer: Peer, files: readonly FileEntry[]): Promise<void> {

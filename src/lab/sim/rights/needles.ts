@@ -32,11 +32,17 @@ export class Needles<T> {
   find(bytes: Uint8Array): T[] {
     const found: T[] = []
     const filter = this.#filter
-    for (let at = 0, window = 0; at < bytes.length; at++) {
+    // The last four bytes, as one number.
+    let window = 0
+
+    for (let at = 0; at < bytes.length; at++) {
       window = (window << 8) | bytes[at]!
       if (filter[slotOf(window)] === 0 || at < 3) continue
-      for (const needle of this.#all.get(window) ?? [])
-        if (needle.bytes.equals(bytes.subarray(at - 3, at - 3 + needle.bytes.length))) found.push(needle.meaning)
+
+      const start = at - 3
+      for (const needle of this.#all.get(window) ?? []) {
+        if (needle.bytes.equals(bytes.subarray(start, start + needle.bytes.length))) found.push(needle.meaning)
+      }
     }
     return found
   }

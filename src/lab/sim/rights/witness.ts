@@ -69,11 +69,16 @@ export class Witness {
     this.#judged = judged
     this.disks = new PrivateBlocks(cluster.peers)
     this.plain.add(marks.plain, 'a plain name or content')
-    for (const checker of Object.values(checkers)) if (checker !== checkers.unkept) judged.add(checker, 0)
+
+    for (const checker of Object.values(checkers)) {
+      if (checker !== checkers.unkept) judged.add(checker, 0)
+    }
   }
 
   tap(to: Peer): void {
-    to.machine.tap = (bytes) => void this.#messages.push({ to, bytes: bytes.slice() })
+    to.machine.tap = (bytes) => {
+      this.#messages.push({ to, bytes: bytes.slice() })
+    }
   }
 
   /** Records a write with what its author knows about access. Call this just before the write. */
@@ -90,6 +95,7 @@ export class Witness {
       isReplaced: false,
       mayBePurged: false,
     }
+
     this.writes.push(write)
     this.#excuseGrants(write)
     return write
@@ -99,17 +105,22 @@ export class Witness {
   onLedgerChange(peer: Peer, ledger: Ledger): void {
     const all = ledger.all()
     const { state } = ledger
-    const [ids, [folder = '']] = [new Set(all.map(({ id }) => id)), state.folders.keys()]
+    const ids = new Set(all.map(({ id }) => id))
+    const [folder = ''] = state.folders.keys()
     this.disks.learn(all)
+
     for (const write of this.writes) {
       const level = write.author === peer ? levelIn(state, folder, peer.peer) : undefined
-      write.isRejected &&= level !== 'write'
-      write.wasInterrupted ||= level === 'read'
+      if (level === 'write') write.isRejected = false
+      if (level === 'read') write.wasInterrupted = true
       this.#excuseGrants(write)
+
       if (!write.known.isSubsetOf(ids)) continue
       // This ledger has every statement that the author knew. If it gives a barred machine access all the same, the
       // revocation was overruled, so that machine may have the write.
-      for (const other of write.barred) if (levelIn(state, folder, other.peer) !== 'none') write.barred.delete(other)
+      for (const other of write.barred) {
+        if (levelIn(state, folder, other.peer) !== 'none') write.barred.delete(other)
+      }
     }
   }
 
@@ -120,20 +131,21 @@ export class Witness {
       this.#cluster.peers.map((peer) => [peer, new Set(this.#machines.get(peer.name).disk.tree.values())]),
     )
     const rings = new Map(this.#readersEver().map((peer) => [peer, this.disks.ringOf(peer)]))
+
     for (const { name, block, author, barred, isRejected } of this.writes) {
       const stored = this.disks.get(block.cid)
       const inFile = (peer: Peer): boolean => trees.get(peer)!.has(block.cid.toString())
+
       for (const [peer, ring] of rings) {
         if (!barred.has(peer)) continue
-        const isHere = inFile(peer) || stored?.names.get(peer)?.some((one) => !isSealed(one))
-        this.#check('revoked', !isHere, `${peer.name} has ${name}, which ${author.name} wrote after its revocation`)
-        for (const keyId of stored?.keyIds ?? [])
-          this.#check(
-            'keys',
-            !ring.byId(keyId),
-            `${peer.name} has the key of ${name}, which ${author.name} wrote after its revocation`,
-          )
+        const what = `${name}, which ${author.name} wrote after its revocation`
+        const isHere = inFile(peer) || stored?.names.get(peer)?.some((cid) => !isSealed(cid))
+        this.#check('revoked', !isHere, `${peer.name} has ${what}`)
+        for (const keyId of stored?.keyIds ?? []) {
+          this.#check('keys', !ring.byId(keyId), `${peer.name} has the key of ${what}`)
+        }
       }
+
       if (!isRejected) continue
       const other = this.#cluster.peers.find((peer) => peer !== author && (inFile(peer) || stored?.names.has(peer)))
       this.#check('rejected', !other, `${other?.name} has ${name}, which ${author.name} wrote without write access`)
@@ -144,15 +156,22 @@ export class Witness {
   search(): void {
     this.observe()
     const hidden = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
-    for (const { to, bytes } of this.#messages)
+    for (const { to, bytes } of this.#messages) {
       if (this.#storage.has(to)) this.#search('storage', this.plain, `a message to ${to.name}`, bytes)
+    }
+
     const readers = this.#readersEver()
-    for (const peer of this.#cluster.peers.filter((one) => !readers.includes(one) || !this.unkept.isEmpty))
-      for (const [where, bytes] of bytesOn(peer)) {
-        if (!readers.includes(peer)) this.#search('outsiders', hidden, `${peer.name}: ${where}`, bytes)
-        if (this.#storage.has(peer)) this.#search('storage', this.plain, `${peer.name}: ${where}`, bytes)
-        if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, `${peer.name}: ${where}`, bytes)
+    for (const peer of this.#cluster.peers) {
+      const isOutsider = !readers.includes(peer)
+      if (!isOutsider && this.unkept.isEmpty) continue
+
+      for (const [place, bytes] of bytesOn(peer)) {
+        const where = `${peer.name}: ${place}`
+        if (isOutsider) this.#search('outsiders', hidden, where, bytes)
+        if (this.#storage.has(peer)) this.#search('storage', this.plain, where, bytes)
+        if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
       }
+    }
   }
 
   /** Searches messages for leaks, and returns the patterns that identify the private folder's content. */
@@ -161,8 +180,10 @@ export class Witness {
     hidden.add(marks.private, 'a private name or content')
     for (const { name, block } of this.writes) hidden.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
     // The hash of the empty directory is not a leak, since a plain folder may have one too.
-    for (const { cid, bytes } of this.disks.blocks.values())
+    for (const { cid, bytes } of this.disks.blocks.values()) {
       if (!emptyDirectory.equals(bytes)) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
+    }
+
     for (const [where, bytes] of messages) {
       this.#search('wire', hidden, where, bytes)
       if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
@@ -178,10 +199,10 @@ export class Witness {
   /** Every machine that has ever had access, including the current readers. */
   #readersEver(): Peer[] {
     const { statements } = this.disks
-    const admits = ({ author, content }: Statement, { peer }: Peer): boolean =>
-      content.kind === 'share'
-        ? author === peer
-        : content.kind === 'access' && content.peer === peer && isGrant(content)
+    const admits = ({ author, content }: Statement, { peer }: Peer): boolean => {
+      if (content.kind === 'share') return author === peer
+      return content.kind === 'access' && content.peer === peer && isGrant(content)
+    }
     return this.#cluster.peers.filter((peer) => statements.some((statement) => admits(statement, peer)))
   }
 
@@ -190,9 +211,11 @@ export class Witness {
    * access to the folder's whole history, including this write.
    */
   #excuseGrants({ known, barred }: Write): void {
-    for (const { id, content } of this.disks.statements)
-      if (content.kind === 'access' && isGrant(content) && !known.has(id))
-        barred.delete(this.#cluster.peers.find(({ peer }) => peer === content.peer)!)
+    for (const { id, content } of this.disks.statements) {
+      if (content.kind !== 'access' || !isGrant(content) || known.has(id)) continue
+      const grantee = this.#cluster.peers.find(({ peer }) => peer === content.peer)!
+      barred.delete(grantee)
+    }
   }
 
   #check(checker: keyof typeof checkers, isKept: boolean, sentence: string): void {

@@ -40,19 +40,26 @@ export class RightsWorkload implements Workload {
     const { cluster, random } = this.stage
     const program = programOf(first)
     const others = cluster.peers.slice(1)
+
     await program.peer.folders.create(plainFolder.name)
     await Promise.all((['file', 'pin', 'name'] as const).map((kind) => this.#addPlain(first, kind)))
+
     for (const peer of others.slice(1)) await this.#assign(first, peer, 'member')
     await addStorageMachines(this.stage, first, this.#options.storageMachines)
+
     await program.share(privateFolder, this.machines.get(first.name).role, 365 * dayMs)
     if (random.unit() < 0.3) this.#outsider = others.pop()
-    for (const peer of others) await this.#setAccess(first, peer, random.unit() < 0.75 ? 'write' : 'read')
+    for (const peer of others) {
+      const level = random.unit() < 0.75 ? 'write' : 'read'
+      await this.#setAccess(first, peer, level)
+    }
   }
 
   started(peer: Peer, { ledger }: Components): void {
     const { random, cluster } = this.stage
     this.witness.tap(peer)
     this.witness.onLedgerChange(peer, ledger)
+
     ledger.onChange(() => {
       this.witness.onLedgerChange(peer, ledger)
       // Sometimes edit right after a change of rights, when a forbidden edit is most likely to be accepted.
@@ -69,6 +76,7 @@ export class RightsWorkload implements Workload {
     const { random, storage, ledger, cluster } = this.stage
     const users = awake.filter((peer) => !storage.has(peer))
     if (users.length === 0) return
+
     const peer = pick(random, users)
     const roll = random.unit()
     if (roll < 0.55) this.edit(peer)
@@ -91,21 +99,33 @@ export class RightsWorkload implements Workload {
     const { machines, witness } = this
     const { role, disk } = machines.get(peer.name)
     if (!peer.run?.program?.folderOf(privateFolder) || peer.run.clock.asleep) return
+
     const name = `s${witness.writes.length + 1}`
     const roll = random.unit()
     const isOnDisk = hasDirectory(role) && random.unit() < 0.85
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
-    const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
+    const isNewPath = roll < 0.5 || (isOnDisk && isLean(role))
+    const short = isNewPath ? name : pick(random, commonPaths)
     const path = pathOf(short)
+
     const replaced = isOnDisk ? disk.tree.get(path) : undefined
-    for (const write of witness.writes) write.isReplaced ||= write.author === peer && `${write.block.cid}` === replaced
-    if (roll > 0.9)
-      return void users.call(peer, `deletes ${short} in the private folder`, async ({ folders }, options) =>
+    for (const write of witness.writes) {
+      if (write.author === peer && `${write.block.cid}` === replaced) write.isReplaced = true
+    }
+
+    if (roll > 0.9) {
+      void users.call(peer, `deletes ${short} in the private folder`, async ({ folders }, options) =>
         isOnDisk ? disk.remove(path) : folders.delete(privateFolder.name, path, options),
       )
-    const text = `${marks.private} ${name} `.padEnd(random.unit() < 0.15 ? 20_000 : 300, '.')
+      return
+    }
+
+    const length = random.unit() < 0.15 ? 20_000 : 300
+    const text = `${marks.private} ${name} `.padEnd(length, '.')
     const write = witness.add(peer, { name, path, text, block: Block.of(codecs.raw, Buffer.from(text)), isOnDisk })
-    const what = `${isOnDisk ? 'writes' : 'puts'} ${name} to ${short} (access: ${peer.run.program.levelOf()})`
+
+    const verb = isOnDisk ? 'writes' : 'puts'
+    const what = `${verb} ${name} to ${short} (access: ${peer.run.program.levelOf()})`
     void this.stage.users.run(peer, what, async (program) => {
       if (isOnDisk) disk.write(path, text, { isPrivate: false })
       else await program.put(privateFolder, path, write.block.bytes)
@@ -117,6 +137,7 @@ export class RightsWorkload implements Workload {
     const name = `${marks.plain}-${++this.#plainCount}`
     const block = Block.of(codecs.raw, Buffer.from(name.padEnd(300, '.')))
     this.witness.plain.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
+
     return this.stage.users.run(peer, `adds a plain ${kind}`, async (program) => {
       if (kind === 'file') await program.put(plainFolder, name, block.bytes)
       else if (kind === 'name') await program.peer.names.set(name, block.cid.toString())
@@ -154,56 +175,54 @@ export class RightsWorkload implements Workload {
   #pickPreferring(peers: readonly Peer[], isFit: (peer: Peer) => boolean): Peer {
     const { random } = this.stage
     const fit = peers.filter(isFit)
-    return pick(random, fit.length > 0 && random.unit() < 0.9 ? fit : peers)
+    const prefersFit = fit.length > 0 && random.unit() < 0.9
+    return pick(random, prefersFit ? fit : peers)
   }
 
   #changeAccess(peer: Peer): void {
     const { random, storage } = this.stage
     const others = this.stage.cluster.peers.filter((other) => other !== this.#outsider)
-    const other = this.#pickPreferring(others, (one) => one !== peer && !storage.has(one))
-    const now = peer.run!.program!.levelOf(other.peer)
-    const levels = (['write', 'write', 'read', 'none'] as const).filter((level) => level !== now)
+    const other = this.#pickPreferring(others, (candidate) => candidate !== peer && !storage.has(candidate))
+
+    const current = peer.run!.program!.levelOf(other.peer)
+    const levels = (['write', 'write', 'read', 'none'] as const).filter((level) => level !== current)
     void this.#setAccess(peer, other, pick(random, levels))
   }
 
   #changeRole(peer: Peer): void {
     const { random, storage } = this.stage
-    const other = pick(
-      random,
-      this.stage.cluster.peers.filter((one) => !storage.has(one)),
-    )
+    const users = this.stage.cluster.peers.filter((candidate) => !storage.has(candidate))
+    const other = pick(random, users)
     void this.#assign(peer, other, this.#roleAmong(['admin', 'admin', 'member', 'member']))
   }
 
   /** Two admins or two writers revoke each other's rights during a partition. */
   #dispute(users: readonly Peer[]): void {
-    const { random, history } = this.stage
+    const { random, history, cluster } = this.stage
     const isAboutRoles = random.unit() < 0.5
     const able = users.filter(isAboutRoles ? isAdmin : isWriter)
     if (able.length < 2) return
+
     const first = pick(random, able)
-    const second = pick(
-      random,
-      able.filter((peer) => peer !== first),
-    )
-    const side = [
-      first,
-      ...this.stage.cluster.peers.filter((peer) => peer !== first && peer !== second && random.unit() < 0.5),
-    ]
+    const rivals = able.filter((peer) => peer !== first)
+    const second = pick(random, rivals)
+    const bystanders = cluster.peers.filter((peer) => peer !== first && peer !== second)
+    const side = [first, ...bystanders.filter(() => random.unit() < 0.5)]
+
     history.event(`${side.map(({ name }) => name).join(' ')} are cut off, so that changes of rights conflict`)
-    this.stage.cluster.partition(side)
-    this.stage.cluster.time.schedule(5_000 + 40_000 * random.unit(), () => {
+    cluster.partition(side)
+    cluster.time.schedule(5_000 + 40_000 * random.unit(), () => {
       history.event('the network partition ends')
-      this.stage.cluster.fabric.heal()
+      cluster.fabric.heal()
     })
-    for (const [peer, other] of [
-      [first, second],
-      [second, first],
-    ] as const) {
+
+    const revoke = (peer: Peer, other: Peer): void => {
       if (!isAboutRoles) void this.#setAccess(peer, other, pick(random, ['none', 'none', 'read'] as const))
       else if (random.unit() < 0.2) this.#forget(peer, other, { isRepeatable: true })
       else void this.#assign(peer, other, this.#roleAmong(['member', 'member']))
     }
+    revoke(first, second)
+    revoke(second, first)
   }
 
   /**
@@ -211,7 +230,9 @@ export class RightsWorkload implements Workload {
    * such attempt, apart from calls with `isRepeatable`.
    */
   #forget(peer: Peer, other: Peer, { isRepeatable = false } = {}): void {
-    if (!this.#options.expels || peer === other || (this.#hasForgotten && !isRepeatable)) return
+    if (!this.#options.expels || peer === other) return
+    if (this.#hasForgotten && !isRepeatable) return
+
     this.#hasForgotten = true
     void this.stage.users.run(peer, `forgets ${other.name}`, (program) => program.forget(other.peer))
   }
@@ -222,10 +243,13 @@ export class RightsWorkload implements Workload {
     const mark = (): void => {
       for (const write of writes) write.mayBePurged ||= common.includes(write.path)
     }
+
     const wasAdmin = isAdmin(peer)
     if (wasAdmin) mark()
     void this.#inPrivate(peer, 'purges all private versions', ({ folders }, options) =>
-      folders.purge(privateFolder.name, '', options).finally(() => wasAdmin && mark()),
+      folders.purge(privateFolder.name, '', options).finally(() => {
+        if (wasAdmin) mark()
+      }),
     )
   }
 }
