@@ -60,7 +60,8 @@ export function text(words: string, { x, y, anchor, style }: TextPlace): string 
 }
 
 export function line(from: [x: number, y: number], to: [x: number, y: number], style: string): string {
-  const [[x1, y1], [x2, y2]] = [from.map(short), to.map(short)]
+  const [x1, y1] = from.map(short)
+  const [x2, y2] = to.map(short)
   return `<line class="${style}" x1="${x1}" y1="${y1}" x2="${x2}" y2="${y2}"/>`
 }
 

@@ -33,32 +33,45 @@ type Point = readonly [x: number, y: number]
 
 export function lineChart({ x, y, series, ...heading }: LineChart): string {
   const all = series.flatMap(({ points, theory = [] }) => [...points, ...theory])
-  const across = scaleOf(
-    x,
-    all.map(([value]) => value),
-    [plot.left, plot.right],
-  )
-  const up = scaleOf(
-    y,
-    all.map(([, value]) => value),
-    [plot.bottom, plot.top + 26],
-  )
+  const xs = all.map(([value]) => value)
+  const ys = all.map(([, value]) => value)
+  const across = scaleOf(x, xs, [plot.left, plot.right])
+  const up = scaleOf(y, ys, [plot.bottom, plot.top + 26])
   const place = ([x, y]: Point): Point => [across.at(x), up.at(y)]
-  const names = namesOf(series.map((one) => ({ ...one, points: one.points.map(place) })))
+
+  const lines = series.flatMap(({ points, theory, colour = 0 }) => drawn(points.map(place), theory?.map(place), colour))
+  const labelPlaces = namesOf(
+    series.map(({ points, isNamedOnTop = false }) => ({ points: points.map(place), isNamedOnTop })),
+  )
+  const labels = series.map(({ name, colour = 0 }, index) =>
+    text(name, { ...labelPlaces[index]!, style: `f${colour} strong` }),
+  )
+
   return svg(heading, [
-    ...up.ticks.flatMap((value) => [
-      line([plot.left, up.at(value)], [plot.right, up.at(value)], 'grid'),
-      text((y.write ?? numeral)(value), { x: plot.left - 10, y: up.at(value) + 4.5, anchor: 'end' }),
-    ]),
+    ...gridOf(y, up),
     line([plot.left, plot.bottom], [plot.right, plot.bottom], 'axis'),
-    ...across.ticks.map((value) =>
-      text((x.write ?? numeral)(value), { x: across.at(value), y: plot.bottom + 20, anchor: 'middle' }),
-    ),
+    ...ticksOf(x, across),
     text(x.name, { x: (plot.left + plot.right) / 2, y: plot.bottom + 44, anchor: 'middle' }),
     text(y.name, { x: 24, y: plot.top + 10 }),
-    ...series.flatMap(({ points, theory, colour = 0 }) => drawn(points.map(place), theory?.map(place), colour)),
-    ...series.map(({ name, colour = 0 }, index) => text(name, { ...names[index]!, style: `f${colour} strong` })),
+    ...lines,
+    ...labels,
   ])
+}
+
+/** The horizontal grid lines, each with its value. */
+function gridOf({ write = numeral }: Axis, scale: Scale): string[] {
+  return scale.ticks.flatMap((value) => {
+    const y = scale.at(value)
+    return [
+      line([plot.left, y], [plot.right, y], 'grid'),
+      text(write(value), { x: plot.left - 10, y: y + 4.5, anchor: 'end' }),
+    ]
+  })
+}
+
+/** The values along the x axis. */
+function ticksOf({ write = numeral }: Axis, scale: Scale): string[] {
+  return scale.ticks.map((value) => text(write(value), { x: scale.at(value), y: plot.bottom + 20, anchor: 'middle' }))
 }
 
 function drawn(points: readonly Point[], theory: readonly Point[] | undefined, colour: number): string[] {
@@ -72,8 +85,13 @@ function drawn(points: readonly Point[], theory: readonly Point[] | undefined, c
 /** Positions each label at the end or the peak of its line, without overlaps. */
 function namesOf(series: readonly Pick<Series, 'points' | 'isNamedOnTop'>[]): TextPlace[] {
   const wanted = series.map(({ points, isNamedOnTop }) => {
-    const [x, y] = isNamedOnTop ? points.reduce((top, point) => (point[1] < top[1] ? point : top)) : points.at(-1)!
-    return { x: x + 13, y: isNamedOnTop ? y - 5 : Math.min(y + 4.5, plot.bottom - 6) }
+    if (isNamedOnTop) {
+      const [x, y] = points.reduce((top, point) => (point[1] < top[1] ? point : top))
+      return { x: x + 13, y: y - 5 }
+    }
+
+    const [x, y] = points.at(-1)!
+    return { x: x + 13, y: Math.min(y + 4.5, plot.bottom - 6) }
   })
   return apart(wanted)
 }
@@ -89,6 +107,7 @@ const nameHeight = 18
 export function apart(wanted: readonly { x: number; y: number }[]): { x: number; y: number }[] {
   const names = wanted.map((name) => ({ ...name }))
   const order = names.toSorted((a, b) => a.y - b.y)
+
   for (let pass = 0; pass < 100; pass++) {
     for (const [place, upper] of order.entries()) {
       for (const lower of order.slice(place + 1)) {
@@ -112,6 +131,7 @@ export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [nu
   const known = [...values, axis.from, axis.to].filter((value) => value !== undefined)
   const low = Math.min(...known)
   const high = Math.max(...known)
+
   if (axis.isLogarithmic) {
     const from = Math.floor(Math.log10(low) + 0.05)
     const to = Math.max(Math.ceil(Math.log10(high) - 1e-9), 1)
@@ -119,6 +139,7 @@ export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [nu
     const ticks = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => 10 ** (from + index * step))
     return { at: (value) => start + ((Math.log10(value) - from) / (to - from)) * (end - start), ticks }
   }
+
   const step = roundStep((high - low) / 5 || 1)
   const from = Math.floor(low / step) * step
   const to = Math.ceil(high / step - 1e-9) * step || step

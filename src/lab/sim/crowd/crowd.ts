@@ -157,7 +157,8 @@ async function fetchBlocks(peer: Participant, { startMs, ahead }: FetcherPlan, c
     for (const block of content) {
       const read = compare(block)
       read.catch(handledElsewhere)
-      if (reading.push(read) === ahead) await reading.shift()
+      reading.push(read)
+      if (reading.length === ahead) await reading.shift()
     }
 
     await Promise.all(reading)

@@ -24,16 +24,18 @@ export async function runCrowd({ seed, peers, steps, isVerbose }: RunOptions): P
   const plan = drawCrowd(seededRandom(seed), peers, steps)
   const log: string[] = []
   const played = await playCrowd(plan, (name, time) =>
-    lineLog('debug', (line) => isVerbose && log.push(`${seconds(time.nowMs)} ${name} ${line}`)),
+    lineLog('debug', (line) => {
+      if (isVerbose) log.push(`${seconds(time.nowMs)} ${name} ${line}`)
+    }),
   )
 
   const { findings, counts } = judge(plan, played)
   const story = [
     `${JSON.stringify({ ...plan, fetchers: undefined })}: ${played.copies.toFixed(2)} copies`,
-    ...plan.fetchers.map((one, at) => `p${at} ${JSON.stringify({ ...one, ...played.fetched[at] })}`),
+    ...plan.fetchers.map((fetcher, at) => `p${at} ${JSON.stringify({ ...fetcher, ...played.fetched[at] })}`),
     ...findings.map(({ sentence }) => sentence),
   ]
-  const history = { operations: played.fetched, events: plan.fetchers.filter((one) => isFaulty(one, plan)) }
+  const history = { operations: played.fetched, events: plan.fetchers.filter((fetcher) => isFaulty(fetcher, plan)) }
   const { fired: events, nowMs: simulatedMs } = played.time
   return { seed, findings, judged: counts, history, events, simulatedMs, log, story }
 }
@@ -68,7 +70,7 @@ function isFaulty({ fault, bytesPerSecond }: FetcherPlan, { seeder }: CrowdPlan)
 
 function judge(plan: CrowdPlan, { fetched, copies, bystanderBytes }: Played): Judged {
   const judged = new Judged()
-  const faults = plan.fetchers.filter((one) => isFaulty(one, plan)).length
+  const faults = plan.fetchers.filter((fetcher) => isFaulty(fetcher, plan)).length
   const areFew = copies <= copiesMax.healthy + faults * copiesMax.perFault
   judged.check('the seeder is spared', areFew, `the seeder sent ${copies.toFixed(2)} copies, with ${faults} faults`)
   judged.check('bystanders learn nothing', bystanderBytes === 0, `a bystander was sent ${bystanderBytes} bytes`)

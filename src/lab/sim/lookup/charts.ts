@@ -8,12 +8,12 @@ import { chordSteps, floodSteps, kademliaSteps, ringSteps } from './theory.ts'
 /** SVG files by name. */
 export function lookupCharts(rows: readonly LookupRow[], paths: readonly ClosingIn[]): Map<string, string> {
   const nodes = Math.max(...rows.map((row) => row.nodes))
-  const largest = rows.filter(
-    (row) => row.nodes === nodes && row.gone === 0 && row.byHops.length > 0 && !/Flooding/.test(row.method),
-  )
+  const largest = rows.filter((row) => row.nodes === nodes && row.gone === 0)
+  const withSpread = largest.filter((row) => row.byHops.length > 0 && !/Flooding/.test(row.method))
+
   return new Map([
     ['lookup-steps.svg', lineChart(stepsChart(rows))],
-    ['lookup-spread.svg', lineChart(spreadChart(largest))],
+    ['lookup-spread.svg', lineChart(spreadChart(withSpread))],
     ['lookup-closing-in.svg', lineChart(closingInChart(paths))],
   ])
 }
@@ -26,9 +26,10 @@ const theories: [method: RegExp, steps: (nodes: number) => number][] = [
 ]
 
 function stepsChart(rows: readonly LookupRow[]): LineChart {
-  const there = rows.filter(({ gone }) => gone === 0)
-  const sizes = [...new Set(there.map(({ nodes }) => nodes))].sort((a, b) => a - b)
-  const methods = [...new Set(there.map(({ method }) => method))]
+  const allOnline = rows.filter(({ gone }) => gone === 0)
+  const sizes = [...new Set(allOnline.map(({ nodes }) => nodes))].sort((a, b) => a - b)
+  const methods = [...new Set(allOnline.map(({ method }) => method))]
+
   return {
     title: `Steps to find one record among up to ${numeral(sizes.at(-1)!)} nodes`,
     explain: 'Each node knows a few others. Dots: the mean of simulated lookups. Lines: theoretical values.',
@@ -39,7 +40,7 @@ function stepsChart(rows: readonly LookupRow[]): LineChart {
       return {
         name: method,
         colour: colourOf(method),
-        points: there.filter((row) => row.method === method).map(({ nodes, hops }) => [nodes, hops.mean] as const),
+        points: allOnline.filter((row) => row.method === method).map(({ nodes, hops }) => [nodes, hops.mean] as const),
         theory: sizes.map((nodes) => [nodes, steps(nodes)] as const),
       }
     }),
@@ -50,9 +51,11 @@ function stepsChart(rows: readonly LookupRow[]): LineChart {
 function spreadChart(rows: readonly LookupRow[]): LineChart {
   const nodes = rows[0]?.nodes ?? 0
   const most = Math.max(...rows.map(({ hops }) => hops.most))
+  const total = rows.reduce((sum, { lookups }) => sum + lookups, 0)
+
   return {
     title: `Distribution of lookup steps among ${numeral(nodes)} nodes`,
-    explain: `Share of lookups by number of steps. The longest of ${numeral(sum(rows, 'lookups'))} took ${most}.`,
+    explain: `Share of lookups by number of steps. The longest of ${numeral(total)} took ${most}.`,
     x: { name: 'steps', from: 0, to: 20 },
     y: { name: '% of lookups', from: 0 },
     series: rows.map(({ method, byHops, lookups }) => ({
@@ -87,8 +90,4 @@ const colours = [/^Kademlia, 3/, /^Kademlia/, /^Chord$/, /^Flooding/, /^Chord/]
 /** A method's index in the palette, so that it has the same colour in all charts. */
 function colourOf(method: string): number {
   return colours.findIndex((pattern) => pattern.test(method))
-}
-
-function sum(rows: readonly LookupRow[], what: 'lookups'): number {
-  return rows.reduce((total, row) => total + row[what], 0)
 }

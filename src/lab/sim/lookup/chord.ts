@@ -18,8 +18,12 @@ export class Chord implements Method {
   knows(node: number): number {
     const { population } = this.#world
     const known = new Set<number>()
-    for (let step = 1; step <= Math.min(copies, population.size - 1); step++) known.add((node + step) % population.size)
-    if (this.#hasFingers) for (let bit = 0; bit < 32; bit++) known.add(this.#finger(node, bit))
+    const successors = Math.min(copies, population.size - 1)
+    for (let step = 1; step <= successors; step++) known.add((node + step) % population.size)
+    if (this.#hasFingers) {
+      for (let bit = 0; bit < 32; bit++) known.add(this.#finger(node, bit))
+    }
+
     known.delete(node)
     return known.size
   }
@@ -27,19 +31,22 @@ export class Chord implements Method {
   lookUp(asker: number, key: number, path?: number[]): LookupResult {
     const { size } = this.#world.population
     const first = this.#world.population.firstFrom(key) % size
-    const after = (from: number, to: number) => (to - from + size) % size
+    const distance = (from: number, to: number) => (to - from + size) % size
     const trip: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
-    if (after(first, asker) < copies) return { ...trip, isFound: true }
+    if (distance(first, asker) < copies) return { ...trip, isFound: true }
+
     let at = asker
-    while (after(at, first) > copies) {
+    while (distance(at, first) > copies) {
       const next = this.#step(asker, at, first, trip)
       if (next === undefined) return trip
       at = next
       path?.push(at)
     }
+
     // The first holder is in the current node's successor list, and the other holders follow it on the ring.
-    for (let copy = 0; copy < Math.min(copies, size) && !trip.isFound; copy++)
+    for (let copy = 0; copy < Math.min(copies, size) && !trip.isFound; copy++) {
       trip.isFound = this.#ask(asker, (first + copy) % size, trip)
+    }
     path?.push(first)
     trip.hops++
     return trip
@@ -57,16 +64,20 @@ export class Chord implements Method {
    */
   #step(asker: number, at: number, first: number, trip: LookupResult): number | undefined {
     const { size } = this.#world.population
-    const left = (first - at + size) % size
-    let tried = left
-    for (let bit = this.#hasFingers ? 31 : -1; bit >= 0; bit--) {
-      const finger = this.#finger(at, bit)
-      const ahead = (finger - at + size) % size
-      if (ahead <= copies) break
-      if (ahead >= tried) continue
-      tried = ahead
-      if (this.#ask(asker, finger, trip)) return this.#arrive(finger, trip)
+
+    if (this.#hasFingers) {
+      let limit = (first - at + size) % size
+      for (let bit = 31; bit >= 0; bit--) {
+        const finger = this.#finger(at, bit)
+        const ahead = (finger - at + size) % size
+        if (ahead <= copies) break
+        if (ahead >= limit) continue
+
+        limit = ahead
+        if (this.#ask(asker, finger, trip)) return this.#arrive(finger, trip)
+      }
     }
+
     for (let ahead = copies; ahead > 0; ahead--) {
       const follower = (at + ahead) % size
       if (this.#ask(asker, follower, trip)) return this.#arrive(follower, trip)

@@ -22,8 +22,9 @@ export class Flood implements Method {
     const { population } = this.#world
     const holders = new Set(Array.from({ length: copies }, (_, copy) => this.#pick(key, copy)))
     const trip: LookupResult = { isFound: holders.has(asker), hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
-    const visited = new Uint8Array(Math.ceil(population.size / 8))
-    visited[asker >>> 3]! |= 1 << (asker & 7)
+    const visited = new NodeSet(population.size)
+    visited.add(asker)
+
     let frontier: Uint32Array[] = [Uint32Array.of(asker)]
     for (let hops = 1; frontier.length > 0; hops++) {
       const next = new ChunkedList(Math.min(population.size, 2 ** 16))
@@ -32,14 +33,15 @@ export class Flood implements Method {
           for (let neighbour = 0; neighbour < neighbours; neighbour++) {
             const other = this.#pick(node, neighbour + copies)
             trip.messages++
-            const bit = 1 << (other & 7)
-            if ((visited[other >>> 3]! & bit) !== 0) continue
-            visited[other >>> 3]! |= bit
+            if (visited.has(other)) continue
+
+            visited.add(other)
             trip.asked++
             if (this.#world.isGone(other)) {
               trip.failed++
               continue
             }
+
             next.add(other)
             if (!trip.isFound && holders.has(other)) this.#found(trip, { asker, holder: other, hops })
           }
@@ -60,6 +62,23 @@ export class Flood implements Method {
 
   #pick(node: number, which: number): number {
     return Math.floor(this.#world.population.chance(node, which, 5) * this.#world.population.size)
+  }
+}
+
+/** A set of nodes, with one bit for each. */
+class NodeSet {
+  readonly #bits: Uint8Array
+
+  constructor(size: number) {
+    this.#bits = new Uint8Array(Math.ceil(size / 8))
+  }
+
+  has(node: number): boolean {
+    return (this.#bits[node >>> 3]! & (1 << (node & 7))) !== 0
+  }
+
+  add(node: number): void {
+    this.#bits[node >>> 3]! |= 1 << (node & 7)
   }
 }
 

@@ -18,10 +18,13 @@ export interface KademliaOptions {
   isThorough?: boolean
 }
 
-const unasked = 0
-const asked = 1
-const answered = 2
-const silent = 3
+type QueryState = 'unasked' | 'asked' | 'answered' | 'silent'
+
+/** A query that is under way, and the time of its answer or timeout. */
+interface Query {
+  node: number
+  endMs: number
+}
 
 export class Kademlia implements Method {
   readonly name: string
@@ -37,10 +40,10 @@ export class Kademlia implements Method {
   }
 
   knows(node: number): number {
-    const { ids, size } = this.#world.population
     let known = 0
-    for (let bits = 0, left = size; bits < 32 && left > 1; bits++) {
-      const [from, to] = this.#world.population.within((ids[node]! ^ (2 ** (31 - bits))) >>> 0, bits + 1)
+    let left = this.#world.population.size
+    for (let bits = 0; bits < 32 && left > 1; bits++) {
+      const [from, to] = this.#rangeOfBucket(node, bits)
       known += Math.min(to - from, networkLimits.dhtServersPerDistance)
       left -= to - from
     }
@@ -54,42 +57,44 @@ export class Kademlia implements Method {
     const holders = this.#isThorough ? nearest.filter((node) => node !== asker).slice(0, 1) : nearest
     const trip: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
     if (holders.includes(asker)) return { ...trip, isFound: true }
+
     const list = new Shortlist()
-    const underWay: { node: number; endMs: number }[] = []
-    for (const node of this.#answer(asker, key))
+    for (const node of this.#answer(asker, key)) {
       list.add(node, { distance: population.distance(node, key), hops: 1, from: asker })
+    }
+
+    const underWay: Query[] = []
     for (;;) {
       for (let next = list.next(); next !== undefined && underWay.length < this.#questions; next = list.next()) {
         const isConnected = list.hopsTo(next) === 1
         underWay.push({ node: next, endMs: trip.tookMs + this.#world.questionMs(asker, next, isConnected) })
-        list.mark(next, asked)
+        list.mark(next, 'asked')
         trip.asked++
         trip.messages++
       }
-      const first = underWay.reduce((a, b) => (b.endMs < a.endMs ? b : a), {
-        node: -1,
-        endMs: Number.POSITIVE_INFINITY,
-      })
-      if (first.node === -1) return trip
-      underWay.splice(underWay.indexOf(first), 1)
-      const { node } = first
-      trip.tookMs = first.endMs
+      if (underWay.length === 0) return trip
+
+      const { node, endMs } = takeEarliest(underWay)
+      trip.tookMs = endMs
       if (this.#world.isGone(node)) {
-        list.mark(node, silent)
+        list.mark(node, 'silent')
         trip.failed++
         continue
       }
+
       trip.messages++
       const hops = list.hopsTo(node)
-      list.mark(node, answered)
+      list.mark(node, 'answered')
       if (!trip.isFound && holders.includes(node)) {
         trip.isFound = true
         trip.hops = hops
         path?.push(...list.pathTo(node, asker))
         if (!this.#isThorough) return trip
       }
-      for (const other of this.#answer(node, key))
+
+      for (const other of this.#answer(node, key)) {
         if (other !== asker) list.add(other, { distance: population.distance(other, key), hops: hops + 1, from: node })
+      }
     }
   }
 
@@ -100,18 +105,21 @@ export class Kademlia implements Method {
 
   /** The nodes nearest to the key that a node knows. */
   #answer(node: number, key: number): number[] {
-    const { ids } = this.#world.population
-    const id = ids[node]!
-    const shared = sharedBits(id, key)
+    const { population } = this.#world
+    const shared = sharedBits(population.ids[node]!, key)
+
     // The nearest contacts are in the bucket of the first bit in which the node and the key differ.
     const found = shared < 32 ? this.#bucket(node, shared) : []
     if (found.length >= copies) return found.slice(0, copies)
+
     // If that bucket has too few, add the buckets that share a longer prefix with the node. Then add buckets with ever
     // shorter prefixes until there are enough contacts.
-    for (let bits = shared + 1; bits < 32 && this.#hasOthers(node, bits); bits++)
+    for (let bits = shared + 1; bits < 32 && this.#hasOthers(node, bits); bits++) {
       found.push(...this.#bucket(node, bits))
-    for (let bits = shared - 1; bits >= 0 && found.length < copies; bits--) found.push(...this.#bucket(node, bits))
-    const { population } = this.#world
+    }
+    for (let bits = shared - 1; bits >= 0 && found.length < copies; bits--) {
+      found.push(...this.#bucket(node, bits))
+    }
     return found.sort((a, b) => population.distance(a, key) - population.distance(b, key)).slice(0, copies)
   }
 
@@ -123,9 +131,10 @@ export class Kademlia implements Method {
   /** A node's k-bucket: its contacts whose IDs share exactly `bits` leading bits with its own. */
   #bucket(node: number, bits: number): number[] {
     const { population } = this.#world
-    const [from, to] = population.within((population.ids[node]! ^ (2 ** (31 - bits))) >>> 0, bits + 1)
+    const [from, to] = this.#rangeOfBucket(node, bits)
     const count = to - from
     if (count <= networkLimits.dhtServersPerDistance) return Array.from({ length: count }, (_, index) => from + index)
+
     const known: number[] = []
     for (let draw = 0; known.length < networkLimits.dhtServersPerDistance; draw++) {
       const other = from + Math.floor(population.chance(node, bits, draw) * count)
@@ -133,6 +142,19 @@ export class Kademlia implements Method {
     }
     return known
   }
+
+  /** The range of all nodes whose IDs share exactly `bits` leading bits with this node's. */
+  #rangeOfBucket(node: number, bits: number): readonly [from: number, to: number] {
+    const { population } = this.#world
+    const withBitFlipped = (population.ids[node]! ^ (2 ** (31 - bits))) >>> 0
+    return population.within(withBitFlipped, bits + 1)
+  }
+}
+
+function takeEarliest(queries: Query[]): Query {
+  const earliest = queries.reduce((a, b) => (b.endMs < a.endMs ? b : a))
+  queries.splice(queries.indexOf(earliest), 1)
+  return earliest
 }
 
 interface Contact {
@@ -147,15 +169,17 @@ const listedMost = 4 * copies
 
 /** The nodes nearest to the key that a lookup has discovered, nearest first. */
 class Shortlist {
-  readonly #entries: (Contact & { node: number; state: number })[] = []
+  readonly #entries: (Contact & { node: number; state: QueryState })[] = []
 
   add(node: number, contact: Contact): void {
     const entries = this.#entries
     const { distance } = contact
     if (entries.length === listedMost && distance >= entries.at(-1)!.distance) return
+
     const from = bisect(0, entries.length, (at) => entries[at]!.distance < distance)
     if (entries[from]?.distance === distance) return
-    entries.splice(from, 0, { ...contact, node, state: unasked })
+
+    entries.splice(from, 0, { ...contact, node, state: 'unasked' })
     if (entries.length > listedMost) entries.pop()
   }
 
@@ -163,8 +187,9 @@ class Shortlist {
   next(): number | undefined {
     let ahead = 0
     for (const { node, state } of this.#entries) {
-      if (state === unasked) return node
-      if (state !== silent && ++ahead === copies) return undefined
+      if (state === 'unasked') return node
+      if (state !== 'silent') ahead++
+      if (ahead === copies) return undefined
     }
     return undefined
   }
@@ -179,12 +204,15 @@ class Shortlist {
    */
   pathTo(node: number, asker: number): number[] {
     const path: number[] = []
-    for (let at: number | undefined = node; at !== undefined && at !== asker; at = this.#find(at)?.from)
+    let at: number | undefined = node
+    while (at !== undefined && at !== asker) {
       path.unshift(at)
+      at = this.#find(at)?.from
+    }
     return path
   }
 
-  mark(node: number, state: number): void {
+  mark(node: number, state: QueryState): void {
     const entry = this.#find(node)
     if (entry) entry.state = state
   }

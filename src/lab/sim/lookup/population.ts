@@ -24,6 +24,7 @@ export class Population {
     const size = ids.length
     this.ids = ids
     this.#seed = seed
+
     this.#startBits = Math.min(22, Math.max(1, Math.floor(Math.log2(size))))
     this.#starts = new Uint32Array(2 ** this.#startBits + 1)
     for (const id of this.ids) this.#starts[(id >>> (idBits - this.#startBits)) + 1]!++
@@ -50,9 +51,11 @@ export class Population {
 
   /** The nodes nearest to a key by XOR, nearest first. */
   nearest(key: number, count: number): number[] {
-    let bits = idBits
-    let [from, to] = this.within(key, bits)
-    while (bits > 0 && to - from < count) [from, to] = this.within(key, --bits)
+    // Shorten the shared prefix until it covers enough nodes.
+    let range = this.within(key, idBits)
+    for (let bits = idBits - 1; bits >= 0 && range[1] - range[0] < count; bits--) range = this.within(key, bits)
+
+    const [from, to] = range
     const nodes = Array.from({ length: to - from }, (_, index) => from + index)
     return nodes.sort((a, b) => this.distance(a, key) - this.distance(b, key)).slice(0, count)
   }
@@ -90,8 +93,11 @@ export function randomPopulation(size: number, random: Random): Population {
   // Leave room at the top of the range for the duplicates that are incremented below.
   for (let node = 0; node < size; node++) ids[node] = random.unit() * (idCount - 2 ** 16)
   ids.sort()
+
   // Replace each duplicate with the next free ID.
-  for (let node = 1; node < size; node++) if (ids[node]! <= ids[node - 1]!) ids[node] = ids[node - 1]! + 1
+  for (let node = 1; node < size; node++) {
+    if (ids[node]! <= ids[node - 1]!) ids[node] = ids[node - 1]! + 1
+  }
   return new Population(ids, Math.floor(random.unit() * idCount))
 }
 

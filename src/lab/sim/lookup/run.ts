@@ -74,29 +74,34 @@ const messagesMost = 20_000_000
 /** Throws if a network has fewer than two nodes, or is too large to simulate. */
 export function checkSizes({ sizes, freeBytes }: Pick<LookupOptions, 'sizes' | 'freeBytes'>): void {
   for (const size of sizes) {
-    if (size < 2)
+    if (size < 2) {
       throw new NodeError('REQUEST_INVALID', 'a lookup needs at least 2 nodes: one that asks and one that answers')
-    if (size > populationMax)
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `at most ${count(populationMax)} nodes can be simulated, not ${count(size)}`,
-      )
-    if (size * bytesPerNode > freeBytes)
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `${count(size)} nodes need ${formatSize(size * bytesPerNode)} of memory, but this machine has ${formatSize(freeBytes)} free; simulate fewer nodes`,
-      )
+    }
+
+    if (size > populationMax) {
+      const message = `at most ${count(populationMax)} nodes can be simulated, not ${count(size)}`
+      throw new NodeError('REQUEST_INVALID', message)
+    }
+
+    const neededBytes = size * bytesPerNode
+    if (neededBytes > freeBytes) {
+      const need = `${count(size)} nodes need ${formatSize(neededBytes)} of memory`
+      const message = `${need}, but this machine has ${formatSize(freeBytes)} free; simulate fewer nodes`
+      throw new NodeError('REQUEST_INVALID', message)
+    }
   }
 }
 
 export async function simulateLookups(options: LookupOptions): Promise<LookupRow[]> {
   checkSizes(options)
   const { sizes, seed, gone, messagesPerRow, signal, say } = options
+  const goneShares = gone > 0 ? [0, gone] : [0]
+
   const rows: LookupRow[] = []
   for (const size of sizes) {
     const population = randomPopulation(size, seededRandom(seed))
-    for (const part of gone > 0 ? [0, gone] : [0]) {
-      const world = new LookupWorld(population, part)
+    for (const goneShare of goneShares) {
+      const world = new LookupWorld(population, goneShare)
       for (const { method, expected } of methodsOf(world)) {
         // Yield to the event loop between rows, so that an abort takes effect.
         await sleep(systemClock, 0, signal)
@@ -114,14 +119,15 @@ export function closingIn(rows: readonly LookupRow[], { nodes, seed }: { nodes: 
   const random = seededRandom(seed)
   const world = new LookupWorld(randomPopulation(nodes, random), 0)
   const methods = [new Kademlia(world, { questions: paperQuestions }), new Chord(world, { hasFingers: true })]
+
   return methods.map((method) => {
     const median = rows.find((row) => row.nodes === nodes && row.method === method.name)?.hops.median
     for (;;) {
       const asker = Math.floor(random.unit() * nodes)
       const key = Math.floor(random.unit() * 2 ** 32)
       const path = [asker]
-      if (method.lookUp(asker, key, path).hops === median)
-        return { nodes, method: method.name, left: path.map((node) => method.left(node, key)) }
+      const { hops } = method.lookUp(asker, key, path)
+      if (hops === median) return { nodes, method: method.name, left: path.map((node) => method.left(node, key)) }
     }
   })
 }
@@ -147,14 +153,17 @@ export function measure(
   const trips: LookupResult[] = []
   let messages = 0
   let known = 0
+
   while (trips.length < lookupsLeast || (trips.length < lookupsMost && messages < messagesPerRow)) {
     let asker = Math.floor(random.unit() * nodes)
     while (world.isGone(asker)) asker = (asker + 1) % nodes
+
     const trip = method.lookUp(asker, Math.floor(random.unit() * 2 ** 32))
     trips.push(trip)
     messages += trip.messages
     known += method.knows(asker)
   }
+
   const found = trips.filter(({ isFound }) => isFound)
   const hops = found.map(({ hops }) => hops)
   return {
@@ -177,6 +186,7 @@ const countedHopsMost = 100
 function countsOf(hops: readonly number[]): number[] {
   const most = hops.reduce((most, steps) => Math.max(most, steps), 0)
   if (most > countedHopsMost) return []
+
   const counts = new Array<number>(most + 1).fill(0)
   for (const steps of hops) counts[steps]!++
   return counts

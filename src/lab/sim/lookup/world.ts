@@ -54,7 +54,8 @@ export class LookupWorld {
   /** The duration of a query and its response. An offline node costs a full dial timeout. */
   questionMs(from: number, to: number, isConnected: boolean): number {
     if (this.isGone(to)) return networkTimes.dialAddressMs
-    return this.roundTripMs(from, to) * (isConnected ? 1 : 1 + dialRoundTrips)
+    const roundTrips = isConnected ? 1 : 1 + dialRoundTrips
+    return this.roundTripMs(from, to) * roundTrips
   }
 
   /** Roughly log-normal: most round-trip times are near the median, and a few are several times as long. */

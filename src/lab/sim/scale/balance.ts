@@ -43,11 +43,15 @@ export function balanceOf(
   const whole = viewOf(all)
   const before = viewOf(all.slice(0, -1))
   const after = viewOf(all.slice(1))
+
   const kept = Math.min(copies, members)
   const names = perPartition.reduce((sum, count) => sum + count, 0)
   const mean = (names * kept) / members
-  const moved = (from: View, to: View) =>
-    movesBetween(from, to, kept).reduce((sum, { gained }) => sum + gained.length, 0) / (partitionCount * kept)
+  const moved = (from: View, to: View): number => {
+    const movedCopies = movesBetween(from, to, kept).reduce((sum, { gained }) => sum + gained.length, 0)
+    return movedCopies / (partitionCount * kept)
+  }
+
   return {
     members,
     names,
@@ -78,8 +82,9 @@ export function loadByTokens(tokens: number, seed: number): number {
 
 function countsOf(ring: Ring, perPartition: Uint32Array, kept: number): Map<PeerId, number> {
   const counts = new Map<PeerId, number>()
-  for (const [partition, names] of perPartition.entries())
+  for (const [partition, names] of perPartition.entries()) {
     for (const owner of ring.owners(partition, kept)) counts.set(owner, (counts.get(owner) ?? 0) + names)
+  }
   return counts
 }
 

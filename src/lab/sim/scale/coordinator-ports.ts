@@ -37,6 +37,7 @@ export function coordinatorPorts(
     learn: () => false,
     onChange: () => () => {},
   }
+
   const calls: Calls = {
     call: async (_peer, request) => {
       const bytes = answers.encode(answer(requests.decode(request)))
@@ -45,6 +46,7 @@ export function coordinatorPorts(
     },
     [Symbol.asyncDispose]: async () => {},
   }
+
   const records: PinRecords = {
     get: async (key) => ({ key, siblings: [], context: 'none', acks: 1, wanted: 1 }),
     put: async (key, value) => {
@@ -58,11 +60,13 @@ export function coordinatorPorts(
     watch: () => () => {},
     watchBriefly: () => () => {},
   }
+
   const time = new ClusterTime(clock)
   const peers = new PinClient({ self, time, calls: () => calls, local: async (request) => answer(request) })
   const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
   const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
   const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
+
   return {
     copyLog: { around: (_events, change) => change() },
     passed,
@@ -82,6 +86,7 @@ export function heldAnswer(request: Request, clock: Clock, doneBytes: number, ro
   const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
   if (request.kind !== 'hold')
     return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, storedBytes: undefined, isDamaged: false }
+
   const held = { state: 'held', doneBytes, why: undefined, root } as const
   return { ...head, kind: 'progress', progress: request.pins.map(() => held) }
 }

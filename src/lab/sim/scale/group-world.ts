@@ -38,9 +38,9 @@ export class GroupWorld {
 
   write(key: string, value: Uint8Array): void {
     this.records.set(key, value)
-    this.coordinators
-      .get(this.ownersOf(key)[0]!)!
-      .coordinator.follow({ key, siblings: [{ value }], context: 'of one writer' })
+    const [owner] = this.ownersOf(key)
+    const { coordinator } = this.coordinators.get(owner!)!
+    coordinator.follow({ key, siblings: [{ value }], context: 'of one writer' })
   }
 
   /** Removes a member, and passes the groups that it coordinated to other coordinators. */
@@ -54,16 +54,20 @@ export class GroupWorld {
 
   /** Runs all coordinators until they are idle. Each new copy passes its first audit at once. */
   async settle(signal: AbortSignal): Promise<void> {
-    for (const { coordinator } of this.coordinators.values())
-      for (let isBusy = true; isBusy; ) {
+    for (const { coordinator } of this.coordinators.values()) {
+      let isBusy = true
+      while (isBusy) {
         signal.throwIfAborted()
-        isBusy = (await coordinator.step(signal)).next !== 'later'
+        const { next } = await coordinator.step(signal)
+        isBusy = next !== 'later'
+
         for (const { key, answers } of coordinator.takeUnproven()) {
           for (const answer of answers.values()) noteAuditPassed(answer, answer.provenAtMs)
           coordinator.recheck(key)
           isBusy = true
         }
       }
+    }
   }
 
   #coordinatorAt(self: PeerId): CoordinatorWithPorts {

@@ -75,33 +75,39 @@ export async function simulateGroups({ groups, members, seed, signal, gauge }: G
   const all = Array.from({ length: members }, (_, at): Member => {
     return { ...newMember(random, at), capacity, incarnation: 1, state: 'joined', addresses: [], liveness: 'alive' }
   })
+
   const leaf = Block.of(codecs.raw, random.bytes(32))
   const manifest = buildManifest({ ...noContents, live: Array(blocksInGroup).fill(entryOf(leaf.cid, blockBytes)) })
   const clock = new SteppedClock()
   const world = new GroupWorld(all, { clock, answer: (request) => answerTo(request, { manifest, leaf, clock }) })
   const value = encodePin(groupOf(manifest.root, { groups, contentBytes, by: all[0]!.peer }))
+
   const timed = async (change: () => void): Promise<number> => {
     const startMs = gauge.cpuMs()
     change()
     await world.settle(signal)
     return (gauge.cpuMs() - startMs) / 1_000
   }
+
   const planCpuSeconds = await timed(() => {
     for (let at = 0; at < groups; at++) world.write(prefixOfSet(setId) + at, value)
   })
   const before = holdersIn(world)
   const recordBytes = world.records.entries().reduce((sum, [key, bytes]) => sum + key.length + bytes.byteLength, 0)
+
   const lost = all.at(-1)!.peer
   clock.elapsedMs += 60_000
   const replanCpuSeconds = await timed(() => world.forget(lost))
+
   const manifestBytes = manifest.blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
+  const meanCopies = (groups * copies) / members
   return {
     groups,
     members,
     contentBytes,
     planCpuSeconds,
     replanCpuSeconds,
-    fullest: mostOf([...before.values()].flat()) / ((groups * copies) / members),
+    fullest: mostOf([...before.values()].flat()) / meanCopies,
     repair: repairOf(before, holdersIn(world), lost),
     audit: await auditsOfDay(world, { manifest, leaf, clock, random, signal }),
     recordBytes: (recordBytes * copies) / members,
@@ -155,8 +161,10 @@ function groupOf(
 
 function answerTo(request: Request, { manifest, leaf, clock }: Content): Answer {
   const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
-  if (request.kind === 'audit')
-    return { ...head, kind: 'hashes', hashes: request.blocks.map(() => proofOf(request.nonce, leaf.bytes)) }
+  if (request.kind === 'audit') {
+    const hashes = request.blocks.map(() => proofOf(request.nonce, leaf.bytes))
+    return { ...head, kind: 'hashes', hashes }
+  }
   return heldAnswer(request, clock, groupLimits.bytesMax, manifest.root.toString())
 }
 
@@ -164,8 +172,10 @@ function holdersIn({ records }: GroupWorld): Map<string, readonly PeerId[]> {
   return new Map(Array.from(records, ([key, value]) => [key, decodePinOf(key, value).holders]))
 }
 
+/** How often the most frequent peer occurs. */
 function mostOf(peers: readonly PeerId[]): number {
-  return Math.max(0, ...Array.from(Map.groupBy(peers, (peer) => peer).values(), ({ length }) => length))
+  const byPeer = Map.groupBy(peers, (peer) => peer)
+  return Math.max(0, ...byPeer.values().map(({ length }) => length))
 }
 
 function repairOf(
@@ -192,31 +202,36 @@ async function auditsOfDay(
   world: GroupWorld,
   { manifest, leaf, clock, random, signal }: Content & { random: Random; signal: AbortSignal },
 ): Promise<GroupsCost['audit']> {
-  const sized = Array.from(world.coordinators.values(), (one) => ({
-    one,
-    size: [...one.coordinator.coordinated()].length,
+  const loads = Array.from(world.coordinators.values(), (ports) => ({
+    ports,
+    groups: [...ports.coordinator.coordinated()].length,
   }))
-  const { one: ports } = sized.sort((a, b) => a.size - b.size)[sized.length >> 1]!
+  loads.sort((a, b) => a.groups - b.groups)
+  const { ports } = loads[Math.floor(loads.length / 2)]!
   const { coordinator, membership } = ports
+
   const blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
   let samples = 0
   let sampledBytes = 0
   const session = {
     async get(cid: CID): Promise<Block> {
       const block = blocks.get(keyOfBlock(cid))!
-      samples += Number(block === leaf)
+      if (block === leaf) samples++
       sampledBytes += block === leaf ? blockBytes : block.bytes.byteLength
       return block
     },
     [Symbol.asyncDispose]: async () => {},
   }
+
   // Partial stubs suffice: an audit only fetches single blocks, and checks whether a group is held locally.
   const fetcher: Fetcher = { session: () => session as unknown as FetchSession }
   const get = (key: string) => ({ isHeld: coordinator.get(key)?.pin.holders.includes(membership.self) })
   const holdings = { get, ownPin: () => undefined } as unknown as AuditDeps['holdings']
   const auditor = new AuditWorker({ ...ports, fetcher, holdings, linksOf, clock, random, log: silentLog })
+
   const bytesBefore = world.messageBytes
-  for (const endMs = clock.elapsedMs + dayMs; clock.elapsedMs < endMs; ) {
+  const endMs = clock.elapsedMs + dayMs
+  while (clock.elapsedMs < endMs) {
     const result = await auditor.step(signal)
     await coordinator.step(signal)
     clock.elapsedMs += result.next === 'later' ? Math.max(1, result.delayMs) : 1
@@ -227,9 +242,11 @@ async function auditsOfDay(
 /** Estimates the index's memory from a sample. Halving the number of blocks preserves the hash table's load factor. */
 function indexBytesOf(blocks: number, random: Random, gauge: GroupsOptions['gauge']): number {
   const scale = 2 ** Math.max(0, Math.ceil(Math.log2(blocks / indexedMost)))
+
   // Measure twice, since buffers are freed only after the garbage collection that finds them unreachable.
   const keptBytes = (): number => Math.min(gauge.memoryBytes(), gauge.memoryBytes())
   const before = keptBytes()
+
   const index = new BlockIndex(random)
   for (let at = 0; at < blocks / scale; at++) index.set(Block.of(codecs.raw, Buffer.from(String(at))).cid)
   return (Math.max(0, keptBytes() - before) * blocks) / index.size

@@ -24,15 +24,18 @@ export function tryQuorum({ write, read }: Quorum, { away, seed }: { away: numbe
   const random = seededRandom(seed)
   let possible = 0
   let fresh = 0
+
   for (let attempt = 0; attempt < tries; attempt++) {
     const writers = onlineOwners(random, away)
     const readers = onlineOwners(random, away)
     if (writers.length < write || readers.length < read) continue
+
     possible++
     // An immediate read can rely only on the owners that acknowledged. The others receive the write later.
     const written = writers.slice(0, write)
     if (readers.slice(0, read).some((owner) => written.includes(owner))) fresh++
   }
+
   return { possible: possible / tries, fresh: possible === 0 ? 1 : fresh / possible }
 }
 

@@ -17,6 +17,7 @@ export function scaleLines(balances: readonly Balance[], traffic: readonly Traff
     percent(movedByJoin),
     percent(movedByLoss),
   ])
+
   const rest = traffic.map((point) => [
     `${point.members}`,
     `${Math.round(point.bytesPerSecond)} B/s`,
@@ -27,6 +28,7 @@ export function scaleLines(balances: readonly Balance[], traffic: readonly Traff
     `${point.lastJoinedSeconds.toFixed(1)} s`,
     `${point.noticedByAllSeconds.toFixed(1)} s`,
   ])
+
   return [
     ...table([['members', 'records each', 'fullest', 'moved by a join', 'by a loss'], ...ring]),
     '',
@@ -54,7 +56,8 @@ export function scaleCharts(
 }
 
 function movedChart(balances: readonly Balance[]): string {
-  const points = (of: (balance: Balance) => number) => balances.map((some) => [some.members, of(some)] as const)
+  const points = (of: (balance: Balance) => number) =>
+    balances.map((balance) => [balance.members, of(balance)] as const)
   return lineChart({
     title: 'Data moved when one machine joins',
     explain:

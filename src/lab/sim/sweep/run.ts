@@ -71,18 +71,19 @@ const cidBytes = 1_000
 
 /** Throws if there are no CIDs or servers, or if the run would not fit in memory or on disk. */
 export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'servers'>, room: Room): void {
-  if (cids < 1 || servers < 1)
+  if (cids < 1 || servers < 1) {
     throw new NodeError('REQUEST_INVALID', 'a sweep needs at least 1 CID, and 1 server to announce it to')
-  const parts: [what: string, needed: number, free: number][] = [
-    [`${servers.toLocaleString('en')} servers`, servers * serverBytes, room.freeMemoryBytes],
-    [`${cids.toLocaleString('en')} CIDs`, cids * cidBytes, room.freeDiskBytes],
-  ]
-  for (const [what, needed, free] of parts)
-    if (needed > free)
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `${what} need ${formatSize(needed)}, but only ${formatSize(free)} is free; simulate fewer`,
-      )
+  }
+
+  requireSpace(`${servers.toLocaleString('en')} servers`, { needed: servers * serverBytes, free: room.freeMemoryBytes })
+  requireSpace(`${cids.toLocaleString('en')} CIDs`, { needed: cids * cidBytes, free: room.freeDiskBytes })
+}
+
+function requireSpace(what: string, { needed, free }: { needed: number; free: number }): void {
+  if (needed > free) {
+    const message = `${what} need ${formatSize(needed)}, but only ${formatSize(free)} is free; simulate fewer`
+    throw new NodeError('REQUEST_INVALID', message)
+  }
 }
 
 export async function simulateSweep(options: SweepOptions): Promise<SweepResult> {
@@ -117,6 +118,7 @@ class SweepSimulation {
     this.#options = options
     this.#random = seededRandom(seed)
     this.#servers = new SweptServers({ clock: this.#clock, random: fork(this.#random) }, servers)
+
     this.#table = overriding(options.table, {
       write: (operations) => {
         const write: Promise<void> = options.table.write(operations).finally(() => this.#writes.delete(write))
@@ -124,6 +126,7 @@ class SweepSimulation {
         return write
       },
     })
+
     this.#self = '12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp' as PeerId
     const none = { firstSweepMs: 0, memoryBytesPerCid: 0, searches: 0, found: 0 }
     this.#result = { cids, servers, replaced, seed, lookups: [], streams: [], ...none, newRoots: [], holders: [] }
@@ -134,11 +137,13 @@ class SweepSimulation {
   async add(count: number): Promise<void> {
     const nobody = { ...this.#port(), size: () => 0 }
     const announcer = await openAnnouncer({ ...this.#deps(), dht: nobody })
+
     for (let added = 0; added < count; added += addedAtOnce) {
       this.#options.signal.throwIfAborted()
       const cids = Array.from({ length: Math.min(addedAtOnce, count - added) }, () => this.#newCid())
       await Promise.all(cids.map((cid) => announcer.announce(cid)))
     }
+
     this.#options.say(`${count.toLocaleString('en')} CIDs are waiting to be announced`)
   }
 
@@ -146,13 +151,16 @@ class SweepSimulation {
   async first(): Promise<void> {
     const startedMs = this.#time.nowMs
     await this.#open()
+
     const announced = () => Number(/^announced (\d+)/.exec(this.#announcer!.worker.status())![1])
     const { cids } = this.#options
     await this.#run(firstSweepLimitMs, () => 2 * announced() >= cids)
+
     await this.#stop()
     await this.#open()
     await this.#announceNewRoot()
     await this.#run(firstSweepLimitMs, () => announced() >= cids)
+
     this.#result.firstSweepMs = this.#time.nowMs - startedMs
     this.#result.memoryBytesPerCid = Math.max(0, this.#options.memoryBytes() - this.#emptyBytes) / cids
     this.#count()
@@ -166,10 +174,12 @@ class SweepSimulation {
       this.#replacedOwed += (servers * replaced * stepMs) / routingTimes.announceEveryMs
       this.#servers.replace(Math.floor(this.#replacedOwed))
       this.#replacedOwed %= 1
+
       await this.#run(stepMs)
       if (passedMs % hourMs === 0) this.#measureSample()
       if (passedMs % (4 * hourMs) === 0) await this.#announceNewRoot()
     }
+
     this.#count()
     say(`one cycle of repeated announcements took ${this.#result.lookups.at(-1)} lookups`)
   }
@@ -192,17 +202,15 @@ class SweepSimulation {
   #measureSample(): void {
     const nowMs = this.#clock.nowMs()
     for (const key of this.#sample) {
-      const told = this.#servers.announcedAtMs(key).filter((toldMs) => toldMs !== undefined)
+      const announcedAtMs = this.#servers.announcedAtMs(key).filter((atMs) => atMs !== undefined)
+      const holders = announcedAtMs.length
       this.#result.searches++
-      if (told.length > 0) this.#result.found++
-      const hours = Math.floor((nowMs - Math.max(...told)) / hourMs)
+      if (holders > 0) this.#result.found++
+
+      const hours = Math.floor((nowMs - Math.max(...announcedAtMs)) / hourMs)
       if (!Number.isFinite(hours)) continue
       const seen = this.#holders.get(hours) ?? { sum: 0, count: 0, least: Number.POSITIVE_INFINITY }
-      this.#holders.set(hours, {
-        sum: seen.sum + told.length,
-        count: seen.count + 1,
-        least: Math.min(seen.least, told.length),
-      })
+      this.#holders.set(hours, { sum: seen.sum + holders, count: seen.count + 1, least: Math.min(seen.least, holders) })
     }
   }
 
@@ -210,12 +218,15 @@ class SweepSimulation {
   async #announceNewRoot(): Promise<void> {
     let cid = this.#newCid()
     while (!isSampled(cid.multihash.bytes)) cid = this.#newCid()
+
     const startedMs = this.#clock.nowMs()
     void this.#announcer!.announce(cid)
-    const told = () => this.#servers.announcedAtMs(cid.multihash.bytes)
-    await this.#run(minuteMs, () => !told().includes(undefined))
-    const after = told().flatMap((toldMs) => (toldMs === undefined ? [] : [toldMs - startedMs]))
-    this.#result.newRoots.push({ firstMs: Math.min(...after), lastMs: Math.max(...after) })
+    const announcedAtMs = () => this.#servers.announcedAtMs(cid.multihash.bytes)
+    await this.#run(minuteMs, () => !announcedAtMs().includes(undefined))
+
+    const arrivals = announcedAtMs().filter((atMs) => atMs !== undefined)
+    const delays = arrivals.map((atMs) => atMs - startedMs)
+    this.#result.newRoots.push({ firstMs: Math.min(...delays), lastMs: Math.max(...delays) })
   }
 
   #newCid(): CID {

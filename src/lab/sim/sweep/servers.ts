@@ -20,7 +20,13 @@ interface Server {
   /** The first 32 bits of the server's DHT position, which suffice to find the nearest servers. */
   id: number
   /** By sampled key, the time of the last announcement to this server. */
-  told: Map<string, number>
+  announcedAtMs: Map<string, number>
+}
+
+/** Finds the servers that are nearest to a key. It must be rebuilt when the servers change. */
+interface Routing {
+  population: Population
+  kademlia: Kademlia
 }
 
 /** One key in this many is sampled. */
@@ -36,8 +42,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
   /** The current servers, sorted by `id`. */
   #servers: Server[] = []
   readonly #byPeer = new Map<PeerId, Server>()
-  #population: Population
-  #lookup: Kademlia
+  #routing: Routing
   lookups = 0
   /** The number of streams opened to servers. */
   streams = 0
@@ -48,7 +53,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
     this.#clock = clock
     this.#random = random
     for (let added = 0; added < count; added++) this.#add()
-    ;[this.#population, this.#lookup] = this.#ordered()
+    this.#routing = this.#buildRouting()
   }
 
   /** Replaces `count` random servers with new ones that have no records. */
@@ -57,8 +62,9 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
       const [gone] = this.#servers.splice(Math.floor(this.#random.unit() * this.#servers.length), 1)
       this.#byPeer.delete(gone!.peer)
     }
+
     for (let replaced = 0; replaced < count; replaced++) this.#add()
-    ;[this.#population, this.#lookup] = this.#ordered()
+    this.#routing = this.#buildRouting()
   }
 
   size(): number {
@@ -68,7 +74,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
   async closest(key: Uint8Array, options: Abortable = {}): Promise<PeerInfo[]> {
     this.lookups++
     const id = idOf(positionOf(key))
-    await sleep(this.#clock, this.#lookup.lookUp(0, id).tookMs, options.signal)
+    await sleep(this.#clock, this.#routing.kademlia.lookUp(0, id).tookMs, options.signal)
     return this.#nearest(id).map(({ peer }) => ({ peer, addresses: [] }))
   }
 
@@ -77,9 +83,13 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
     const server = this.#byPeer.get(peer)
     await sleep(this.#clock, server ? dialMs : networkTimes.dialAddressMs, options.signal)
     if (!server) throw new SimError('DIAL_FAILED', `${peer} is gone`)
-    await sleep(this.#clock, answerMs * Math.ceil(multihashes.length / networkLimits.dhtBatchKeys), options.signal)
+
+    const batches = Math.ceil(multihashes.length / networkLimits.dhtBatchKeys)
+    await sleep(this.#clock, answerMs * batches, options.signal)
     this.keys += multihashes.length
-    for (const key of multihashes) if (isSampled(key)) server.told.set(textOf(key), this.#clock.nowMs())
+    for (const key of multihashes) {
+      if (isSampled(key)) server.announcedAtMs.set(textOf(key), this.#clock.nowMs())
+    }
   }
 
   /**
@@ -88,33 +98,30 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
    */
   announcedAtMs(key: Uint8Array): (number | undefined)[] {
     const aliveMs = this.#clock.nowMs() - recordLifeMs
-    return this.#nearest(idOf(positionOf(key))).map(({ told }) => {
-      const toldMs = told.get(textOf(key))
-      return toldMs !== undefined && toldMs >= aliveMs ? toldMs : undefined
+    return this.#nearest(idOf(positionOf(key))).map((server) => {
+      const atMs = server.announcedAtMs.get(textOf(key))
+      return atMs !== undefined && atMs >= aliveMs ? atMs : undefined
     })
   }
 
   #nearest(id: number): Server[] {
-    return this.#population.nearest(id, limits.dhtReplicas).map((index) => this.#servers[index]!)
+    return this.#routing.population.nearest(id, limits.dhtReplicas).map((index) => this.#servers[index]!)
   }
 
   #add(): void {
-    const peer = base58btc.baseEncode(
-      Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20, ...this.#random.bytes(32)),
-    ) as PeerId
-    const server = { peer, id: idOf(positionOfPeer(peer)), told: new Map() }
+    const publicKey = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20, ...this.#random.bytes(32))
+    const peer = base58btc.baseEncode(publicKey) as PeerId
+    const server = { peer, id: idOf(positionOfPeer(peer)), announcedAtMs: new Map() }
     this.#servers.push(server)
     this.#byPeer.set(peer, server)
   }
 
-  #ordered(): [Population, Kademlia] {
+  #buildRouting(): Routing {
     this.#servers.sort((a, b) => a.id - b.id)
-    const population = new Population(
-      Uint32Array.from(this.#servers, ({ id }) => id),
-      1,
-    )
-    const questions = kuboQuestions
-    return [population, new Kademlia(new LookupWorld(population, 0), { questions, isThorough: true })]
+    const ids = Uint32Array.from(this.#servers, ({ id }) => id)
+    const population = new Population(ids, 1)
+    const kademlia = new Kademlia(new LookupWorld(population, 0), { questions: kuboQuestions, isThorough: true })
+    return { population, kademlia }
   }
 }
 
