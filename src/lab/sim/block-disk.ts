@@ -27,8 +27,10 @@ export class BlockDisk {
     const name = textOf(cid.multihash.bytes)
     const bytes = this.#bytesOf(name)
     if (!bytes) return false
+
     const known = this.#isIntact.get(bytes)
     if (known !== undefined) return known
+
     const isIntact = matches(cid, bytes)
     this.#isIntact.set(bytes, isIntact)
     return isIntact
@@ -59,6 +61,7 @@ export class BlockDisk {
     const { memory } = this
     const maps = copyOf(memory.maps)
     const files = new Map(memory.files)
+
     return () => {
       memory.maps.clear()
       memory.files.clear()
@@ -85,8 +88,12 @@ export class BlockDisk {
     const { volumes, files, unnamed } = this.memory
     const volume = volumes.get(path)!
     volume.fault = 'dead'
-    for (const map of [files, unnamed])
-      for (const fileId of map.keys()) if (tagOf(fileId) === volume.tag) map.delete(fileId)
+
+    for (const map of [files, unnamed]) {
+      for (const fileId of map.keys()) {
+        if (tagOf(fileId) === volume.tag) map.delete(fileId)
+      }
+    }
     this.memory.changes++
   }
 
@@ -106,10 +113,12 @@ export class BlockDisk {
   #garble(name: string): void {
     const bytes = this.#bytesOf(name)
     if (!bytes) return
+
     const { fileId, offset = 0 } = this.#placeOf(name) ?? {}
     const file = fileId === undefined ? undefined : this.memory.files.get(fileId)
     const rotten = file ? Uint8Array.from(file.bytes) : bytes
     for (let at = 0; at < bytes.byteLength; at += 16) rotten[offset + at]! ^= 0xff
+
     this.#isIntact.delete(rotten)
     this.memory.changes++
     if (file) this.memory.files.set(file.fileId, { ...file, bytes: rotten })
@@ -117,8 +126,12 @@ export class BlockDisk {
 
   #bytesOf(name: string): Uint8Array | undefined {
     const place = this.#placeOf(name)
-    const file = place && this.memory.files.get(place.fileId)?.bytes
-    if (place) return place.offset === undefined ? file : file?.subarray(place.offset, place.offset + place.sizeBytes)
+    if (place) {
+      const file = this.memory.files.get(place.fileId)?.bytes
+      if (place.offset === undefined) return file
+      return file?.subarray(place.offset, place.offset + place.sizeBytes)
+    }
+
     const stored = this.#map('index').get(name)
     const entry = stored && decodeEntry(stored)
     if (entry?.kind !== 'inline') return undefined
@@ -134,6 +147,7 @@ export class BlockDisk {
   #map(name: string): Map<string, Uint8Array> {
     return (this.memory.maps.get(name) as Map<string, Uint8Array> | undefined) ?? new Map()
   }
+
   #currentCache() {
     const { changes } = this.memory
     if (this.#cache.changes !== changes) this.#cache = { changes, held: new Map(), pinned: new Map() }
@@ -146,15 +160,19 @@ export class BlockDisk {
  */
 function copyOf(maps: MemoryDisk['maps']): MemoryDisk['maps'] {
   const copied = (value: unknown): unknown => (value instanceof Uint8Array ? Uint8Array.from(value) : value)
-  return new Map(
-    Array.from(maps, ([name, map]) => [name, new Map(Array.from(map, ([key, value]) => [key, copied(value)]))]),
-  )
+  const copy: MemoryDisk['maps'] = new Map()
+  for (const [name, map] of maps) {
+    const entries = Array.from(map, ([key, value]) => [key, copied(value)] as const)
+    copy.set(name, new Map(entries))
+  }
+  return copy
 }
 
 function cached(known: Map<CID, boolean>, cid: CID, compute: () => boolean): boolean {
   const before = known.get(cid)
   if (before !== undefined) return before
-  const now = compute()
-  known.set(cid, now)
-  return now
+
+  const result = compute()
+  known.set(cid, result)
+  return result
 }

@@ -53,13 +53,15 @@ export class SimulatedGossip {
     const reached = this.#reached(from, topic)
     const sizeBytes = bytes.byteLength + envelopeBytes
     from.machine.sentBytes += Math.min(passedOn, reached.size) * sizeBytes
+
     for (const [to, delayMs] of reached) {
       to.machine.tap?.(bytes)
       to.machine.sentBytes += Math.min(passedOn, reached.size - 1) * sizeBytes
       if (random.unit() < this.#fabric.loss) continue
-      this.#deliver(to, topic, { from: from.self, bytes }, delayMs * (1 + random.unit()))
-      if (random.unit() < twiceShare)
-        this.#deliver(to, topic, { from: from.self, bytes }, delayMs + random.unit() * 2_000)
+
+      const message = { from: from.self, bytes }
+      this.#deliver(to, topic, message, delayMs * (1 + random.unit()))
+      if (random.unit() < twiceShare) this.#deliver(to, topic, message, delayMs + random.unit() * 2_000)
     }
     return reached.size
   }
@@ -67,8 +69,8 @@ export class SimulatedGossip {
   #deliver(to: Host, topic: string, message: { from: PeerId; bytes: Uint8Array }, delayMs: number): void {
     const receive = (): void => {
       if (to.clock.asleep || to.machine.host !== to) return
-      for (const listen of [...(this.#listeners.get(to)?.get(topic) ?? [])])
-        listen({ from: message.from, bytes: message.bytes.slice() })
+      const listeners = [...(this.#listeners.get(to)?.get(topic) ?? [])]
+      for (const listen of listeners) listen({ from: message.from, bytes: message.bytes.slice() })
     }
     this.#fabric.time.schedule(delayMs, () => to.clock.process(receive))
   }

@@ -24,6 +24,7 @@ export class SimulatedStream implements Stream {
   private constructor(line: SimulatedConnection, opener: Host, protocol: string) {
     this.line = line
     this.protocol = protocol
+
     const other = line.other(opener)
     const near = new End(this, opener)
     const far = new End(this, other)
@@ -33,6 +34,7 @@ export class SimulatedStream implements Stream {
       [opener, near],
       [other, far],
     ])
+
     line.streams.add(this)
   }
 
@@ -40,8 +42,8 @@ export class SimulatedStream implements Stream {
   static open(line: SimulatedConnection, opener: Host, protocols: string[]): Promise<SimulatedStream | undefined> {
     const other = line.other(opener)
     return new Promise((resolve, reject) => {
-      const stillOpen = () => line.isOpenAt(opener)
-      if (!stillOpen()) return reject(connectionLost())
+      if (!line.isOpenAt(opener)) return reject(connectionLost())
+
       const waiting = new PendingStream(line, opener, reject)
       line.signal(other, () => {
         const protocol = protocols.find((name) => other.accepts(name))
@@ -137,6 +139,7 @@ class End implements Channel {
     signal?.throwIfAborted()
     this.#throwIfBroken()
     if (this.#hasClosed) throw new SimError('STREAM_BROKEN', 'this side of the stream is closed')
+
     const { uplink } = this.#host.machine
     const bytes = new Uint8Array(Buffer.concat(uplink ? pieces.map(uplink.garble) : pieces))
     if (bytes.byteLength > 0) this.#send(bytes)
@@ -149,12 +152,15 @@ class End implements Channel {
     let cancel = () => {}
     const watch = () => {
       cancel = this.#host.clock.timer(times.stallMs, () => {
-        if (this.other.#readBytes - readBytes < limits.stallBytes)
-          return this.abort(new SimError('NOT_TAKEN', 'the receiver stopped reading', { retryable: true }))
+        if (this.other.#readBytes - readBytes < limits.stallBytes) {
+          this.abort(new SimError('NOT_TAKEN', 'the receiver stopped reading', { retryable: true }))
+          return
+        }
         readBytes = this.other.#readBytes
         watch()
       })
     }
+
     watch()
     try {
       while (this.#inFlightBytes > windowBytes) {
@@ -179,6 +185,7 @@ class End implements Channel {
   async close(): Promise<void> {
     this.#throwIfBroken()
     if (this.#hasClosed) return
+
     this.#hasClosed = true
     const { other } = this
     this.#put(0, () => other.#end())
@@ -187,6 +194,7 @@ class End implements Channel {
 
   abort(reason: Error): void {
     if (this.#broken) return
+
     const { other } = this
     this.#unread = []
     this.break(reason)
@@ -199,6 +207,7 @@ class End implements Channel {
     if (this.#broken) return
     // A stream that has already ended normally is not affected when its connection closes.
     if (this.isDone) return
+
     this.#broken = reason
     this.#gone.abort(reason)
     this.#changed()
@@ -217,6 +226,7 @@ class End implements Channel {
       const count = Math.ceil(bytes.byteLength / packetBytes)
       return Array.from({ length: count }, (_, at) => bytes.subarray(at * packetBytes, (at + 1) * packetBytes))
     }
+
     const chance = this.#stream.line.chance()
     const at = chance < splitShare ? Math.floor((chance / splitShare) * bytes.byteLength) : 0
     return at > 0 ? [bytes.subarray(0, at), bytes.subarray(at)] : [bytes]
@@ -246,8 +256,10 @@ class End implements Channel {
     this.#unread = []
     this.#readBytes += this.#unreadBytes
     other.#inFlightBytes -= this.#unreadBytes
+
     // The window reopens at once. The delay of the acknowledgement is not simulated, since nothing depends on it.
-    if (other.#inFlightBytes <= windowBytes && other.#inFlightBytes + this.#unreadBytes > windowBytes) other.#changed()
+    const wasFull = other.#inFlightBytes + this.#unreadBytes > windowBytes
+    if (wasFull && other.#inFlightBytes <= windowBytes) other.#changed()
     this.#unreadBytes = 0
     return taken
   }

@@ -41,8 +41,9 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
 
   /** Gives up the pending operations of a peer that has stopped or crashed. */
   abandon(peer: SimulatedPeer<P>): void {
-    for (const [operation, { at }] of this.#inFlight)
+    for (const [operation, { at }] of this.#inFlight) {
       if (at === peer) this.#giveUp(operation, 'the peer stopped or crashed')
+    }
   }
 
   /**
@@ -51,7 +52,8 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
    */
   hanging(): O[] {
     const running = new Set(this.cluster.running().map(({ run }) => run!.program))
-    return [...this.#calls].flatMap(([operation, program]) => (running.has(program) ? [operation] : []))
+    const calls = [...this.#calls].filter(([, program]) => running.has(program))
+    return calls.map(([operation]) => operation)
   }
 
   get isIdle(): boolean {

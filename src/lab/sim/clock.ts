@@ -61,6 +61,7 @@ export class SimulatedTime {
   schedule(delayMs: number, fire: () => void): () => void {
     const event: Event = { dueMs: this.#nowMs + Math.max(0, delayMs), order: this.#made++, fire }
     this.#push(event)
+
     return () => {
       if (!event.fire) return
       event.fire = undefined
@@ -79,26 +80,33 @@ export class SimulatedTime {
     const untilMs = this.#nowMs + limitMs
     let sameTime = 0
     await turn()
+
     for (;;) {
       if (isDone()) return true
+
       const next = this.#queue[0]
       if (!next || next.dueMs > untilMs) break
+
       this.#pop()
       const { fire } = next
       if (!fire) {
         this.#cancelled--
         continue
       }
+
       next.fire = undefined
       sameTime = next.dueMs > this.#nowMs ? 0 : sameTime + 1
-      if (sameTime > sameTimeMost)
+      if (sameTime > sameTimeMost) {
         throw new Error(`${sameTimeMost} events ran without simulated time advancing; this is probably an endless loop`)
+      }
+
       this.#nowMs = next.dueMs
       this.#fired++
       this.#addToDigest(next)
       fire()
       await turn()
     }
+
     this.#nowMs = untilMs
     return isDone()
   }
@@ -110,7 +118,9 @@ export class SimulatedTime {
       isSettled = true
     }
     promise.then(settle, settle)
-    if (!(await this.run(limitMs, () => isSettled))) throw new Error(`nothing happened within ${limitMs} simulated ms`)
+
+    const isInTime = await this.run(limitMs, () => isSettled)
+    if (!isInTime) throw new Error(`nothing happened within ${limitMs} simulated ms`)
     return await promise
   }
 
@@ -138,10 +148,10 @@ export class SimulatedTime {
     let at = queue.length
     queue.push(event)
     while (at > 0) {
-      const above = (at - 1) >>> 1
-      if (!isBefore(event, queue[above]!)) break
-      queue[at] = queue[above]!
-      at = above
+      const parent = (at - 1) >>> 1
+      if (!isBefore(event, queue[parent]!)) break
+      queue[at] = queue[parent]!
+      at = parent
     }
     queue[at] = event
   }
@@ -151,14 +161,16 @@ export class SimulatedTime {
     const last = queue.pop()!
     const size = queue.length
     if (size === 0) return
+
     let at = 0
     for (;;) {
-      let below = 2 * at + 1
-      if (below >= size) break
-      if (below + 1 < size && isBefore(queue[below + 1]!, queue[below]!)) below++
-      if (!isBefore(queue[below]!, last)) break
-      queue[at] = queue[below]!
-      at = below
+      let child = 2 * at + 1
+      if (child >= size) break
+      if (child + 1 < size && isBefore(queue[child + 1]!, queue[child]!)) child++
+      if (!isBefore(queue[child]!, last)) break
+
+      queue[at] = queue[child]!
+      at = child
     }
     queue[at] = last
   }
@@ -177,7 +189,9 @@ const turnsPerPass = 64
 
 function turn(): Promise<void> {
   return new Promise((resolve) => {
-    if (turns.waiting.push(resolve) <= turns.scheduled) return
+    turns.waiting.push(resolve)
+    if (turns.waiting.length <= turns.scheduled) return
+
     turns.scheduled += turnsPerPass
     for (let count = 0; count < turnsPerPass; count++) setImmediate(nextTurn)
   })
@@ -235,12 +249,14 @@ export class PeerClock implements Clock {
 
   timer(delayMs: number, fire: () => void): () => void {
     if (this.#isStopped) return () => {}
+
     const timer: PeerTimer = {
       dueMs: this.monotonicMs() + Math.max(leastTimerMs, delayMs),
       delayMs,
       fire,
       cancel: undefined,
     }
+
     this.#timers.add(timer)
     if (!this.asleep) this.#arm(timer)
     return () => {
@@ -251,8 +267,13 @@ export class PeerClock implements Clock {
 
   /** Runs an event when the processor has finished the earlier ones. */
   process(event: () => void): void {
-    if (this.eventMs === 0 && this.#backlog.length === 0) event()
-    else if (this.#backlog.push(event) === 1) this.#processNext()
+    if (this.eventMs === 0 && this.#backlog.length === 0) {
+      event()
+      return
+    }
+
+    this.#backlog.push(event)
+    if (this.#backlog.length === 1) this.#processNext()
   }
 
   #processNext(): void {
@@ -276,8 +297,9 @@ export class PeerClock implements Clock {
     this.#skewMs += byMs
     this.#sleptMs -= byMs
     for (const timer of this.#timers) {
-      if (timer.delayMs < longTimerMs) timer.dueMs += byMs
-      else if (!this.asleep) {
+      if (timer.delayMs < longTimerMs) {
+        timer.dueMs += byMs
+      } else if (!this.asleep) {
         timer.cancel?.()
         this.#arm(timer)
       }
@@ -308,7 +330,9 @@ export class PeerClock implements Clock {
   #arm(timer: PeerTimer): void {
     const fire = (): void => {
       // While the timer waited for the processor, it may have been cancelled, or the machine may have gone to sleep.
-      if (!this.asleep && this.#timers.delete(timer)) timer.fire()
+      if (this.asleep || !this.#timers.has(timer)) return
+      this.#timers.delete(timer)
+      timer.fire()
     }
     timer.cancel = this.#time.schedule(timer.dueMs - this.monotonicMs(), () => this.process(fire))
   }

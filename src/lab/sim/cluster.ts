@@ -123,6 +123,7 @@ export class Cluster<P extends AsyncDisposable> {
     this.#deps = deps
     this.#zones = zones
     this.#disksLie = disksLie
+
     this.random = seededRandom(seed)
     if (rotates) this.#invited = sha256(Buffer.from(secret))
     this.fabric = new Fabric({ time: this.time, random: fork(this.random) }, { loss })
@@ -134,6 +135,7 @@ export class Cluster<P extends AsyncDisposable> {
     const index = this.peers.length
     const place = zone ?? `zone-${index % this.#zones}`
     const peer = base58btc.baseEncode(publicKeyOf(this.random)) as PeerId
+
     const added: SimulatedPeer<P> = {
       name: `p${index + 1}`,
       peer,
@@ -146,6 +148,7 @@ export class Cluster<P extends AsyncDisposable> {
       eventMs: 0,
       run: undefined,
     }
+
     if (this.#disksLie) Object.assign(added.disk.faults, earlyAckFaults)
     this.peers.push(added)
     return added
@@ -167,11 +170,13 @@ export class Cluster<P extends AsyncDisposable> {
   /** Starts the program on the disk's durable data. Never resolves if the program crashes during startup. */
   async start(peer: SimulatedPeer<P>): Promise<P> {
     if (peer.run) throw new Error(`${peer.name} is already running`)
+
     peer.machine.isOn = true
     const clock = new PeerClock(this.time, { skewMs: peer.skewMs })
     clock.eventMs = peer.eventMs
     const { machine, book } = peer
     const disk = peer.disk.mount(clock)
+
     const self = peer.peer
     const invited = this.#invited
     const secrets = invited && new StoredSecrets({ clock, table: disk.table('home') }, { self, invited })
@@ -179,9 +184,11 @@ export class Cluster<P extends AsyncDisposable> {
       { fabric: this.fabric, machine, clock, book },
       { self, cluster: secret, secrets },
     )
+
     const run: Run<P> = { clock, network, disk, program: undefined, onPowerLoss: [] }
     peer.run = run
     this.fabric.changed()
+
     const program = await this.#deps.start({
       name: peer.name,
       network,
@@ -204,12 +211,15 @@ export class Cluster<P extends AsyncDisposable> {
         }),
       isDiskFull: () => peer.disk.faults.isFull,
       isUnplugged: () => this.fabric.unplugged.has(peer.machine),
-      onPowerLoss: (listener) => void run.onPowerLoss.push(listener),
+      onPowerLoss: (listener) => {
+        run.onPowerLoss.push(listener)
+      },
       zone: machine.zone,
       capacity: peer.capacity,
       nameOf: (other) => this.nameOf(other),
       invitedBy: peer.invitedBy,
     })
+
     if (peer.run !== run) return await new Promise(() => {})
     run.program = program
     return program
@@ -224,8 +234,10 @@ export class Cluster<P extends AsyncDisposable> {
   async stop(peer: SimulatedPeer<P>): Promise<void> {
     const { run } = peer
     if (!run) return
+
     await run.program?.[Symbol.asyncDispose]()
     if (peer.run !== run) return
+
     run.network.close()
     this.#end(peer, run)
   }
@@ -234,9 +246,13 @@ export class Cluster<P extends AsyncDisposable> {
   crash(peer: SimulatedPeer<P>, { power }: { power: boolean }): void {
     const { run } = peer
     if (!run) return
+
     run.network.kill({ isTold: !power })
     peer.machine.isOn = !power
-    if (power) for (const listener of run.onPowerLoss) listener()
+    if (power) {
+      for (const listener of run.onPowerLoss) listener()
+    }
+
     this.#end(peer, run)
     this.fabric.changed()
   }

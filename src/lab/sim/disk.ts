@@ -58,7 +58,9 @@ export class SimulatedDisk {
     this.#blocks.memory.losePower(this.#random)
     // A disk that acknowledges early loses its whole cache.
     if (this.faults.acknowledgesEarly) return
-    apply(this.#durable, waiting.slice(0, Math.floor(this.#random.unit() * (waiting.length + 1))))
+
+    const survivors = Math.floor(this.#random.unit() * (waiting.length + 1))
+    apply(this.#durable, waiting.slice(0, survivors))
   }
 
   /**
@@ -121,9 +123,11 @@ export class MountedDisk {
   /** Delays one write of the block store as long as a table write takes. Never resolves after a crash. */
   commit(): Promise<void> {
     if (this.#isStopped) return new Promise(() => {})
+
     const listener = this.onNextWrite
     this.onNextWrite = undefined
     listener?.()
+
     return new Promise((resolve, reject) =>
       this.#clock.timer(commitMs, () => {
         if (this.#faults.isFull) reject(new Error('no space left on the disk'))
@@ -147,8 +151,10 @@ export class MountedDisk {
   ): Iterable<[string, Uint8Array]> {
     const entries = this.#seen.get(table)
     if (!entries) return
+
     const keys = this.#sorted.get(table) ?? [...entries.keys()].sort(compareByCodePoint)
     this.#sorted.set(table, keys)
+
     let given = 0
     for (let at = firstAtLeast(keys, from); at < keys.length && given < limit; at++) {
       const key = keys[at]!
@@ -162,6 +168,7 @@ export class MountedDisk {
 
   #write(table: string, operations: TableOperation[]): Promise<void> {
     if (this.#isStopped) return new Promise(() => {})
+
     const copied = operations.map((operation) =>
       'put' in operation ? { put: operation.put, value: operation.value.slice() } : operation,
     )
@@ -175,18 +182,22 @@ export class MountedDisk {
     const writes = this.#queue
     this.#queue = []
     if (this.#faults.isFull) {
-      for (const { reject } of writes)
+      for (const { reject } of writes) {
         reject(new SimError('STORE_FULL', 'the disk is full; free some space and try again', { retryable: true }))
+      }
       return
     }
+
     for (const { table } of writes) this.#sorted.delete(table)
     apply(this.#seen, writes)
+
     const syncAfterMs = syncMs * this.#faults.slowness
     if (this.#faults.acknowledgesEarly) {
       for (const { resolve } of writes) resolve()
       this.#clock.timer(syncAfterMs, () => this.#sync(writes))
       return
     }
+
     this.#syncing = writes
     this.#clock.timer(syncAfterMs, () => this.#synced())
   }

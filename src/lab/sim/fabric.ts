@@ -78,6 +78,14 @@ const giveUpSpreadMs = 14_000
 /** A dial to an unreachable machine fails after this time. */
 const dialTimeoutMs = 4_000
 
+const isAwake = (machine: Machine): boolean => machine.isOn && !machine.host?.clock.asleep
+
+/** True if two hosts share a secret, so that their handshake succeeds. */
+function areInOneCluster(from: Host, to: Host): boolean {
+  if (to.cluster !== from.cluster) return false
+  return !from.secrets || !to.secrets || from.secrets.canMeet(to.secrets)
+}
+
 export class Fabric {
   readonly time: SimulatedTime
   readonly random: Random
@@ -115,9 +123,13 @@ export class Fabric {
 
   /** True if packets from `from` currently reach `to`. */
   reaches(from: Machine, to: Machine): boolean {
-    const awake = (machine: Machine) => machine.isOn && !machine.host?.clock.asleep
     if (this.unplugged.size > 0 && (this.unplugged.has(from) || this.unplugged.has(to))) return false
-    return awake(from) && awake(to) && (this.#cuts.size === 0 || !this.#cuts.has(`${from.address}>${to.address}`))
+    if (!isAwake(from) || !isAwake(to)) return false
+    return this.#cuts.size === 0 || !this.#cuts.has(`${from.address}>${to.address}`)
+  }
+
+  reachesBothWays(a: Machine, b: Machine): boolean {
+    return this.reaches(a, b) && this.reaches(b, a)
   }
 
   /** Rechecks all connections. Call this after a link changed, or a machine went off or on, slept or woke. */
@@ -128,6 +140,7 @@ export class Fabric {
   /** How long one segment takes from one machine to another, resending included. */
   delayMs(from: Machine, to: Machine): number {
     if (from.uplink) return from.uplink.delayMs
+
     let delayMs = this.#baseMs(from, to) * (1 + this.random.unit() * 0.5)
     for (let wait = resendMs; this.random.unit() < this.loss && wait < 10_000; wait *= 2) delayMs += wait
     return delayMs
@@ -136,9 +149,11 @@ export class Fabric {
   /** One-way delay: 0.5 ms within a zone, and a fixed 4 to 40 ms for each pair of zones. */
   #baseMs(from: Machine, to: Machine): number {
     if (from.zone === to.zone) return 0.5
+
     const pair = from.zone < to.zone ? `${from.zone} ${to.zone}` : `${to.zone} ${from.zone}`
     const known = this.#delays.get(pair)
     if (known !== undefined) return known
+
     const delayMs = 4 + this.random.unit() * 36
     this.#delays.set(pair, delayMs)
     return delayMs
@@ -155,26 +170,34 @@ export class Fabric {
     done: (line: SimulatedConnection | undefined, why: string) => void,
   ): void {
     const target = this.machines.get(address)
-    const later = (delayMs: number, act: () => void) =>
-      delayMs === 0 ? queueMicrotask(act) : void from.clock.timer(delayMs, act)
-    if (!target || !this.reaches(from.machine, target) || !this.reaches(target, from.machine)) {
-      later(dialTimeoutMs, () => done(undefined, `${address} does not answer`))
+    const later = (delayMs: number, act: () => void): void => {
+      if (delayMs === 0) queueMicrotask(act)
+      else from.clock.timer(delayMs, act)
+    }
+    const fail = (why: string): void => done(undefined, why)
+    const timeOut = (): void => later(dialTimeoutMs, () => fail(`${address} does not answer`))
+
+    if (!target || !this.reachesBothWays(from.machine, target)) {
+      timeOut()
       return
     }
-    const tripMs = this.delayMs(from.machine, target) + this.delayMs(target, from.machine)
+
     const connect = () => {
-      const to = target.refuses ? undefined : target.host
-      if (!this.reaches(from.machine, target) || !this.reaches(target, from.machine))
-        return later(dialTimeoutMs, () => done(undefined, `${address} does not answer`))
-      if (!to) return done(undefined, `${address} refuses connections`)
-      if (peer !== undefined && to.self !== peer) return done(undefined, `another peer answers at ${address}`)
-      if (to.cluster !== from.cluster || (from.secrets && to.secrets && !from.secrets.canMeet(to.secrets)))
-        return done(undefined, `${address} is in another cluster`)
-      if (this.#isFull(to) || this.#isFull(from)) return done(undefined, `${address} has too many connections`)
-      if (from.machine.host !== from || to === from) return done(undefined, 'it is this peer itself')
+      if (!this.reachesBothWays(from.machine, target)) return timeOut()
+
+      const to = target.host
+      if (!to || target.refuses) return fail(`${address} refuses connections`)
+      if (peer !== undefined && to.self !== peer) return fail(`another peer answers at ${address}`)
+      if (!areInOneCluster(from, to)) return fail(`${address} is in another cluster`)
+      if (this.#isFull(to) || this.#isFull(from)) return fail(`${address} has too many connections`)
+      if (from.machine.host !== from || to === from) return fail('it is this peer itself')
+
       done(this.#connect(from, to), '')
     }
-    later(tripMs * (target.host ? handshakeTrips : 1), connect)
+
+    const tripMs = this.delayMs(from.machine, target) + this.delayMs(target, from.machine)
+    const trips = target.host ? handshakeTrips : 1
+    later(tripMs * trips, connect)
   }
 
   connectionsOf(host: Host): Iterable<SimulatedConnection> {
@@ -192,12 +215,18 @@ export class Fabric {
   }
 
   #connect(from: Host, to: Host): SimulatedConnection {
-    for (const line of this.connectionsOf(from)) if (line.isWhole && line.other(from) === to) return line
+    for (const line of this.connectionsOf(from)) {
+      if (line.isWhole && line.other(from) === to) return line
+    }
+
     const line = new SimulatedConnection(this, from, to)
     this.lines.add(line)
-    for (const host of [from, to]) host.machine.sentBytes += handshakeBytes
-    for (const host of [from, to])
-      this.#connectionsByHost.set(host, (this.#connectionsByHost.get(host) ?? new Set()).add(line))
+    for (const host of [from, to]) {
+      host.machine.sentBytes += handshakeBytes
+      const connections = this.#connectionsByHost.get(host) ?? new Set()
+      this.#connectionsByHost.set(host, connections.add(line))
+    }
+
     to.opened(line, 'in')
     from.opened(line, 'out')
     return line
@@ -281,14 +310,14 @@ export class SimulatedConnection {
   #travel(lane: Lane, extraMs: number): void {
     const from = this.other(lane.to)
     if (!this.isWhole) this.#reset(lane.to)
-    else if (!this.#fabric.reaches(from.machine, lane.to.machine)) {
-      this.#parked.push(lane)
-    } else this.#depart(lane, extraMs)
+    else if (this.#fabric.reaches(from.machine, lane.to.machine)) this.#depart(lane, extraMs)
+    else this.#parked.push(lane)
   }
 
   #depart(lane: Lane, extraMs: number): void {
     const { time } = this.#fabric
     const from = this.other(lane.to)
+
     const delayMs = extraMs + this.#fabric.delayMs(from.machine, lane.to.machine)
     lane.lastAtMs = Math.max(lane.lastAtMs, time.nowMs + delayMs)
     const arrive = () => lane.to.clock.process(() => this.#arrive(lane))
@@ -305,30 +334,37 @@ export class SimulatedConnection {
   // Simulates the TCP reset with which a reachable machine answers data for a connection that it has closed.
   #reset(gone: Host): void {
     const from = this.other(gone)
-    const isTold = this.#fabric.reaches(from.machine, gone.machine) && this.#fabric.reaches(gone.machine, from.machine)
+    const isTold = this.#fabric.reachesBothWays(from.machine, gone.machine)
     if (isTold && this.#open.has(from)) from.clock.timer(this.latencyMs, () => this.#close(from))
   }
 
   reachChanged(): void {
     const [a, b] = this.#hosts
-    const isCut = !this.#fabric.reaches(a.machine, b.machine) || !this.#fabric.reaches(b.machine, a.machine)
+    const isCut = !this.#fabric.reachesBothWays(a.machine, b.machine)
     if (isCut) this.#startGivingUp()
-    else {
-      for (const cancel of this.#givingUp ?? []) cancel()
-      this.#givingUp = undefined
-    }
+    else this.#stopGivingUp()
+
     const parked = this.#parked
     this.#parked = []
     for (const lane of parked) this.#travel(lane, this.#fabric.random.unit() * resendMs * 5)
+
     // When the link is restored, a half-open connection is reset.
-    if (!isCut && !this.isWhole) for (const host of this.#open) this.#reset(this.other(host))
+    if (!isCut && !this.isWhole) {
+      for (const host of this.#open) this.#reset(this.other(host))
+    }
   }
 
   #startGivingUp(): void {
-    this.#givingUp ??= this.#hosts.map((host) => {
-      const delayMs = giveUpMs + this.#fabric.random.unit() * giveUpSpreadMs
-      return host.clock.timer(delayMs, () => this.#close(host))
-    })
+    this.#givingUp ??= this.#hosts.map((host) => host.clock.timer(this.#drawGiveUpMs(), () => this.#close(host)))
+  }
+
+  #stopGivingUp(): void {
+    for (const cancel of this.#givingUp ?? []) cancel()
+    this.#givingUp = undefined
+  }
+
+  #drawGiveUpMs(): number {
+    return giveUpMs + this.#fabric.random.unit() * giveUpSpreadMs
   }
 
   /** Closes one end immediately. The other closes when the notification arrives, or else after a timeout. */
@@ -337,10 +373,9 @@ export class SimulatedConnection {
     this.#open.delete(host)
     this.#fabric.forget(this, host)
     if (!this.#open.has(other)) return
+
     const isNotified = isTold && this.#fabric.reaches(host.machine, other.machine)
-    const delayMs = isNotified
-      ? this.#fabric.delayMs(host.machine, other.machine)
-      : giveUpMs + this.#fabric.random.unit() * giveUpSpreadMs
+    const delayMs = isNotified ? this.#fabric.delayMs(host.machine, other.machine) : this.#drawGiveUpMs()
     other.clock.timer(delayMs, () => this.#close(other))
   }
 

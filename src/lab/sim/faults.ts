@@ -49,6 +49,8 @@ export interface FaultsOptions<P extends Leaving> {
  */
 const writesMs = 6
 const peersMost = 9
+/** No member leaves or is lost if fewer than this would stay. */
+const membersLeast = 3
 /** The default limit on lost disks and machines. Data with three copies survives two losses. */
 const lossesMost = 2
 
@@ -75,11 +77,17 @@ export class Faults<P extends Leaving> {
 
   constructor({ cluster, history, random, clients }: FaultsDeps<P>, options: FaultsOptions<P>) {
     const { trouble, more = [] } = options
-    this.#lossesMost = options.lossesMost ?? lossesMost
     this.#cluster = cluster
     this.#history = history
     this.#random = random
     this.#clients = clients
+    this.#lossesMost = options.lossesMost ?? lossesMost
+    this.#kinds = [...this.#kindsOf(trouble), ...more]
+    this.#rejoinShare = trouble === 'churn' ? 0.9 : 0.5
+  }
+
+  /** The built-in faults of a mix. A fault that is listed twice is twice as likely. */
+  #kindsOf(mix: FaultMix): Inflict<P>[] {
     const still: Inflict<P>[] = [
       (peer) => this.#crash(peer, { power: false }),
       (peer) => this.#crash(peer, { power: true }),
@@ -106,8 +114,9 @@ export class Faults<P extends Leaving> {
       (peer) => this.#leave(peer),
       (peer) => this.#crash(peer, { power: false }),
     ]
-    this.#kinds = [...{ still, all: [...still, ...moving, ...moving], churn }[trouble], ...more]
-    this.#rejoinShare = trouble === 'churn' ? 0.9 : 0.5
+
+    const mixes = { still, all: [...still, ...moving, ...moving], churn }
+    return mixes[mix]
   }
 
   /** True if every member is running and no leave, forget or rejoin is pending, so that the ring is stable. */
@@ -123,7 +132,10 @@ export class Faults<P extends Leaving> {
   /** Injects one random fault on a random peer that is awake. */
   strike(): void {
     const running = this.#cluster.running().filter((peer) => !peer.run!.clock.asleep && !this.#lost.has(peer))
-    if (running.length > 0) pick(this.#random, this.#kinds)(pick(this.#random, running))
+    if (running.length === 0) return
+
+    const inflict = pick(this.#random, this.#kinds)
+    inflict(pick(this.#random, running))
   }
 
   /** Ends partitions, sleep, and slow or full disks, and starts every remaining member. */
@@ -132,6 +144,7 @@ export class Faults<P extends Leaving> {
     this.#healings++
     this.#cluster.healAll()
     for (const peer of this.#cluster.peers) this.start(peer)
+
     // Forget every lost machine again. The member that first forgot it may have lost its own disk before the change
     // spread. `potluck members` would then still list the machine, and a user would repeat the command.
     for (const lost of this.#lost) this.#scheduleForget(lost, forgetAgainMs)
@@ -141,6 +154,7 @@ export class Faults<P extends Leaving> {
   cutPowerInWrite(peer: SimulatedPeer<P>): void {
     const { run } = peer
     if (!run) return
+
     const healings = this.#healings
     run.disk.onNextWrite = () =>
       this.#later(this.#random.unit() * writesMs, () => {
@@ -161,6 +175,7 @@ export class Faults<P extends Leaving> {
     const zones = new Set(this.#cluster.peers.map(({ machine }) => machine.zone))
     const dark = this.#random.unit() < 0.5 ? undefined : pick(this.#random, [...zones])
     this.#history.event(`the power goes out ${dark === undefined ? 'everywhere' : `in ${dark}`}`)
+
     for (const peer of this.#cluster.peers) {
       if (!peer.run || (dark !== undefined && peer.machine.zone !== dark)) continue
       this.#cluster.crash(peer, { power: true })
@@ -172,6 +187,7 @@ export class Faults<P extends Leaving> {
   #stop(peer: SimulatedPeer<P>): void {
     const awayMs = this.#between(500, 20_000)
     this.#history.event(`${peer.name} stops for ${seconds(awayMs)} s`)
+
     const stopped = this.#cluster.stop(peer)
     void stopped.then(() => {
       this.#clients.abandon(peer)
@@ -189,11 +205,12 @@ export class Faults<P extends Leaving> {
   #partition({ oneWay }: { oneWay: boolean }): void {
     const side = this.#cluster.peers.filter(() => this.#random.unit() < 0.4)
     if (side.length === 0) return
+
     const forMs = this.#between(1_000, 40_000)
     const names = side.map(({ name }) => name).join(' ')
-    this.#history.event(
-      `${names} ${oneWay ? 'receive nothing from the other peers' : 'are cut off'} for ${seconds(forMs)} s`,
-    )
+    const effect = oneWay ? 'receive nothing from the other peers' : 'are cut off'
+    this.#history.event(`${names} ${effect} for ${seconds(forMs)} s`)
+
     this.#cluster.partition(side, { oneWay })
     this.#later(forMs, () => {
       this.#history.event('the network partition ends')
@@ -202,7 +219,10 @@ export class Faults<P extends Leaving> {
   }
 
   #skew(peer: SimulatedPeer<P>): void {
-    const byMs = (this.#random.unit() - 0.5) * 2 * (this.#random.unit() < 0.5 ? dayMs : 60_000)
+    const share = (this.#random.unit() - 0.5) * 2
+    const mostMs = this.#random.unit() < 0.5 ? dayMs : 60_000
+    const byMs = share * mostMs
+
     this.#history.event(`the clock of ${peer.name} is skewed by ${seconds(byMs)} s`)
     this.#cluster.skew(peer, byMs)
   }
@@ -237,44 +257,55 @@ export class Faults<P extends Leaving> {
 
   #leave(peer: SimulatedPeer<P>): void {
     const program = peer.run?.program
-    if (!program || this.leaving.has(peer) || this.#members().length - this.leaving.size <= 3) return
+    if (!program || this.leaving.has(peer) || !this.#canSpareMember()) return
+
     this.#history.event(`${peer.name} leaves`)
     this.leaving.add(peer)
     this.leavesBegun++
-    // Leaving can fail, for example on a full disk, and is retried. The peer stays in `leaving` until it has left or
-    // restarts.
-    const leave = async (): Promise<void> => {
-      try {
-        return await program.leave()
-      } catch (error) {
-        if (peer.run?.program !== program) throw error
-        this.#history.event(`${peer.name} cannot leave yet: ${error}`)
-      }
-      await new Promise<void>((resolve) => this.#later(this.#between(5_000, 20_000), resolve))
-      await leave()
-    }
-    const done = async () => {
-      await leave()
-      this.#history.event(`${peer.name} has left`)
-      this.leaving.delete(peer)
-      this.gone.add(peer)
-      this.#pendingChanges++
-      await this.#cluster.stop(peer)
-      this.#clients.abandon(peer)
-      if (this.#random.unit() < this.#rejoinShare) this.#later(this.#between(500, 10_000), () => this.#rejoin(peer))
-      else {
-        this.#pendingChanges--
-        // If the peer's disk was wiped earlier, also forget the peer. The wipe reset the counter of its membership
-        // claims. If it left before relearning the counter, the others ignore its claim to have left as outdated. They
-        // then see it as dead, and a user would forget it.
-        if (this.wiped.has(peer.name)) this.#lost.add(peer)
-        if (this.#lost.has(peer)) this.#scheduleForget(peer, forgetAgainMs)
-      }
-    }
-    void done().catch((error: unknown) => {
+    void this.#leaveAndStop(peer, program).catch((error: unknown) => {
       this.#history.event(`${peer.name} could not leave: ${error}`)
       this.leaving.delete(peer)
     })
+  }
+
+  async #leaveAndStop(peer: SimulatedPeer<P>, program: P): Promise<void> {
+    await this.#leaveWithRetries(peer, program)
+    this.#history.event(`${peer.name} has left`)
+    this.leaving.delete(peer)
+    this.gone.add(peer)
+
+    this.#pendingChanges++
+    await this.#cluster.stop(peer)
+    this.#clients.abandon(peer)
+
+    if (this.#random.unit() < this.#rejoinShare) {
+      this.#later(this.#between(500, 10_000), () => this.#rejoin(peer))
+      return
+    }
+
+    this.#pendingChanges--
+    // If the peer's disk was wiped earlier, also forget the peer. The wipe reset the counter of its membership claims.
+    // If it left before relearning the counter, the others ignore its claim to have left as outdated. They then see it
+    // as dead, and a user would forget it.
+    if (this.wiped.has(peer.name)) this.#lost.add(peer)
+    if (this.#lost.has(peer)) this.#scheduleForget(peer, forgetAgainMs)
+  }
+
+  /** Leaving can fail, for example on a full disk. The peer stays in `leaving` until it has left or restarts. */
+  async #leaveWithRetries(peer: SimulatedPeer<P>, program: P): Promise<void> {
+    try {
+      return await program.leave()
+    } catch (error) {
+      if (peer.run?.program !== program) throw error
+      this.#history.event(`${peer.name} cannot leave yet: ${error}`)
+    }
+
+    await new Promise<void>((resolve) => this.#later(this.#between(5_000, 20_000), resolve))
+    await this.#leaveWithRetries(peer, program)
+  }
+
+  #canSpareMember(): boolean {
+    return this.#members().length - this.leaving.size > membersLeast
   }
 
   #rejoin(peer: SimulatedPeer<P>): void {
@@ -286,15 +317,20 @@ export class Faults<P extends Leaving> {
 
   /** Destroys a machine, and has another member forget it later. */
   #loseMachine(peer: SimulatedPeer<P>): void {
-    if (!this.mayLose(peer) || this.leaving.has(peer)) return
-    if (this.#members().length - this.leaving.size <= 3) return
+    if (!this.mayLose(peer) || this.leaving.has(peer) || !this.#canSpareMember()) return
+
     this.#history.event(`${peer.name} is lost`)
     this.#cluster.crash(peer, { power: true })
     this.#clients.abandon(peer)
+
+    this.#markLost(peer)
+    this.#scheduleForget(peer, this.#between(2_000, 15_000))
+  }
+
+  #markLost(peer: SimulatedPeer<P>): void {
     this.gone.add(peer)
     this.wiped.add(peer.name)
     this.#lost.add(peer)
-    this.#scheduleForget(peer, this.#between(2_000, 15_000))
   }
 
   /**
@@ -303,21 +339,19 @@ export class Faults<P extends Leaving> {
    */
   forgetLiving(first: SimulatedPeer<P>): void {
     const members = this.#members()
-    if (this.wiped.size > 0 || this.leaving.size > 0 || members.length < 3 + lossesMost || this.gone.has(first)) return
-    const side = [
-      first,
-      pick(
-        this.#random,
-        members.filter((peer) => peer !== first),
-      ),
-    ]
+    const isUndisturbed = this.wiped.size === 0 && this.leaving.size === 0
+    const isLargeEnough = members.length >= membersLeast + lossesMost
+    if (!isUndisturbed || !isLargeEnough || this.gone.has(first)) return
+
+    const others = members.filter((peer) => peer !== first)
+    const side = [first, pick(this.#random, others)]
     this.#history.event(`${side.map(({ name }) => name).join(' ')} are cut off and presumed lost`)
     this.#cluster.partition(side)
+
     for (const peer of side) {
-      this.gone.add(peer)
-      this.wiped.add(peer.name)
-      this.#lost.add(peer)
+      this.#markLost(peer)
       this.#scheduleForget(peer, this.#between(500, 5_000))
+
       this.#pendingChanges++
       this.#later(this.#between(15_000, 40_000), () => {
         this.#pendingChanges--
@@ -333,12 +367,18 @@ export class Faults<P extends Leaving> {
   }
 
   #tellToForget(lost: SimulatedPeer<P>): void {
-    const [teller] = this.#cluster.running().filter((peer) => !this.gone.has(peer) && !peer.run!.clock.asleep)
-    if (!teller) return void this.#later(1_000, () => this.#tellToForget(lost))
-    this.#history.event(`${teller.name} forgets ${lost.name}`)
-    const told = teller.run!.program!.forget(lost.peer)
-    const settled = () => void this.#pendingChanges--
-    void told.then(settled, (error) => {
+    const member = this.#cluster.running().find((peer) => !this.gone.has(peer) && !peer.run!.clock.asleep)
+    if (!member) {
+      this.#later(1_000, () => this.#tellToForget(lost))
+      return
+    }
+
+    this.#history.event(`${member.name} forgets ${lost.name}`)
+    const forgetting = member.run!.program!.forget(lost.peer)
+    const settled = (): void => {
+      this.#pendingChanges--
+    }
+    void forgetting.then(settled, (error) => {
       if (codeOf(error) === 'MEMBER_UNKNOWN') settled()
       else this.#later(1_000, () => this.#tellToForget(lost))
     })
@@ -356,15 +396,18 @@ export class Faults<P extends Leaving> {
 
   #wipe(peer: SimulatedPeer<P>): void {
     if (!this.mayLose(peer)) return
+
     const awayMs = this.#between(500, 10_000)
     this.#history.event(`${peer.name} loses its disk, and is back after ${seconds(awayMs)} s`)
     this.#cluster.wipe(peer)
+
     // The cluster's founder was never invited, so give it the other members' addresses now. With an empty home
     // directory and no invite, it would start a new cluster of one.
-    if (peer.invitedBy.length === 0)
-      peer.invitedBy = this.#members().flatMap((other) =>
-        other === peer ? [] : [`${other.machine.address}/p2p/${other.peer}`],
-      )
+    if (peer.invitedBy.length === 0) {
+      const others = this.#members().filter((other) => other !== peer)
+      peer.invitedBy = others.map((other) => `${other.machine.address}/p2p/${other.peer}`)
+    }
+
     this.#clients.abandon(peer)
     this.wiped.add(peer.name)
     this.#later(awayMs, () => this.start(peer))
@@ -373,6 +416,7 @@ export class Faults<P extends Leaving> {
   /** Starts a stopped peer, unless it has left or was forgotten. */
   start(peer: SimulatedPeer<P>): void {
     if (peer.run || this.gone.has(peer)) return
+
     this.leaving.delete(peer)
     this.#history.event(`${peer.name} starts`)
     void this.#cluster.start(peer).catch((error: unknown) => {

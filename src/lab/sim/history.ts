@@ -57,6 +57,8 @@ export class RunHistory<O extends OperationBase> {
   }
 }
 
+const findingsShownMax = 20
+
 /**
  * Formats a failed run: the findings, then a timeline that merges the faults with the relevant operations in `lines`.
  */
@@ -70,17 +72,16 @@ export function failureReportOf(
     ...lines,
   ]
   timeline.sort((a, b) => a.atMs - b.atMs)
-  const most = 20
-  return [
-    ...findings.slice(0, most).map(({ checker, sentence }) => `${checker}: ${sentence}`),
-    ...(findings.length > most ? [`and ${findings.length - most} more`] : []),
-    ...timeline.map(({ line }) => line),
-  ]
+
+  const shown = findings.slice(0, findingsShownMax).map(({ checker, sentence }) => `${checker}: ${sentence}`)
+  if (findings.length > findingsShownMax) shown.push(`and ${findings.length - findingsShownMax} more`)
+  return [...shown, ...timeline.map(({ line }) => line)]
 }
 
 /** When an operation began and ended. */
 export function spanOf({ startMs, endMs }: OperationBase): string {
-  return `${seconds(startMs)}-${Number.isFinite(endMs) ? seconds(endMs) : '…'}`
+  const end = Number.isFinite(endMs) ? seconds(endMs) : '…'
+  return `${seconds(startMs)}-${end}`
 }
 
 export function seconds(timeMs: number): string {

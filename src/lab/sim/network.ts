@@ -88,10 +88,14 @@ export class SimulatedNetwork implements Network, Host {
   }
 
   async connect(target: string | PeerInfo, options: Abortable = {}): Promise<PeerId> {
-    if (typeof target !== 'string') return (await this.#connectionTo(target, options)).other(this).self
+    if (typeof target !== 'string') {
+      const line = await this.#connectionTo(target, options)
+      return line.other(this).self
+    }
+
     const [address = '', peer] = target.split('/p2p/')
-    const known = peer === undefined ? undefined : (peer as PeerId)
-    return (await this.#dial(address, known, options)).other(this).self
+    const line = await this.#dial(address, peer as PeerId | undefined, options)
+    return line.other(this).self
   }
 
   async open(peer: PeerId | PeerInfo, protocols: string[], options: Abortable = {}): Promise<Channel> {
@@ -101,7 +105,8 @@ export class SimulatedNetwork implements Network, Host {
       return await this.#openOn(line, protocols, options)
     } catch (error) {
       if (options.signal?.aborted || line.isOpenAt(this)) throw error
-      return await this.#openOn(await this.#connectionTo(info, options), protocols, options)
+      const reconnected = await this.#connectionTo(info, options)
+      return await this.#openOn(reconnected, protocols, options)
     }
   }
 
@@ -147,9 +152,11 @@ export class SimulatedNetwork implements Network, Host {
   disconnect({ isTold }: { isTold: boolean }): void {
     if (this.machine.host === this) this.machine.host = undefined
     this.#fabric.leave(this, { isTold })
-    for (const peered of [...this.#connections.values()].flat()) {
-      for (const stream of peered.line.streams) stream.connectionClosed(this)
-      this.closed(peered.line)
+
+    const connections = [...this.#connections.values()].flat()
+    for (const { line } of connections) {
+      for (const stream of line.streams) stream.connectionClosed(this)
+      this.closed(line)
     }
   }
 
@@ -161,6 +168,7 @@ export class SimulatedNetwork implements Network, Host {
     this.#connected = undefined
     connections.push({ line, direction })
     this.#connections.set(other.self, connections)
+
     this.#book.set(other.self, [other.machine.address])
     if (connections.length === 1) this.#emit({ peer: other.self, connected: true })
   }
@@ -168,9 +176,15 @@ export class SimulatedNetwork implements Network, Host {
   closed(line: SimulatedConnection): void {
     const peer = line.other(this).self
     this.#connected = undefined
-    const left = (this.#connections.get(peer) ?? []).filter((peered) => peered.line !== line)
-    if (left.length > 0) this.#connections.set(peer, left)
-    else if (this.#connections.delete(peer)) this.#emit({ peer, connected: false })
+
+    const remaining = (this.#connections.get(peer) ?? []).filter((connection) => connection.line !== line)
+    if (remaining.length > 0) {
+      this.#connections.set(peer, remaining)
+      return
+    }
+
+    const wasConnected = this.#connections.delete(peer)
+    if (wasConnected) this.#emit({ peer, connected: false })
   }
 
   accepts(protocol: string): boolean {
@@ -186,6 +200,7 @@ export class SimulatedNetwork implements Network, Host {
       channel.abort(new Error('too many streams'))
       return
     }
+
     handler.handle(channel).catch((error: unknown) => {
       channel.abort(error instanceof Error ? error : new Error(String(error)))
     })
@@ -201,8 +216,10 @@ export class SimulatedNetwork implements Network, Host {
     options.signal?.throwIfAborted()
     await this.#requireRunning()
     if (peer === this.self) throw new SimError('DIAL_FAILED', `${peer} is this peer itself`)
+
     const open = this.#connections.get(peer)?.[0]
     if (open) return open.line
+
     const tried = [...new Set([...addresses.map(withoutPeerId), ...(this.#book.get(peer) ?? [])])]
     let failure: unknown = new SimError('DIAL_FAILED', `no address of ${peer} is known`, { retryable: true })
     for (const address of tried) {
@@ -219,6 +236,7 @@ export class SimulatedNetwork implements Network, Host {
   /** Concurrent dials of one address share one attempt. */
   async #dial(address: string, peer: PeerId | undefined, { signal }: Abortable): Promise<SimulatedConnection> {
     await this.#requireRunning()
+
     const key = `${address} ${peer ?? ''}`
     let dial = this.#dials.get(key)
     if (!dial) {
@@ -232,6 +250,7 @@ export class SimulatedNetwork implements Network, Host {
       dial.then(forget, forget)
       this.#dials.set(key, dial)
     }
+
     return await abortable(dial, signal)
   }
 
@@ -239,6 +258,7 @@ export class SimulatedNetwork implements Network, Host {
     const peer = line.other(this).self
     const what = `opening a stream to ${peer}`
     const opening = SimulatedStream.open(line, this, protocols)
+
     try {
       const stream = await withDeadline(this.clock, times.dialMs, what, () => opening, options)
       if (stream) return stream.endOf(this)

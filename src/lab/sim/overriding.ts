@@ -4,7 +4,8 @@
 export function overriding<T extends object>(real: T, overrides: Partial<T>): T {
   return new Proxy(real, {
     get(_, key) {
-      const value = Reflect.get(Object.hasOwn(overrides, key) ? overrides : real, key)
+      const source = Object.hasOwn(overrides, key) ? overrides : real
+      const value = Reflect.get(source, key)
       return typeof value === 'function' ? value.bind(real) : value
     },
   })

@@ -69,8 +69,12 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
     this.observe()
     for (let step = 0; step < steps; step++) {
       this.clients.step()
-      if (this.random.unit() * this.faultEverySteps < 1) this.faults.strike()
-      await this.cluster.time.run(-Math.log(1 - this.random.unit()) * this.stepMs)
+      const isFaultDue = this.random.unit() * this.faultEverySteps < 1
+      if (isFaultDue) this.faults.strike()
+
+      // Exponential pauses make the steps a Poisson process.
+      const pauseMs = -Math.log(1 - this.random.unit()) * this.stepMs
+      await this.cluster.time.run(pauseMs)
       this.observe()
     }
   }
@@ -94,7 +98,8 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
     limitMs: number,
   ): Promise<void> {
     let isDone = false
-    void Promise.allSettled(this.members().map((peer) => work(peer, peer.run!.program!))).then(() => {
+    const working = this.members().map((peer) => work(peer, peer.run!.program!))
+    void Promise.allSettled(working).then(() => {
       isDone = true
     })
     await this.cluster.time.run(limitMs, () => isDone)
@@ -111,8 +116,10 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
   unfinished({ mayStay = false } = {}): Finding[] {
     const down = this.cluster.peers.filter((peer) => !peer.run?.program && !this.faults.gone.has(peer))
     const leaving = mayStay ? [] : [...this.faults.leaving]
+
     this.judged.add('everybody comes back', this.cluster.peers.length - this.faults.gone.size)
     this.judged.add('leaving ends', mayStay ? 0 : this.faults.leavesBegun)
+
     return [
       ...down.map(({ name }) => ({ checker: 'everybody comes back', sentence: `${name} did not start again` })),
       ...leaving.map(({ name }) => ({ checker: 'leaving ends', sentence: `${name} could not leave` })),
@@ -138,6 +145,7 @@ export async function runModel<P extends Leaving, H extends RunHistory<Operation
     isVerbose ? lineLog('debug', (line) => log.push(`${seconds(cluster.time.nowMs)} ${peer} ${line}`)) : silentLog
   const cluster: Cluster<P> = new Cluster({ start: simulation.start, log: logOf }, { ...simulation.cluster, seed })
   const history = simulation.history(() => cluster.time.nowMs)
+
   let judged: Record<string, number> = {}
   const findings = await crashesIn(cluster, async () => {
     const model = simulation.model({ cluster, history, random: fork(random) })
@@ -145,11 +153,13 @@ export async function runModel<P extends Leaving, H extends RunHistory<Operation
     await startAll(cluster, model, peers)
     history.event(`${peers} peers are up`)
     await model.prepare()
+
     await model.work(steps)
     model.faults.heal()
     model.judged.add('every call ends', history.operations.length)
     return await model.judge()
   })
+
   const { digest, fired, nowMs } = cluster.time
   return { seed, findings, judged, history, digest, events: fired, simulatedMs: nowMs, log }
 }
@@ -170,6 +180,7 @@ async function crashesIn<P extends AsyncDisposable>(
   const findings: Finding[] = []
   const onRejection = (reason: unknown) => findings.push(crashed(reason))
   process.on('unhandledRejection', onRejection)
+
   try {
     findings.push(...(await run()))
   } catch (error) {

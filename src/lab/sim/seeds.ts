@@ -63,17 +63,21 @@ export async function runSeeds<R extends Outcome>(options: SeedsOptions<R>): Pro
     seconds: 0,
     failures: [],
   }
+
   for (let at = seed; at < seed + seeds; at++) {
     signal.throwIfAborted()
     const result = await run(at, { isVerbose: seeds === 1 })
     count(report, result)
     onResult?.(result)
+
     const nowMs = systemClock.monotonicMs()
     report.seconds = (nowMs - startMs) / 1000
     if (result.findings.length > 0) reportFailure(report, result, options)
-    if (nowMs - saidMs < progressEveryMs) continue
-    saidMs = nowMs
-    say(`ran ${report.seeds} of ${seeds} seeds, ${report.failures.length} failed`)
+
+    if (nowMs - saidMs >= progressEveryMs) {
+      saidMs = nowMs
+      say(`ran ${report.seeds} of ${seeds} seeds, ${report.failures.length} failed`)
+    }
   }
   return report
 }
@@ -96,7 +100,10 @@ function reportFailure<R extends Outcome>(
 ): void {
   const replay = replayOf(result.seed)
   report.failures.push({ seed: result.seed, findings: result.findings, replay })
-  const lines = report.failures.length === 1 ? [...storyOf(result), ...(seeds === 1 ? result.log : [])] : headOf(result)
+
+  const isFirst = report.failures.length === 1
+  const log = seeds === 1 ? result.log : []
+  const lines = isFirst ? [...storyOf(result), ...log] : headOf(result)
   for (const line of lines) say(line)
   say(`seed ${result.seed} failed; run it again with: ${replay}`)
 }

@@ -97,21 +97,26 @@ async function measure(
   const emptyBytes = gauge.memoryBytes()
   const cluster = new Cluster({ start, log: () => silentLog }, { seed, zones })
   const { time } = cluster
+  const until = (limitMs: number, isDone: () => boolean) => pollUntil({ cluster, signal }, limitMs, isDone)
+  const isJoined = () => new Set(cluster.running().map((peer) => programOf(peer).epoch())).size === 1
+
+  // All members but the last join in waves.
   await cluster.startAll([cluster.add()])
   while (cluster.peers.length < members - 1) {
     signal.throwIfAborted()
     await cluster.startAll(newcomers(cluster, members - 1))
   }
-  const isJoined = () => new Set(cluster.running().map((peer) => programOf(peer).epoch())).size === 1
-  await until({ cluster, signal }, joinLimitMs, isJoined)
+  await until(joinLimitMs, isJoined)
   const joinedSeconds = time.nowMs / 1000
+
   await cluster.startAll(newcomers(cluster, members))
-  await until({ cluster, signal }, joinLimitMs, isJoined)
+  await until(joinLimitMs, isJoined)
   const lastJoinedSeconds = time.nowMs / 1000 - joinedSeconds
-  await until({ cluster, signal }, restLimitMs, () =>
-    cluster.running().every((peer) => programOf(peer).newsLeft() === 0),
-  )
+
+  await until(restLimitMs, () => cluster.running().every((peer) => programOf(peer).newsLeft() === 0))
   const restSeconds = time.nowMs / 1000
+
+  // Count the traffic at rest.
   const before = cluster.peers.map(({ machine }) => machine.sentBytes)
   const alarms = new Set<string>()
   let usedMs = 0
@@ -125,14 +130,17 @@ async function measure(
   const usedBytes = gauge.memoryBytes() - emptyBytes
   const rates = cluster.peers.map(({ machine }, index) => ((machine.sentBytes - before[index]!) / countedMs) * 1000)
   const lines = cluster.peers.map(({ run }) => [...cluster.fabric.connectionsOf(run!.network)].length)
+
+  // Time how long the others need to notice a loss.
   const lost = cluster.peers.at(-1)!
   cluster.crash(lost, { power: true })
   const lostMs = time.nowMs
   const dead = () => cluster.running().filter((peer) => programOf(peer).livenessOf(lost.peer) === 'dead').length
-  await until({ cluster, signal }, noticeLimitMs, () => 2 * dead() >= members - 1)
+  await until(noticeLimitMs, () => 2 * dead() >= members - 1)
   const noticedByHalfSeconds = (time.nowMs - lostMs) / 1000
-  await until({ cluster, signal }, noticeLimitMs, () => dead() >= members - 1)
+  await until(noticeLimitMs, () => dead() >= members - 1)
   const noticedByAllSeconds = (time.nowMs - lostMs) / 1000
+
   for (const peer of cluster.peers) cluster.crash(peer, { power: true })
   return {
     members,
@@ -154,10 +162,10 @@ async function measure(
 
 /** Adds one wave of machines. The running members take turns as inviter, since real invites come from many machines. */
 function newcomers(cluster: Cluster<MemberProgram>, members: number): Peer[] {
-  const there = cluster.running()
-  return Array.from({ length: Math.min(wave, members - there.length) }, (_, index) => {
+  const inviters = cluster.running()
+  return Array.from({ length: Math.min(wave, members - inviters.length) }, (_, index) => {
     const added = cluster.add()
-    const { machine, peer } = there[index % there.length]!
+    const { machine, peer } = inviters[index % inviters.length]!
     added.invitedBy = [`${machine.address}/p2p/${peer}`]
     return added
   })
@@ -167,7 +175,7 @@ export function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length
 }
 
-async function until(
+async function pollUntil(
   { cluster, signal }: { cluster: Cluster<MemberProgram>; signal: AbortSignal },
   limitMs: number,
   isDone: () => boolean,
@@ -179,11 +187,10 @@ async function until(
 }
 
 function alarmsOf(peers: readonly Peer[]): string[] {
-  return peers.flatMap((peer) =>
-    programOf(peer)
-      .notAlive()
-      .map((other) => `${peer.name} of ${other}`),
-  )
+  return peers.flatMap((peer) => {
+    const doubted = programOf(peer).notAlive()
+    return doubted.map((other) => `${peer.name} of ${other}`)
+  })
 }
 
 function programOf(peer: Peer): MemberProgram {
