@@ -1,4 +1,4 @@
-// A feed of linked records with two writers. Each post links to the one before it, and a name points at the newest.
+// A feed of DAG nodes with two writers. Each post links to the one before it, and a name points at the newest.
 // Compare-and-set keeps the writers from losing each other's posts. In a project of your own, import from 'potluck'.
 import { CID } from 'multiformats/cid'
 import { createPeer, type Peer, PotluckError } from '../src/index.ts'

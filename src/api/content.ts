@@ -87,7 +87,7 @@ export type Entry = TypeOf<typeof entry>
 
 const stat = object({
   cid: text(),
-  type: word(['file', 'directory', 'symlink', 'node'], '`node` is anything that is not UnixFS, such as a record'),
+  type: word(['file', 'directory', 'symlink', 'node'], '`node` is anything that is not UnixFS, such as DAG-CBOR'),
   size: nullable(count(), 'content bytes; null for directories and nodes'),
   local: flag('every block is on this machine'),
 })

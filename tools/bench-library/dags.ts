@@ -1,4 +1,4 @@
-// DAGs that change a little with each new root: a chain of records, and a tree in which one leaf is replaced.
+// DAGs that change a little with each new root: a chain of nodes, and a tree in which one leaf is replaced.
 import { randomBytes, randomInt } from 'node:crypto'
 import * as cbor from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'

@@ -1,4 +1,4 @@
-// Measures the library: beside Helia, with many records, and with new roots over old DAGs. It prints the tables of
+// Measures the library: beside Helia, with many pins, and with new roots over old DAGs. It prints the tables of
 // docs/reference/performance.md. Run it after `npm run build`:
 //   npm run bench:library -- [helia] [records] [roots] [--records 0,2000,20000] [--chain 100,3000] [--tree 100,5000]
 import { execFileSync } from 'node:child_process'

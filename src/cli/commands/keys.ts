@@ -16,7 +16,7 @@ export const registerKeys: Register = (parent) => {
       ['--read-only', 'allow only reading'],
       ['--append-only', 'allow adding objects over S3, but not replacing or deleting them'],
       ['--admin', 'allow bypassing governance mode and lifting legal holds; the key works only on this machine'],
-      ['--api', 'also allow metrics, content, records, pins and names through the api.remote listener'],
+      ['--api', 'also allow metrics, content, DAG nodes, pins and names through the api.remote listener'],
     ],
     examples: [
       'potluck key create backup',

@@ -114,7 +114,7 @@ export interface Peer extends Inherited {
   readonly dag: {
     /** Stores a value as DAG-CBOR, and pins it with everything that its `CID` objects link to. */
     put(value: unknown, options?: DagPutOptions): Promise<DagStored>
-    /** A path selects a value inside the record, and follows links. `T` is not checked. */
+    /** A path selects a value inside the node, and follows links. `T` is not checked. */
     get<T = unknown>(ref: string | CID, options?: LongOptions): Promise<T>
   }
   readonly blockstore: Blockstore
