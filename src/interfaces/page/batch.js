@@ -23,7 +23,9 @@ export async function runBatch(operation, args, paths) {
   let total = { done: [], failed: [] }
   /** @type {Error | undefined} */
   let error
-  for (const files of splitByWeight(paths, (path) => Math.max(pathBytesMin, 3 * path.length + 3), requestBytes)) {
+  const weigh = (/** @type {string} */ path) => Math.max(pathBytesMin, 3 * path.length + 3)
+
+  for (const files of splitByWeight(paths, weigh, requestBytes)) {
     /** @type {BatchResult | undefined} */
     let result
     try {
@@ -31,8 +33,10 @@ export async function runBatch(operation, args, paths) {
     } catch (thrown) {
       error = /** @type {Error} */ (thrown)
     }
+
     result ??= { done: [], failed: files.map((file) => ({ file, message: error?.message ?? '' })) }
     total = { ...result, ...total, done: [...total.done, ...result.done], failed: [...total.failed, ...result.failed] }
   }
+
   return total
 }

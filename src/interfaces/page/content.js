@@ -32,6 +32,7 @@ export function addressOf({ folder, path = '', cid }, { download = false, format
     key: fileKey(),
   })
   for (const name of only) query.append('only', name)
+
   const names = [folder, ...path.split('/').filter(Boolean)]
   return `/file/${names.map((name) => encodeURIComponent(name.toWellFormed())).join('/')}?${query}`
 }
@@ -45,9 +46,9 @@ export async function textOf(file, { most = 200_000, signal } = {}) {
 /** Decodes as UTF-16 if there is a byte order mark, else as UTF-8, else as Windows-1252, which old files often use. */
 function decoded(bytes) {
   const [first, second] = bytes
-  const wide =
-    first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : undefined
-  if (wide) return new TextDecoder(wide).decode(bytes)
+  if (first === 0xff && second === 0xfe) return new TextDecoder('utf-16le').decode(bytes)
+  if (first === 0xfe && second === 0xff) return new TextDecoder('utf-16be').decode(bytes)
+
   try {
     // `stream` tolerates a character that is cut off at the end.
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true })

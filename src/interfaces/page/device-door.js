@@ -16,19 +16,25 @@ const codeInAddress = () => /^#pair=(.+)$/.exec(location.hash)?.[1]
  */
 export async function enterDevice() {
   // A pairing link that is opened in this tab changes only the fragment, so reload to use it.
-  addEventListener('hashchange', () => codeInAddress() && location.reload())
+  addEventListener('hashchange', () => {
+    if (codeInAddress()) location.reload()
+  })
+
   /** @type {(code?: string) => Promise<{ isIn: boolean, device?: object, refusal?: Refusal }>} */
   const attempt = (code) =>
     enterAsDevice(code).then(
       (device) => ({ isIn: true, device }),
       (refusal) => ({ isIn: false, refusal }),
     )
+
   const code = codeInAddress()
   const first = await attempt(code)
   if (!code) return first
+
   // Remove a used or refused code from the URL. After any other failure it stays, so that a reload retries it.
   if (!first.refusal || first.refusal.code === 'PAIRING_REFUSED') history.replaceState(null, '', '/#/')
   if (!first.refusal) return first
+
   const resumed = await attempt()
   if (!resumed.isIn) return first
   sayWrong({ message: `${sentence(first.refusal.message)} This device is still paired as before.` })
@@ -41,8 +47,10 @@ const titles = { PAIRING_REFUSED: 'This code does not work', TOKEN_INVALID: 'Thi
 /** @param {{ refusal?: Refusal }} props Without a refusal, the device was revoked while the page was open. */
 export function DeviceDoor({ refusal }) {
   useEffect(() => void dismissUploads(), [])
+
   const title = refusal ? titles[refusal.code] : 'This device is no longer paired'
   const revoked = 'Its access was revoked. Files that are in a folder stay there; unfinished uploads were not added.'
+
   return html`
     <main class="alone">
       <img src="/page/icon.svg" alt="" width="56" height="56" />

@@ -125,10 +125,14 @@ function specialWords({ id, kind, peerId, folder }) {
   const words = findingWords(folder ?? 'some data')
   // Another machine's problems have its peer ID as a prefix.
   const ownId = id.replace(`${peerId}/`, '')
+
+  const where = folder ?? 'a folder'
+  const [, unshareableAdvice] = words.unshareable
+  const [, heldAdvice] = words.held
   if (ownId.startsWith('off-site/')) return words.offSiteEnded
-  if (ownId.startsWith('stranded/'))
-    return [`Some files in ${folder ?? 'a folder'} have no copies`, words.unshareable[1]]
-  if (kind === 'rot' && ownId !== 'rot') return [`Some files in ${folder ?? 'a folder'} may be damaged`, words.held[1]]
+  if (ownId.startsWith('stranded/')) return [`Some files in ${where} have no copies`, unshareableAdvice]
+  if (kind === 'rot' && ownId !== 'rot') return [`Some files in ${where} may be damaged`, heldAdvice]
+
   return {
     'membership/self': words.excluded,
     'membership/open': openNetworkWords,
@@ -154,10 +158,14 @@ const openNetworkWords = [
 export function problemHeadline(problem, viewer) {
   const { id, kind, peerId, folder = 'a folder' } = problem
   const machine = peerId && peerId !== viewer.self ? viewer.nameOf(peerId) : 'this machine'
+
   const words = specialWords(problem) ?? problemWords(machine, folder)[kind]
   const [title, advice, command] = words ?? ['potluck needs your attention']
   const way = wayForProblem(problem, viewer)
-  if (!id.startsWith(`${peerId}/`)) return { title, advice, command, way, source: problem }
+
+  const isOfOtherMachine = id.startsWith(`${peerId}/`)
+  if (!isOfOtherMachine) return { title, advice, command, way, source: problem }
+
   return {
     title: title.includes(machine) ? title : `${machine}: ${title}`,
     advice: `Open the page on ${machine} to fix this.`,
@@ -183,6 +191,7 @@ function stepFor({ remedy }, { nameOf }) {
     addAgain: 'Add them again from a backup, unless a missing disk has them.',
     restoreVersion: 'Restore an earlier version, unless a backup or a missing disk has the newest one.',
   }
+
   return remedy && steps[remedy.action]
 }
 
@@ -193,18 +202,22 @@ function stepFor({ remedy }, { nameOf }) {
  */
 function findingHeadline(alike, viewer) {
   const first = /** @type {Finding} */ (alike[0])
-  if (first.remedy?.action === 'makePrivate' && viewer.isPrivate(first.folder))
+  const isPlainNamesake = first.remedy?.action === 'makePrivate' && viewer.isPrivate(first.folder)
+  if (isPlainNamesake)
     return {
       title: `A second folder named ${first.folder} is not private`,
       advice: 'It gets no copy on storage machines. If it was added by mistake, remove it.',
       way: ['See the folders', to('folders')],
       source: first,
     }
+
   const more = new Set(alike.map(({ folder }) => folder)).size - 1
   const folders = first.folder && more > 0 ? `${first.folder} and ${counted(more, 'more folder')}` : first.folder
+
   /** @type {Record<string, Words>} */
   const words = findingWords(folders ?? 'some data')
   const [title, effect] = words[first.cause] ?? ['potluck needs your attention']
+
   const step = stepFor(first, viewer)
   const advice = step ? [effect, step].filter(Boolean).join(' ') : effect
   return { title, advice, way: wayForFinding(first, viewer), source: first }
@@ -221,17 +234,20 @@ export function headlinesOf({ problems = [], findings = [] }, viewer) {
   const urgent = problems.map((problem) => problemHeadline(problem, viewer))
   /** @type {Headline[]} */
   const notes = []
+
   const verdict = findings.find(({ level }) => level !== 'note')
-  const shown = findings.filter(
-    ({ level, cause }) => cause === verdict?.cause || !['pending', 'unknown'].includes(level),
-  )
+  const isUndecided = (/** @type {string} */ level) => level === 'pending' || level === 'unknown'
+  const shown = findings.filter(({ level, cause }) => cause === verdict?.cause || !isUndecided(level))
+
   for (const alike of groupBy(shown, ({ cause, level }) => `${cause} ${level}`).values()) {
     const headline = findingHeadline(alike, viewer)
     const same = urgent.find(({ title }) => title === headline.title)
+
     // On a merge, prefer the finding's advice and button. They come from its `remedy`, so they are more specific.
     if (same) Object.assign(same, { advice: headline.advice, way: headline.way ?? same.way })
     else if (alike[0]?.level === 'note') notes.push(headline)
     else urgent.push(headline)
   }
+
   return { urgent, notes }
 }

@@ -40,6 +40,7 @@ export class Pager {
   refreshSoon() {
     if (this.#isQueued) return
     this.#isQueued = true
+
     void this.#turn.then(() =>
       after(this.#restUntilMs - nowMs(), () => {
         this.#isQueued = false
@@ -51,6 +52,7 @@ export class Pager {
   more() {
     const { entries = [], total = 0 } = this.#listing ?? {}
     if (entries.length >= total || entries.length < this.#wanted) return
+
     this.#wanted = 2 * entries.length
     void this.refresh()
   }
@@ -71,6 +73,7 @@ export class Pager {
     const { entries: known = [], version } = this.#listing ?? {}
     const range = { offset: known.length, limit: Math.max(0, this.#wanted - known.length), version }
     const startMs = nowMs()
+
     try {
       /** @type {Listing} */
       const page = await ask('folder/browse', { ...this.#args, ...range }, { signal })
@@ -81,7 +84,9 @@ export class Pager {
       if (failure.code !== 'NO_PEER') this.#listing = undefined
       if (!signal.aborted) this.#onChange({ listing: this.#listing, failure })
     }
-    this.#restUntilMs = nowMs() + Math.min(10_000, 9 * (nowMs() - startMs))
+
+    const tookMs = nowMs() - startMs
+    this.#restUntilMs = nowMs() + Math.min(10_000, 9 * tookMs)
   }
 }
 
@@ -90,12 +95,13 @@ export class Pager {
  * @param {{ name: string, path: string[], order: Order, mark?: string }} place
  */
 export function useListing({ name, path, order, mark }) {
-  const [state, set] = useState(/** @type {State} */ ({}))
+  const [state, setState] = useState(/** @type {State} */ ({}))
   const file = path.join('/')
   const { pager, first } = useMemo(
-    () => ({ pager: new Pager({ name, file, ...order }, set), first: { mark } }),
+    () => ({ pager: new Pager({ name, file, ...order }, setState), first: { mark } }),
     [name, file, order.sort, order.descending],
   )
+
   useEffect(() => {
     void pager.refresh()
     return () => pager.close()
@@ -104,5 +110,6 @@ export function useListing({ name, path, order, mark }) {
     if (mark !== first.mark) pager.refreshSoon()
     first.mark = mark
   }, [mark])
+
   return { ...state, pager }
 }

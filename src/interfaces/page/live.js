@@ -27,6 +27,7 @@ export function useLive(pick) {
   const [, draw] = useState(0)
   const latest = useRef()
   latest.current = { pick, picked: pick(state) }
+
   useEffect(() => {
     const listener = () => {
       const { pick, picked } = latest.current
@@ -36,6 +37,7 @@ export function useLive(pick) {
     listener()
     return () => listeners.delete(listener)
   }, [])
+
   return latest.current.picked
 }
 
@@ -50,8 +52,8 @@ export const useIsConnected = () => useLive((live) => live.link === 'live')
 
 /** The current time, with a new render every `everyMs`. Used for texts such as `3 minutes ago`, and for polling. */
 export function useNow(everyMs = 30_000) {
-  const [now, set] = useState(nowMs)
-  useEffect(() => after(everyMs, () => set(nowMs())), [now])
+  const [now, setNow] = useState(nowMs)
+  useEffect(() => after(everyMs, () => setNow(nowMs())), [now])
   return now
 }
 
@@ -80,6 +82,7 @@ function disconnect() {
 function connect() {
   disconnect()
   source = new EventSource(`/api/v1/events?${new URLSearchParams({ pass: pass(), since })}`)
+
   for (const topic of ['status', 'members', 'folders', 'traffic'])
     source.addEventListener(topic, ({ data, lastEventId }) => {
       since = lastEventId
@@ -111,13 +114,15 @@ function resetIdleTimer() {
  */
 async function onConnectionLost() {
   disconnect()
-  const again = document.hidden ? undefined : after(retryMs, connect)
+  const cancelReconnect = document.hidden ? undefined : after(retryMs, connect)
+
   const code = await ask(state.device ? 'status' : 'machines').then(
     () => undefined,
     (error) => error.code,
   )
   if (code !== 'TOKEN_INVALID') return change({ link: code === undefined ? state.link : 'lost' })
-  again?.()
+
+  cancelReconnect?.()
   disconnect()
   change({ link: 'refused' })
 }

@@ -43,12 +43,15 @@ function Page({ isIn, refusal }) {
     query,
   } = usePlace()
   const link = useLive((live) => live.link)
-  const view = views.find((one) => one.name === name) ?? views[0]
+  const view = views.find((listed) => listed.name === name) ?? views[0]
   useLayoutEffect(() => scrollTo(0, 0), [view])
   const [failure] = useErrorBoundary((error) => console.error(error))
+
+  const isSignedOut = !isIn || link === 'refused'
   if (failure) return html`<${Outdated} />`
-  if (isDevicePage && (!isIn || link === 'refused')) return html`<${DeviceDoor} refusal=${refusal} />`
-  if (!isIn || link === 'refused') return html`<${SignedOut} refusal=${refusal} />`
+  if (isSignedOut && isDevicePage) return html`<${DeviceDoor} refusal=${refusal} />`
+  if (isSignedOut) return html`<${SignedOut} refusal=${refusal} />`
+
   return html`<${Frame} views=${views} view=${view}><${view.View} names=${names} query=${query} /><//>`
 }
 
@@ -73,8 +76,11 @@ const Outdated = () => html`
 `
 
 // Stop the browser from leaving the page to open a file that is dropped outside a drop target.
-for (const type of ['dragover', 'drop'])
-  addEventListener(type, (event) => event.dataTransfer.types.includes('Files') && event.preventDefault())
+for (const type of ['dragover', 'drop']) {
+  addEventListener(type, (event) => {
+    if (event.dataTransfer.types.includes('Files')) event.preventDefault()
+  })
+}
 
 async function enterOwner() {
   const refusal = await enter().then(

@@ -19,6 +19,7 @@ export const pass = () => localStorage.getItem(storedPass) ?? ''
 export async function enter() {
   const key = /^#open=([\w-]+)$/.exec(location.hash)?.[1]
   if (!key) return
+
   history.replaceState(null, '', '/#/')
   const response = await send('/session', { headers: json, body: JSON.stringify({ key }) })
   localStorage.setItem(storedPass, (await response.json()).pass)
@@ -45,9 +46,11 @@ async function send(path, { headers, ...options }) {
   const response = await fetch(path, request).catch((error) => {
     throw options.signal?.aborted ? options.signal.reason : unreached(error)
   })
+
   const warning = response.headers.get('x-potluck-warning')
   if (response.ok && warning) sayWrong({ message: `Check this value: ${decodeURIComponent(warning)}` })
   if (response.ok) return response
+
   const { error } = await response.json().catch(() => ({}))
   throw new PeerError(error ?? { code: 'INTERNAL', message: `potluck answered ${response.status}` })
 }
@@ -67,7 +70,7 @@ const gapCodes = ['QUORUM_UNAVAILABLE', 'PINS_UNREACHED', 'FOLDER_INCOMPLETE']
 /** Like `ask`, for a listing. If it is incomplete, this returns the entries that were found, and shows the reason. */
 export async function askList(operation, args = {}, { signal } = {}) {
   const found = []
-  await follow(operation, args, { signal, onResult: (one) => found.push(one) }).catch((error) => {
+  await follow(operation, args, { signal, onResult: (entry) => found.push(entry) }).catch((error) => {
     if (found.length === 0 || !gapCodes.includes(error.code)) throw error
     sayWrong(error)
   })
@@ -83,6 +86,7 @@ export async function load(address, { most, signal }) {
 /** Like `ask`, for long operations: streams to `onProgress` and `onResult`, and returns the last result. */
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
   const response = await send(`/api/v1/${operation}`, { headers: json, body: JSON.stringify(args), signal })
+
   let text = ''
   let last
   const take = (line) => {
@@ -90,9 +94,11 @@ export async function follow(operation, args = {}, { signal, onProgress, onResul
     const { progress, result, error } = JSON.parse(line)
     if (error) throw new PeerError(error)
     if (progress) return onProgress?.(progress)
+
     last = result
     onResult?.(result)
   }
+
   // Safari before 27 cannot iterate over a stream.
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
   for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
@@ -100,6 +106,7 @@ export async function follow(operation, args = {}, { signal, onProgress, onResul
     text = lines.pop()
     for (const line of lines) take(line)
   }
+
   take(text)
   return last
 }

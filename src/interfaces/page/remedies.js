@@ -14,8 +14,10 @@ import { to } from './place.js'
 const machines = ['See the machines', to('machines')]
 /** @type {Way} */
 const keys = ['See the access keys', to('devices')]
-/** @type {(folder: string | undefined) => Way | undefined} */
-const toFolder = (folder) => (folder === undefined ? undefined : [`Open ${folder}`, to('folders', folder)])
+/** @type {Way} */
+const settings = ['Open the settings', to('settings')]
+/** @type {(folder: string) => Way} */
+const toFolder = (folder) => [`Open ${folder}`, to('folders', folder)]
 
 /**
  * @param {import('../../api/alerts.ts').ProblemInfo} problem
@@ -23,18 +25,19 @@ const toFolder = (folder) => (folder === undefined ? undefined : [`Open ${folder
  * @returns {Way | undefined}
  */
 export function wayForProblem({ id, kind, peerId, folder }, { self, isAdmin, nameOf }) {
-  if (id === 'membership/open') return ['Open the settings', to('settings')]
+  if (id === 'membership/open') return settings
   if (kind === 'absent' && peerId && isAdmin) return [`Forget ${nameOf(peerId)} …`, to('machines', peerId, 'forget')]
   if (kind === 'kit') return ['See the recovery kits', to('home', 'kits')]
   if (kind === 'key') return keys
   if (['absent', 'membership', 'majority', 'isolated', 'upgrade'].includes(kind)) return machines
+
   // Another machine's disks and directories can be managed only in its own page.
-  if (peerId !== undefined && peerId !== self && kind !== 'mass-change') return machines
-  if (kind === 'copies' || kind === 'lost') return toFolder(folder) ?? machines
-  return (
-    toFolder(folder) ??
-    (['disk', 'space', 'capacity', 'certificate'].includes(kind) ? ['Open the settings', to('settings')] : undefined)
-  )
+  const isElsewhere = peerId !== undefined && peerId !== self
+  if (isElsewhere && kind !== 'mass-change') return machines
+
+  if (folder !== undefined) return toFolder(folder)
+  if (kind === 'copies' || kind === 'lost') return machines
+  return ['disk', 'space', 'capacity', 'certificate'].includes(kind) ? settings : undefined
 }
 
 /**
@@ -63,6 +66,7 @@ export function wayForFinding({ remedy, folder, subject }, { isAdmin }) {
     case 'inspect':
       return machines
     default:
-      return toFolder(folder) ?? (subject === 'versions' ? undefined : machines)
+      if (folder !== undefined) return toFolder(folder)
+      return subject === 'versions' ? undefined : machines
   }
 }

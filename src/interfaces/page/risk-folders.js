@@ -11,15 +11,19 @@
  */
 export function fatesOf({ folders = [], findings }) {
   const names = new Set([...findings.flatMap(({ folder }) => folder ?? []), ...folders.map(({ name }) => name)])
-  const general = new Set(findings.flatMap(({ folder, kind }) => (folder === undefined ? kind : [])))
+  const generalKinds = new Set(findings.filter(({ folder }) => folder === undefined).map(({ kind }) => kind))
+
   return Array.from(names, (name) => {
     const own = findings.filter(({ folder }) => folder === name)
     const named = folders.filter((folder) => folder.name === name)
     const holders = [...new Set(named.flatMap((folder) => folder.holders))]
     const isComplete = holders.length > 0 && named.every(({ complete }) => complete)
+
     // An `unchecked` finding that names no folder puts every folder in doubt. A `records` finding does so only for
     // plain folders.
-    const isDoubted = general.has('unchecked') || (general.has('records') && named.some((folder) => !folder.private))
+    const isPlain = named.some((folder) => !folder.private)
+    const isDoubted = generalKinds.has('unchecked') || (generalKinds.has('records') && isPlain)
+
     return { name, holders, findings: own, fate: fateOf(own, { isComplete, isDoubted }) }
   })
 }
@@ -33,6 +37,7 @@ function fateOf(findings, { isComplete, isDoubted }) {
   const losses = findings.filter(({ severity }) => severity === 'loss')
   if (losses.length > 0) return losses.some(({ kind }) => kind === 'soleReader') ? 'locked' : 'loss'
   if (isDoubted || findings.some(({ severity }) => severity === 'unknown')) return 'unknown'
+
   // No loss was found although no complete copy survives: the folder is empty, or the lost machines store none of its
   // content.
   if (!isComplete) return 'unaffected'

@@ -31,22 +31,27 @@ const addZone = {
  * @param {boolean} [isZone]
  * @returns {Description}
  */
-export function describeFinding({ kind, severity, folder, count, bytes, obstacles, kits, unreadable }, isZone = false) {
-  const [elsewhere, addOne] = isZone ? ['in another zone', addZone] : ['on another machine', addMachine]
-  const amount = (/** @type {string} */ word) => `${counted(count, word)}${bytes > 0 ? ` (${sizeText(bytes)})` : ''}`
-  const lack = `with no ${severity === 'loss' ? '' : 'proven '}copy ${elsewhere}`
+export function describeFinding(finding, isZone = false) {
+  const { kind, severity, folder, count, bytes, obstacles, unreadable } = finding
+
+  const size = bytes > 0 ? ` (${sizeText(bytes)})` : ''
+  const amount = (/** @type {string} */ word) => `${counted(count, word)}${size}`
+  const elsewhere = isZone ? 'in another zone' : 'on another machine'
+  const lack = severity === 'loss' ? `with no copy ${elsewhere}` : `with no proven copy ${elsewhere}`
+
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
   const isPlain = folder !== undefined && obstacles.some(({ reason }) => reason === 'plain')
   const link = isPlain ? [`Make ${folder} private …`, to('home', 'private', folder)] : seeMachines
+  const addOne = isZone ? addZone : addMachine
   const remedy = hasCandidate ? { link } : addOne
-  const open = folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] }
+  const open = openFolder(folder)
+
+  const unreadableFiles = {
+    title: `${amount('file')} cannot be read even now`,
+    ...(!hasCandidate && { advice: 'Add them again from a backup, unless a missing disk has them.' }),
+  }
   const descriptions = {
-    files: unreadable
-      ? {
-          title: `${amount('file')} cannot be read even now`,
-          ...(!hasCandidate && { advice: 'Add them again from a backup, unless a missing disk has them.' }),
-        }
-      : { title: `${amount('file')} ${lack}`, ...remedy },
+    files: unreadable ? unreadableFiles : { title: `${amount('file')} ${lack}`, ...remedy },
     versions: { title: `${amount('earlier version')} ${lack}`, ...remedy },
     pins: { title: `${amount('pin')} ${lack}`, ...remedy },
     names: { title: `${amount('name')} ${lack}`, ...remedy },
@@ -79,26 +84,48 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
       ...open,
     },
     records: { title: 'The list of where your data is stored may be lost', ...addOne },
-    soleReader: {
-      title:
-        severity === 'unknown'
-          ? 'No other reader of this private folder is online'
-          : `No ${isZone ? 'machine in another zone' : 'other machine'} can read this private folder`,
-      advice: kits
-        ? `The recovery kit ${kits.join(' or ')} brings it back. Keep the printed kit outside your house.`
-        : `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
-      ...(severity === 'loss' ? { link: ['Print a recovery kit', to('home', 'kits')] } : open),
-    },
+    soleReader: soleReader(finding, isZone),
     soleAdmin: soleAdmin(severity, isZone),
     unchecked: { title: 'Not everything could be checked' },
-    remote: {
-      title: isZone
-        ? 'Other machines in the house may have more data that would be lost'
-        : 'That machine’s disks and private folders cannot be checked from here',
-      ...(obstacles.length === 0 && { advice: `Open this view on ${isZone ? 'one of them' : 'that machine'}.` }),
-    },
+    remote: remote(finding, isZone),
   }
+
   return /** @type {Description} */ (descriptions[kind])
+}
+
+/** @param {string | undefined} folder */
+const openFolder = (folder) => (folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] })
+
+/**
+ * @param {RiskFinding} finding
+ * @param {boolean} isZone
+ */
+function soleReader({ severity, folder, kits }, isZone) {
+  const others = isZone ? 'machine in another zone' : 'other machine'
+  const title =
+    severity === 'unknown'
+      ? 'No other reader of this private folder is online'
+      : `No ${others} can read this private folder`
+  const advice = kits
+    ? `The recovery kit ${kits.join(' or ')} brings it back. Keep the printed kit outside your house.`
+    : `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`
+
+  if (severity === 'loss') return { title, advice, link: ['Print a recovery kit', to('home', 'kits')] }
+  return { title, advice, ...openFolder(folder) }
+}
+
+/**
+ * @param {RiskFinding} finding
+ * @param {boolean} isZone
+ */
+function remote({ obstacles }, isZone) {
+  const title = isZone
+    ? 'Other machines in the house may have more data that would be lost'
+    : 'That machine’s disks and private folders cannot be checked from here'
+  if (obstacles.length > 0) return { title }
+
+  const where = isZone ? 'one of them' : 'that machine'
+  return { title, advice: `Open this view on ${where}.` }
 }
 
 /**
@@ -106,13 +133,10 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
  * @param {boolean} isZone
  */
 function soleAdmin(severity, isZone) {
+  const lossTitle = isZone ? 'All admin machines would be lost' : 'The only admin machine would be lost'
+
   return {
-    title:
-      severity === 'unknown'
-        ? 'No other admin is online'
-        : isZone
-          ? 'All admin machines would be lost'
-          : 'The only admin machine would be lost',
+    title: severity === 'unknown' ? 'No other admin is online' : lossTitle,
     advice: 'Nobody could add or remove machines or change roles any more. Make another machine of your own an admin.',
     link: seeMachines,
   }

@@ -10,10 +10,11 @@ export function toggled(selected, { names, name, anchor = name }) {
   const from = names.indexOf(anchor)
   const to = names.indexOf(name)
   const range = from < 0 || to < 0 ? [name] : names.slice(Math.min(from, to), Math.max(from, to) + 1)
+
   const next = new Set(selected)
-  for (const one of range) {
-    if (selected.has(name)) next.delete(one)
-    else next.add(one)
+  for (const inRange of range) {
+    if (selected.has(name)) next.delete(inRange)
+    else next.add(inRange)
   }
   return next
 }

@@ -12,6 +12,7 @@ let isDrawn = true
 function changed() {
   keepAwake(queue?.isOver === false)
   if (!isDrawn) return
+
   isDrawn = false
   requestAnimationFrame(() => {
     isDrawn = true
@@ -32,6 +33,7 @@ export function useUploads() {
 /** Uploads `files`, each `{ path, file }`, to the directory that the path segments `names` identify in `folder`. */
 export function uploadTo([folder, ...names], files) {
   if (files.length === 0) return
+
   if (!queue || queue.placed.length === queue.files) queue = new UploadQueue(changed)
   queue.add(
     files.map(({ path, file }) => {
@@ -65,20 +67,23 @@ export const chosenFiles = (list) => [...list].map((file) => ({ path: file.webki
 export async function droppedFiles({ items }) {
   const entries = [...items].flatMap((item) => item.webkitGetAsEntry?.() ?? [])
   const files = []
-  for (let entry = entries.pop(); entry; entry = entries.pop()) {
-    const one = entry
-    if (one.isFile) {
-      const file = await new Promise((resolve, reject) => one.file(resolve, reject))
-      files.push({ path: one.fullPath.slice(1), file })
+
+  while (entries.length > 0) {
+    const entry = entries.pop()
+    if (entry.isFile) {
+      const file = await new Promise((resolve, reject) => entry.file(resolve, reject))
+      files.push({ path: entry.fullPath.slice(1), file })
       continue
     }
-    const reader = one.createReader()
+
+    const reader = entry.createReader()
     // `readEntries` returns up to 100 entries per call, and an empty array at the end.
     for (;;) {
-      const some = await new Promise((resolve, reject) => reader.readEntries(resolve, reject))
-      if (some.length === 0) break
-      entries.push(...some)
+      const children = await new Promise((resolve, reject) => reader.readEntries(resolve, reject))
+      if (children.length === 0) break
+      entries.push(...children)
     }
   }
+
   return files
 }

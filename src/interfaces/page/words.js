@@ -6,13 +6,17 @@ const units = ['bytes', 'KB', 'MB', 'GB', 'TB', 'PB']
 export function sizeText(bytes) {
   let value = Math.max(0, bytes)
   let unit = 0
+
   // Switch to the next unit at 999.5, or rounding would give `1000 MB` instead of `1 GB`.
   while (value >= 999.5 && unit < units.length - 1) {
     value /= 1000
     unit++
   }
+
   if (value === 1 && unit === 0) return '1 byte'
-  return `${unit === 0 || value >= 10 ? Math.round(value) : value.toFixed(1).replace('.0', '')} ${units[unit]}`
+  const isWhole = unit === 0 || value >= 10
+  const number = isWhole ? Math.round(value) : value.toFixed(1).replace('.0', '')
+  return `${number} ${units[unit]}`
 }
 
 export const rateText = (bytesPerSecond) => `${sizeText(bytesPerSecond)}/s`
@@ -27,22 +31,24 @@ export function copiesText(replication) {
   if (state === 'safe' && groups === 0 && copies === 0) return undefined
   if (state === 'unknown') return 'copies cannot be checked now'
   if (state === 'unavailable') return 'some content is unavailable'
+
   const proven = copies === 0 ? 'no proven copy' : counted(copies, 'proven copy', 'proven copies')
   return copiesWithAway > copies ? `${proven}, ${copiesWithAway - copies} more offline` : proven
 }
 
-const steps = [
-  [60, 'second', 1],
-  [3600, 'minute', 60],
-  [86_400, 'hour', 3600],
-  [86_400 * 14, 'day', 86_400],
+const timeUnits = [
+  { word: 'second', seconds: 1, usedBelow: 60 },
+  { word: 'minute', seconds: 60, usedBelow: 3600 },
+  { word: 'hour', seconds: 3600, usedBelow: 86_400 },
+  { word: 'day', seconds: 86_400, usedBelow: 86_400 * 14 },
 ]
+const week = { word: 'week', seconds: 604_800 }
 
 /** A duration rounded to one unit, such as `3 minutes`. From 14 days on, the unit is weeks. */
 export function spanText(ms) {
   const seconds = Math.max(0, Math.round(ms / 1000))
-  const [, word, each] = steps.find(([below]) => seconds < below) ?? [0, 'week', 604_800]
-  return counted(Math.max(1, Math.round(seconds / each)), word)
+  const unit = timeUnits.find(({ usedBelow }) => seconds < usedBelow) ?? week
+  return counted(Math.max(1, Math.round(seconds / unit.seconds)), unit.word)
 }
 
 /**
@@ -74,6 +80,7 @@ export function dayText(at, nowMs) {
   const day = new Date(at)
   const today = new Date(nowMs)
   const yesterday = new Date(nowMs - 86_400_000)
+
   if (day.toDateString() === today.toDateString()) return 'Today'
   if (day.toDateString() === yesterday.toDateString()) return 'Yesterday'
   return day.getFullYear() === today.getFullYear() ? days.format(day) : dateText(at)

@@ -6,18 +6,25 @@ import { sentence } from '../words.js'
 
 /** `run` may return a promise. Other properties are passed to the button. */
 export function Act({ run, children, ...rest }) {
-  const [state, set] = useState({})
+  const [state, setState] = useState({})
   const isMounted = useRef(true)
-  useEffect(() => () => (isMounted.current = false), [])
+  useEffect(() => {
+    return () => {
+      isMounted.current = false
+    }
+  }, [])
+
   const press = async (event) => {
     event.preventDefault()
-    set({ isBusy: true })
+    setState({ isBusy: true })
+
     const failure = await Promise.resolve(run()).then(
       () => undefined,
       (error) => error,
     )
-    if (isMounted.current) set({ failure })
+    if (isMounted.current) setState({ failure })
   }
+
   return html`
     <button ...${rest} aria-busy=${state.isBusy ? 'true' : undefined} disabled=${state.isBusy || rest.disabled} onClick=${press}>
       ${children}

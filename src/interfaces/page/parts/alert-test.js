@@ -11,11 +11,13 @@ const names = { url: 'Alert address', heartbeat: 'Heartbeat', desktop: 'Desktop'
 const states = { sent: 'sent', off: 'off', unavailable: 'this machine has none', failed: 'failed' }
 
 export function AlertTest() {
-  const [channels, set] = useState(/** @type {Channels} */ ([]))
+  const [channels, setChannels] = useState(/** @type {Channels} */ ([]))
   const run = async () => {
-    set([])
-    set((await ask('alerts/test')).channels)
+    setChannels([])
+    const tested = await ask('alerts/test')
+    setChannels(tested.channels)
   }
+
   return html`
     <div class="buttons"><${Act} run=${run}>Send a test alert<//></div>
     <div role="status">

@@ -14,13 +14,17 @@ export function useAnswer(operation, args = {}) {
   const [round, setRound] = useState(0)
   const [answer, setAnswer] = useState(/** @type {{ value?: T, error?: Error, key?: string }} */ ({}))
   const key = JSON.stringify([operation, args, round])
+
   useEffect(() => {
     const left = new AbortController()
     ask(operation, args, left).then(
       (value) => setAnswer({ value, key }),
-      (error) => left.signal.aborted || setAnswer({ error, key }),
+      (error) => {
+        if (!left.signal.aborted) setAnswer({ error, key })
+      },
     )
     return () => left.abort()
   }, [key])
+
   return { ...answer, isLoading: answer.key !== key, reload: () => setRound((count) => count + 1) }
 }

@@ -15,6 +15,7 @@ export function Autostart() {
   /** @type {ReturnType<typeof useAnswer<import('../../../api/autostart.ts').ServiceStatus>>} */
   const { value: status, error, reload } = useAnswer('service/status')
   const [added, setAdded] = useState(/** @type {InstalledService | undefined} */ (undefined))
+
   if (error) return html`<p class="wrong" role="alert">${sentence(error.message)}</p>`
   if (!status) return html`<p class="quiet" role="status">Checking the service manager …</p>`
   if (!status.available)
@@ -22,17 +23,21 @@ export function Autostart() {
       potluck cannot set this up here, because this machine runs neither systemd nor launchd. Add <code>potluck start</code> to
       whatever starts programs on it. In a container, use its restart policy.
     </p>`
+
   const change = async () => {
     const result = await ask(status.enabled ? 'service/remove' : 'service/install')
     setAdded(status.enabled ? undefined : result)
     reload()
   }
+
+  const when = status.starts === 'boot' ? 'with this machine' : 'when you log in'
+
   return html`
     <div class="form">
       <p role="status">
         ${
           status.enabled
-            ? `potluck starts automatically ${status.starts === 'boot' ? 'with this machine' : 'when you log in'}.`
+            ? `potluck starts automatically ${when}.`
             : 'potluck does not start automatically. While it is not running, changes here get no copies.'
         }
       </p>

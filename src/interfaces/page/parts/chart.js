@@ -11,25 +11,27 @@ const dayOf = (seconds) => days.format(seconds * 1000)
 /** `points` are `[milliseconds since 1970, value]`, the oldest first; `text` makes a value readable. */
 export function Chart({ points, text, label }) {
   const place = useRef()
+
   useLayoutEffect(() => {
     let chart
     let isGone = false
     const dark = matchMedia('(prefers-color-scheme: dark)')
+
     const draw = async () => {
       const { default: Plot } = await import('uplot')
       if (isGone) return
+
       chart?.destroy()
       const { clientWidth: width } = place.current
-      chart = new Plot(
-        optionsOf({ width, text, style: getComputedStyle(place.current) }),
-        dataOf(points),
-        place.current,
-      )
+      const options = optionsOf({ width, text, style: getComputedStyle(place.current) })
+      chart = new Plot(options, dataOf(points), place.current)
     }
+
     const watcher = new ResizeObserver(() => chart?.setSize({ width: place.current.clientWidth, height }))
     watcher.observe(place.current)
     dark.addEventListener('change', draw)
     void draw()
+
     return () => {
       isGone = true
       watcher.disconnect()
@@ -37,6 +39,7 @@ export function Chart({ points, text, label }) {
       chart?.destroy()
     }
   }, [points])
+
   return html`<div class="chart" ref=${place} role="img" aria-label=${`${label}: ${text(points.at(-1)[1])} now`}></div>`
 }
 

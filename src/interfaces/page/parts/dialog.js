@@ -8,22 +8,28 @@ import { Icon } from './icon.js'
 export function Dialog({ title, onClose, wide, children }) {
   const dialog = useRef()
   const id = useId()
+
   // A layout effect, because the cleanup of `useEffect` runs a frame later and could then steal the user's focus.
   useLayoutEffect(() => {
     const { current } = dialog
     const before = document.activeElement
     current.showModal()
+
     return () => {
       current.close()
       before?.focus?.()
     }
   }, [])
+
   // Only a click on the backdrop has the dialog element as its target, because all content is in the inner element.
-  const closeOnBackdrop = (event) => event.target === dialog.current && onClose()
+  const closeOnBackdrop = (event) => {
+    if (event.target === dialog.current) onClose()
+  }
   const cancel = (event) => {
     event.preventDefault()
     onClose()
   }
+
   return html`
     <dialog ref=${dialog} class=${wide ? 'wide' : ''} aria-labelledby=${id} onMouseDown=${closeOnBackdrop} onCancel=${cancel}>
       <div class="inside">

@@ -19,31 +19,41 @@ export function DirectoryPicker({ needsChoice, onChange }) {
   const [place, setPlace] = useState(/** @type {Place | undefined} */ (undefined))
   const [typed, setTyped] = useState('')
   const [failure, setFailure] = useState('')
+
   // Counts the user's actions, so that a late answer does not replace what was typed or opened since.
   const actions = useRef(0)
+
   const open = (/** @type {string | undefined} */ path) => {
-    const action = ++actions.current
+    actions.current++
+    const action = actions.current
+
     ask('folder/places', { path }).then(
       (/** @type {Place} */ found) => {
         if (action !== actions.current) return setPlace((shown) => shown ?? found)
+
         setPlace(found)
         setTyped(found.path)
         setFailure('')
         if (path !== undefined || !needsChoice) onChange(found.path)
       },
-      (error) => action === actions.current && setFailure(error.message),
+      (error) => {
+        if (action === actions.current) setFailure(error.message)
+      },
     )
   }
   useLayoutEffect(() => open(undefined), [])
+
   const type = (/** @type {{ target: HTMLInputElement }} */ { target: { value } }) => {
     actions.current++
     setTyped(value)
     onChange(value === place?.path ? value : undefined)
   }
+
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault()
     if (typed !== '') open(typed)
   }
+
   return html`
     <div class="picker">
       <form onSubmit=${submit}>

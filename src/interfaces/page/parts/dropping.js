@@ -9,33 +9,44 @@ import { say, sayWrong } from './notice.js'
 const nowhere = 'Drop files on a folder, or open it first'
 
 export function Dropping() {
-  const [text, set] = useState()
+  const [text, setText] = useState()
+
   useLayoutEffect(() => {
     // Ignore drags that start within the page, such as of a thumbnail.
     let isOwn = false
     const listeners = {
-      dragstart: () => (isOwn = true),
-      dragend: () => (isOwn = false),
+      dragstart: () => {
+        isOwn = true
+      },
+      dragend: () => {
+        isOwn = false
+      },
       dragover: (event) => {
         if (isOwn || !hasFiles(event)) return
+
         const names = folderUnder(event)
-        set(names ? `Add to ${names.join(' / ')}` : nowhere)
+        setText(names ? `Add to ${names.join(' / ')}` : nowhere)
       },
       // This fires for every element. `relatedTarget` is null only when the pointer leaves the page.
-      dragleave: ({ relatedTarget }) => relatedTarget ?? set(undefined),
+      dragleave: ({ relatedTarget }) => {
+        if (!relatedTarget) setText(undefined)
+      },
       drop: (event) => {
-        set(undefined)
+        setText(undefined)
         if (isOwn || !hasFiles(event)) return
+
         const names = folderUnder(event)
         if (!names) return say(nowhere)
         droppedFiles(event.dataTransfer).then((files) => uploadTo(names, files), sayWrong)
       },
     }
+
     for (const [type, listener] of Object.entries(listeners)) addEventListener(type, listener)
     return () => {
       for (const [type, listener] of Object.entries(listeners)) removeEventListener(type, listener)
     }
   }, [])
+
   return text && html`<p class="dropping">${text}</p>`
 }
 

@@ -50,8 +50,15 @@ export function Choice({ legend, options, value, onChange }) {
     <fieldset class="options">
       <legend>${legend}</legend>
       ${options.map(
-        (one) =>
-          html`<${Option} key=${one.value} group=${group} label=${one.label} hint=${one.hint} checked=${one.value === value} onChange=${() => onChange(one.value)} />`,
+        (option) => html`
+          <${Option}
+            key=${option.value}
+            group=${group}
+            label=${option.label}
+            hint=${option.hint}
+            checked=${option.value === value}
+            onChange=${() => onChange(option.value)}
+          />`,
       )}
     </fieldset>
   `

@@ -18,13 +18,20 @@ function withoutTransfer({ why, behind }, members) {
   return isAlone(members) ? ['calm', 'Waiting'] : undefined
 }
 
+/** Returns the badge's CSS class and its text. */
+function badgeOf(folder, members) {
+  const { state, unwritten, held } = folder
+  if (state === 'syncing' && unwritten?.cause === 'full') return ['ill', 'Disk full']
+  if (held && state !== 'paused') return ['care', 'Held files']
+  if (state === 'syncing') return withoutTransfer(folder, members) ?? states.syncing
+  return states[state] ?? ['care', state]
+}
+
 /** `folder` is a result of `folder/status`. */
-export function FolderState({ folder: { state, why, behind, unwritten, held, massChanges } }) {
+export function FolderState({ folder }) {
   const members = useLive((live) => live.members) ?? []
-  if (massChanges) return html`<span class="state ill">Mass change</span>`
-  const isFull = state === 'syncing' && unwritten?.cause === 'full'
-  const pending = state === 'syncing' ? withoutTransfer({ why, behind }, members) : undefined
-  const usual = held && state !== 'paused' ? ['care', 'Held files'] : (pending ?? states[state] ?? ['care', state])
-  const [kind, text] = isFull ? ['ill', 'Disk full'] : usual
+  if (folder.massChanges) return html`<span class="state ill">Mass change</span>`
+
+  const [kind, text] = badgeOf(folder, members)
   return html`<span class=${`state ${kind}`}>${text}</span>`
 }

@@ -32,21 +32,25 @@ export function isMostlyPictures(entries) {
 export function Grid({ entries, onNearEnd, ...props }) {
   const list = useRef(/** @type {HTMLUListElement | null} */ (null))
   const [width, setWidth] = useState(0)
+
   useLayoutEffect(() => {
     const observer = new ResizeObserver(([entry]) => setWidth(entry?.contentRect.width ?? 0))
     if (list.current) observer.observe(list.current)
     return () => observer.disconnect()
   }, [])
+
   const columns = Math.max(columnsMin, Math.floor(width / tileWidthMin))
   const height = Math.round(width / columns)
   const count = Math.ceil(entries.length / columns)
   const [first = 0, last = 0] = useVisibleRows(list, { height, count, beyond: 1, onNearEnd })
+
   const style = {
     gridTemplateColumns: `repeat(${columns}, minmax(0, 1fr))`,
     gridAutoRows: `${height}px`,
     height: `${count * height}px`,
     paddingTop: `${first * height}px`,
   }
+
   return html`
     <ul ref=${list} class="photo-grid" aria-label="Files" style=${style}>
       ${entries.slice(first * columns, last * columns).map(
@@ -69,7 +73,9 @@ function Tile({ name, path, entry, hrefOf, selected, onToggle }) {
     ${src ? html`<${QueuedImage} key=${src} src=${src} alt=${entry.name} fallback=${caption} />` : caption}
     ${entry.conflict && html`<span class="state care">Conflict copy</span>`}
   `
+
   if (!selected) return html`<a class="tile" href=${hrefOf(entry)} title=${entry.name}>${content}</a>`
+
   const toggle = (/** @type {MouseEvent} */ event) => onToggle?.(entry.name, event)
   return html`
     <button class="tile" role="checkbox" aria-checked=${selected.has(entry.name)} aria-label=${entry.name} onClick=${toggle}>

@@ -14,6 +14,7 @@ export function useViewer() {
   const members = useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members) ?? []
   /** @type {import('../../../api/folders.ts').FolderInfo[]} */
   const folders = useLive((/** @type {{ folders?: object[] }} */ live) => live.folders) ?? []
+
   return {
     isPrivate: (name) => folders.some((folder) => folder.name === name && folder.private),
     self: members.find(({ self }) => self)?.peerId,
@@ -26,6 +27,7 @@ export function useViewer() {
 export function Advice({ advice, command, way, source, isMain }) {
   const viewer = useViewer()
   const needsPeerAdvice = advice === undefined
+
   return html`
     ${advice && html`<p>${advice}</p>`}
     ${command && html`<${Copy} text=${command} what="Command" />`}

@@ -13,7 +13,7 @@ const pollMs = 5_000
 
 /** @param {HiddenFolder[]} hidden */
 export function accessAdvice(hidden) {
-  const writers = [...new Set(hidden.flatMap((one) => one.writers))].join(' or ')
+  const writers = [...new Set(hidden.flatMap((folder) => folder.writers))].join(' or ')
   if (writers === '') return 'No machine is left that can grant access, so restore from your recovery kit.'
   if (hidden.every(({ granted }) => granted))
     return `Access is granted, and begins once this machine reaches ${writers}.`
@@ -24,7 +24,10 @@ export function HiddenFolders() {
   /** @type {ReturnType<typeof useAnswer<HiddenFolder[]>>} */
   const { value: hidden = [], isLoading, reload } = useAnswer('folder/hidden')
   const now = useNow(pollMs)
-  useEffect(() => void (isLoading || reload()), [now])
+  useEffect(() => {
+    if (!isLoading) reload()
+  }, [now])
+
   if (hidden.length === 0) return null
   return html`<p class="banner">
     Your cluster has ${counted(hidden.length, 'private folder')} that this machine cannot read. ${accessAdvice(hidden)}

@@ -16,33 +16,39 @@ const px = (length) => `${length}px`
  * with `count` rows.
  */
 export function useVisibleRows(list, { height, count, beyond, onNearEnd }) {
-  const [[first, last], set] = useState([0, 0])
+  const [[first, last], setRange] = useState([0, 0])
+
   // Use a layout effect so that the listeners are removed together with the list. `useEffect` cleans up a frame later,
   // and a scroll event in between would measure an element that is gone.
   useLayoutEffect(() => {
     if (height === 0) return
+
     const measure = () => {
       const { top } = list.current.getBoundingClientRect()
       const from = Math.max(0, Math.floor(-top / height) - beyond)
       const to = Math.max(1, Math.ceil((innerHeight - top) / height)) + beyond
-      set((now) => (now[0] === from && now[1] === to ? now : [from, to]))
+      setRange((range) => (range[0] === from && range[1] === to ? range : [from, to]))
     }
     measure()
+
     // The list also moves when something above it appears or disappears.
     const observer = new ResizeObserver(measure)
     observer.observe(document.body)
     addEventListener('scroll', measure, { passive: true })
     addEventListener('resize', measure)
+
     return () => {
       observer.disconnect()
       removeEventListener('scroll', measure)
       removeEventListener('resize', measure)
     }
   }, [height])
+
   const isNearEnd = last > 0 && last + nearRows >= count
   useEffect(() => {
     if (isNearEnd) onNearEnd?.()
   }, [isNearEnd, count])
+
   return [Math.min(first, count), last]
 }
 

@@ -28,14 +28,17 @@ export const isAway = ({ liveness }) => liveness === 'dead'
 export function spaceText(member) {
   const { stored, used, capacity } = member
   if (used === null) return 'Usage unknown'
+
   const held = stored === undefined ? `Keeps ${sizeText(used)} for others` : `Holds ${sizeText(stored)}`
-  return `${held}, ${capacity === 0 ? 'offers no space' : `${sizeText(freeBytes(member))} free`}`
+  const room = capacity === 0 ? 'offers no space' : `${sizeText(freeBytes(member))} free`
+  return `${held}, ${room}`
 }
 
 /** @param {{ member: MemberInfo }} props */
 export function SpaceBar({ member }) {
   const held = member.stored ?? member.used
   if (held === null || member.capacity === 0) return null
+
   const total = held + freeBytes(member) || 1
   // Fill at least 1% of the bar, so that a small amount is visible.
   return html`<progress aria-hidden="true" max=${total} value=${held && Math.max(held, total / 100)}></progress>`

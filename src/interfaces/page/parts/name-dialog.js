@@ -7,22 +7,29 @@ import { Dialog } from './dialog.js'
 /** @param {{ title: string, action: string, initial?: string, run: (name: string) => Promise<void>, onClose: () => void }} props */
 export function NameDialog({ title, action, initial = '', run, onClose }) {
   const field = useRef(/** @type {HTMLInputElement | null} */ (null))
+
   useLayoutEffect(() => {
     if (!field.current) return
+
     field.current.value = initial
     field.current.focus()
+
     // Select the name without its extension, so that typing keeps the extension.
-    field.current.setSelectionRange(0, initial.lastIndexOf('.') > 0 ? initial.lastIndexOf('.') : initial.length)
+    const dot = initial.lastIndexOf('.')
+    field.current.setSelectionRange(0, dot > 0 ? dot : initial.length)
   }, [])
+
   const submit = async () => {
     const typed = field.current?.value ?? ''
     const name = typed.trim()
     if (name === '') throw new Error('type a name')
     if (name.includes('/') || name === '.' || name === '..')
       throw new Error('a name cannot contain a slash, or be one or two dots')
+
     if (typed !== initial) await run(name)
     onClose()
   }
+
   return html`
     <${Dialog} title=${title} onClose=${onClose}>
       <form class="file-form">

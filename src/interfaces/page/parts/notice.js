@@ -18,7 +18,12 @@ function set(next) {
   draw(notices)
 }
 
-const dismiss = (id) => set(notices.filter((one) => one.id !== id))
+const dismiss = (id) => set(notices.filter((notice) => notice.id !== id))
+
+function dismissAndRun(id, action) {
+  dismiss(id)
+  action.run()
+}
 
 /** Shows a notice. `action` is an optional button `{ text, run }`, such as Undo. */
 export function say(text, { action } = {}) {
@@ -29,8 +34,9 @@ export function say(text, { action } = {}) {
 
 /** Shows an error. It replaces a notice with the same text, since several requests may fail for one reason. */
 export function sayWrong({ message: text }) {
-  const others = notices.filter((one) => one.text !== text)
-  set([...others, { id: ++count, text, isWrong: true }].slice(-shownMost))
+  const id = ++count
+  const others = notices.filter((notice) => notice.text !== text)
+  set([...others, { id, text, isWrong: true }].slice(-shownMost))
 }
 
 export function Notices() {
@@ -38,13 +44,14 @@ export function Notices() {
   useLayoutEffect(() => {
     draw = show
   }, [])
+
   return html`
     <div class="notices" role="status">
       ${shown.map(
         ({ id, text, action, isWrong }) => html`
           <p key=${id} class=${isWrong ? 'ill' : ''}>
             <span>${text}</span>
-            ${action && html`<button class="plain" onClick=${() => dismiss(id) ?? action.run()}>${action.text}</button>`}
+            ${action && html`<button class="plain" onClick=${() => dismissAndRun(id, action)}>${action.text}</button>`}
             <button class="bare" aria-label="Dismiss" onClick=${() => dismiss(id)}><${Icon} name="close" size=${16} /></button>
           </p>`,
       )}

@@ -13,14 +13,20 @@ export function useOtherFolders() {
   const open = useLive((/** @type {{ folders?: { name: string }[] }} */ live) => live.folders)
   const [known, setKnown] = useState(/** @type {ListedFolder[] | undefined} */ (undefined))
   const now = useNow(pollMs)
+
   useEffect(() => {
     // Errors are ignored: `Frame` already shows a banner while the peer is unreachable. The verdict says when
     // too few machines answer to know all content.
     ask('folder/ls', { partial: true }).then(setKnown, () => {})
   }, [open?.length, now])
-  return known
-    ?.map((one) => ({ ...one, hasNamesake: known.some((other) => other !== one && other.name === one.name) }))
-    .filter(({ name, path, hasNamesake }) => path === null && (hasNamesake || !open?.some((one) => one.name === name)))
+  if (!known) return undefined
+
+  const isOpen = (/** @type {string} */ name) => open?.some((folder) => folder.name === name)
+  const marked = known.map((folder) => {
+    const hasNamesake = known.some((other) => other !== folder && other.name === folder.name)
+    return { ...folder, hasNamesake }
+  })
+  return marked.filter(({ name, path, hasNamesake }) => path === null && (hasNamesake || !isOpen(name)))
 }
 
 /**
@@ -29,10 +35,11 @@ export function useOtherFolders() {
  * @param {string} name
  */
 export async function exactName(name) {
-  const named = /** @type {ListedFolder[]} */ (await ask('folder/ls', { partial: true })).filter(
-    (one) => one.name === name,
-  )
+  const all = /** @type {ListedFolder[]} */ (await ask('folder/ls', { partial: true }))
+  const named = all.filter((folder) => folder.name === name)
+  if (named.length <= 1) return name
+
   const open = named.filter(({ files }) => files !== null)
   const shown = open.length > 1 ? open.find(({ path }) => path !== null) : open[0]
-  return (named.length > 1 && shown?.id) || name
+  return shown?.id || name
 }

@@ -15,21 +15,25 @@ export const isPreviewedAsThumbnail = (name) => mayHaveThumbnail(name) && !/\.gi
 /** `file` is `{ folder, path, cid, name }`. */
 export function Preview({ file }) {
   const name = file.name ?? file.path.split('/').at(-1)
-  const View = isPreviewedAsThumbnail(name)
-    ? Photo
-    : /\.pdf$/i.test(name)
-      ? Pdf
-      : kindOf(name) === 'text'
-        ? Text
-        : Media
+  const View = viewFor(name)
   return html`<${View} key=${addressOf(file)} file=${{ ...file, name }} />`
+}
+
+function viewFor(name) {
+  if (isPreviewedAsThumbnail(name)) return Photo
+  if (/\.pdf$/i.test(name)) return Pdf
+  return kindOf(name) === 'text' ? Text : Media
 }
 
 /** State for a failure, which is cleared when the peer is back after an outage. */
 function useFailure() {
   const [failure, setFailure] = useState()
   const isConnected = useIsConnected()
-  useEffect(() => void (isConnected && failure && setFailure(undefined)), [isConnected])
+
+  useEffect(() => {
+    if (isConnected && failure) setFailure(undefined)
+  }, [isConnected])
+
   return [failure, setFailure]
 }
 
@@ -38,6 +42,7 @@ function Media({ file }) {
   const kind = kindOf(file.name)
   const src = addressOf(file)
   const fail = () => setBroken(true)
+
   if (isBroken) return html`<${Nothing} icon=${kind} text="The browser cannot show this file." />`
   if (kind === 'file') return html`<${Nothing} icon=${kind} text="There is no preview for this kind of file." />`
   if (kind === 'image') return html`<img class="preview" src=${src} alt=${file.name} onError=${fail} />`
@@ -52,6 +57,7 @@ let acceptsOriginals = false
 function Photo({ file }) {
   const [failure, setFailure] = useFailure()
   const [showsOriginal, setShowsOriginal] = useState(acceptsOriginals)
+
   const src = addressOf(file, { size: 'large' })
   // The error event of an image has no reason, so request one byte to get the peer's message.
   const explain = () =>
@@ -59,8 +65,10 @@ function Photo({ file }) {
       () => setFailure('the preview could not be loaded'),
       ({ message }) => setFailure(message),
     )
+
   if (!failure) return html`<img class="preview" src=${src} alt=${file.name} onError=${explain} />`
   if (showsOriginal) return html`<${Media} file=${file} />`
+
   const accept = () => {
     acceptsOriginals = true
     setShowsOriginal(true)
@@ -83,14 +91,19 @@ const Nothing = ({ icon, text, children }) => html`
 `
 
 function Text({ file }) {
-  const [{ text, isCut }, set] = useState({})
+  const [{ text, isCut }, setLoaded] = useState({})
   const [error, setError] = useFailure()
+
   useEffect(() => {
     if (error) return
+
     const left = new AbortController()
-    textOf(file, left).then(set, (error) => left.signal.aborted || setError(error))
+    textOf(file, left).then(setLoaded, (error) => {
+      if (!left.signal.aborted) setError(error)
+    })
     return () => left.abort()
   }, [error])
+
   if (error) return html`<p class="preview none">${sentence(error.message)}</p>`
   return html`
     <div class="preview text" tabindex="0">

@@ -11,25 +11,32 @@ const controlsHeight = 72
  */
 export function useSwipe(onSwipe) {
   const start = useRef(/** @type {{ x: number, y: number } | undefined} */ (undefined))
+
   /** @param {TouchEvent} event */
   const distanceOf = ({ changedTouches: [touch] }) => {
     if (!start.current || !touch) return 0
+
     const x = touch.clientX - start.current.x
     const y = touch.clientY - start.current.y
     return Math.abs(x) > 2 * Math.abs(y) ? x : 0
   }
+
   /** @type {(event: TouchEvent, distance: number) => void} */
   const shift = ({ currentTarget }, distance) =>
     /** @type {HTMLElement} */ (currentTarget).style.setProperty('--shift', `${distance}px`)
+
   return {
     /** @param {TouchEvent} event */
     ontouchstart({ touches, target }) {
       const [touch] = touches
       const player = /** @type {Element} */ (target).closest('video, audio')?.getBoundingClientRect()
-      const isTaken = touches.length > 1 || (visualViewport?.scale ?? 1) > 1.05
+      const isZoomed = (visualViewport?.scale ?? 1) > 1.05
       const isSeeking = player && touch && touch.clientY > player.bottom - controlsHeight
-      start.current = touch && !isTaken && !isSeeking ? { x: touch.clientX, y: touch.clientY } : undefined
+
+      const isSwipe = touch && touches.length === 1 && !isZoomed && !isSeeking
+      start.current = isSwipe ? { x: touch.clientX, y: touch.clientY } : undefined
     },
+
     /** @param {TouchEvent} event */
     ontouchmove(event) {
       const distance = distanceOf(event)
@@ -37,8 +44,10 @@ export function useSwipe(onSwipe) {
       if (distance !== 0 && event.cancelable) event.preventDefault()
       shift(event, distance)
     },
+
     /** @param {TouchEvent} event */
     ontouchcancel: (event) => shift(event, 0),
+
     /** @param {TouchEvent} event */
     ontouchend(event) {
       const distance = distanceOf(event)

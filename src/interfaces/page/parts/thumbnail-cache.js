@@ -22,14 +22,19 @@ export async function cachedThumbnail(address, signal) {
   // Browsers may deny the cache, as in a private window.
   opened ??= openCache().catch(() => undefined)
   const cache = await opened
+
   // The peer supplies what the cache cannot.
   const known = await cache?.match(address).catch(() => undefined)
   const response = known ?? (await fetch(address, { signal }))
   if (!response.ok) throw new Error(`status ${response.status}`)
   const picture = await response.blob()
-  if (!known && response.headers.get('cache-control')?.includes('immutable'))
+
+  const isImmutable = response.headers.get('cache-control')?.includes('immutable')
+  if (!known && isImmutable) {
     // If the cache is full, the thumbnail is fetched again next time.
     await cache?.put(address, new Response(picture)).catch(() => {})
+  }
+
   signal.throwIfAborted()
   return URL.createObjectURL(picture)
 }

@@ -56,21 +56,32 @@ export function QueuedImage({ src, alt, fallback }) {
   const [state, setState] = useState('pending')
   const hasFailed = state === 'failed'
   useRetry(src, hasFailed, () => setState('pending'))
+
   useEffect(() => {
     const element = image.current
     if (!element) return
+
     const left = new AbortController()
     const show = (/** @type {string} */ address) => element.setAttribute('src', address)
-    const fail = () => left.signal.aborted || element.dispatchEvent(new Event('error'))
-    const start = () =>
-      location.protocol === 'https:' ? cachedThumbnail(src, left.signal).then(show, fail) : show(src)
-    element.onload = element.onerror = (event) => {
+    const fail = () => {
+      if (!left.signal.aborted) element.dispatchEvent(new Event('error'))
+    }
+    const start = () => {
+      if (location.protocol === 'https:') cachedThumbnail(src, left.signal).then(show, fail)
+      else show(src)
+    }
+    const finish = (/** @type {Event | string} */ event) => {
       setState(/** @type {Event} */ (event).type === 'load' ? 'loaded' : 'failed')
       release(start)
     }
+
+    element.onload = finish
+    element.onerror = finish
     enqueue(start)
+
     return () => {
-      element.onload = element.onerror = null
+      element.onload = null
+      element.onerror = null
       left.abort()
       URL.revokeObjectURL(element.src)
       // This cancels the request.
@@ -78,6 +89,7 @@ export function QueuedImage({ src, alt, fallback }) {
       release(start)
     }
   }, [hasFailed])
+
   return hasFailed ? fallback : html`<img ref=${image} class=${state} alt=${alt} draggable=${false} />`
 }
 
@@ -91,15 +103,21 @@ export function QueuedImage({ src, alt, fallback }) {
 function useRetry(src, hasFailed, onAvailable) {
   const isConnected = useIsConnected()
   const [retries, setRetries] = useState(0)
+
   useEffect(() => {
     const pauseMs = retryPausesMs[retries]
     if (!hasFailed || !isConnected || pauseMs === undefined) return
+
     const left = new AbortController()
     const start = async () => {
       const failure = await load(src, { most: 1, signal: left.signal }).then(onAvailable, (error) => error)
-      if (!left.signal.aborted) setRetries(failure?.code === 'NO_THUMBNAIL' ? retryPausesMs.length : retries + 1)
+      if (left.signal.aborted) return
+
+      const isFinal = failure?.code === 'NO_THUMBNAIL'
+      setRetries(isFinal ? retryPausesMs.length : retries + 1)
     }
     const cancel = after(pauseMs, () => enqueue(start))
+
     return () => {
       cancel()
       left.abort()

@@ -17,23 +17,23 @@ export function Uploading() {
   const queue = useUploads()
   const startMs = useMemo(nowMs, [queue])
   if (!queue) return undefined
-  const { files, placed, failed, bytes, arrivedBytes, sentBytes, isOver, isConnected } = queue
+
+  const { files, placed, failed, bytes, arrivedBytes, isOver, isConnected } = queue
   const elapsedMs = nowMs() - startMs
-  const leftMs = ((bytes - arrivedBytes) / sentBytes) * elapsedMs
-  const left = isConnected && elapsedMs > 3_000 && sentBytes > 0 ? `, ${spanText(leftMs)} left` : ''
-  const added = isOver ? placed.filter(({ outcome }) => outcome !== 'skipped').length : 0
-  const result = added === 0 ? 'Nothing was added' : `${counted(added, 'file')} added`
+  const title = isOver ? resultText(placed) : `Adding ${counted(files, 'file')}`
+  const progress = bytes > 0 ? arrivedBytes / bytes : placed.length / files
   const warning = queue.hasMedia && originalsWarning(navigator)
+
   return html`
     <section class="uploading" aria-label="Uploads">
       <p>
-        <strong role="status">${isOver ? result : `Adding ${counted(files, 'file')}`}</strong>
-        <span class="quiet">${isOver ? '' : arrivedBytes === 0 ? 'Checking …' : `${sizeText(arrivedBytes)} of ${sizeText(bytes)}${left}`}</span>
+        <strong role="status">${title}</strong>
+        <span class="quiet">${isOver ? '' : progressText(queue, elapsedMs)}</span>
         <button class="bare" aria-label=${isOver ? 'Dismiss' : 'Stop uploading'} onClick=${dismissUploads}>
           <${Icon} name="close" size=${16} />
         </button>
       </p>
-      ${!isOver && html`<progress value=${bytes > 0 ? arrivedBytes / bytes : placed.length / files} max="1" aria-label="Uploaded"></progress>`}
+      ${!isOver && html`<progress value=${progress} max="1" aria-label="Uploaded"></progress>`}
       ${!isOver && !isConnected && html`<p class="interrupted" role="status">The connection is interrupted. The upload continues when it is back; keep this page open.</p>`}
       ${warning && html`<p class="interrupted" role="note">${warning}</p>`}
       ${isOver && html`<${Outcomes} queue=${queue} />`}
@@ -42,11 +42,28 @@ export function Uploading() {
   `
 }
 
+function resultText(placed) {
+  const added = placed.filter(({ outcome }) => outcome !== 'skipped').length
+  return added === 0 ? 'Nothing was added' : `${counted(added, 'file')} added`
+}
+
+function progressText({ bytes, arrivedBytes, sentBytes, isConnected }, elapsedMs) {
+  if (arrivedBytes === 0) return 'Checking …'
+
+  const amount = `${sizeText(arrivedBytes)} of ${sizeText(bytes)}`
+  const canEstimate = isConnected && elapsedMs > 3_000 && sentBytes > 0
+  if (!canEstimate) return amount
+
+  const leftMs = ((bytes - arrivedBytes) / sentBytes) * elapsedMs
+  return `${amount}, ${spanText(leftMs)} left`
+}
+
 function Outcomes({ queue }) {
   const byOutcome = groupBy(queue.placed, ({ outcome }) => outcome)
   const { skipped = [], renamed = [], replaced = [] } = Object.fromEntries(byOutcome)
   const line = ({ file, storedAs }) => (file === storedAs ? [file] : [file, `as ${storedAs.split('/').at(-1)}`])
-  const were = (some) => `${counted(some.length, 'file')} ${some.length === 1 ? 'was' : 'were'}`
+  const were = (files) => `${counted(files.length, 'file')} ${files.length === 1 ? 'was' : 'were'}`
+
   return html`
     <${Listed} title=${`${were(skipped)} already there`} lines=${skipped.map(line)} />
     <${Listed} title=${`${were(renamed)} renamed, because the name was taken`} lines=${renamed.map(line)} />
@@ -62,13 +79,18 @@ function Outcomes({ queue }) {
 function Replace({ queue }) {
   const [lostCount, setLostCount] = useState(0)
   const close = () => setLostCount(0)
+
   const replaceOrAsk = async () => {
     let count = 0
-    for (const [name, files] of groupBy(queue.replaceable(), ({ upload }) => upload.folder))
-      if ((await ask('folder/browse', { name, limit: 1 })).keepMs === 0) count += files.length
+    for (const [name, files] of groupBy(queue.replaceable(), ({ upload }) => upload.folder)) {
+      const { keepMs } = await ask('folder/browse', { name, limit: 1 })
+      if (keepMs === 0) count += files.length
+    }
+
     if (count === 0) await queue.replaceOlder()
     else setLostCount(count)
   }
+
   return html`
     <${Act} run=${replaceOrAsk}>Replace instead of keeping both<//>
     ${
@@ -85,9 +107,12 @@ function Failures({ failed, onRetry }) {
   const { upload, why } = failed.at(-1)
   // For invalid names, omit the retry button, which cannot help, and the path, which the message already quotes.
   const areNamesInvalid = failed.every(({ code }) => code === 'NAME_INVALID')
-  const lines = failed.slice(0, listedMost + 1).map((one) => [one.upload.path, one.why === why ? '' : one.why])
+  const subject = failed.length === 1 && !areNamesInvalid ? upload.path : counted(failed.length, 'file')
+  const line = (failure) => [failure.upload.path, failure.why === why ? '' : failure.why]
+  const lines = failed.slice(0, listedMost + 1).map(line)
+
   return html`
-    <p class="wrong" role="alert">${failed.length === 1 && !areNamesInvalid ? upload.path : counted(failed.length, 'file')} could not be added. ${sentence(why)}</p>
+    <p class="wrong" role="alert">${subject} could not be added. ${sentence(why)}</p>
     ${failed.length > 1 && html`<${Listed} title="Which files" lines=${lines} />`}
     ${!areNamesInvalid && html`<button onClick=${onRetry}>Try again</button>`}
   `

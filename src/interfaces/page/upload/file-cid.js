@@ -20,20 +20,26 @@ export async function fileCid(file, { signal, chunkBytes = 2 ** 20, linksMax = 1
     const bytes = new Uint8Array(await file.slice(at, at + chunkBytes).arrayBuffer())
     level.push({ cid: await cidOf(codecs.raw, bytes), size: bytes.length, dagSize: bytes.length })
   }
+
   while (level.length > 1) {
     const parents = []
     for (let at = 0; at < level.length; at += linksMax) parents.push(await nodeOver(level.slice(at, at + linksMax)))
     level = parents
   }
+
   return `b${base32(level[0]?.cid ?? [])}`
 }
 
 /** @param {Part[]} parts */
 async function nodeOver(parts) {
   const size = parts.reduce((sum, part) => sum + part.size, 0)
+
+  // The numbers are those of the protobuf fields. PBLink: Hash 1, Name 2, Tsize 3. PBNode: Data 1, Links 2.
   const links = parts.flatMap(({ cid, dagSize }) => field(2, [...field(1, cid), ...field(2, []), ...field(3, dagSize)]))
+  // UnixFS Data: Type 1 (2 is a file), filesize 3, blocksizes 4.
   const unixfsFile = [...field(1, 2), ...field(3, size), ...parts.flatMap((part) => field(4, part.size))]
   const bytes = Uint8Array.from([...links, ...field(1, unixfsFile)])
+
   const dagSize = parts.reduce((sum, part) => sum + part.dagSize, bytes.length)
   return { cid: await cidOf(codecs.dagPb, bytes), size, dagSize }
 }
@@ -51,10 +57,10 @@ const field = (number, value) =>
 /** @type {(value: number) => number[]} */
 const varint = (value) => (value < 128 ? [value] : [(value % 128) + 128, ...varint(Math.floor(value / 128))])
 
+const base32Digits = 'abcdefghijklmnopqrstuvwxyz234567'
+
 /** @param {number[]} bytes */
 function base32(bytes) {
   const bits = bytes.map((byte) => byte.toString(2).padStart(8, '0')).join('')
-  return bits.replace(/.{1,5}/g, (five) =>
-    'abcdefghijklmnopqrstuvwxyz234567'.charAt(Number(`0b${five.padEnd(5, '0')}`)),
-  )
+  return bits.replace(/.{1,5}/g, (five) => base32Digits.charAt(Number.parseInt(five.padEnd(5, '0'), 2)))
 }

@@ -15,6 +15,8 @@ const advice = {
 export function originalsWarning({ userAgent, maxTouchPoints }) {
   // An iPad sends the user agent of a Mac, but has a touch screen.
   const isIos = /iPhone|iPad|iPod/.test(userAgent) || (userAgent.includes('Macintosh') && maxTouchPoints > 1)
-  const system = isIos ? 'ios' : userAgent.includes('Android') ? 'android' : undefined
-  return system && `Keep the originals until you have checked the uploads. ${advice[system]}`
+  if (!isIos && !userAgent.includes('Android')) return undefined
+
+  const systemAdvice = isIos ? advice.ios : advice.android
+  return `Keep the originals until you have checked the uploads. ${systemAdvice}`
 }

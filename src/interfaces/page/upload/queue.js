@@ -75,45 +75,59 @@ export class UploadQueue {
   replaceable() {
     const byPath = groupBy(this.placed, ({ upload, file }) => `${upload.folder}/${file}`)
     const renamed = this.placed.filter(({ outcome }) => outcome === 'renamed')
-    return renamed.every(({ upload, file }) => byPath.get(`${upload.folder}/${file}`)?.length === 1) ? renamed : []
+    const isAloneAtPath = (/** @type {Placed} */ { upload, file }) =>
+      byPath.get(`${upload.folder}/${file}`)?.length === 1
+    return renamed.every(isAloneAtPath) ? renamed : []
   }
 
   /** Gives renamed uploads their original names, replacing the files there. The peer already has the content. */
   async replaceOlder() {
-    for (const [name, all] of groupBy(this.replaceable(), ({ upload }) => upload.folder))
+    for (const [name, all] of groupBy(this.replaceable(), ({ upload }) => upload.folder)) {
       for (let at = 0; at < all.length; at += uploadLimits.finishedTogether) {
-        const some = all.slice(at, at + uploadLimits.finishedTogether)
-        const uploads = some.map(({ upload }) => upload)
+        const batch = all.slice(at, at + uploadLimits.finishedTogether)
+        const uploads = batch.map(({ upload }) => upload)
         const { results } = await finish(name, uploads, { ...this.#context, replace: true })
-        const replaced = some.filter(({ file }, index) => results[index]?.placed?.storedAs === file)
+
+        const replaced = batch.filter(({ file }, index) => results[index]?.placed?.storedAs === file)
         await ask('folder/delete-many', { name, files: replaced.map(({ storedAs }) => storedAs) })
-        for (const one of replaced) Object.assign(one, { outcome: 'replaced', storedAs: one.file })
+        for (const placed of replaced) Object.assign(placed, { outcome: 'replaced', storedAs: placed.file })
         this.#onChange()
+
         const failure = results.find(({ failed }) => failed)?.failed
         if (failure) throw failure
       }
+    }
   }
 
   #advance() {
     if (this.#stop.signal.aborted) return
+
     const isFull = this.#arrived.length >= uploadLimits.finishedTogether
     while (!isFull && this.#sending < uploadLimits.parallelFiles && this.#waiting.length > 0)
       void this.#send(/** @type {Upload} */ (this.#waiting.pop()))
+
     const [first] = this.#arrived
     if (first && !this.#isFinishing) {
-      if (isFull || this.#isDue || this.#sending === 0) void this.#finish(first.folder)
-      else
-        this.#cancelGathering ??= after(uploadLimits.gatherMs, () => {
-          this.#isDue = true
-          this.#advance()
-        })
+      const isReady = isFull || this.#isDue || this.#sending === 0
+      if (isReady) void this.#finish(first.folder)
+      else this.#gather()
     }
+
     this.#onChange()
+  }
+
+  /** Waits a moment for more files to arrive before the batch is added. */
+  #gather() {
+    this.#cancelGathering ??= after(uploadLimits.gatherMs, () => {
+      this.#isDue = true
+      this.#advance()
+    })
   }
 
   /** @param {Upload} upload */
   async #send(upload) {
     this.#sending++
+
     /** @type {(offset: number, isSent: boolean) => void} */
     const onProgress = (offset, isSent) => {
       if (isSent) this.sentBytes += Math.max(0, offset - upload.offset)
@@ -121,10 +135,12 @@ export class UploadQueue {
       upload.offset = offset
       this.#onChange()
     }
+
     await transfer(upload, { ...this.#context, onProgress }).then(
       () => this.#arrived.push(upload),
       (failure) => this.#fail(upload, failure),
     )
+
     this.#sending--
     this.#advance()
   }
@@ -135,6 +151,7 @@ export class UploadQueue {
     this.#cancelGathering = undefined
     this.#isDue = false
     this.#isFinishing = true
+
     const uploads = this.#arrived.filter((upload) => upload.folder === folder)
     this.#arrived = this.#arrived.filter((upload) => upload.folder !== folder)
     try {
@@ -143,6 +160,7 @@ export class UploadQueue {
     } catch (failure) {
       for (const upload of uploads) this.#fail(upload, /** @type {Failure} */ (failure))
     }
+
     this.#isFinishing = false
     this.#advance()
   }
@@ -158,11 +176,14 @@ export class UploadQueue {
       // skipped file as added if this page sent its content.
       const isOwn = wasRepeated && upload.wasSent && placed.outcome === 'skipped'
       this.placed.push({ ...placed, upload, outcome: isOwn ? 'added' : placed.outcome })
-    } else if (
-      ['UPLOAD_UNKNOWN', 'MISMATCH'].includes(failed?.code ?? '') &&
-      upload.restarts++ < uploadLimits.restartsMax
-    )
-      this.#waiting.push(Object.assign(upload, { cid: undefined }))
+      return
+    }
+
+    const needsRestart = failed?.code === 'UPLOAD_UNKNOWN' || failed?.code === 'MISMATCH'
+    const mayRestart = needsRestart && upload.restarts < uploadLimits.restartsMax
+    if (needsRestart) upload.restarts++
+
+    if (mayRestart) this.#waiting.push(Object.assign(upload, { cid: undefined }))
     else this.failed.push({ upload, why: failed?.message ?? '', code: failed?.code })
   }
 
@@ -173,6 +194,7 @@ export class UploadQueue {
   #fail(upload, failure) {
     this.failed.push({ upload, why: failure.message, code: failure.code })
     if (reactionTo(failure, 0) === 'skip') return
+
     for (const other of this.#waiting.toReversed())
       if (other.folder === upload.folder) this.failed.push({ upload: other, why: failure.message })
     this.#waiting = this.#waiting.filter((other) => other.folder !== upload.folder)

@@ -39,21 +39,31 @@ let requestBytes = uploadLimits.requestBytes
 export async function transfer(upload, context) {
   const { signal, onProgress, onConnection } = context
   const { folder: name, path, file } = upload
+
   const cid = upload.cid ?? (await fileCid(file, { signal }).catch(throwUnreadable))
   upload.cid = cid
   const claim = { name, file: path, cid, size: file.size }
+
   let furthest = 0
   let vainWrites = 0
   await withRetries(context, async (attempts) => {
     const { offset: start } = await post('check', JSON.stringify(claim), { signal, attempts })
     onConnection(true)
+
     for (let offset = start; ; ) {
-      if (offset > furthest) attempts.failures = vainWrites = 0
+      if (offset > furthest) {
+        furthest = offset
+        attempts.failures = 0
+        vainWrites = 0
+      }
+
       // Without progress, use smaller requests: a proxy may refuse a large body by just closing the connection.
-      if (vainWrites++ >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
-      furthest = Math.max(furthest, offset)
+      if (vainWrites >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
+      vainWrites++
+
       onProgress(offset, false)
       if (offset >= file.size) return
+
       const query = new URLSearchParams({ ...claim, size: String(file.size), offset: String(offset) })
       const body = file.slice(offset, offset + requestBytes)
       const onSent = (/** @type {number} */ bytes) => onProgress(offset + bytes, true)
@@ -61,6 +71,7 @@ export async function transfer(upload, context) {
       const answer = await post(`write?${query}`, body, { signal, attempts, onSent }).catch((failure) =>
         explain(failure, body),
       )
+
       // The offsets differ if another request is writing the same content. The retry asks for the current offset.
       if (answer.offset !== offset + body.size) throw { status: 0, message: 'the upload makes no progress' }
       offset = answer.offset
@@ -76,7 +87,10 @@ export async function transfer(upload, context) {
 async function explain(failure, body) {
   // A browser reports an unreadable file as a network error. Read one byte to tell the two apart.
   if (failure.status === 0) await body.slice(0, 1).arrayBuffer().catch(throwUnreadable)
-  if (failure.status !== 413 || body.size <= uploadLimits.requestBytesMin) throw failure
+
+  const maySendLess = failure.status === 413 && body.size > uploadLimits.requestBytesMin
+  if (!maySendLess) throw failure
+
   requestBytes = uploadLimits.requestBytesMin
   throw { ...failure, status: 0, code: undefined }
 }
@@ -93,6 +107,7 @@ export function finish(name, uploads, context) {
   const files = uploads.map(({ path, cid, file, anyName }) => {
     return { file: path, cid, size: file.size, modifiedMs: Math.round(file.lastModified), anyName }
   })
+
   return withRetries(context, async (attempts) => {
     // Start with a longer timeout, because the peer writes the whole batch to disk before it responds.
     attempts.stalls = Math.max(attempts.stalls, 2)
@@ -112,7 +127,9 @@ async function withRetries({ signal, onConnection }, work) {
     try {
       return await work(attempts)
     } catch (failure) {
-      if (signal.aborted || reactionTo(/** @type {Failure} */ (failure), attempts.failures) !== 'retry') throw failure
+      const shouldRetry = !signal.aborted && reactionTo(/** @type {Failure} */ (failure), attempts.failures) === 'retry'
+      if (!shouldRetry) throw failure
+
       onConnection(false)
       await new Promise((resolve) => after(pauseMs(attempts.failures), resolve))
     }
@@ -128,36 +145,43 @@ async function withRetries({ signal, onConnection }, work) {
  */
 function post(operation, body, { signal, attempts, onSent }) {
   signal.throwIfAborted()
+
   const request = new XMLHttpRequest()
   const abort = () => request.abort()
   let cancelTimer = () => {}
-  const watch = () => {
+  const restartTimer = () => {
     cancelTimer()
     cancelTimer = after(patienceMs(attempts.stalls), () => {
       attempts.stalls++
       abort()
     })
   }
+
   request.upload.onprogress = ({ loaded }) => {
-    watch()
+    restartTimer()
     onSent?.(loaded)
   }
+
   request.open('POST', `/api/v1/folder/upload/${operation}`)
   request.responseType = 'json'
-  request.setRequestHeader('content-type', typeof body === 'string' ? 'application/json' : 'application/octet-stream')
+  const contentType = typeof body === 'string' ? 'application/json' : 'application/octet-stream'
+  request.setRequestHeader('content-type', contentType)
   request.setRequestHeader('accept', 'application/json')
   request.setRequestHeader('x-potluck-page', pass())
   signal.addEventListener('abort', abort)
+
   return new Promise((resolve, reject) => {
     request.onloadend = () => {
       cancelTimer()
       signal.removeEventListener('abort', abort)
+
       const { status, response } = request
       if (status === 200 && response) return resolve(response)
       if (status === 0 || status === 200) return reject({ status: 0, message: 'potluck cannot be reached' })
       reject({ message: `the server answered with status ${status}`, ...response?.error, status })
     }
-    watch()
+
+    restartTimer()
     request.send(body)
   })
 }

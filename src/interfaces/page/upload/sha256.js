@@ -16,15 +16,19 @@ const rotate = (word, bits) => (word >>> bits) | (word << (32 - bits))
 
 /** @param {Uint8Array} bytes */
 export function scriptedSha256(bytes) {
+  // The padding is a one bit, zeros, and the length in bits, up to a multiple of 64 bytes.
   const padded = new Uint8Array(Math.ceil((bytes.length + 9) / 64) * 64)
   const view = new DataView(padded.buffer)
   padded.set(bytes)
   padded[bytes.length] = 0x80
   view.setBigUint64(padded.length - 8, BigInt(bytes.length) * 8n)
+
   const state = initial.slice()
   const words = new Int32Array(64)
   const word = (/** @type {number} */ index) => words[index] ?? 0
+
   for (let start = 0; start < padded.length; start += 64) {
+    // The message schedule.
     for (let i = 0; i < 16; i++) words[i] = view.getInt32(start + 4 * i)
     for (let i = 16; i < 64; i++) {
       const x = word(i - 15)
@@ -32,6 +36,8 @@ export function scriptedSha256(bytes) {
       const mixed = (rotate(x, 7) ^ rotate(x, 18) ^ (x >>> 3)) + (rotate(y, 17) ^ rotate(y, 19) ^ (y >>> 10))
       words[i] = word(i - 16) + word(i - 7) + mixed
     }
+
+    // The compression function.
     let [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0, g = 0, h = 0] = state
     for (let i = 0; i < 64; i++) {
       const choice = (e & f) ^ (~e & g)
@@ -46,8 +52,10 @@ export function scriptedSha256(bytes) {
       b = a
       a = (first + second) | 0
     }
+
     state.set([a, b, c, d, e, f, g, h].map((value, index) => value + (state[index] ?? 0)))
   }
+
   for (const [index, value] of state.entries()) view.setInt32(4 * index, value)
   return padded.slice(0, 32)
 }

@@ -18,13 +18,18 @@ const most = 1_000
 export function Activity() {
   const now = useNow()
   const mark = useLive(({ folders }) => folders?.map(({ changes }) => changes[0]?.at).join())
-  const [count, want] = useState(atFirst)
+  const [count, setCount] = useState(atFirst)
   const [all, receiver] = useNewest()
+
   useEffect(() => {
     askList('activity', { most: count }).then(receiver(), sayWrong)
   }, [now, mark, count])
+
   if (!all) return html`<p class="quiet" role="status">Loading the activity …</p>`
+
   const days = groupBy(all, ({ at }) => dayText(at, now))
+  const mayHaveMore = all.length >= count && count < most
+
   return html`
     <header class="title"><h1>Activity</h1></header>
     ${all.length === 0 && html`<${Nothing} />`}
@@ -34,11 +39,11 @@ export function Activity() {
         <section key=${day}>
           <h2 class="above">${day}</h2>
           <ol class="card rows list">
-            ${happenings.map((one) => html`<li key=${one.at + one.text}><${Happening} ...${one} /></li>`)}
+            ${happenings.map((happening) => html`<li key=${happening.at + happening.text}><${Happening} ...${happening} /></li>`)}
           </ol>
         </section>`,
     )}
-    ${all.length >= count && count < most && html`<p class="more"><button onClick=${() => want(most)}>Show more</button></p>`}
+    ${mayHaveMore && html`<p class="more"><button onClick=${() => setCount(most)}>Show more</button></p>`}
   `
 }
 

@@ -11,9 +11,11 @@ import { counted, momentText, sizeText } from '../words.js'
 
 export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
   const [path, open] = useState()
-  const conflict = conflicts.find((one) => one.path === path)
+  const conflict = conflicts.find((candidate) => candidate.path === path)
+
   const [first] = conflicts
   const which = conflicts.length === 1 ? first.file.split('/').at(-1) : counted(conflicts.length, 'file')
+
   return html`
     <p class="banner care">
       <span>${which} ${conflicts.length === 1 ? 'was' : 'were'} changed on two machines at once. Both versions were kept.</span>
@@ -24,40 +26,46 @@ export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
 }
 
 function Compare({ name, keepMs, conflict: { path, file, machine, at }, onClose }) {
-  const [sides, set] = useState()
+  const [sides, setSides] = useState()
   useEffect(() => {
     const above = path.split('/').slice(0, -1).join('/')
     const find = (entries, path) => entries.find((entry) => entry.name === path.split('/').at(-1))
+
     ask('folder/files', { name, file: above }).then(
-      (entries) => set([find(entries, file), find(entries, path)]),
+      (entries) => setSides({ current: find(entries, file), copy: find(entries, path) }),
       (error) => sayWrong(error) ?? onClose(),
     )
   }, [path])
   if (!sides) return undefined
+
   const keep = (which) => async () => {
     await ask('folder/settle', { name, file: path, keep: which })
     onClose()
   }
+
   const fate =
     keepMs === 0
       ? 'This folder keeps no earlier versions, so the other one is deleted permanently.'
       : 'The other one is kept as an earlier version.'
   const title = file.split('/').at(-1)
+
+  const { current, copy } = sides
   const side = (entry, heading, about, which) =>
     entry &&
     html`
       <section>
         <h3>${heading}</h3>
         <p class="quiet">${about}, ${sizeText(entry.size)}</p>
-        <${Preview} file=${{ folder: name, path: entry === sides[0] ? file : path, name: title, cid: entry.cid }} />
+        <${Preview} file=${{ folder: name, path: entry === current ? file : path, name: title, cid: entry.cid }} />
         <${Act} class="main" run=${keep(which)}>Keep this one<//>
       </section>
     `
+
   return html`
     <${Dialog} title=${title} onClose=${onClose} wide>
       <div class="sides">
-        ${side(sides[0], 'The current file', sides[0] && `Changed ${momentText(sides[0].changedMs)}`, 'file')}
-        ${side(sides[1], `The version from ${machine}`, `Changed ${momentText(at)}`, 'copy')}
+        ${side(current, 'The current file', current && `Changed ${momentText(current.changedMs)}`, 'file')}
+        ${side(copy, `The version from ${machine}`, `Changed ${momentText(at)}`, 'copy')}
       </div>
       <p class=${keepMs === 0 ? 'wrong' : 'quiet'}>${fate} <${Act} class="plain" run=${keep('both')}>Keep both, under two names<//></p>
     <//>

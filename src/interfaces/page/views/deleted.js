@@ -14,39 +14,49 @@ const shownMost = 200
 
 export function Deleted({ name, path, isReadOnly }) {
   const now = useNow()
-  const mark = useLive(({ folders }) => folders?.find((one) => one.name === name)?.changes[0]?.at)
-  const [deleted, receiver, set] = useNewest()
+  const mark = useLive(({ folders }) => folders?.find((folder) => folder.name === name)?.changes[0]?.at)
+  const [deleted, receiver, setDeleted] = useNewest()
+
   const place = path.join('/')
   useEffect(() => {
     const asked = { name, most: 5_000, ...(place && { file: place }) }
-    const isHere = (one) => !place || `${one.path}/`.startsWith(`${place}/`)
+    const isHere = (change) => !place || `${change.path}/`.startsWith(`${place}/`)
     ask('folder/versions', asked)
       .then((changes) => goneOf(changes.filter(isHere)))
       .then(receiver(), sayWrong)
   }, [name, place, mark])
+
   if (!deleted) return html`<p class="quiet" role="status">Loading the deleted files …</p>`
   if (deleted.length === 0)
-    return html`<div class="empty"><${Icon} name="trash" size=${36} /><h2>Nothing was deleted</h2><p>Deleted files can be restored here for as long as the folder keeps versions.</p></div>`
-  const restore = async (some) => {
-    const paths = some.map((one) => one.path)
+    return html`<div class="empty">
+      <${Icon} name="trash" size=${36} />
+      <h2>Nothing was deleted</h2>
+      <p>Deleted files can be restored here for as long as the folder keeps versions.</p>
+    </div>`
+
+  const restore = async (files) => {
+    const paths = files.map((file) => file.path)
     const { done, failed } = await runBatch('folder/undelete', { name }, paths)
+
     const restored = new Set(done)
-    set((all) => all.filter((one) => !restored.has(one.path)))
-    if (done.length > 0)
-      say(done.length === 1 ? `${done[0]} was restored` : `${counted(done.length, 'file')} were restored`)
+    setDeleted((all) => all.filter((file) => !restored.has(file.path)))
+
+    if (done.length === 1) say(`${done[0]} was restored`)
+    if (done.length > 1) say(`${counted(done.length, 'file')} were restored`)
     if (failed.length > 0)
       throw new Error(`${counted(failed.length, 'file')} could not be restored: ${failed[0].message}`)
   }
+
   return html`
     ${!isReadOnly && deleted.length > 1 && html`<p class="more"><${Act} run=${() => restore(deleted)}>Restore all ${counted(deleted.length, 'file')}<//></p>`}
     <ul class="card rows list">
       ${deleted.slice(0, shownMost).map(
-        (one) => html`
-          <li key=${one.path}>
+        (file) => html`
+          <li key=${file.path}>
             <div>
               <${Icon} name="trash" size=${22} />
-              <span class="name">${one.path}<small>${agoText(one.at, now)}, by ${one.machine}</small></span>
-              ${!isReadOnly && html`<${Act} run=${() => restore([one])}>Restore<//>`}
+              <span class="name">${file.path}<small>${agoText(file.at, now)}, by ${file.machine}</small></span>
+              ${!isReadOnly && html`<${Act} run=${() => restore([file])}>Restore<//>`}
             </div>
           </li>`,
       )}
@@ -58,5 +68,12 @@ export function Deleted({ name, path, isReadOnly }) {
 /** Returns the deletions that are the latest change of their path. `changes` must be sorted newest first. */
 function goneOf(changes) {
   const seen = new Set()
-  return changes.filter(({ path, change }) => !seen.has(path) && seen.add(path) && change === 'deleted')
+  const gone = []
+
+  for (const latest of changes) {
+    if (seen.has(latest.path)) continue
+    seen.add(latest.path)
+    if (latest.change === 'deleted') gone.push(latest)
+  }
+  return gone
 }

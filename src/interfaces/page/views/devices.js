@@ -13,18 +13,21 @@ import { CreateKey, PairDevice, scopeText } from './key-dialogs.js'
 /** @typedef {import('./key-dialogs.js').Key} Key */
 
 export function Devices() {
-  const [{ keys, failure }, set] = useState(/** @type {{ keys?: Key[], failure?: Error }} */ ({}))
+  const [{ keys, failure }, setLoaded] = useState(/** @type {{ keys?: Key[], failure?: Error }} */ ({}))
   const [dialog, open] = useState(/** @type {'pair' | 'key' | Key | undefined} */ (undefined))
+
   // No event reports a new key, so poll. Poll faster while the user waits for a device to pair.
   const now = useNow(dialog === 'pair' ? 1_000 : 10_000)
   const load = () =>
     askList('key/ls').then(
-      (keys) => set({ keys }),
-      (failure) => set((last) => ({ ...last, failure })),
+      (keys) => setLoaded({ keys }),
+      (failure) => setLoaded((last) => ({ ...last, failure })),
     )
   useEffect(() => void load(), [now, dialog])
+
   const close = () => open(undefined)
   const devices = keys?.filter(({ device }) => device) ?? []
+
   return html`
     <header class="title">
       <h1>Phones</h1>
@@ -65,30 +68,34 @@ function Keys({ keys, label, onRevoke }) {
   /** @type {{ peerId: string, name: string }[] | undefined} */
   const members = useLive((/** @type {{ members?: object[] }} */ live) => live.members)
   if (keys.length === 0) return undefined
+
   /** @param {Key} key */
-  const where = ({ maker }) =>
-    maker === own ? '' : ` on ${members?.find(({ peerId }) => peerId === maker)?.name ?? 'another machine'}`
-  return html`
-    <ul class="card rows list keys" aria-label=${label}>
-      ${keys.map(
-        (one) => html`
-          <li key=${one.id}>
-            <div>
-              <${Icon} name=${one.device ? 'phone' : 'key'} size=${24} />
-              <span class="name">
-                ${one.name}
-                <small>${scopeText(one)}</small>
-                ${one.countsAsAdmin && html`<small>Counts as an admin's key: it can bypass governance mode and lift legal holds</small>`}
-                ${!one.device && html`<small>${one.id}</small>`}
-                <small>${one.device ? 'Paired' : 'Created'} ${dateText(one.made)}${where(one)}</small>
-                ${one.problem && html`<small class="wrong">Does not work here: ${one.problem}</small>`}
-              </span>
-              <button aria-label=${`Revoke ${one.name}`} onClick=${() => onRevoke(one)}>Revoke</button>
-            </div>
-          </li>`,
-      )}
-    </ul>
+  const where = ({ maker }) => {
+    if (maker === own) return ''
+
+    const member = members?.find(({ peerId }) => peerId === maker)
+    return ` on ${member?.name ?? 'another machine'}`
+  }
+
+  /** @param {Key} key */
+  const row = (key) => html`
+    <li key=${key.id}>
+      <div>
+        <${Icon} name=${key.device ? 'phone' : 'key'} size=${24} />
+        <span class="name">
+          ${key.name}
+          <small>${scopeText(key)}</small>
+          ${key.countsAsAdmin && html`<small>Counts as an admin's key: it can bypass governance mode and lift legal holds</small>`}
+          ${!key.device && html`<small>${key.id}</small>`}
+          <small>${key.device ? 'Paired' : 'Created'} ${dateText(key.made)}${where(key)}</small>
+          ${key.problem && html`<small class="wrong">Does not work here: ${key.problem}</small>`}
+        </span>
+        <button aria-label=${`Revoke ${key.name}`} onClick=${() => onRevoke(key)}>Revoke</button>
+      </div>
+    </li>
   `
+
+  return html`<ul class="card rows list keys" aria-label=${label}>${keys.map(row)}</ul>`
 }
 
 /** @param {{ accessKey: Key, onClose: () => void }} props */
@@ -98,6 +105,7 @@ function Revoke({ accessKey: { id, name, device }, onClose }) {
     onClose()
     say(`${name} was revoked`)
   }
+
   const effect = device
     ? 'The phone loses access at once, even in the middle of an upload. What it has uploaded or downloaded stays.'
     : 'Programs that use this key lose access on all machines. What they have stored stays.'

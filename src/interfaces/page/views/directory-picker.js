@@ -17,6 +17,7 @@ export function DirectoryPicker({ name, path: start, title, moved, onPick, onClo
   const [isNaming, setNaming] = useState(false)
   const isStart = path.join('/') === start.join('/')
   const enter = (/** @type {string} */ child) => setPath([...path, child])
+
   return html`
     <${Dialog} title=${title} onClose=${onClose}>
       <p class="path file-picker">
@@ -38,10 +39,14 @@ export function DirectoryPicker({ name, path: start, title, moved, onPick, onClo
 /** @param {Place & { hidden: Set<string>, enter: (name: string) => void }} props */
 function Subdirectories({ name, path, hidden, enter }) {
   const { listing, failure, pager } = useListing({ name, path, order: { sort: 'name', descending: false } })
+
   const { entries = [], total = 0 } = listing ?? {}
   const directories = entries.filter((entry) => entry.type === 'folder' && !hidden.has(entry.name))
   const hasMore = entries.length < total && entries.at(-1)?.type === 'folder'
-  const note = failure ? sentence(failure.message) : listing ? 'No directories here' : 'Loading …'
+
+  const emptyNote = listing ? 'No directories here' : 'Loading …'
+  const note = failure ? sentence(failure.message) : emptyNote
+
   return html`
     <ul class="rows choice" aria-label="Directories">
       ${directories.length === 0 && html`<li><div class="quiet">${note}</div></li>`}

@@ -26,14 +26,21 @@ export function Disks() {
   /** @type {ReturnType<typeof useAnswer<DiskInfo[]>>} */
   const { value: disks, error, isLoading, reload } = useAnswer('disk/ls')
   const [asked, setAsked] = useState(/** @type {DiskInfo | 'add' | undefined} */ (undefined))
+
   const hasAdded = disks !== undefined && disks.length > 1
-  useEffect(() => (isLoading || !(hasAdded || error) ? undefined : after(refreshMs, reload)), [isLoading])
+  useEffect(() => {
+    const shouldRefresh = !isLoading && (hasAdded || error)
+    return shouldRefresh ? after(refreshMs, reload) : undefined
+  }, [isLoading])
+
   if (error) return html`<p class="wrong" role="alert">${sentence(error.message)}</p>`
   if (!disks) return html`<p class="quiet" role="status">Checking the disks …</p>`
+
   const close = () => {
     setAsked(undefined)
     reload()
   }
+
   return html`
     <div class="form">
       <ul class="rows disks">
@@ -46,23 +53,30 @@ export function Disks() {
   `
 }
 
+/** @param {DiskInfo} disk */
+function notesText(disk) {
+  const { home, inUse, size, used, free, why, sharesWith } = disk
+  const limit = size === null ? '' : ` of at most ${sizeText(size)}`
+  const room = isAbsent(disk) ? '' : `, ${sizeText(free)} free`
+
+  const notes = [`${sizeText(used)}${limit} used${room}.`]
+  if (home) notes.push("This is potluck's home directory.")
+  if (home && !inUse) notes.push('It gets no new data, only file lists.')
+  if (why) notes.push(sentence(why))
+  if (inUse && sharesWith.length > 0) notes.push(`On the same file system as ${sharesWith.join(', ')}.`)
+
+  return notes.join(' ')
+}
+
 /** @param {{ disk: DiskInfo, onRemove?: () => void }} props */
 function Row({ disk, onRemove }) {
-  const { path, home, inUse, removing, size, used, free, why, sharesWith } = disk
+  const { path, home, removing } = disk
   const [tone, label] = removing && !isAbsent(disk) ? ['busy', 'Being removed'] : states[disk.state]
-  const notes = [
-    `${sizeText(used)}${size === null ? '' : ` of at most ${sizeText(size)}`} used${isAbsent(disk) ? '' : `, ${sizeText(free)} free`}.`,
-    home &&
-      (inUse
-        ? "This is potluck's home directory."
-        : "This is potluck's home directory. It gets no new data, only file lists."),
-    why && sentence(why),
-    inUse && sharesWith.length > 0 && `On the same file system as ${sharesWith.join(', ')}.`,
-  ]
+
   return html`
     <li>
       <div>
-        <span class="name wraps">${path}<small class="quiet">${notes.filter(Boolean).join(' ')}</small></span>
+        <span class="name wraps">${path}<small class="quiet">${notesText(disk)}</small></span>
         <span class="state ${tone}">${label}</span>
         ${onRemove && html`<button onClick=${onRemove}>${home ? 'Move data off' : 'Remove'}</button>`}
       </div>
@@ -74,11 +88,13 @@ function Row({ disk, onRemove }) {
 function Add({ onClose }) {
   const [path, setPath] = useState('')
   const [size, setSize] = useState('')
+
   const add = async () => {
     const added = await ask('disk/add', { path, size: size.trim() || undefined })
     say(`New data is stored in ${added.path}`)
     onClose()
   }
+
   return html`
     <${Dialog} title="Add a disk" onClose=${onClose}>
       <${Form}>
@@ -94,15 +110,14 @@ function Add({ onClose }) {
 /** @param {{ disk: DiskInfo, onClose: () => void }} props */
 function Remove({ disk, onClose }) {
   const lost = isAbsent(disk)
+
   const remove = async () => {
     const removed = await ask('disk/remove', { path: disk.path, lost })
-    say(
-      removed.lost > 0
-        ? `${sizeText(removed.lost)} could not be read from ${disk.path}`
-        : `${sizeText(removed.moved)} moved off ${disk.path}`,
-    )
+    if (removed.lost > 0) say(`${sizeText(removed.lost)} could not be read from ${disk.path}`)
+    else say(`${sizeText(removed.moved)} moved off ${disk.path}`)
     onClose()
   }
+
   const text = lost
     ? `This disk cannot be read. If you remove it as lost, the ${sizeText(disk.used)} on it are fetched from other machines, and what no other machine has is lost. If it is only unplugged, plug it in instead.`
     : 'Its data is moved to the other disks first, which can take hours. That continues if you close this page.'

@@ -29,46 +29,58 @@ export function useFileActions({ name, path, keepMs, onDone }) {
   const [dialog, show] = useState(/** @type {unknown} */ (undefined))
   const close = () => show(undefined)
   const pathOf = (/** @type {string} */ entry) => [...path, entry].join('/')
+
   /** @type {(result: BatchResult, verb: string, remedy?: Remedy) => Promise<void>} */
   const report = async (result, verb, remedy) => {
     await onDone()
     if (result.failed.length > 0)
       return show(html`<${Report} ...${result} verb=${verb} remedy=${remedy} onClose=${close} />`)
+
     close()
     say(`${wasOrWere(result.done)} ${verb}`, { action: remedy })
   }
+
   /** @type {(names: string[], onRemoved?: () => void) => Promise<void>} */
   const remove = async (names, onRemoved) => {
     const result = await runBatch('folder/delete-many', { name }, names.map(pathOf))
     if (result.failed.length === 0) onRemoved?.()
+
     const { done, atMs: sinceMs } = result
     const run = async () => report(await runBatch('folder/undelete', { name, sinceMs }, done), 'restored')
-    await report(result, 'deleted', done.length > 0 && keepMs !== 0 ? { text: 'Undo', run } : undefined)
+    const canUndo = done.length > 0 && keepMs !== 0
+    await report(result, 'deleted', canUndo ? { text: 'Undo', run } : undefined)
   }
+
   /** @type {(paths: string[], target: string[], keepBoth?: boolean) => Promise<void>} */
   const move = async (paths, target, keepBoth) => {
     const result = await runBatch('folder/move-many', { name, to: target.join('/'), keepBoth }, paths)
+
     const taken = result.failed.filter(({ code }) => code === 'TARGET_EXISTS').map(({ file }) => file)
     const remedy = { text: 'Move and keep both', run: () => move(taken, target, true) }
-    await report(result, `moved to ${target.at(-1) ?? name}`, taken.length > 0 && !keepBoth ? remedy : undefined)
+    const canKeepBoth = taken.length > 0 && !keepBoth
+    await report(result, `moved to ${target.at(-1) ?? name}`, canKeepBoth ? remedy : undefined)
   }
+
   return {
     dialog,
     /** @type {typeof remove} */
     async remove(names, onRemoved) {
       if (keepMs !== 0) return await remove(names, onRemoved)
+
       show(html`
         <${Dialog} title=${`Delete ${described(names)}?`} onClose=${close}>
           <p>This folder keeps no earlier versions, so this cannot be undone.</p>
           <${Act} class="danger" run=${() => remove(names, onRemoved)}>Delete permanently<//>
         <//>`)
     },
+
     /** @param {string[]} names */
     move(names) {
       const onPick = (/** @type {string[]} */ target) => move(names.map(pathOf), target)
       const title = `Move ${described(names)}`
       show(html`<${DirectoryPicker} ...${{ name, path, title, onPick }} moved=${names} onClose=${close} />`)
     },
+
     /** @type {(entry: string, onRenamed?: (name: string) => void) => void} */
     rename(entry, onRenamed) {
       const run = async (/** @type {string} */ typed) => {
@@ -80,13 +92,16 @@ export function useFileActions({ name, path, keepMs, onDone }) {
       }
       show(html`<${NameDialog} title="Rename" action="Rename" initial=${entry} run=${run} onClose=${close} />`)
     },
+
     create: () => show(html`<${NewDirectory} name=${name} path=${path} onCreated=${onDone} onClose=${close} />`),
   }
 }
 
 /** @param {BatchResult & { verb: string, remedy?: Remedy, onClose: () => void }} props */
 function Report({ done, failed, verb, remedy, onClose }) {
-  const shared = failed.every(({ message }) => message === failed[0]?.message) ? failed[0]?.message : undefined
+  const firstMessage = failed[0]?.message
+  const shared = failed.every(({ message }) => message === firstMessage) ? firstMessage : undefined
+
   return html`
     <${Dialog} title=${`${wasOrWere(failed.map(({ file }) => file))} not ${verb}`} onClose=${onClose}>
       ${shared && html`<p class="wrong file-report">${sentence(shared)}</p>`}

@@ -30,6 +30,8 @@ import { Viewer } from './viewer.js'
  */
 
 const rowHeight = 60
+/** The next page is loaded when the viewer comes this close to the last loaded entry. */
+const entriesAhead = 10
 
 /** @param {Props} props */
 export function FileList({ name, path, listing: { entries, total, keepMs }, pager, viewed, isReadOnly, ...sorting }) {
@@ -38,36 +40,42 @@ export function FileList({ name, path, listing: { entries, total, keepMs }, page
   const onDone = () => pager.refresh().then(() => select(undefined))
   const fileActions = useFileActions({ name, path, keepMs, onDone })
   const actions = isReadOnly ? undefined : fileActions
+
   const here = to('folders', name, ...path)
   const viewing = (/** @type {string} */ file) => `${here}?${new URLSearchParams({ file })}`
   const hrefOf = (/** @type {Entry} */ entry) =>
     entry.type === 'folder' ? to('folders', name, ...path, entry.name) : viewing(entry.name)
-  const at = viewed === null ? -1 : entries.findIndex((entry) => entry.name === viewed)
+
+  const viewedIndex = viewed === null ? -1 : entries.findIndex((entry) => entry.name === viewed)
   useEffect(() => {
-    if (viewed !== null && (at < 0 || at + 10 > entries.length)) pager.more()
+    if (viewed === null) return
+    if (viewedIndex < 0 || viewedIndex + entriesAhead > entries.length) pager.more()
   }, [viewed, entries])
+
   const isGrid = layout ? layout === 'grid' : isMostlyPictures(entries)
-  const chosen = selected ? entries.filter((entry) => selected.has(entry.name)) : []
-  const isAll = chosen.length === total
+  const Layout = isGrid ? Grid : Rows
   const shown = { name, path, entries, hrefOf, selected, onToggle, onNearEnd: () => pager.more() }
   const rename = () => actions?.rename(viewed ?? '', (typed) => location.replace(viewing(typed)))
+
+  const chosen = selected ? entries.filter((entry) => selected.has(entry.name)) : []
+  const isAll = chosen.length === total
+  const selectionToolbar = () => html`
+    <strong role="status">${chosen.length.toLocaleString('en')} selected</strong>
+    <${SelectionActions} ...${{ name, path, chosen, isAll, actions }} />
+    <${Act} run=${isAll ? () => select(new Set()) : selectAll}>${isAll ? 'Select none' : 'Select all'}<//>
+  `
+
   return html`
     <div class=${`file-toolbar ${selected ? 'selecting' : ''}`}>
-      ${
-        selected
-          ? html`<strong role="status">${chosen.length.toLocaleString('en')} selected</strong>
-              <${SelectionActions} ...${{ name, path, chosen, isAll, actions }} />
-              <${Act} run=${isAll ? () => select(new Set()) : selectAll}>${isAll ? 'Select none' : 'Select all'}<//>`
-          : html`<${ViewControls} ...${{ ...sorting, isGrid, setLayout, actions }} />`
-      }
+      ${selected ? selectionToolbar() : html`<${ViewControls} ...${{ ...sorting, isGrid, setLayout, actions }} />`}
       <button key="select" disabled=${!selected && total === 0} onClick=${() => select(selected ? undefined : new Set())}>
         ${selected ? 'Done' : 'Select'}
       </button>
     </div>
-    ${total === 0 ? html`<${Empty} isReadOnly=${isReadOnly} />` : html`<${isGrid ? Grid : Rows} ...${shown} />`}
+    ${total === 0 ? html`<${Empty} isReadOnly=${isReadOnly} />` : html`<${Layout} ...${shown} />`}
     ${
-      at >= 0 &&
-      html`<${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entries[at]} onClose=${() => go(here)}>
+      viewedIndex >= 0 &&
+      html`<${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entries[viewedIndex]} onClose=${() => go(here)}>
         <button onClick=${rename}><${Icon} name="rename" />Rename</button>
         <${Act} run=${() => actions?.remove([viewed ?? ''], () => go(here))}><${Icon} name="trash" />Delete<//>
       <//>`
@@ -83,38 +91,50 @@ export function FileList({ name, path, listing: { entries, total, keepMs }, page
  */
 function useSelection(entries, pager) {
   const [selected, select] = useState(/** @type {Set<string> | undefined} */ (undefined))
-  const last = useRef(/** @type {string | undefined} */ (undefined))
+  const lastToggled = useRef(/** @type {string | undefined} */ (undefined))
+
   const selectAll = async () => {
     const names = (await pager.all()).map((entry) => entry.name)
-    select((now) => now && new Set(names))
+    select((current) => current && new Set(names))
   }
+
   useLayoutEffect(() => {
     if (!selected) return
+
     const press = (/** @type {KeyboardEvent} */ event) => {
       if (document.querySelector('dialog[open]')) return
       if (event.key === 'Escape') select(undefined)
-      if (event.key !== 'a' || !(event.ctrlKey || event.metaKey)) return
+
+      const isSelectAll = event.key === 'a' && (event.ctrlKey || event.metaKey)
+      if (!isSelectAll) return
       event.preventDefault()
       void selectAll()
     }
+
     addEventListener('keydown', press)
     return () => removeEventListener('keydown', press)
   }, [!selected, pager])
+
   /** @type {(name: string, event: MouseEvent) => void} */
   const onToggle = (name, { shiftKey }) => {
-    const click = { names: entries.map((entry) => entry.name), name, anchor: shiftKey ? last.current : undefined }
-    select((now) => now && toggled(now, click))
-    last.current = name
+    const names = entries.map((entry) => entry.name)
+    const anchor = shiftKey ? lastToggled.current : undefined
+    select((current) => current && toggled(current, { names, name, anchor }))
+    lastToggled.current = name
   }
+
   return { selected, select, selectAll, onToggle }
 }
 
 /** @param {import('../parts/grid.js').TileProps & { entries: Entry[], onNearEnd: () => void }} props */
 function Rows({ name, path, entries, hrefOf, selected, onToggle, onNearEnd }) {
   const now = useNow()
+
   const row = (/** @type {Entry} */ entry) => {
-    const size = `${entry.type === 'folder' ? `${counted(entry.files, 'file')}, ` : ''}${sizeText(entry.size)}`
+    const fileCount = entry.type === 'folder' ? `${counted(entry.files, 'file')}, ` : ''
+    const size = `${fileCount}${sizeText(entry.size)}`
     const changed = agoText(entry.changedMs, now)
+
     const content = html`
       <${Thumbnail} name=${name} path=${path} entry=${entry} />
       <span class="name">
@@ -125,6 +145,7 @@ function Rows({ name, path, entries, hrefOf, selected, onToggle, onNearEnd }) {
       <span class="quiet wide-only">${changed}</span>
     `
     if (!selected) return html`<a href=${hrefOf(entry)}>${content}</a>`
+
     const toggle = (/** @type {MouseEvent} */ event) => onToggle?.(entry.name, event)
     return html`
       <button class="row" role="checkbox" aria-checked=${selected.has(entry.name)} onClick=${toggle}>
@@ -132,6 +153,7 @@ function Rows({ name, path, entries, hrefOf, selected, onToggle, onNearEnd }) {
       </button>
     `
   }
+
   const keyOf = (/** @type {Entry} */ entry) => entry.name
   return html`
     <div class="card list file-rows">

@@ -32,11 +32,17 @@ export function orderNamed(id) {
 export function ViewControls({ order, setOrder, isGrid, setLayout, actions }) {
   const layout = isGrid ? 'list' : 'grid'
   const choose = (/** @type {{ target: HTMLSelectElement }} */ { target }) => setOrder(target.value)
+
   return html`
     <select aria-label="Sort by" value=${order ?? byName.id} onChange=${choose}>
       ${orders.map(({ id, title }) => html`<option value=${id}>${title}</option>`)}
     </select>
-    ${actions && html`<button class="square" aria-label="New directory" title="New directory" onClick=${actions.create}><${Icon} name="newFolder" /></button>`}
+    ${
+      actions &&
+      html`<button class="square" aria-label="New directory" title="New directory" onClick=${actions.create}>
+        <${Icon} name="newFolder" />
+      </button>`
+    }
     <button class="square" aria-label=${`Show as a ${layout}`} title=${`Show as a ${layout}`} onClick=${() => setLayout(layout)}>
       <${Icon} name=${layout} />
     </button>
@@ -48,6 +54,7 @@ export function SelectionActions({ actions, ...selection }) {
   const names = selection.chosen.map((entry) => entry.name)
   const isEmpty = names.length === 0
   const remove = html`<${Icon} name="trash" />Delete`
+
   return html`
     <div class="selection-actions">
       <${Download} ...${selection} />
@@ -69,27 +76,33 @@ const namesLengthMax = 6_000
 function Download({ name, path, chosen, isAll }) {
   const [isListing, setListing] = useState(false)
   const label = html`<${Icon} name="download" />Download`
+
   const [first] = chosen
   if (!first) return html`<button disabled>${label}</button>`
+
   if (chosen.length === 1 && first.type === 'file') {
     const file = { folder: name, path: [...path, first.name].join('/'), cid: first.cid }
     return html`<a class="button" href=${addressOf(file, { download: true })} download>${label}</a>`
   }
+
   const zip = (/** @type {string[]} */ only) =>
     addressOf({ folder: name, path: path.join('/') }, { format: 'zip', only })
   const weigh = (/** @type {string} */ only) => String(new URLSearchParams({ only })).length + 1
   const names = chosen.map((entry) => entry.name)
   const parts = isAll ? [[]] : splitByWeight(names, weigh, namesLengthMax)
   if (parts.length === 1) return html`<a class="button" href=${zip(parts[0] ?? [])} download>${label}</a>`
+
+  /** @type {(part: string[], index: number) => unknown} */
+  const partLink = (part, index) => html`
+    <li><a href=${zip(part)} download><${Icon} name="download" />Part ${index + 1}, ${counted(part.length, 'item')}</a></li>
+  `
   return html`
     <button onClick=${() => setListing(true)}>${label}</button>
     ${
       isListing &&
       html`<${Dialog} title=${`Download in ${parts.length} archives`} onClose=${() => setListing(false)}>
         <p>This selection has too many names for one archive. A whole directory always fits into one.</p>
-        <ul class="rows choice">
-          ${parts.map((part, index) => html`<li><a href=${zip(part)} download><${Icon} name="download" />Part ${index + 1}, ${counted(part.length, 'item')}</a></li>`)}
-        </ul>
+        <ul class="rows choice">${parts.map(partLink)}</ul>
       <//>`
     }
   `

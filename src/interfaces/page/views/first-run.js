@@ -35,19 +35,24 @@ const steps = [
 
 /** @param {Live & { step: SetupStep, onChange: () => void }} props */
 export function FirstRun({ step, onChange, ...live }) {
-  const at = steps.findIndex((one) => one.step === step)
+  const at = steps.findIndex((candidate) => candidate.step === step)
   const { title, View } = /** @type {(typeof steps)[number]} */ (steps[at])
+
   const heading = useRef(/** @type {HTMLElement | null} */ (null))
   useLayoutEffect(() => heading.current?.focus(), [step])
+
   const goTo = (/** @type {number} */ index) => async () => {
     await ask('setup', { step: steps[index]?.step ?? 'done' })
     onChange()
   }
+
+  /** @type {(step: { label: string }, index: number) => unknown} */
+  const marker = ({ label }, index) => html`
+    <li class=${index <= at ? 'reached' : ''} aria-current=${index === at ? 'step' : undefined}>${label}</li>
+  `
   return html`
     <div class="guide">
-      <ol class="progress" aria-label="Steps">
-        ${steps.map(({ label }, index) => html`<li class=${index <= at ? 'reached' : ''} aria-current=${index === at ? 'step' : undefined}>${label}</li>`)}
-      </ol>
+      <ol class="progress" aria-label="Steps">${steps.map(marker)}</ol>
       <h1 tabindex="-1" ref=${heading}>${title}</h1>
       <${View} ...${live} next=${goTo(at + 1)} />
       <footer class="buttons">
@@ -63,11 +68,13 @@ function NameStep({ status, members, next }) {
   // Presence has no default, so that only the user's own choice is saved.
   const [presence, setPresence] = useState(/** @type {string} */ (members.find(({ self }) => self)?.presence ?? ''))
   const [name, setName] = useState(status.name ?? '')
+
   const save = async () => {
     await ask('config', { key: 'name', value: name.trim() })
     if (presence !== '') await ask('config', { key: 'presence', value: presence })
     await next()
   }
+
   return html`
     <p class="quiet">potluck keeps your folders on several of your own machines, with their earlier versions.</p>
     <${Form}>
@@ -91,16 +98,21 @@ function ClusterStep({ members, next }) {
   const [way, setWay] = useState('')
   /** @type {ReturnType<typeof useAnswer<{ bootstrap: string[] }>>} */
   const { value: settings, reload } = useAnswer('config', { key: 'bootstrap' })
+
   const others = members.filter(({ self, state }) => !self && state !== 'left')
-  if (others.length > 0 && way !== 'join')
+  if (others.length > 0 && way !== 'join') {
+    const company = others.length > 3 ? counted(others.length, 'machine') : others.map(nameOf).join(', ')
     return html`
-      <p>This machine is in a cluster with ${others.length > 3 ? counted(others.length, 'machine') : others.map(nameOf).join(', ')}.</p>
+      <p>This machine is in a cluster with ${company}.</p>
       <${Act} class="main" run=${next}>Continue<//>`
+  }
+
   if (way === 'join')
     return html`
       <${JoinForm} onTried=${reload} onJoined=${next}>
         <button type="button" onClick=${() => setWay('')}>I have no invite</button>
       <//>`
+
   // Bootstrap addresses without other members mean that an invite was accepted, but its machines have not responded.
   const first = settings?.bootstrap.length
     ? {
@@ -109,6 +121,7 @@ function ClusterStep({ members, next }) {
         hint: 'The invite was accepted. This machine connects when the others answer.',
       }
     : { icon: 'plus', title: 'Create a cluster', hint: 'This is my first machine. I will invite others later.' }
+
   return html`
     <div class="form">
       <${Way} ...${first} run=${next} />
@@ -128,18 +141,24 @@ function FolderStep({ next }) {
   const openCount = useLive((/** @type {{ folders?: unknown[] }} */ live) => live.folders?.length)
   /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').ListedFolder[]>>} */
   const { value: folders = [], isLoading, reload } = useAnswer('folder/ls', { partial: true })
+
   // Poll, because the folders of a cluster arrive only a moment after this machine has joined it.
   const now = useNow(2_000)
-  useEffect(() => void (isLoading || reload()), [now, openCount])
+  useEffect(() => {
+    if (!isLoading) reload()
+  }, [now, openCount])
+
   if (role === 'storage')
     return html`
       <p>This is a storage machine, so it needs no folder. It keeps encrypted copies for the others automatically.</p>
       <${Act} class="main" run=${next}>Continue<//>`
+
   const hasFolder = folders.some(({ path }) => path !== null)
   const shared = () => {
     setSharing(false)
     reload()
   }
+
   return html`
     <p class="quiet">A folder stays where it is. potluck keeps its versions and copies it to your other machines.</p>
     <${HiddenFolders} />

@@ -18,10 +18,12 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
   const now = useNow()
   const [isReverting, setReverting] = useState(false)
   const [isAccepting, setAccepting] = useState(false)
+
   const scan = async () => {
     await ask('folder/scan', { name })
     say(`${name} was checked`)
   }
+
   return html`
     <div class="facts secondary">
       <span class="quiet">${lastScan ? `Last checked ${agoText(Date.parse(lastScan), now)}` : 'Not checked yet'}</span>
@@ -51,12 +53,22 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
     ${
       warnings.length > 0 &&
       html`<details class="banner">
-        <summary>${warnings.some(({ losses }) => losses.includes('syncthing rules') || losses.includes('evicted') || losses.includes('left behind') || losses.includes('ignored before')) ? 'Some files or attributes are not shared' : `Some attributes of ${counted(warnings.length, 'file')} are not synchronized`}</summary>
+        <summary>${warningsTitle(warnings)}</summary>
         <${Findings} findings=${warnings} />
       </details>`
     }
     ${isReverting && html`<${RevertDialog} name=${name} onClose=${() => setReverting(false)} />`}
   `
+}
+
+/** The losses that leave out whole files, not only their attributes. */
+const fileLosses = ['syncthing rules', 'evicted', 'left behind', 'ignored before']
+
+/** @param {readonly { losses: readonly string[] }[]} warnings */
+function warningsTitle(warnings) {
+  const lacksFiles = warnings.some(({ losses }) => fileLosses.some((loss) => losses.includes(loss)))
+  if (lacksFiles) return 'Some files or attributes are not shared'
+  return `Some attributes of ${counted(warnings.length, 'file')} are not synchronized`
 }
 
 /** @param {{ patterns: readonly string[] }} props */
@@ -75,7 +87,7 @@ function SystemFiles({ patterns }) {
 
 /** @param {import('../../../api/folder-held.ts').HeldInfo} held */
 function heldFindings({ paths, reasons }) {
-  return paths.map(({ path, reason }) => ({ path, why: reasons.find((one) => one.reason === reason)?.why }))
+  return paths.map(({ path, reason }) => ({ path, why: reasons.find((listed) => listed.reason === reason)?.why }))
 }
 
 /** @param {{ name: string, onClose: () => void }} props */
@@ -85,6 +97,7 @@ function AcceptDialog({ name, onClose }) {
     say(`${counted(files, 'held file')} accepted`)
     onClose()
   }
+
   return html`<${Dialog} title="Accept this disk's files?" onClose=${onClose}>
     <p>Every machine gets the held files as they are on this disk, and deletes those that are missing here. What they replace stays as an earlier version.</p>
     <div class="buttons">
@@ -109,14 +122,17 @@ export function Findings({ findings, total = findings.length }) {
  */
 function RevertDialog({ name, onClose }) {
   const [result, setResult] = useState(/** @type {Reverted | undefined} */ (undefined))
+  const revert = async () => setResult(await ask('folder/revert', { name }))
+
   if (!result)
     return html`<${Dialog} title="Revert local changes?" onClose=${onClose}>
       <p>The shared versions are restored. Files that are held, or were changed or added on this machine, are moved out of the folder and kept.</p>
       <div class="buttons">
-        <${Act} class="main" run=${async () => setResult(await ask('folder/revert', { name }))}>Revert<//>
+        <${Act} class="main" run=${revert}>Revert<//>
         <button onClick=${onClose}>Cancel</button>
       </div>
     <//>`
+
   const { files, savedIn, skipped } = result
   return html`<${Dialog} title=${`${counted(files, 'change')} reverted`} onClose=${onClose}>
     ${savedIn.map((directory) => html`<p key=${directory} class="findings">The local files are kept in <bdi>${directory}</bdi></p>`)}

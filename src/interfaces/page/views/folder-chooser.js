@@ -26,7 +26,10 @@ const usePath = () => useState(/** @type {string | undefined} */ (undefined))
  */
 function placeFor(path, name) {
   if (lastName(path) === lastName(name)) return path
-  return path.replace(/[/\\]$/, '') + (path.startsWith('/') ? '/' : '\\') + lastName(name)
+
+  const parent = path.replace(/[/\\]$/, '')
+  const separator = path.startsWith('/') ? '/' : '\\'
+  return parent + separator + lastName(name)
 }
 
 /**
@@ -37,6 +40,7 @@ function placeFor(path, name) {
  */
 function useDownloadConsent(onClose) {
   const [question, setQuestion] = useState(/** @type {import('preact').ComponentChild} */ (undefined))
+
   /** @param {(download: boolean) => Promise<unknown>} action */
   const attempt = (action) =>
     action(false).catch((error) => {
@@ -47,6 +51,7 @@ function useDownloadConsent(onClose) {
           <div class="buttons"><button class="main" onClick=${onClose}>Cancel</button><${Act} run=${() => action(true)}>Download<//></div>
         <//>`)
     })
+
   return { question, attempt }
 }
 
@@ -60,13 +65,17 @@ export function ShareDialog({ onDone, onClose }) {
   const [lean, setLean] = useState(false)
   const [shared, setShared] = useState('')
   const { question, attempt } = useDownloadConsent(onClose)
+
   if (shared) return html`<${RecoveryKeyDialog} name=${shared} onClose=${() => onDone(shared)} />`
   if (question) return question
+
   const folderName = name.trim() || lastName(path ?? '')
   const isWarned = warning.advice !== '' && warning.name === folderName
+
   const share = async () => {
     const hidden = isWarned ? [] : await ask('folder/hidden', { name: folderName })
     if (hidden.length > 0) return setWarning({ name: folderName, advice: accessAdvice(hidden) })
+
     await attempt(async (download) => {
       const result = await ask('folder/share', {
         path,
@@ -76,9 +85,12 @@ export function ShareDialog({ onDone, onClose }) {
         yes: isWarned,
         download,
       })
-      ;(isPrivate ? setShared : onDone)(result.name)
+
+      if (isPrivate) setShared(result.name)
+      else onDone(result.name)
     })
   }
+
   if (isWarned)
     return html`
       <${Dialog} key="warning" title=${`${folderName} may exist already`} onClose=${onClose}>
@@ -86,6 +98,7 @@ export function ShareDialog({ onDone, onClose }) {
         <p>A folder that you add here is a separate one${!isPrivate && ', which every member can read'}.</p>
         <div class="buttons"><button class="main" onClick=${onClose}>Cancel</button><${Act} run=${share}>Add a separate folder<//></div>
       <//>`
+
   return html`
     <${Dialog} title="Which folder?" onClose=${onClose}>
       <${DirectoryPicker} needsChoice onChange=${setPath} />
@@ -113,13 +126,16 @@ function OpenDialog({ name, id = name, onDone, onClose }) {
   const [parent, setParent] = usePath()
   const [only, setOnly] = useState(/** @type {string[] | undefined} */ (undefined))
   const [lean, setLean] = useState(false)
-  const path = parent && placeFor(parent, name)
   const { question, attempt } = useDownloadConsent(onClose)
   if (question) return question
+
+  const path = parent && placeFor(parent, name)
   const open = () =>
-    attempt(async (download) =>
-      onDone((await ask('folder/open', { name: id, path, only, lean: lean && !only, download })).name),
-    )
+    attempt(async (download) => {
+      const opened = await ask('folder/open', { name: id, path, only, lean: lean && !only, download })
+      onDone(opened.name)
+    })
+
   return html`
     <${Dialog} title=${`Where should ${name} go?`} onClose=${onClose}>
       <${DirectoryPicker} onChange=${setParent} />
@@ -146,11 +162,16 @@ export function RecoverDialog({ onDone, onClose }) {
   const [from, setFrom] = useState('')
   const [name, setName] = useState('recovered')
   const [result, setResult] = useState(/** @type {Recovered | undefined} */ (undefined))
+
   if (result)
     return html`<${RecoveryKeyDialog} name=${result.name} onClose=${() => onDone(result.name)}><${RecoveryResult} ...${result} /><//>`
+
   const path = parent && name.trim() && placeFor(parent, name.trim())
-  const recover = async () =>
-    setResult(await ask('folder/recover', { key: key.trim(), path, from: multiaddrOf(from.trim()), name: name.trim() }))
+  const recover = async () => {
+    const request = { key: key.trim(), path, from: multiaddrOf(from.trim()), name: name.trim() }
+    setResult(await ask('folder/recover', request))
+  }
+
   return html`
     <${Dialog} title="Recover a private folder" onClose=${onClose}>
       <${Field} label="Recovery key" placeholder="potluckkey1-…" isLong value=${key} onChange=${setKey} />
@@ -175,7 +196,10 @@ export function RecoverDialog({ onDone, onClose }) {
  */
 function multiaddrOf(address) {
   const [, host, port = 4101] = /^([\w.-]+)(?::(\d+))?$/.exec(address) ?? []
-  return host ? `/${/^[\d.]+$/.test(host) ? 'ip4' : 'dns4'}/${host}/tcp/${port}` : address
+  if (!host) return address
+
+  const protocol = /^[\d.]+$/.test(host) ? 'ip4' : 'dns4'
+  return `/${protocol}/${host}/tcp/${port}`
 }
 
 /** @param {Recovered} result */
@@ -191,7 +215,7 @@ export function RecoveryResult({ path, files, size, lostFiles, lostVersions, unw
     ${
       leftOut &&
       html`<details><summary>${counted(leftOut.files, 'file')} left out</summary>
-      ${leftOut.listed.map((one) => html`<p class="quiet wraps"><bdi>${one.path}</bdi>: ${one.why}</p>`)}
+      ${leftOut.listed.map((file) => html`<p class="quiet wraps"><bdi>${file.path}</bdi>: ${file.why}</p>`)}
     </details>`
     }
   `
@@ -204,6 +228,7 @@ export function OpenHere({ name, id, onDone }) {
     setShown(false)
     onDone?.(opened)
   }
+
   return html`
     <button aria-label=${`Sync here: ${name}`} onClick=${() => setShown(true)}>Sync here</button>
     ${isShown && html`<${OpenDialog} name=${name} id=${id} onDone=${done} onClose=${() => setShown(false)} />`}

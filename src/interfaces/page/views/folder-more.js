@@ -20,19 +20,21 @@ import { SelectionDialog } from './folder-selection.js'
 import { MountDialog } from './mounts.js'
 
 function Retention({ name, keep, keepLimit, mayWrite, onSaved }) {
-  const [typed, type] = useState(keep)
+  const [typed, setTyped] = useState(keep)
+
   const save = async () => {
     const saved = await ask('folder/set', { name, keepMs: typed })
     onSaved()
     say(`${name}: versions are kept for ${saved.keep}`)
   }
+
   return html`
     <form class="retention" onSubmit=${(event) => event.preventDefault()}>
       <h3><label for="keep">Keep earlier versions for</label></h3>
       <p class="quiet">Older versions and deleted files are removed permanently, on all machines.</p>
       ${keepLimit && html`<p class="banner care">Only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')}.</p>`}
       <div class="buttons">
-        <input id="keep" type="text" placeholder="90 days" value=${typed} onInput=${(event) => type(event.target.value)} />
+        <input id="keep" type="text" placeholder="90 days" value=${typed} onInput=${(event) => setTyped(event.target.value)} />
         <${Act} disabled=${!mayWrite} run=${save}>Save<//>
       </div>
       ${mayWrite ? html`<${AdminOnly} action="shorten this period" />` : html`<p class="quiet">This machine cannot write to the folder, so it cannot change this.</p>`}
@@ -53,6 +55,7 @@ export function FolderMore({ folder }) {
     close: Ending,
     end: Ending,
   }[shown]
+
   return html`
     <button class="folder-menu" aria-label="More" onClick=${() => show('all')}><${Icon} name="more" /></button>
     ${View && html`<${View} folder=${folder} name=${folder.name} way=${shown} show=${show} onClose=${close} />`}
@@ -62,17 +65,26 @@ export function FolderMore({ folder }) {
 const Item = ({ title, hint, ...rest }) =>
   html`<${Act} class="way" ...${rest}><span class="name">${title}<small>${hint}</small></span><//>`
 
+function keptText({ only, lean }) {
+  if (only) return `Only ${counted(only.length, 'path')}`
+  return lean ? 'Everything, lean' : 'Everything'
+}
+
 function Menu({ folder, show, onClose }) {
-  const { name, path, paused, only, lean, readers } = folder
+  const { name, path, paused, readers } = folder
   const { isAdmin } = useRole()
   const self = useLive(({ status }) => status?.peerId)
   const access = readers ? readers.find(({ peerId }) => peerId === self)?.access : 'write'
+
   const pause = async () => {
     await ask(paused ? 'folder/resume' : 'folder/pause', { name })
     onClose()
     say(paused ? `${name} is syncing again` : `${name} is paused on this machine`)
   }
-  const kept = only ? `Only ${counted(only.length, 'path')}` : lean ? 'Everything, lean' : 'Everything'
+
+  const adminNote = isAdmin ? '' : ' Only an admin can do this.'
+  const privateHint = `Only private folders go to storage machines.${adminNote}`
+
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
       <p class="quiet wraps">${path === '' ? 'This folder has no directory on this machine' : `Location on this machine: ${path}`}</p>
@@ -81,10 +93,10 @@ function Menu({ folder, show, onClose }) {
         ${
           path === ''
             ? html`<${OpenHere} name=${name} onDone=${onClose} />`
-            : html`<${Item} title="What this machine keeps" hint=${kept} run=${() => show('selection')} />`
+            : html`<${Item} title="What this machine keeps" hint=${keptText(folder)} run=${() => show('selection')} />`
         }
         ${path !== '' && html`<${Item} title="Mount" hint="All its files in another directory, fetched on demand." run=${() => show('mount')} />`}
-        ${!readers && html`<${Item} title="Make it private" hint=${`Only private folders go to storage machines.${isAdmin ? '' : ' Only an admin can do this.'}`} disabled=${!isAdmin} run=${() => show('private')} />`}
+        ${!readers && html`<${Item} title="Make it private" hint=${privateHint} disabled=${!isAdmin} run=${() => show('private')} />`}
         ${readers && html`<${Item} title="Who can read it" hint=${counted(readers.length, 'machine')} run=${() => show('readers')} />`}
         ${readers && access && html`<${Item} title="Recovery key" hint="Restores the folder if every machine that can read it is lost." run=${() => show('key')} />`}
       </div>
@@ -119,12 +131,14 @@ const endings = {
 /** Confirms closing or removing a folder. If `id` is given, it identifies the folder and `name` is only displayed. */
 export function Ending({ name, id, way, onClose }) {
   const { title, text, verb, operation, done } = endings[way](name)
+
   const run = async () => {
     await ask(operation, { name: id ?? (await exactName(name)) })
     onClose()
     go(to('folders'))
     say(done)
   }
+
   return html`
     <${Dialog} title=${title} onClose=${onClose}>
       <p>${text}</p>

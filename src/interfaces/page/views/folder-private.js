@@ -19,10 +19,12 @@ const useMembers = () => useLive((/** @type {{ members?: MemberInfo[] }} */ live
 
 export function useNames() {
   const members = useMembers()
-  return (/** @type {readonly string[]} */ peers) =>
-    peers
-      .map((peerId) => nameOf(members.find((one) => one.peerId === peerId) ?? { name: undefined, peerId }))
-      .join(', ')
+  const nameFor = (/** @type {string} */ peerId) => {
+    const member = members.find((candidate) => candidate.peerId === peerId)
+    return nameOf(member ?? { name: undefined, peerId })
+  }
+
+  return (/** @type {readonly string[]} */ peers) => peers.map(nameFor).join(', ')
 }
 
 /** Returns a function that labels a folder as private or not. Without storage machines, plain folders get no label. */
@@ -56,12 +58,15 @@ export function MakePrivateDialog({ name, onClose }) {
   const { value, error } = useAnswer('folder/set', { name, private: true, dryRun: true })
   const [isDone, setDone] = useState(false)
   const names = useNames()
+
   if (isDone) return html`<${RecoveryKeyDialog} name=${name} onClose=${onClose} />`
+
   const { readers = [], affected = [] } = value?.conversion ?? {}
   const convert = async () => {
     await ask('folder/set', { name, private: true, yes: affected.length > 0 })
     setDone(true)
   }
+
   return html`
     <${Dialog} title=${`Make ${name} private?`} onClose=${onClose}>
       <p>

@@ -27,14 +27,16 @@ export function ReadersDialog({ folder: { name, readers = [] }, onClose }) {
   const members = useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members) ?? []
   const [chosen, choose] = useState(/** @type {Reader | undefined} */ (undefined))
   if (chosen) return html`<${AccessDialog} name=${name} reader=${chosen} onClose=${() => choose(undefined)} />`
+
   const eligible = members.filter(({ state, role }) => state !== 'left' && role !== 'storage')
   const peers = new Set([...readers, ...eligible].map(({ peerId }) => peerId))
   const rows = Array.from(peers, (peerId) => {
-    const [member, reader] = [members, readers].map((all) => all.find((one) => one.peerId === peerId))
-    const access = readers.find((one) => one === reader)?.access ?? 'none'
+    const member = members.find((candidate) => candidate.peerId === peerId)
+    const access = readers.find((reader) => reader.peerId === peerId)?.access ?? 'none'
     return /** @type {Reader} */ ({ peerId, member, access, machine: member ? nameOf(member) : peerId })
   })
   const mayChange = rows.some(({ member, access }) => member?.self && access === 'write')
+
   return html`
     <${Dialog} title=${`Who can read ${name}`} onClose=${onClose}>
       <ul class="rows choice">
@@ -61,27 +63,36 @@ export function ReadersDialog({ folder: { name, readers = [] }, onClose }) {
 function AccessDialog({ name, reader: { peerId, machine, access: before, member }, onClose }) {
   const [access, setAccess] = useState(before)
   const { isAdmin } = useRole()
+
   const isReduced = access !== before && (before === 'write' || access === 'none')
   const isForbidden = isReduced && !isAdmin && member?.role === 'admin'
+
   const save = async () => {
     if (access === 'none') await ask('folder/revoke', { name, machine: peerId })
     else await ask('folder/grant', { name, machine: peerId, readOnly: access === 'read' })
     onClose()
   }
-  const effect = isForbidden
-    ? 'Only an admin can reduce the access of an admin. This machine is a member.'
-    : access === 'none'
-      ? `${machine} cannot read what is written from now on, and its recovery key stops working. It keeps the files that it already has.`
-      : isReduced
-        ? `Changes on ${machine} are no longer accepted.`
-        : `${machine} can read every file and all earlier versions. Revoking later does not take these back.`
+
+  const effectText = () => {
+    if (isForbidden) return 'Only an admin can reduce the access of an admin. This machine is a member.'
+    if (access === 'none')
+      return `${machine} cannot read what is written from now on, and its recovery key stops working. It keeps the files that it already has.`
+    if (isReduced) return `Changes on ${machine} are no longer accepted.`
+    return `${machine} can read every file and all earlier versions. Revoking later does not take these back.`
+  }
+
+  const actionText = () => {
+    if (!isReduced) return 'Grant access'
+    return access === 'none' ? 'Revoke access' : 'Make it read-only'
+  }
+
   return html`
     <${Dialog} title=${machine} onClose=${onClose}>
       <${Choice} legend=${`Access to ${name}`} options=${accessOptions} value=${access} onChange=${setAccess} />
-      ${access !== before && html`<p class="banner care" role="status">${effect}</p>`}
+      ${access !== before && html`<p class="banner care" role="status">${effectText()}</p>`}
       <div class="buttons">
         <${Act} class=${isReduced ? 'danger' : 'main'} disabled=${access === before || isForbidden} run=${save}>
-          ${access === 'none' && isReduced ? 'Revoke access' : isReduced ? 'Make it read-only' : 'Grant access'}
+          ${actionText()}
         <//>
         <button onClick=${onClose}>Cancel</button>
       </div>
@@ -94,12 +105,16 @@ export function RecoveryKeyDialog({ name, onClose, children }) {
   /** @type {ReturnType<typeof useAnswer<{ key: string }>>} */
   const { value, error } = useAnswer('folder/key', { name, preview: true })
   const [isStored, setStored] = useState(false)
+
   const confirmStored = async () => {
     // Without `preview`, the peer records the key as printed and stops warning that the folder cannot be recovered.
     await ask('folder/key', { name })
     onClose()
   }
+
   const note = `Recovery key of the potluck folder ${name}\n\n${value?.key}\n`
+  const noteUrl = `data:text/plain;charset=utf-8,${encodeURIComponent(note)}`
+
   return html`
     <${Dialog} title=${`Keep the recovery key of ${name}`} onClose=${onClose}>
       ${children}
@@ -118,7 +133,7 @@ export function RecoveryKeyDialog({ name, onClose, children }) {
           <${Option} label="I have stored the key somewhere else" checked=${isStored} onChange=${setStored} />
           <div class="buttons">
             <${Act} class="main" disabled=${!isStored} run=${confirmStored}>Done<//>
-            <a class="button" download="potluck recovery key.txt" href=${`data:text/plain;charset=utf-8,${encodeURIComponent(note)}`}>Save as a file</a>
+            <a class="button" download="potluck recovery key.txt" href=${noteUrl}>Save as a file</a>
           </div>`
       }
     <//>

@@ -21,6 +21,9 @@ const scopes = [
   { value: 'some', label: 'Only some directories', hint: 'You can still browse and download the rest.' },
 ]
 
+/** @type {(path: string, directory: string) => boolean} */
+const isWithin = (path, directory) => `${path}/`.startsWith(`${directory}/`)
+
 /**
  * `only` is undefined for the whole folder.
  * @param {{ name: string, only: string[] | undefined, onChange: (only: string[] | undefined) => void }} props
@@ -38,15 +41,18 @@ function Level({ above, ...tree }) {
   /** @type {ReturnType<typeof useAnswer<FolderEntry[]>>} */
   const { value: entries, error } = useAnswer('folder/files', { name: tree.name, file: above })
   const [selected] = useState(tree.only)
+
   if (error) return html`<p class="wrong" role="alert">${sentence(error.message)}</p>`
   if (!entries) return html`<p class="quiet" role="status">Loading …</p>`
+
   const directories = entries.filter(({ type }) => type === 'folder').sort((a, b) => compareNames(a.name, b.name))
   const shown = directories.slice(0, rowsMax)
+
   // Also list the selected paths that are outside the directories shown. A selection made on the command line can name
   // files, and paths that no longer exist.
-  const others = selected.filter(
-    (path) => path.startsWith(above) && !shown.some(({ name }) => `${path}/`.startsWith(`${above}${name}/`)),
-  )
+  const isBelowShown = (/** @type {string} */ path) => shown.some(({ name }) => isWithin(path, above + name))
+  const others = selected.filter((path) => path.startsWith(above) && !isBelowShown(path))
+
   return html`
     <ul>
       ${shown.map((entry) => html`<${Row} key=${entry.name} ...${tree} path=${above + entry.name} entry=${entry} />`)}
@@ -60,11 +66,15 @@ function Level({ above, ...tree }) {
 /** @param {Tree & { path: string, entry?: FolderEntry }} props */
 function Row({ path, entry, ...tree }) {
   const { only, onChange } = tree
-  const isPartial = only.some((one) => one.startsWith(`${path}/`))
-  const isImplied = only.some((one) => path.startsWith(`${one}/`))
+  const isPartial = only.some((selected) => selected.startsWith(`${path}/`))
+  const isImplied = only.some((selected) => path.startsWith(`${selected}/`))
   const [isOpen, setOpen] = useState(isPartial)
-  const change = (/** @type {boolean} */ isChecked) =>
-    onChange([...only.filter((one) => !`${one}/`.startsWith(`${path}/`)), ...(isChecked ? [path] : [])])
+
+  const change = (/** @type {boolean} */ isChecked) => {
+    const outside = only.filter((selected) => !isWithin(selected, path))
+    onChange(isChecked ? [...outside, path] : outside)
+  }
+
   return html`
     <li>
       <div>
@@ -92,12 +102,16 @@ function Row({ path, entry, ...tree }) {
 export function SelectionDialog({ folder: { name, only: before, lean = false }, onClose }) {
   const [only, setOnly] = useState(before)
   const [isLean, setLean] = useState(lean)
+
   const save = async () => {
     if (!only && isLean !== lean) await ask('folder/set', { name, lean: isLean })
     await ask('folder/select', { name, only: only ?? ['.'] })
+
     onClose()
-    say(only ? `${name}: this machine keeps ${counted(only.length, 'path')}` : `${name}: this machine keeps everything`)
+    const kept = only ? counted(only.length, 'path') : 'everything'
+    say(`${name}: this machine keeps ${kept}`)
   }
+
   return html`
     <${Dialog} title="What this machine keeps" onClose=${onClose}>
       <${Selection} name=${name} only=${only} onChange=${setOnly} />

@@ -35,8 +35,11 @@ const readerText = ({ machine, peerId, access }) => `${machine ?? peerId}${acces
 export function Folder(props) {
   const folders = useLive((live) => live.folders)
   useLayoutEffect(() => scrollTo(0, 0), [])
+
   if (!folders) return html`<p class="quiet" role="status">Loading your folders …</p>`
-  return html`<${Directory} ...${props} folder=${folders.find((one) => one.name === props.name)} />`
+
+  const folder = folders.find(({ name }) => name === props.name)
+  return html`<${Directory} ...${props} folder=${folder} />`
 }
 
 /** `folder` is the folder's status; undefined unless the folder is open on this machine. */
@@ -46,32 +49,40 @@ function Directory({ name, path, query, folder }) {
   const now = useNow(pollMs)
   const [order, setOrder] = useRemembered('order')
   const [isExpanded, setExpanded] = useState(false)
+
   const mark = `${link} ${folder ? markOf(folder) : now}`
   const { listing, failure, pager } = useListing({ name, path, order: orderNamed(order), mark })
-  useEffect(() => void (failure && pager.refreshSoon()), [now])
+  useEffect(() => {
+    if (failure) pager.refreshSoon()
+  }, [now])
+
   if (failure?.code === 'FOLDER_UNKNOWN') return html`<${Missing} name=${name} />`
+
   // Show a missing directory as empty: one that was only implied by its files' paths disappears with its last file.
   const isGone = failure?.code === 'FOLDER_PATH_UNKNOWN'
-  const isReadOnly = Boolean(device?.isReadOnly || listing?.readOnly || (!listing && !isGone))
+  const isLoading = !listing && !isGone
+  const isReadOnly = Boolean(device?.isReadOnly || listing?.readOnly || isLoading)
   const isOwnTop = !device && path.length === 0
   const files = { name, path, listing: isGone ? noEntries : listing, pager, isReadOnly, order, setOrder }
+
+  const contents = () => {
+    if (query.has('deleted')) return html`<${Deleted} name=${name} path=${path} isReadOnly=${isReadOnly} />`
+    if (isOwnTop && query.has('snapshots'))
+      return html`<${Snapshots} name=${name} folder=${folder} isReadOnly=${isReadOnly} />`
+    if (files.listing) return html`<${FileList} ...${files} viewed=${query.get('file')} />`
+    return !failure && html`<p class="quiet" role="status">Loading the files …</p>`
+  }
+
   return html`
     <div class=${isExpanded ? 'folder' : 'folder compact'}>
       <${Trail} name=${name} path=${path} />
-      ${!device && html`<button class="plain folder-toggle" aria-expanded=${isExpanded} onClick=${() => setExpanded(!isExpanded)}>Share and details<${Icon} name="down" size=${16} /></button>`}
-      <header class="title">
-        <h1>${path.at(-1) ?? name}</h1>
-        <div class="buttons secondary">
-          ${!device && listing?.total > 0 && html`<${LinkButton} linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
-          ${!device && !isReadOnly && html`<${LinkButton} upload linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
-          ${isOwnTop && !folder?.path && html`<${OpenHere} name=${name} />`}
-          ${isOwnTop && !folder?.path && html`<${MountButton} name=${name} />`}
-        </div>
-        <div class="buttons">
-          ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
-          ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
-        </div>
-      </header>
+      ${
+        !device &&
+        html`<button class="plain folder-toggle" aria-expanded=${isExpanded} onClick=${() => setExpanded(!isExpanded)}>
+          Share and details<${Icon} name="down" size=${16} />
+        </button>`
+      }
+      ${heading({ name, path, folder, listing, device, isOwnTop, isReadOnly })}
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
       ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
@@ -83,16 +94,31 @@ function Directory({ name, path, query, folder }) {
       ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
       ${folder?.conflicts.length > 0 && html`<${Conflicts} folder=${folder} isReadOnly=${isReadOnly} />`}
       ${failure && link !== 'lost' && html`<p class=${`banner ${isGone ? '' : 'care'}`}>${sentence(failure.message)}</p>`}
-      ${
-        query.has('deleted')
-          ? html`<${Deleted} name=${name} path=${path} isReadOnly=${isReadOnly} />`
-          : isOwnTop && query.has('snapshots')
-            ? html`<${Snapshots} name=${name} folder=${folder} isReadOnly=${isReadOnly} />`
-            : files.listing
-              ? html`<${FileList} ...${files} viewed=${query.get('file')} />`
-              : !failure && html`<p class="quiet" role="status">Loading the files …</p>`
-      }
+      ${contents()}
     </div>
+  `
+}
+
+/** The directory's name, with the buttons that share it and add to it. */
+function heading({ name, path, folder, listing, device, isOwnTop, isReadOnly }) {
+  const title = path.at(-1) ?? name
+  const linkTo = [name, ...path].join('/')
+  const offersDirectory = isOwnTop && !folder?.path
+
+  return html`
+    <header class="title">
+      <h1>${title}</h1>
+      <div class="buttons secondary">
+        ${!device && listing?.total > 0 && html`<${LinkButton} linkTo=${linkTo} name=${title} />`}
+        ${!device && !isReadOnly && html`<${LinkButton} upload linkTo=${linkTo} name=${title} />`}
+        ${offersDirectory && html`<${OpenHere} name=${name} />`}
+        ${offersDirectory && html`<${MountButton} name=${name} />`}
+      </div>
+      <div class="buttons">
+        ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
+        ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
+      </div>
+    </header>
   `
 }
 
@@ -108,22 +134,29 @@ const markOf = ({ state, cid, files, size, changes: [last], conflicts, paused, k
  */
 function Facts({ name, path, folder, listing, query }) {
   const device = useDevice()
-  const here = to('folders', name, ...path)
-  const inside = listing ?? (path.length === 0 ? folder : undefined)
+  const kindText = useKindText()
+
+  const isTop = path.length === 0
+  const totals = listing ?? (isTop ? folder : undefined)
   const copies = copiesText(folder?.replication)
-  const kind = useKindText()(folder?.private)
+  const kind = kindText(folder?.private)
+  const readBy = () => folder.readers && `, read by ${folder.readers.map(readerText).join(', ')}`
+
+  const here = to('folders', name, ...path)
+  const zipAddress = () => addressOf({ folder: name, path: path.join('/') }, { format: 'zip' })
   const link = (view, text) =>
     query.has(view) ? html`<a href=${here}>Back to the files</a>` : html`<a href=${`${here}?${view}`}>${text}</a>`
+
   return html`
     <p class="facts">
       ${folder ? html`<${FolderState} folder=${folder} />` : html`<span class="state calm">On demand</span>`}
-      ${inside && html`<span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${copies && `, ${copies}`}</span>`}
+      ${totals && html`<span class="quiet">${counted(totals.files, 'file')}, ${sizeText(totals.size)}${copies && `, ${copies}`}</span>`}
       ${!device && !folder?.path && html`<span class="quiet detail">Not synchronized to this machine; files are fetched when needed</span>`}
-      ${!device && folder && kind && html`<span class="quiet detail">${kind}${folder.readers && `, read by ${folder.readers.map(readerText).join(', ')}`}</span>`}
+      ${!device && folder && kind && html`<span class="quiet detail">${kind}${readBy()}</span>`}
       ${!device && folder && html`<span class="quiet detail">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>`}
       <span class="folder-links">
-        ${inside?.files > 0 && html`<a href=${addressOf({ folder: name, path: path.join('/') }, { format: 'zip' })} download>Download all</a>`}
-        ${!device && path.length === 0 && link('snapshots', 'Snapshots')}
+        ${totals?.files > 0 && html`<a href=${zipAddress()} download>Download all</a>`}
+        ${!device && isTop && link('snapshots', 'Snapshots')}
         ${link('deleted', 'Deleted files')}
       </span>
     </p>
@@ -140,8 +173,10 @@ function Obstacle({ folder, readOnly }) {
         ${!device && html`<${Act} run=${() => ask('folder/resume', { name: folder.name })}>Resume<//>`}
       </div>
     `
+
   // Held files have a banner of their own.
   if (folder?.held && folder.state === 'conflicts' && !readOnly) return null
+
   const text = folder?.why ?? readOnly
   return text && html`<p class=${`banner ${folder?.why ? 'care' : ''}`}><${Message} text=${text} /></p>`
 }
@@ -154,11 +189,23 @@ function Unwritten({ files, cause, why }) {
   return html`<p class="banner care">${counted(files, 'file')} could not be written to the folder's directory on ${machine}. ${reason}</p>`
 }
 
-const LocalState = ({ folder, isTop }) => html`
-  <${Problems} problems=${folder.problems?.slice(0, folder.problems.length - (folder.held?.paths.length ?? 0)) ?? []} />
-  ${folder.only && html`<p class="quiet detail hint">This machine keeps only ${counted(folder.only.length, 'path')}: ${folder.only.slice(0, 5).join(', ')}${folder.only.length > 5 && ' …'}</p>`}
-  ${isTop && folder.path !== '' && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
-`
+function LocalState({ folder, isTop }) {
+  const { problems = [], held, only } = folder
+  // The held files are listed last, and have a banner of their own.
+  const heldCount = held?.paths.length ?? 0
+  const unshareable = problems.slice(0, problems.length - heldCount)
+
+  return html`
+    <${Problems} problems=${unshareable} />
+    ${
+      only &&
+      html`<p class="quiet detail hint">
+        This machine keeps only ${counted(only.length, 'path')}: ${only.slice(0, 5).join(', ')}${only.length > 5 && ' …'}
+      </p>`
+    }
+    ${isTop && folder.path !== '' && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
+  `
+}
 
 /** Lists the files in this machine's directory that cannot be shared. */
 const Problems = ({ problems }) =>
@@ -170,17 +217,19 @@ const Problems = ({ problems }) =>
   </details>
 `
 
-const Trail = ({ name, path }) => html`
-  <nav class="trail" aria-label="Where you are">
-    <a href=${to('folders')}>Folders</a>
-    ${[name, ...path]
-      .slice(0, -1)
-      .map(
-        (one, at) =>
-          html`<${Icon} name="right" size=${14} /><a href=${to('folders', name, ...path.slice(0, at))}>${one}</a>`,
-      )}
-  </nav>
-`
+function Trail({ name, path }) {
+  const ancestors = [name, ...path].slice(0, -1)
+  const crumb = (ancestor, depth) => html`
+    <${Icon} name="right" size=${14} /><a href=${to('folders', name, ...path.slice(0, depth))}>${ancestor}</a>
+  `
+
+  return html`
+    <nav class="trail" aria-label="Where you are">
+      <a href=${to('folders')}>Folders</a>
+      ${ancestors.map(crumb)}
+    </nav>
+  `
+}
 
 const Missing = ({ name }) => html`
   <div class="empty">
@@ -202,6 +251,7 @@ function AddFiles({ add }) {
     add(chosenFiles(target.files))
     target.value = ''
   }
+
   return html`
     <button class="wide-only" onClick=${() => folder.current.click()}>Upload a directory</button>
     <button class="main" onClick=${() => files.current.click()}><${Icon} name="plus" />Add files</button>

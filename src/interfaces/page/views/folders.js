@@ -30,15 +30,33 @@ function AllFolders() {
   const elsewhere = useOtherFolders() ?? []
   const kindText = useKindText()
   const [dialog, show] = useState()
+
   // Leave out a folder that has no directory here if `elsewhere` also lists its name. It is shown in that list, whose
   // entries have IDs to tell folders with the same name apart.
-  const open = all?.filter(({ name, path }) => path || !elsewhere.some((one) => one.name === name))
+  const open = all?.filter(({ name, path }) => path || !elsewhere.some((other) => other.name === name))
   if (!open) return html`<p class="quiet" role="status">Loading your folders …</p>`
+
   const mayAdd = !device && role !== 'storage'
   const isEmpty = open.length + elsewhere.length === 0
   const outcomes = { onDone: (name) => go(to('folders', name)), onClose: () => show(undefined) }
   const add =
     mayAdd && html`<button class="main" onClick=${() => show('share')}><${Icon} name="plus" />Add a folder</button>`
+
+  const otherRow = ({ name, id, private: isPrivate, hasNamesake }) => {
+    if (hasNamesake && mayAdd) return html`<${Namesake} key=${id} name=${name} id=${id} isPrivate=${isPrivate} />`
+
+    const kind = kindText(isPrivate)
+    return html`
+      <li key=${id ?? name} class="with-action">
+        <a href=${to('folders', name)}>
+          <${Icon} name="folder" size=${24} />
+          <span class="name">${name}${kind && html`<small>${kind}</small>`}</span>
+        </a>
+        ${mayAdd && html`<${OpenHere} name=${name} id=${id} onDone=${outcomes.onDone} />`}
+      </li>
+    `
+  }
+
   return html`
     <header class="title"><h1>Folders</h1>${!isEmpty && add}</header>
     ${mayAdd && html`<${HiddenFolders} />`}
@@ -47,7 +65,7 @@ function AllFolders() {
       html`<div class="empty">
         <${Icon} name="folder" size=${40} />
         <h2>${mayAdd ? 'No folder yet' : 'No folders'}</h2>
-        <p>${emptyTexts[device ? 'device' : mayAdd ? 'owner' : 'storage']}</p>
+        <p>${emptyText({ device, mayAdd })}</p>
         ${add}
       </div>`
     }
@@ -55,20 +73,7 @@ function AllFolders() {
     ${
       elsewhere.length > 0 &&
       html`<h2 class="above">${device ? 'On other machines' : 'On your other machines'}</h2>
-        <ul class="card rows list">
-          ${elsewhere.map(({ name, id, private: isPrivate, hasNamesake }) =>
-            hasNamesake && mayAdd
-              ? html`<${Namesake} key=${id} name=${name} id=${id} isPrivate=${isPrivate} />`
-              : html`
-              <li key=${id ?? name} class="with-action">
-                <a href=${to('folders', name)}>
-                  <${Icon} name="folder" size=${24} />
-                  <span class="name">${name}${kindText(isPrivate) && html`<small>${kindText(isPrivate)}</small>`}</span>
-                </a>
-                ${mayAdd && html`<${OpenHere} name=${name} id=${id} onDone=${outcomes.onDone} />`}
-              </li>`,
-          )}
-        </ul>`
+        <ul class="card rows list">${elsewhere.map(otherRow)}</ul>`
     }
     ${mayAdd && html`<p class="more"><button onClick=${() => show('recover')}>Recover a private folder</button></p>`}
     ${dialog === 'share' && html`<${ShareDialog} ...${outcomes} />`}
@@ -95,11 +100,11 @@ function Namesake({ name, id, isPrivate }) {
   `
 }
 
-const emptyTexts = {
-  owner:
-    'Choose a folder to protect. It stays where it is, earlier versions are kept for 30 days, and your other machines can have it too.',
-  storage: 'This is a storage machine. It keeps encrypted copies for the others, and cannot have folders of its own.',
-  device: 'None of the folders that this device may use is available.',
+function emptyText({ device, mayAdd }) {
+  if (device) return 'None of the folders that this device may use is available.'
+  if (mayAdd)
+    return 'Choose a folder to protect. It stays where it is, earlier versions are kept for 30 days, and your other machines can have it too.'
+  return 'This is a storage machine. It keeps encrypted copies for the others, and cannot have folders of its own.'
 }
 
 function OpenRow({ folder }) {
@@ -107,11 +112,14 @@ function OpenRow({ folder }) {
   const device = useDevice()
   const kind = useKindText()(isPrivate)
   const contents = `${counted(files, 'file')}, ${sizeText(size)}`
+
+  const detail = device ? contents : path || 'No directory on this machine'
+
   return html`
     <li>
       <a href=${to('folders', name)}>
         <${Icon} name="folder" size=${24} />
-        <span class="name">${name}<small>${kind && `${kind} · `}${device ? contents : path || 'No directory on this machine'}</small></span>
+        <span class="name">${name}<small>${kind && `${kind} · `}${detail}</small></span>
         ${
           !device &&
           html`<span class="quiet wide-only">${contents}</span><span class="quiet wide-only">${capital(copiesText(replication) ?? '')}</span>`

@@ -34,12 +34,17 @@ function Questions({ onInvited }) {
   const [friend, setFriend] = useState('')
   const [convert, setConvert] = useState(/** @type {string[]} */ ([]))
   const [isPublic, setPublic] = useState(false)
+
   if (error) return html`<p class="wrong" role="alert">${sentence(error.message)}</p>`
   if (!preview) return html`<p class="quiet" role="status">Checking your folders …</p>`
+
   const choose = (/** @type {string} */ name) => (/** @type {boolean} */ isChosen) =>
     setConvert(isChosen ? [...convert, name] : convert.filter((other) => other !== name))
-  const create = async () =>
-    onInvited(await ask('invite', { friend, convert, rendezvous: isPublic ? 'public' : undefined }))
+  const create = async () => {
+    const rendezvous = isPublic ? 'public' : undefined
+    onInvited(await ask('invite', { friend, convert, rendezvous }))
+  }
+
   return html`
     <p>Your friend's machine keeps encrypted copies of your private folders, and cannot read them.</p>
     <${ShareInstead} />
@@ -47,10 +52,24 @@ function Questions({ onInvited }) {
     ${preview.folders.length > 0 && html`<p class="quiet">These folders get no copy there unless you make them private. That cannot be undone, and machines that join later read them only if you grant it.</p>`}
     ${preview.folders.map(
       ({ name, conversion, why }) => html`
-        <${Option} label=${`Make ${name} private`} hint=${why && sentence(why)} disabled=${!conversion} checked=${convert.includes(name)} onChange=${choose(name)} />
+        <${Option}
+          label=${`Make ${name} private`}
+          hint=${why && sentence(why)}
+          disabled=${!conversion}
+          checked=${convert.includes(name)}
+          onChange=${choose(name)}
+        />
         ${conversion && html`<${Consequences} ...${conversion} />`}`,
     )}
-    ${preview.disclosure && html`<${Option} label="Use the public rendezvous" hint=${`It connects two houses without an open port. ${sentence(preview.disclosure)}`} checked=${isPublic} onChange=${setPublic} />`}
+    ${
+      preview.disclosure &&
+      html`<${Option}
+        label="Use the public rendezvous"
+        hint=${`It connects two houses without an open port. ${sentence(preview.disclosure)}`}
+        checked=${isPublic}
+        onChange=${setPublic}
+      />`
+    }
     ${!hasRoles && html`<p class="banner care">${rolesNotice}</p>`}
     <${Act} class="main" disabled=${friend.trim() === ''} run=${create}>Create the invite<//>
     ${convert.length > 0 && html`<p class="quiet">Encrypting a large folder takes a while. Keep the page open until it is done.</p>`}`
@@ -60,10 +79,12 @@ function Questions({ onInvited }) {
 function Invite({ line, note, warning, folders = [], withoutRendezvous = [] }) {
   const joined = useNewMembers()
   const names = useNames()
+
   if (joined.length > 0)
     return html`
       <p role="status"><strong>${joined.join(', ')} has joined.</strong> After a fire, only a recovery kit opens the copies there.</p>
       <a class="button main" href=${to('home', 'kits')}>Print a recovery kit</a>`
+
   return html`
     <p>Send this invite privately. While this machine is on, your friend runs it in a terminal, or pastes it under “Join a cluster”. It admits one machine.</p>
     <${Copy} text=${`potluck setup --invite ${line}`} what="Command" />

@@ -38,30 +38,34 @@ function Summary() {
   const folders = useLive((live) => live.folders)
   const elsewhere = useOtherFolders()
   const [chosen, choose] = useState()
+
   const step = setup.error ? 'done' : setup.value?.step
-  if (!status || !members || !folders || !step) return html`<p class="quiet" role="status">Loading your machines …</p>`
+  const isLoaded = status && members && folders && step
+  if (!isLoaded) return html`<p class="quiet" role="status">Loading your machines …</p>`
   if (step !== 'done')
     return html`<${FirstRun} step=${step} status=${status} members=${members} onChange=${setup.reload} />`
-  const there = members.filter(({ state }) => state !== 'left')
-  const hasOtherFolders = elsewhere ? elsewhere.length > 0 : there.length > 1
+
+  const present = members.filter(({ state }) => state !== 'left')
+  const hasOtherFolders = elsewhere ? elsewhere.length > 0 : present.length > 1
   const isEmpty = folders.length === 0 && status.store.pins === 0 && !status.replicas?.heldBytes
   // Do not welcome a machine as new if it reports that it is not safe. It may only look empty, because it has lost its
   // catalog or has not reached its cluster yet.
   const isNew = role !== 'storage' && isEmpty && !hasOtherFolders && status.safety?.ok !== false
+
   return html`
-    <${Safety} status=${status} members=${there} folders=${folders} isNew=${isNew} />
+    <${Safety} status=${status} members=${present} folders=${folders} isNew=${isNew} />
     ${role !== 'storage' && folders.length === 0 && !hasOtherFolders && html`<${HiddenFolders} />`}
-    ${isNew && html`<${Begin} isAlone=${there.length < 2} />`}
+    ${isNew && html`<${Begin} isAlone=${present.length < 2} />`}
     <div class="columns">
       <div class="stack">
-        <${Machines} members=${there} chosen=${chosen} />
+        <${Machines} members=${present} chosen=${chosen} />
         <${Space} />
       </div>
       <div class="stack">
-        ${folders.length > 0 && html`<${FolderList} folders=${folders} members=${there} choose=${choose} />`}
+        ${folders.length > 0 && html`<${FolderList} folders=${folders} members=${present} choose=${choose} />`}
         ${role !== 'storage' && elsewhere?.length > 0 && html`<${OtherFolders} folders=${elsewhere} />`}
         ${status.offSite && html`<${OffSite} offSite=${status.offSite} self=${status.peerId} />`}
-        <${Moving} folders=${folders} members=${there} />
+        <${Transfers} folders=${folders} members=${present} />
       </div>
     </div>
   `
@@ -93,39 +97,53 @@ const listed = 7
 function Machines({ members, chosen }) {
   const now = useNow()
   const zones = zonesOf(members)
+
   // Offline machines come first, because the list may be truncated.
   const shown = members.toSorted(
     (a, b) => isAway(b) - isAway(a) || b.self - a.self || compareNames(nameOf(a), nameOf(b)),
   )
+
+  const row = (member) => {
+    const chosenClass = chosen?.has(member.peerId) ? 'chosen' : ''
+    const awayClass = isAway(member) ? 'away' : ''
+    const state = isAway(member) ? offlineText(member, now) : spaceText(member)
+
+    return html`
+      <li key=${member.peerId} class=${`${chosenClass} ${awayClass}`}>
+        <${Dot} member=${member} zones=${zones} />
+        <span class="name">${nameOf(member)}${member.self && html` <small>(this one)</small>`}</span>
+        <span class="quiet">${state}</span>
+        <${SpaceBar} member=${member} />
+      </li>
+    `
+  }
+
   return html`
     <section class="card" aria-labelledby="machines">
       <h2 id="machines">Machines</h2>
-      <ul class="machines">
-        ${shown.slice(0, listed).map(
-          (member) => html`
-            <li key=${member.peerId} class=${`${chosen?.has(member.peerId) ? 'chosen' : ''} ${isAway(member) ? 'away' : ''}`}>
-              <${Dot} member=${member} zones=${zones} />
-              <span class="name">${nameOf(member)}${member.self && html` <small>(this one)</small>`}</span>
-              <span class="quiet">${isAway(member) ? ['Offline', seenText(member, now)].filter(Boolean).join(', ') : spaceText(member)}</span>
-              <${SpaceBar} member=${member} />
-            </li>`,
-        )}
-      </ul>
+      <ul class="machines">${shown.slice(0, listed).map(row)}</ul>
       <${DotLegend} members=${members} />
       ${members.length > listed && html`<a class="all" href=${to('machines')}>All ${members.length} machines</a>`}
     </section>
   `
 }
 
+const offlineText = (member, now) => ['Offline', seenText(member, now)].filter(Boolean).join(', ')
+
+/** The chart is shown once its samples span two hours. */
+const chartSpanMinMs = 7_200_000
+
 /** How much this machine has stored over time. */
 function Space() {
-  const [samples, set] = useState([])
+  const [samples, setSamples] = useState([])
   useEffect(() => {
     // Errors are ignored, because only the chart depends on these samples.
-    ask('space').then(set, () => {})
+    ask('space').then(setSamples, () => {})
   }, [])
+
   const points = samples.map(({ at, used }) => [new Date(at).getTime(), used])
-  const isShort = points.length < 3 || points.at(-1)[0] - points[0][0] < 7_200_000
+  const isShort = points.length < 3 || points.at(-1)[0] - points[0][0] < chartSpanMinMs
+
   return html`
     <section class="card" aria-labelledby="space">
       <h2 id="space">Space over time</h2>
@@ -141,9 +159,11 @@ function Space() {
 /** Hovering over a folder highlights the machines that have proven a complete copy of it. */
 function FolderList({ folders, choose }) {
   const kindText = useKindText()
+
   // Folders that need attention come first, because the list may be truncated.
   const isCalm = ({ state }) => state === 'in step'
   const shown = folders.toSorted((a, b) => isCalm(a) - isCalm(b)).slice(0, listed)
+
   return html`
     <section class="card" aria-labelledby="folders">
       <h2 id="folders">Folders</h2>
@@ -153,6 +173,7 @@ function FolderList({ folders, choose }) {
           const kind = kindText(folder.private)
           const show = () => choose(new Set(replication?.holders))
           const hide = () => choose(undefined)
+
           return html`
             <li key=${name}>
               <a
@@ -194,15 +215,19 @@ const OtherFolders = ({ folders }) => html`
 `
 
 /** The current transfer rates, and the files that online machines still lack. */
-function Moving({ folders, members }) {
-  const { sentPerSecond, receivedPerSecond } = useLive((live) => live.traffic) ?? {
-    sentPerSecond: 0,
-    receivedPerSecond: 0,
-  }
+function Transfers({ folders, members }) {
+  const traffic = useLive((live) => live.traffic) ?? { sentPerSecond: 0, receivedPerSecond: 0 }
+  const { sentPerSecond, receivedPerSecond } = traffic
+
+  // A backlog without a `peerId` is that of this machine, which can receive from any other that is online.
   const away = new Set(members.filter(isAway).map(({ peerId }) => peerId))
-  const isMoving = ({ peerId }) => (peerId ? !away.has(peerId) : away.size === 0 || away.size < members.length - 1)
-  const waiting = folders.flatMap(({ name, behind }) => behind.filter(isMoving).map((one) => ({ ...one, name })))
+  const mayReceive = away.size === 0 || away.size < members.length - 1
+  const isMoving = ({ peerId }) => (peerId ? !away.has(peerId) : mayReceive)
+  const waiting = folders.flatMap(({ name, behind }) =>
+    behind.filter(isMoving).map((backlog) => ({ ...backlog, name })),
+  )
   const isQuiet = waiting.length === 0 && sentPerSecond + receivedPerSecond < 1000
+
   return html`
     <section class="card" aria-labelledby="moving">
       <h2 id="moving">Transfers</h2>
@@ -214,24 +239,26 @@ function Moving({ folders, members }) {
                 <div><dt>Receiving</dt><dd>${rateText(receivedPerSecond)}</dd></div>
                 <div><dt>Sending</dt><dd>${rateText(sentPerSecond)}</dd></div>
               </dl>
-              <ul class="rows">
-                ${waiting.slice(0, 6).map(({ name, machine, peerId, files, bytes, why }) => {
-                  const pace = peerId ? sentPerSecond : receivedPerSecond
-                  const time = bytes > 0 && pace > 1000 ? `, about ${spanText((bytes / pace) * 1000)}` : ''
-                  return html`
-                    <li key=${`${name} ${machine}`}>
-                      <div>
-                        <span class="name">
-                          ${name} to ${machine}
-                          <small>${files ? `${counted(files, 'file')} to go, ${sizeText(bytes)}${time}. ` : ''}${sentence(why)}</small>
-                        </span>
-                      </div>
-                    </li>
-                  `
-                })}
-              </ul>
+              <ul class="rows">${waiting.slice(0, 6).map((backlog) => backlogRow(backlog, traffic))}</ul>
             `
       }
     </section>
+  `
+}
+
+function backlogRow({ name, machine, peerId, files, bytes, why }, { sentPerSecond, receivedPerSecond }) {
+  const pace = peerId ? sentPerSecond : receivedPerSecond
+  const time = bytes > 0 && pace > 1000 ? `, about ${spanText((bytes / pace) * 1000)}` : ''
+  const remaining = files ? `${counted(files, 'file')} to go, ${sizeText(bytes)}${time}. ` : ''
+
+  return html`
+    <li key=${`${name} ${machine}`}>
+      <div>
+        <span class="name">
+          ${name} to ${machine}
+          <small>${remaining}${sentence(why)}</small>
+        </span>
+      </div>
+    </li>
   `
 }

@@ -40,12 +40,14 @@ function effectiveTerms(chosen) {
 export function InviteDialog({ onClose }) {
   const { hasRoles } = useRole()
   const joined = useNewMembers()
+
   const defaults = hasRoles
     ? { role: 'member', expiry: '2 days', once: true }
     : { role: 'admin', expiry: '', once: false }
   const [chosen, choose] = useState(/** @type {Terms} */ ({ ...defaults, zone: '', folders: [] }))
   const [made, receiver] = useNewest(/** @type {{ invite?: Invited, error?: Error, chosen?: Terms }} */ ({ chosen }))
   const change = (/** @type {Partial<Terms>} */ part) => choose({ ...chosen, ...part })
+
   const terms = effectiveTerms(chosen)
   const { role, expiry, once, zone, folders } = terms
   const hasTerms = hasRoles || role !== 'admin' || expiry !== '' || once
@@ -55,6 +57,7 @@ export function InviteDialog({ onClose }) {
     ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
     ...(folders.length > 0 && { folders }),
   }
+
   const create = () =>
     ask('invite', request)
       .then(
@@ -63,10 +66,12 @@ export function InviteDialog({ onClose }) {
       )
       .then(receiver())
   useLayoutEffect(() => void create(), [])
+
   const withRendezvous = async () => {
     await ask('config', { key: 'rendezvous', value: 'public' })
     receiver()({})
   }
+
   return html`
     <${Dialog} title="Add a machine" onClose=${onClose}>
       ${
@@ -119,7 +124,7 @@ const RoleAndExpiry = ({ role, expiry, once, folders, onChange }) => html`
     <label>
       The invite expires
       <select value=${expiry} onChange=${(/** @type {{ target: HTMLSelectElement }} */ { target }) => onChange({ expiry: target.value })}>
-        ${expiries.map((one) => html`<option value=${one}>In ${one}</option>`)}
+        ${expiries.map((span) => html`<option value=${span}>In ${span}</option>`)}
         <option value="" disabled=${folders.length > 0}>Never</option>
       </select>
     </label>
@@ -133,8 +138,12 @@ function FolderGrants({ chosen, onChange }) {
   const { value: all = [] } = useAnswer('folder/ls', { partial: true })
   const offered = all.filter((folder) => folder.private && !folder.readOnly)
   if (offered.length === 0) return null
-  const toggle = (/** @type {string} */ id) => (/** @type {boolean} */ isOn) =>
-    onChange([...chosen.filter((other) => other !== id), ...(isOn ? [id] : [])])
+
+  const toggle = (/** @type {string} */ id) => (/** @type {boolean} */ isOn) => {
+    const others = chosen.filter((other) => other !== id)
+    onChange(isOn ? [...others, id] : others)
+  }
+
   return html`
     <fieldset class="options">
       <legend>Which private folders may the new machine read and change?</legend>
@@ -160,25 +169,34 @@ const useAddresses = () =>
 function Invite({ invite, error, terms: { role, once, expiry }, isChanged }) {
   const isLoopback = useAddresses().every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address))
   const steps = useRef(/** @type {HTMLElement | null} */ (null))
+
   // Scroll up to the new invite, which may be a whole screen above the button that created it.
-  useLayoutEffect(() => void (isChanged || steps.current?.closest('dialog')?.scrollTo(0, 0)), [isChanged])
-  const pending = isChanged
-    ? 'Choose “Create the invite” below.'
-    : error
-      ? 'No invite was created.'
-      : 'Creating the invite …'
+  useLayoutEffect(() => {
+    if (!isChanged) steps.current?.closest('dialog')?.scrollTo(0, 0)
+  }, [isChanged])
+
+  const command = () => {
+    if (invite && !isChanged) return html`<${Copy} text=${`potluck join ${invite.line}`} what="Command" />`
+
+    const progress = error ? 'No invite was created.' : 'Creating the invite …'
+    return html`<p class="copy quiet" role="status">${isChanged ? 'Choose “Create the invite” below.' : progress}</p>`
+  }
+
+  const admitted = once ? 'one machine' : 'any number of machines'
+  const validity = expiry ? `expires in ${expiry}` : 'does not expire'
+
   return html`
     <ol class="how" ref=${steps}>
       <li>
         Copy this invite.
-        ${invite && !isChanged ? html`<${Copy} text=${`potluck join ${invite.line}`} what="Command" />` : html`<p class="copy quiet" role="status">${pending}</p>`}
+        ${command()}
       </li>
       <li>Install potluck on the other machine, and run <code>potluck start --open</code> there.</li>
       <li>Choose “Join a cluster”, and paste the invite.</li>
     </ol>
     ${error && html`<p class="wrong" role="alert"><${Message} text=${error.message} /></p>`}
     <p class="quiet">
-      The invite admits ${once ? 'one machine' : 'any number of machines'} as ${role}, and ${expiry ? `expires in ${expiry}` : 'does not expire'}.
+      The invite admits ${admitted} as ${role}, and ${validity}.
       ${!isChanged && invite?.grants && ` It grants access to ${invite.grants.join(', ')}.`}
       ${' '}Anyone who has it can join, so send it privately. ${invite?.role && 'This machine must be running when it is used.'}
     </p>

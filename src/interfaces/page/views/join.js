@@ -27,6 +27,7 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
     /** @type {import('../../../api/setup.ts').SetupResult | undefined} */ (undefined),
   )
   if (second) return html`<${SecondHome} ...${second} />`
+
   const isForFriend = isInUse && preview?.storage && preview.origin === 'other'
   const join = async () => {
     if (isForFriend) {
@@ -35,16 +36,25 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
         say("No member answers, and the invite was not used. Try again while your friend's machine is on.")
       return result.second ? setSecond(result) : onJoined()
     }
+
     /** @type {import('../../../api/cluster.ts').Joined} */
     const { renamed = [], warning } = await ask('join', { line }).finally(onTried)
     if (warning) sayWrong({ message: warning })
-    if (renamed.length > 0)
-      say(renamed.map(({ from, to }) => `The cluster has another ${from}, so yours is now ${to}.`).join(' '))
+    const renamings = renamed.map(({ from, to }) => `The cluster has another ${from}, so yours is now ${to}.`)
+    if (renamings.length > 0) say(renamings.join(' '))
     return onJoined()
   }
+
   return html`
     <${Form}>
-      <${Field} label="Invite" hint="On your other machine, open Machines and choose “Add a machine”." placeholder="potluck join …" isLong value=${line} onChange=${setLine} />
+      <${Field}
+        label="Invite"
+        hint="On your other machine, open Machines and choose “Add a machine”."
+        placeholder="potluck join …"
+        isLong
+        value=${line}
+        onChange=${setLine}
+      />
       ${isForFriend && html`<p class="banner">This invite is for keeping a friend's encrypted copies, up to 100 GB. They get a second home directory with its own service, and your own cluster stays as it is.</p>`}
       ${visible && !isForFriend && html`<${BroughtAlong} ...${visible} />`}
       ${preview?.disclosure && html`<p class="banner care">Joining turns on the rendezvous, which connects houses without an open port: ${preview.disclosure}.</p>`}

@@ -19,8 +19,17 @@ import { compareNames, timeText } from '../words.js'
  */
 
 /** @param {KeyRequest} request */
-export const scopeText = ({ folders, readOnly, appendOnly, admin }) =>
-  `${readOnly ? 'Can read' : appendOnly ? 'Can read and add to' : admin ? 'Can administer' : 'Can read and change'} ${folders?.join(', ') ?? 'everything that is not private'}`
+export function scopeText(request) {
+  const folders = request.folders?.join(', ') ?? 'everything that is not private'
+  return `${permissionText(request)} ${folders}`
+}
+
+/** @param {KeyRequest} request */
+function permissionText({ readOnly, appendOnly, admin }) {
+  if (readOnly) return 'Can read'
+  if (appendOnly) return 'Can read and add to'
+  return admin ? 'Can administer' : 'Can read and change'
+}
 
 /**
  * `offersAll` adds two choices: access to everything that is not private, and an append-only key.
@@ -36,33 +45,41 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
   const [readOnly, setReadOnly] = useState(false)
   const [isAppending, setAppending] = useState(false)
   useEffect(() => void askList('folder/ls').then(setKnown, sayWrong), [])
+
   if (!known) return html`<p class="quiet" role="status">Loading folders …</p>`
   if (known.length === 0 && !offersAll)
     return html`<p>There is no folder for a phone to use yet. <a href=${to('folders')}>Add a folder</a> first.</p>`
+
   /** @type {(folder: string, isOn: boolean) => void} */
-  const toggle = (folder, isOn) => choose([...chosen.filter((one) => one !== folder), ...(isOn ? [folder] : [])])
+  const toggle = (folder, isOn) => {
+    const others = chosen.filter((other) => other !== folder)
+    choose(isOn ? [...others, folder] : others)
+  }
+
+  /** @param {{ name: string, id?: string, private?: boolean }} listed */
+  const folderChoice = ({ name, id, private: isPrivate }) => {
+    const folder = id ?? name
+    const set = (/** @type {boolean} */ isOn) => toggle(folder, isOn)
+    return html`<${Choice} key=${folder} isOn=${chosen.includes(folder)} set=${set} text=${name} hint=${isPrivate && 'Private'} />`
+  }
+
   const submit = async () => {
     if (name.trim() === '') throw new Error('enter a name')
     if (!isAll && chosen.length === 0) throw new Error('choose at least one folder')
+
     const kind = { readOnly, ...(isAppending && !readOnly && { appendOnly: true }) }
     await onSubmit({ name: name.trim(), ...kind, ...(!isAll && { folders: chosen }) })
   }
+
+  const onNameInput = (/** @type {{ target: HTMLInputElement }} */ { target }) => setName(target.value)
+
   return html`
     <form class="key-form">
-      <label>Name<input type="text" autocomplete="off" value=${name} onInput=${(/** @type {{ target: HTMLInputElement }} */ { target }) => setName(target.value)} /></label>
+      <label>Name<input type="text" autocomplete="off" value=${name} onInput=${onNameInput} /></label>
       <fieldset>
         <legend>Folders</legend>
         ${offersAll && html`<${Choice} isOn=${isAll} set=${setAll} text="Everything that is not private" hint="Also later folders, and the IPFS APIs" />`}
-        ${
-          !isAll &&
-          known
-            .toSorted((a, b) => compareNames(a.name, b.name))
-            .map(({ name, id, private: isPrivate }) => {
-              const folder = id ?? name
-              const set = (/** @type {boolean} */ isOn) => toggle(folder, isOn)
-              return html`<${Choice} key=${folder} isOn=${chosen.includes(folder)} set=${set} text=${name} hint=${isPrivate && 'Private'} />`
-            })
-        }
+        ${!isAll && known.toSorted((a, b) => compareNames(a.name, b.name)).map(folderChoice)}
       </fieldset>
       <${Choice} isOn=${readOnly} set=${setReadOnly} text="Read-only" hint="It cannot upload, rename or delete" />
       ${offersAll && !readOnly && html`<${Choice} isOn=${isAppending} set=${setAppending} text="Append-only" hint="For backups over S3: it cannot replace or delete" />`}
@@ -88,31 +105,50 @@ export function PairDevice({ keys, now, onClose }) {
   const [{ pairing, request }, set] = useState(
     /** @type {{ pairing?: Pairing, request?: KeyRequest | undefined }} */ ({}),
   )
+
   /** @param {KeyRequest | undefined} request */
   const create = async (request) => set({ request, pairing: await ask('ui', { pair: true, ...request }) })
+
   if (!pairing) {
-    let name = 'phone'
-    for (let number = 2; keys.some((one) => one.name === name); number++) name = `phone-${number}`
     return html`
       <${Dialog} title="Pair a phone" onClose=${onClose}>
-        <${KeyForm} name=${name} action="Show the code" onSubmit=${create}>
+        <${KeyForm} name=${unusedPhoneName(keys)} action="Show the code" onSubmit=${create}>
           <p class="quiet">This opens a port to your local network, for paired devices only. It closes when none is left.</p>
         <//>
       <//>
     `
   }
+
   const isUsed = keys.some(({ name, device }) => device && name === pairing.name)
   const isExpired = now >= Date.parse(pairing.expires)
+  const codeOrRenewal = isExpired
+    ? html`<${Act} class="main" run=${() => create(request)}>Show a new code<//>`
+    : html`<${Code} ...${pairing} />`
+
   return html`
     <${Dialog} title=${`Pair ${pairing.name}`} onClose=${onClose}>
       <div role="status" class="pairing-state">
-        ${isUsed && html`<span class="seal"><${Icon} name="check" size=${26} /></span><h3>${pairing.name} is paired</h3><p class="quiet">${scopeText(pairing)}. Bookmark the page there to come back to it.</p>`}
+        ${
+          isUsed &&
+          html`<span class="seal"><${Icon} name="check" size=${26} /></span>
+            <h3>${pairing.name} is paired</h3>
+            <p class="quiet">${scopeText(pairing)}. Bookmark the page there to come back to it.</p>`
+        }
         ${!isUsed && isExpired && html`<h3>This code has expired</h3><p class="quiet">It was not used.</p>`}
       </div>
       ${isUsed && html`<button class="main" onClick=${onClose}>Done</button>`}
-      ${!isUsed && (isExpired ? html`<${Act} class="main" run=${() => create(request)}>Show a new code<//>` : html`<${Code} ...${pairing} />`)}
+      ${!isUsed && codeOrRenewal}
     <//>
   `
+}
+
+/** @param {Key[]} keys */
+function unusedPhoneName(keys) {
+  const taken = new Set(keys.map((key) => key.name))
+
+  let name = 'phone'
+  for (let number = 2; taken.has(name); number++) name = `phone-${number}`
+  return name
 }
 
 /** @type {Record<string, string>} */
@@ -155,18 +191,21 @@ export function CreateKey({ onClose }) {
   const [made, set] = useState(/** @type {(Key & { secret: string }) | undefined} */ (undefined))
   const { s3, webdav } = useLive((/** @type {{ status?: object }} */ live) => live.status) ?? {}
   const create = async (/** @type {KeyRequest} */ request) => set(await ask('key/create', request))
+
   if (!made)
     return html`
       <${Dialog} title="Create an access key" onClose=${onClose}>
         <${KeyForm} offersAll action="Create the key" onSubmit=${create} />
       <//>
     `
+
   /** @type {(what: string, text: string | undefined, hint: string | false) => unknown} */
   const value = (what, text, hint) =>
     text &&
     html`<div><h3>${what}</h3>${hint && html`<small class="quiet">${hint}</small>`}<${Copy} text=${text} what=${what} /></div>`
   const hostHint = (address = '') =>
     /\/\/(0\.0\.0\.0|\[::\]):/.test(address) && 'Replace the host with the name or address of this machine'
+
   return html`
     <${Dialog} title=${made.name} onClose=${onClose}>
       <p class="banner care pairing-note">Copy the secret now. It is not shown again.</p>

@@ -28,6 +28,8 @@ function useKey() {
 export function CheckKitDialog({ onClose }) {
   const { args, fields } = useKey()
   const [checked, setChecked] = useState(/** @type {KitChecked | undefined} */ (undefined))
+  const check = async () => setChecked(await ask('kit/check', args))
+
   return html`
     <${Dialog} title="Check a kit" onClose=${onClose}>
       ${
@@ -36,7 +38,7 @@ export function CheckKitDialog({ onClose }) {
           : html`
               <p>This asks the machines with copies whether the kit would restore everything without this machine and its house. It changes nothing.</p>
               ${fields}
-              <${Act} class="main" disabled=${!args.key} run=${async () => setChecked(await ask('kit/check', args))}>Check it<//>`
+              <${Act} class="main" disabled=${!args.key} run=${check}>Check it<//>`
       }
     <//>`
 }
@@ -44,19 +46,22 @@ export function CheckKitDialog({ onClose }) {
 /** @param {KitChecked} props */
 function Checked({ id, state, folders, uncovered, unshared = [], ...rest }) {
   const names = useNames()
-  const warnings = [
-    ...(state === 'unconfirmed'
-      ? ['the kit gets no new keys until it is confirmed on a machine that can read the folders']
-      : []),
-    ...unshared.map(({ message }) => `a restore would lack some changes: ${message}`),
-    ...uncovered.map(
-      (one) =>
-        `the folder ${one.name} is not in the kit: ${one.private ? 'a new kit from this machine would open it' : 'it is not private'}`,
-    ),
-  ]
+
+  const warnings = []
+  if (state === 'unconfirmed')
+    warnings.push('the kit gets no new keys until it is confirmed on a machine that can read the folders')
+  for (const { message } of unshared) warnings.push(`a restore would lack some changes: ${message}`)
+  for (const folder of uncovered) {
+    const reason = folder.private ? 'a new kit from this machine would open it' : 'it is not private'
+    warnings.push(`the folder ${folder.name} is not in the kit: ${reason}`)
+  }
+
+  const whereText = (/** @type {readonly string[]} */ holders) =>
+    holders.length > 0 ? `is complete on ${names(holders)}` : 'is spread over several machines'
+
   return html`
     <p role="status"><strong>The kit ${id} restores ${counted(folders.length, 'folder')}.</strong></p>
-    ${folders.map(({ name, holders }) => html`<p class="wraps"><bdi>${name}</bdi> ${holders.length > 0 ? `is complete on ${names(holders)}` : 'is spread over several machines'}.</p>`)}
+    ${folders.map(({ name, holders }) => html`<p class="wraps"><bdi>${name}</bdi> ${whereText(holders)}.</p>`)}
     ${warnings.map((text) => html`<p class="banner care"><${Message} text=${text} /></p>`)}
     <${LeftOut} ...${rest} />`
 }
@@ -72,6 +77,8 @@ export function RestoreKitDialog({ onDone, onClose }) {
   const { args, fields } = useKey()
   const [path, setPath] = useState(/** @type {string | undefined} */ (undefined))
   const [restored, setRestored] = useState(/** @type {KitRestored | undefined} */ (undefined))
+  const restore = async () => setRestored(await ask('kit/restore', { ...args, path }))
+
   if (restored)
     return html`
       <${Dialog} title=${`Restored ${counted(restored.folders.length, 'folder')}`} onClose=${onDone}>
@@ -80,11 +87,12 @@ export function RestoreKitDialog({ onDone, onClose }) {
         <p>They are new private folders of this machine. Give them copies elsewhere, and print a new kit.</p>
         <button class="main" onClick=${onDone}>Done</button>
       <//>`
+
   return html`
     <${Dialog} title="Restore from a kit" onClose=${onClose}>
       ${fields}
       <${DirectoryPicker} onChange=${setPath} />
       <p class="quiet">Each folder gets a directory in this one; files that are there already become part of it. Keep the page open until it is done.</p>
-      <${Act} class="main" disabled=${!args.key || !path} run=${async () => setRestored(await ask('kit/restore', { ...args, path }))}>Restore here<//>
+      <${Act} class="main" disabled=${!args.key || !path} run=${restore}>Restore here<//>
     <//>`
 }

@@ -18,11 +18,15 @@ import { CheckKitDialog, RestoreKitDialog } from './kit-dialogs.js'
 
 const states = { active: ['well', 'Active'], unconfirmed: ['care', 'Gets no new keys'], revoked: ['calm', 'Revoked'] }
 const changes = {
-  revoke: ['Revoke', 'Your machines refuse this kit from then on, and it gets no new keys. This cannot be undone.'],
-  confirm: [
-    'Confirm',
-    'Do this only if you have this kit and nobody else does. It will open every private folder of this machine.',
-  ],
+  revoke: {
+    action: 'Revoke',
+    effect: 'Your machines refuse this kit from then on, and it gets no new keys. This cannot be undone.',
+  },
+  confirm: {
+    action: 'Confirm',
+    effect:
+      'Do this only if you have this kit and nobody else does. It will open every private folder of this machine.',
+  },
 }
 
 export function Kits() {
@@ -30,17 +34,20 @@ export function Kits() {
   const { value: kits = [], error, reload } = useAnswer('kit/ls')
   const [made, setMade] = useState(/** @type {KitCreated | undefined} */ (undefined))
   const [dialog, show] = useState('')
+
+  const create = async () => setMade(await ask('kit/create', { preview: true }))
   const close = () => {
     setMade(undefined)
     show('')
     reload()
   }
+
   if (made) return html`<${NewKit} kit=${made} onDone=${close} />`
   return html`
     <header class="title">
       <h1>Recovery kits</h1>
       <div class="buttons">
-        <${Act} class="main" run=${async () => setMade(await ask('kit/create', { preview: true }))}>Create a kit<//>
+        <${Act} class="main" run=${create}>Create a kit<//>
         <button onClick=${() => show('check')}>Check a kit</button>
         <button onClick=${() => show('restore')}>Restore from a kit</button>
       </div>
@@ -59,26 +66,30 @@ export function Kits() {
 function Row({ kit: { id, state, machine, maker, created, folders, unstored }, onChanged }) {
   const [verb, choose] = useState(/** @type {keyof typeof changes | undefined} */ (undefined))
   const names = useNames()
+
   const [tone, label] = unstored && state === 'active' ? ['care', 'Not marked as stored'] : states[state]
+
+  const opens = folders.length > 0 && `; opens ${folders.join(', ')}`
   const change = async () => {
     const { unreached } = await ask(`kit/${verb}`, { id })
     if (unreached.length > 0) say(`This applies on ${names(unreached)} only after the next connection`)
     choose(undefined)
     onChanged()
   }
+
   return html`
     <li>
       <div>
-        <span class="name">${id}<small>Made on ${machine ?? maker}, ${created.slice(0, 10)}${folders.length > 0 && `; opens ${folders.join(', ')}`}</small></span>
+        <span class="name">${id}<small>Made on ${machine ?? maker}, ${created.slice(0, 10)}${opens}</small></span>
         <span class=${`state ${tone}`}>${label}</span>
         ${(state === 'unconfirmed' || unstored) && html`<button onClick=${() => choose('confirm')}>Confirm</button>`}
         ${state !== 'revoked' && html`<button onClick=${() => choose('revoke')}>Revoke</button>`}
       </div>
       ${
         verb &&
-        html`<${Dialog} title=${`${changes[verb][0]} the kit ${id}?`} onClose=${() => choose(undefined)}>
-          <p>${changes[verb][1]}</p>
-          <div class="buttons"><${Act} class="danger" run=${change}>${changes[verb][0]} it<//></div>
+        html`<${Dialog} title=${`${changes[verb].action} the kit ${id}?`} onClose=${() => choose(undefined)}>
+          <p>${changes[verb].effect}</p>
+          <div class="buttons"><${Act} class="danger" run=${change}>${changes[verb].action} it<//></div>
         <//>`
       }
     </li>`
@@ -87,12 +98,15 @@ function Row({ kit: { id, state, machine, maker, created, folders, unstored }, o
 /** @param {{ kit: KitCreated, onDone: () => void }} props */
 function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, unreached }, onDone }) {
   const [isStored, setStored] = useState(false)
+  const names = useNames()
+
   const confirmStored = async () => {
     // The peer then counts the kit as printed, and stops warning that the folders cannot be recovered.
     await ask('kit/confirm', { id })
     onDone()
   }
-  const names = useNames()
+  const keyFileUrl = `data:text/plain;charset=utf-8,${encodeURIComponent(`${key}\n`)}`
+
   return html`
     <header class="title"><h1>Print this kit now</h1></header>
     <div class="form kit">
@@ -102,7 +116,7 @@ function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, u
       ${unreached.length > 0 && html`<p class="banner care">${names(unreached)} will accept this kit only after the next connection.</p>`}
       <div class="buttons">
         <button class="main" onClick=${() => print()}>Print</button>
-        <a class="button" download=${`potluck kit ${id}.txt`} href=${`data:text/plain;charset=utf-8,${encodeURIComponent(`${key}\n`)}`}>Save as a file</a>
+        <a class="button" download=${`potluck kit ${id}.txt`} href=${keyFileUrl}>Save as a file</a>
       </div>
       <section class="card form paper" aria-label="The page to print">
         <h2>potluck recovery kit ${id}</h2>

@@ -23,17 +23,21 @@ export function Links() {
   const [shown, show] = useState()
   const reload = () => ask('link/ls').then(receiver(), sayWrong)
   useEffect(() => void reload(), [])
+
   if (!links) return html`<p class="quiet" role="status">Looking for links …</p>`
+
   const end = async ({ url, name }) => {
     await ask('link/rm', { link: url })
     show(undefined)
     say(`The link to ${name} was revoked`)
     await reload()
   }
+
   const changed = (link) => {
     show((open) => open && link)
     reload()
   }
+
   return html`
     <header class="title"><h1>Links</h1></header>
     <${CloseToHome} links=${links} onChange=${reload} />
@@ -68,18 +72,19 @@ function Badge({ link }) {
   return html`<span class=${`state ${link.opens === 'everybody' ? 'well' : 'care'}`}>${whoText[link.opens]}</span>`
 }
 
-const endText = ({ expires, password, upload, gone, web, ticket }) =>
-  [
-    expires ? `Until ${dateText(expires)}` : 'Until you revoke it',
-    ...(web ? ['web link through your hub'] : []),
-    ...(web && ticket ? ['with a ticket'] : []),
-    ...(password ? ['with a password'] : []),
-    ...(gone ? ['shows nothing: its content was removed'] : []),
-    ...(upload?.closed ? ['takes no more files: its folder was removed or made private'] : []),
-    ...(upload
-      ? [`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`]
-      : []),
-  ].join(', ')
+function endText({ expires, password, upload, gone, web, ticket }) {
+  const parts = [expires ? `Until ${dateText(expires)}` : 'Until you revoke it']
+
+  if (web) parts.push('web link through your hub')
+  if (web && ticket) parts.push('with a ticket')
+  if (password) parts.push('with a password')
+  if (gone) parts.push('shows nothing: its content was removed')
+  if (upload?.closed) parts.push('takes no more files: its folder was removed or made private')
+  if (upload)
+    parts.push(`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`)
+
+  return parts.join(', ')
+}
 
 const Nothing = () => html`
   <div class="empty">
@@ -94,6 +99,7 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
   const showsUrl = !isMainlyTicket(link)
   const view = showsUrl && viewAddressOf(link)
   const address = html`<${Address} link=${link} onChange=${onChange} />`
+
   return html`
     <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
       ${showsUrl && address}
@@ -140,6 +146,7 @@ const reachText = {
 function viewAddressOf({ url, opens, web }) {
   const isLoopback = ({ hostname, protocol }) =>
     protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
+
   if (!web && opens !== 'everybody' && isLoopback(location))
     return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
   return isLoopback(new URL(url)) ? undefined : url
@@ -159,20 +166,22 @@ async function openToHome([port, ...others] = homePorts) {
 
 /** Whether links are open to the local network; undefined while loading. It reloads when `after` changes. */
 function useIsHomeOpen(after) {
-  const [isOpen, set] = useState()
+  const [isOpen, setOpen] = useState()
   useEffect(() => {
-    ask('config', { key: 'links.home' }).then((settings) => set(settings['links.home'] !== ''), sayWrong)
+    ask('config', { key: 'links.home' }).then((settings) => setOpen(settings['links.home'] !== ''), sayWrong)
   }, [after])
   return isOpen
 }
 
 function OpenToHome({ link, onChange }) {
   const isOpen = useIsHomeOpen(link)
+
   const open = async () => {
     await openToHome()
     const links = await ask('link/ls')
     onChange(links.find(({ url }) => secretOf(url) === secretOf(link.url)) ?? link)
   }
+
   if (isOpen === undefined) return undefined
   if (isOpen) return html`<p class="banner care">${sentence(link.note)}</p>`
   return html`
@@ -186,6 +195,7 @@ function CloseToHome({ links, onChange }) {
     await ask('config', { key: 'links.home', value: 'off' })
     await onChange()
   }
+
   if (!useIsHomeOpen(links)) return undefined
   return html`<p class="banner"><span>Links are open to your local network.</span><${Act} run=${close}>Turn off<//></p>`
 }
@@ -197,56 +207,60 @@ const kinds = [
 ]
 
 const spans = [
-  ['A day', 1],
-  ['A week', 7],
-  ['A month', 30],
-  ['Until you revoke it', 0],
+  { label: 'A day', days: 1 },
+  { label: 'A week', days: 7 },
+  { label: 'A month', days: 30 },
+  { label: 'Until you revoke it', days: 0 },
 ]
+
+const dayMs = 86_400_000
 
 /** The dialog that creates a link to `linkTo` and then shows it. `name` is the title that visitors see. */
 function MakeLink({ linkTo, name, upload, onClose }) {
-  const [maxSize, limit] = useState('1 GB')
+  const [maxSize, setMaxSize] = useState('1 GB')
   const [kind, setKind] = useState('direct')
-  const [link, set] = useState()
-  const [days, choose] = useState(7)
-  const [password, type] = useState('')
+  const [link, setLink] = useState()
+  const [days, setDays] = useState(7)
+  const [password, setPassword] = useState('')
+
   const make = async () => {
-    const expires = days === 0 ? {} : { expiresMs: nowMs() + days * 86_400_000 }
-    set(
-      await ask('link', {
-        ref: linkTo,
-        name,
-        ...expires,
-        ...(kind === 'web' && { web: true }),
-        ...(kind === 'ticket' && { ticket: true }),
-        ...(password && { password }),
-        ...(upload && { upload, maxSize }),
-      }),
-    )
+    const request = { ref: linkTo, name }
+    if (days !== 0) request.expiresMs = nowMs() + days * dayMs
+    if (kind === 'web') request.web = true
+    if (kind === 'ticket') request.ticket = true
+    if (password) request.password = password
+    if (upload) Object.assign(request, { upload, maxSize })
+
+    setLink(await ask('link', request))
   }
+
   const end = async () => {
     await ask('link/rm', { link: link.url })
     onClose()
   }
-  if (link) return html`<${LinkDialog} link=${link} onChange=${set} onClose=${onClose} onEnd=${end} />`
+
+  if (link) return html`<${LinkDialog} link=${link} onChange=${setLink} onClose=${onClose} onEnd=${end} />`
+
+  const offeredSpans = spans.filter((span) => span.days > 0 || !upload)
+
   return html`
     <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}>
       ${
         upload
           ? html`<p>Whoever has the link can send files into this directory. They cannot see or replace what is there.</p>
-              <${Field} label="Total size limit" value=${maxSize} onChange=${limit} />`
+              <${Field} label="Total size limit" value=${maxSize} onChange=${setMaxSize} />`
           : html`<p>Whoever has the link can look at it and download it. They can change nothing.</p>`
       }
       <${Choice} legend="Kind of link" options=${kinds} value=${kind} onChange=${setKind} />
       <label>
         Valid for
-        <select value=${days} onChange=${(event) => choose(Number(event.target.value))}>
-          ${spans.filter(([, days]) => days > 0 || !upload).map(([text, days]) => html`<option value=${days}>${text}</option>`)}
+        <select value=${days} onChange=${(event) => setDays(Number(event.target.value))}>
+          ${offeredSpans.map((span) => html`<option value=${span.days}>${span.label}</option>`)}
         </select>
       </label>
       <label>
         Password (optional)
-        <input type="text" autocomplete="off" value=${password} onInput=${(event) => type(event.target.value)} />
+        <input type="text" autocomplete="off" value=${password} onInput=${(event) => setPassword(event.target.value)} />
       </label>
       <div class="buttons"><${Act} key=${kind} class="main" run=${make}>Create the ${kind === 'ticket' ? 'ticket' : 'link'}<//></div>
     <//>

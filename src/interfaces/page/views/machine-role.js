@@ -15,11 +15,13 @@ export function RoleDialog({ member, onClose }) {
   const name = nameOf(member)
   const [role, setRole] = useState(before)
   const { hasRoles } = useRole()
+
   const save = async () => {
     await ask('role', { machine: member.peerId, role })
     onClose()
     say(`The role of ${name} is now ${role}`)
   }
+
   const effects = [
     !hasRoles && rolesNotice,
     role === 'storage' &&
@@ -28,6 +30,7 @@ export function RoleDialog({ member, onClose }) {
     role === 'admin' && `${name} can then remove machines, including this one, and delete history.`,
     before === 'storage' && `${name} can then read every folder that is not private.`,
   ].filter(Boolean)
+
   return html`
     <${Dialog} title=${`Role of ${name}`} onClose=${onClose}>
       <${Choice} legend="Role" options=${roleOptions} value=${role} onChange=${setRole} />

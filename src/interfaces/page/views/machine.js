@@ -16,30 +16,38 @@ import { capital, counted, momentText, sentence, sizeText } from '../words.js'
 import { RoleDialog } from './machine-role.js'
 
 export function Machine({ member, problems, isLost, onClose }) {
-  const [connections, set] = useState()
+  const [connections, setConnections] = useState()
   const [way, choose] = useState(isLost ? 'forget' : undefined)
   useEffect(() => {
-    ask('peers').then(set, sayWrong)
+    ask('peers').then(setConnections, sayWrong)
   }, [])
-  const name = nameOf(member)
   const viewer = useViewer()
-  const { isAdmin } = viewer
+
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
   if (way) return html`<${RemovalDialog} ...${ways[way](member)} onClose=${onClose} />`
-  const { self, zone, trouble, role = 'admin', addresses, lastSeen } = member
-  const own = problems.filter(({ peerId }) => peerId === member.peerId).map((one) => problemHeadline(one, viewer))
+
+  const { isAdmin } = viewer
+  const { self, zone, trouble, role = 'admin', addresses } = member
+  const ownProblems = problems.filter(({ peerId }) => peerId === member.peerId)
+  const headlines = ownProblems.map((problem) => problemHeadline(problem, viewer))
+  const availability = member.presence
+    ? capital(presenceText(member))
+    : 'Not set; choose it in the settings of that machine'
+  const connection = self ? 'This is the machine that shows this page' : reachedText(member, connections)
+  const addressLines = addresses.slice(0, 4).map((address) => html`<div>${address}</div>`)
+
   return html`
-    <${Dialog} title=${name} onClose=${onClose}>
+    <${Dialog} title=${nameOf(member)} onClose=${onClose}>
       ${trouble && html`<p class="banner care">${sentence(trouble)}</p>`}
-      ${!trouble && own.map((one) => html`<div class="banner care problem"><h3>${one.title}</h3><${Advice} ...${one} way=${undefined} /></div>`)}
+      ${!trouble && headlines.map(problemBanner)}
       <dl class="about">
         <div><dt>Role</dt><dd>${capital(role)}</dd></div>
-        <div><dt>Availability</dt><dd>${member.presence ? capital(presenceText(member)) : 'Not set; choose it in the settings of that machine'}</dd></div>
-        <div><dt>Last seen</dt><dd>${!isAway(member) ? 'Now' : lastSeen ? momentText(lastSeen) : 'Not known'}</dd></div>
+        <div><dt>Availability</dt><dd>${availability}</dd></div>
+        <div><dt>Last seen</dt><dd>${lastSeenText(member)}</dd></div>
         <div><dt>Zone</dt><dd>${zone}</dd></div>
         <div><dt>Space</dt><dd>${spaceText(member)}</dd></div>
-        <div><dt>Connection</dt><dd>${self ? 'This is the machine that shows this page' : reachedText(member, connections)}</dd></div>
-        ${addresses.length > 0 && html`<div><dt>Address</dt><dd class="key">${addresses.slice(0, 4).map((one) => html`<div>${one}</div>`)}</dd></div>`}
+        <div><dt>Connection</dt><dd>${connection}</dd></div>
+        ${addresses.length > 0 && html`<div><dt>Address</dt><dd class="key">${addressLines}</dd></div>`}
         <div><dt>Peer ID</dt><dd class="key">${member.peerId}</dd></div>
       </dl>
       <div class="buttons">
@@ -60,13 +68,25 @@ export function Machine({ member, problems, isLost, onClose }) {
   `
 }
 
+const problemBanner = (headline) => html`
+  <div class="banner care problem"><h3>${headline.title}</h3><${Advice} ...${headline} way=${undefined} /></div>
+`
+
+function lastSeenText(member) {
+  if (!isAway(member)) return 'Now'
+  return member.lastSeen ? momentText(member.lastSeen) : 'Not known'
+}
+
 function reachedText(member, connections) {
   if (isAway(member)) return 'It does not answer; it may be asleep or switched off'
+
   const own = connections?.filter(({ peerId }) => peerId === member.peerId) ?? []
-  const [direct] = own.filter(({ relayed }) => !relayed)
-  if (direct)
-    return `Directly${direct.latencyMs === undefined ? '' : `, in ${Math.max(1, Math.round(direct.latencyMs))} ms`}`
-  return own.length > 0 ? 'Through another machine, which is slower' : 'On demand; not connected now'
+  const direct = own.find(({ relayed }) => !relayed)
+  if (!direct) return own.length > 0 ? 'Through another machine, which is slower' : 'On demand; not connected now'
+  if (direct.latencyMs === undefined) return 'Directly'
+
+  const latencyMs = Math.max(1, Math.round(direct.latencyMs))
+  return `Directly, in ${latencyMs} ms`
 }
 
 /** The confirmation text, preview and operation for each way of removing a machine. */
@@ -101,15 +121,17 @@ const ways = {
 }
 
 function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
-  const [moved, set] = useState()
+  const [moved, setMoved] = useState()
   useEffect(() => {
-    ask('status', { preview }).then(set, (error) => set({ why: error.message }))
+    ask('status', { preview }).then(setMoved, (error) => setMoved({ why: error.message }))
   }, [])
+
   const go = async () => {
     await run()
     onClose()
     say(done)
   }
+
   return html`
     <${Dialog} title=${title} onClose=${onClose}>
       <p>${text}</p>
@@ -121,6 +143,7 @@ function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
 
 function movedText({ why, pins, bytes, short, unreached, unpinned }) {
   if (why) return `The amount of data to copy is unknown: ${why}.`
+
   const moved = pins === 0 ? 'Nothing has to be copied.' : `Up to ${sizeText(bytes)} are copied to other machines.`
   const lacking = short > 0 ? ` ${counted(short, 'item')} will have fewer copies than you wanted.` : ''
   const unsure = unreached.length > 0 ? ' There may be more: not all machines answered.' : ''

@@ -13,21 +13,24 @@ import { InviteDialog } from './invite.js'
 import { JoinForm } from './join.js'
 import { Machine } from './machine.js'
 
+/** A handler that opens the dialog with this name, or closes the open one if there is no name. */
+function show(...names) {
+  return () => go(to('machines', ...names))
+}
+
 export function Machines({ names: [chosen, way] }) {
   const members = useLive((live) => live.members)
-  const show =
-    (...names) =>
-    () =>
-      go(to('machines', ...names))
   const { isAdmin, role } = useRole()
   const problems = useLive((live) => live.status?.problems) ?? []
   const now = useNow()
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
-  const one = members.find(({ peerId }) => peerId === chosen)
+
+  const chosenMember = members.find(({ peerId }) => peerId === chosen)
   const sorted = members
     .filter(({ state }) => state !== 'left')
     .toSorted((a, b) => b.self - a.self || isAway(a) - isAway(b) || compareNames(nameOf(a), nameOf(b)))
   const zones = zonesOf(sorted)
+
   return html`
     <header class="title">
       <h1>Machines</h1>
@@ -61,20 +64,19 @@ export function Machines({ names: [chosen, way] }) {
     ${chosen === 'friend' && html`<${FriendDialog} onClose=${show()} />`}
     ${chosen === 'add' && isAdmin && html`<${InviteDialog} onClose=${show()} />`}
     ${chosen === 'join' && html`<${Dialog} title="Join a cluster" onClose=${show()}><${JoinForm} isInUse onJoined=${show()} /><//>`}
-    ${one && html`<${Machine} key=${one.peerId} member=${one} isLost=${way === 'forget'} problems=${problems} onClose=${show()} />`}
+    ${
+      chosenMember &&
+      html`<${Machine} key=${chosenMember.peerId} member=${chosenMember} isLost=${way === 'forget'} problems=${problems} onClose=${show()} />`
+    }
   `
 }
 
 function aboutText(member, now) {
-  const parts = [member.self ? 'This machine, zone' : 'Zone', `“${member.zone}”`].join(' ')
-  return [
-    parts,
-    member.role ?? 'admin',
-    member.presence && presenceText(member),
-    isAway(member) && seenText(member, now),
-  ]
-    .filter(Boolean)
-    .join(', ')
+  const zone = member.self ? `This machine, zone “${member.zone}”` : `Zone “${member.zone}”`
+  const presence = member.presence && presenceText(member)
+  const seen = isAway(member) && seenText(member, now)
+
+  return [zone, member.role ?? 'admin', presence, seen].filter(Boolean).join(', ')
 }
 
 function stateOf(member, members, problems) {

@@ -32,16 +32,17 @@ function Row({ name, path, state, readOnly, why, staged, stagedWhy }) {
     await ask('mount/remove', { path })
     say(`${name} is unmounted`)
   }
-  const notes = [
-    `${states[state]} ${path}${readOnly ? ', read-only' : ''}.`,
-    why && sentence(why),
-    staged !== 0 &&
-      (staged === null ? 'Some changes may not be shared yet.' : `${counted(staged, 'change')} not shared yet.`),
-    stagedWhy && stagedWhy !== why && sentence(stagedWhy),
-  ]
+
+  const access = readOnly ? ', read-only' : ''
+  const notes = [`${states[state]} ${path}${access}.`]
+  if (why) notes.push(sentence(why))
+  if (staged === null) notes.push('Some changes may not be shared yet.')
+  else if (staged !== 0) notes.push(`${counted(staged, 'change')} not shared yet.`)
+  if (stagedWhy && stagedWhy !== why) notes.push(sentence(stagedWhy))
+
   return html`
     <div class=${`banner mount ${why || stagedWhy ? 'care' : ''}`}>
-      <span class="wraps">${notes.filter(Boolean).join(' ')}</span>
+      <span class="wraps">${notes.join(' ')}</span>
       ${state !== 'unmounted' && html`<${Act} run=${unmount}>Unmount<//>`}
     </div>
   `
@@ -64,6 +65,7 @@ export function MountDialog({ name, onClose }) {
     say(`${name} is mounted`)
     onClose()
   }
+
   return html`
     <${Dialog} title=${`Mount ${name}`} onClose=${onClose}>
       <${Form}>

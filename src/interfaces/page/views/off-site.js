@@ -35,13 +35,18 @@ export function OffSite({ offSite: { zones, missing, warnings }, self }) {
   const names = useNames()
   const isComplete = zones.length > 1 && missing.length === 0 && !warnings.some(({ kind }) => kind === 'unreported')
   const isUnnamed = warnings.some(({ kind, peers }) => kind === 'unnamed' && peers[0] === self)
+
+  const lacks = missing.map((lack) => html`<${Lack} ...${lack} />`)
   return html`
     <section class="card form" aria-labelledby="off-site">
       <h2 id="off-site">Off-site copies</h2>
       ${isComplete && html`<p class="quiet">No missing off-site copy was found. The zones are <bdi>${zones.join(', ')}</bdi>.</p>`}
       ${warnings.map(({ kind, peers }) => html`<p>${warningTexts(names(peers))[kind]}</p>`)}
-      ${missing.slice(0, listed).map((lack) => html`<${Lack} ...${lack} />`)}
-      ${missing.length > listed && html`<details class="extras"><summary>${missing.length - listed} more</summary>${missing.slice(listed).map((lack) => html`<${Lack} ...${lack} />`)}</details>`}
+      ${lacks.slice(0, listed)}
+      ${
+        missing.length > listed &&
+        html`<details class="extras"><summary>${missing.length - listed} more</summary>${lacks.slice(listed)}</details>`
+      }
       ${isUnnamed && html`<${NameZone} />`}
     </section>
   `
@@ -52,11 +57,14 @@ function Lack({ folder, kind, count, cause, accepted }) {
   const { isAdmin, isPrivate } = useViewer()
   if (cause === 'plain' && isPrivate(folder))
     return html`<p class="wraps">A second, unencrypted <a href=${to('folders')}>folder</a> named ${folder} has no off-site copy.</p>`
+
   const lack = cause === 'away' || cause === 'copying' ? 'no up-to-date off-site copy' : 'no off-site copy'
   const mayConvert = isAdmin && cause === 'plain' && folder !== undefined && !accepted
+
+  const subject = folder === undefined ? counted(count, kind) : `The folder ${folder}`
   return html`
     <p class="wraps">
-      ${folder === undefined ? counted(count, kind) : `The folder ${folder}`} ${count > 1 ? 'have' : 'has'} ${lack}.
+      ${subject} ${count > 1 ? 'have' : 'has'} ${lack}.
       ${' '}<span class="quiet">${reasons[cause]}</span>
       ${mayConvert && html` <a href=${to('home', 'private', folder)}>Make it private</a>, or list it in the <a href=${to('settings')}>settings</a> as needing none.`}
     </p>

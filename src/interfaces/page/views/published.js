@@ -20,7 +20,7 @@ export function PublishedList() {
     <section class="form published" aria-label="Published">
       <h2>Published</h2>
       <p class="quiet">Anyone on the open IPFS network may fetch and keep this content. <code>potluck unpublish CID</code> stops serving it.</p>
-      <ul class="card rows list">${all.map((one) => html`<${Row} key=${one.cid} published=${one} />`)}</ul>
+      <ul class="card rows list">${all.map((published) => html`<${Row} key=${published.cid} published=${published} />`)}</ul>
     </section>
   `
 }

@@ -20,12 +20,12 @@ const verdicts = {
 }
 
 const fates = {
-  locked: ['ill', 'Does not come back'],
-  loss: ['ill', 'Data would be lost'],
-  unknown: ['care', 'Unknown'],
-  withKey: ['well', 'Comes back with your kit or key'],
-  back: ['well', 'Comes back'],
-  unaffected: ['calm', 'No loss found'],
+  locked: { tone: 'ill', label: 'Does not come back' },
+  loss: { tone: 'ill', label: 'Data would be lost' },
+  unknown: { tone: 'care', label: 'Unknown' },
+  withKey: { tone: 'well', label: 'Comes back with your kit or key' },
+  back: { tone: 'well', label: 'Comes back' },
+  unaffected: { tone: 'calm', label: 'No loss found' },
 }
 
 /** @param {{ machine?: string, zone?: string }} props */
@@ -33,23 +33,28 @@ export function Risk({ machine, zone }) {
   /** @type {ReturnType<typeof useAnswer<RiskReport>>} */
   const { value: report, error, isLoading, reload } = useAnswer('risk', { machine, zone })
   useLayoutEffect(() => scrollTo(0, 0), [])
-  const subject = !machine || report?.self ? 'this machine' : (report?.machine ?? 'that machine')
+
+  const scenarioText = () => {
+    if (zone !== undefined) return report?.self === false ? `zone “${zone}” burned` : 'this house burned'
+    if (!machine || report?.self) return 'this machine died'
+    return `${report?.machine ?? 'that machine'} died`
+  }
+
+  const status = () => {
+    if (isLoading)
+      return html`<p class="quiet">Scanning the folders, and asking the other machines for their copies …</p>`
+    if (report) return html`<${Verdict} report=${report} />`
+    return html`<p class="banner care">Unknown: the check failed. ${sentence(error?.message ?? '')}</p>`
+  }
+
   return html`
     <div class="risk">
       <nav class="trail" aria-label="Where you are"><a href=${to()}>Home</a></nav>
       <header class="title">
-        <h1>What if ${zone === undefined ? `${subject} died` : report?.self === false ? `zone “${zone}” burned` : 'this house burned'}?</h1>
+        <h1>What if ${scenarioText()}?</h1>
         <button disabled=${isLoading} aria-busy=${isLoading ? 'true' : undefined} onClick=${reload}>Check again</button>
       </header>
-      <div role="status">
-        ${
-          isLoading
-            ? html`<p class="quiet">Scanning the folders, and asking the other machines for their copies …</p>`
-            : report
-              ? html`<${Verdict} report=${report} />`
-              : html`<p class="banner care">Unknown: the check failed. ${sentence(error?.message ?? '')}</p>`
-        }
-      </div>
+      <div role="status">${status()}</div>
       ${
         report &&
         !isLoading &&
@@ -66,14 +71,18 @@ export function Risk({ machine, zone }) {
 /** @param {{ report: RiskReport }} props */
 function Verdict({ report: { verdict, at, checked, zone, machines } }) {
   const { tone, icon, title } = verdicts[verdict]
+
   const { folders, pins, names } = checked
   const counts = Object.entries({ folder: folders, pin: pins, name: names }).filter(([, count]) => count > 0)
   const scope = counts.map(([noun, count]) => counted(count, noun)).join(', ')
+
   const isProven = verdict === 'nothing' || verdict === 'access'
-  const evidence =
-    folders + pins + names === 0
-      ? `Checked on ${momentText(at)}: potluck keeps nothing here yet.`
-      : `${isProven ? 'Proven' : 'Checked'} on ${momentText(at)}, for ${scope}.`
+  const verb = isProven ? 'Proven' : 'Checked'
+  const isEmpty = folders + pins + names === 0
+  const evidence = isEmpty
+    ? `Checked on ${momentText(at)}: potluck keeps nothing here yet.`
+    : `${verb} on ${momentText(at)}, for ${scope}.`
+
   return html`
     <div class=${`safety ${tone}`}>
       <span class="seal"><${Icon} name=${icon} size=${28} /></span>
@@ -92,19 +101,23 @@ function Results({ report }) {
   const isPartial = general.some(({ kind }) => kind === 'remote')
   const show = (/** @type {RiskReport['findings'][number]} */ finding) =>
     html`<${Finding} finding=${finding} itemsMax=${report.itemsMax} isZone=${report.zone !== undefined} />`
+
   return html`
     <div class="stack">
-      ${fatesOf(report).map(
-        ({ name, fate, holders, findings }) => html`
+      ${fatesOf(report).map(({ name, fate, holders, findings }) => {
+        const { tone, label } = fates[fate]
+        const caveat = isPartial && tone !== 'ill' && 'Changes that other machines have not sent yet are not included.'
+
+        return html`
           <section key=${name} class="card form" aria-label=${`Folder ${name}`}>
             <header>
               <${Icon} name="folder" size=${24} /><h3>${name}</h3>
-              <span class=${`state ${fates[fate][0]}`}>${fates[fate][1]}</span>
+              <span class=${`state ${tone}`}>${label}</span>
             </header>
-            <p>${sourceText(fate, holders.join(', '))} ${isPartial && fates[fate][0] !== 'ill' && 'Changes that other machines have not sent yet are not included.'}</p>
+            <p>${sourceText(fate, holders.join(', '))} ${caveat}</p>
             ${findings.map(show)}
-          </section>`,
-      )}
+          </section>`
+      })}
       ${general.length > 0 && html`<section class="card form"><h3>Other findings</h3>${general.map(show)}</section>`}
     </div>
   `
@@ -126,10 +139,12 @@ function sourceText(fate, holders) {
 function Finding({ finding, itemsMax, isZone }) {
   const { severity, count, items, obstacles, why } = finding
   const { title, advice, link } = describeFinding(finding, isZone)
+
   // An `offline` obstacle already explains an `untracked` one, so `untracked` is omitted.
   const isOffline = obstacles.some(({ reason }) => reason === 'offline')
   const distinct = obstacles.filter(({ reason }) => !(isOffline && reason === 'untracked'))
   const isCut = items.length === itemsMax && count > itemsMax
+
   return html`
     <div class="form finding">
       <h4>${severity !== 'access' && html`<span class=${verdicts[severity].tone}>${verdicts[severity].label}: </span>`}${title}</h4>

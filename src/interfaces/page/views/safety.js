@@ -37,8 +37,10 @@ function calmHeadline({ status: { safety }, members, folders, isNew }, hasNotes)
   if (isNew) return { title: 'Welcome to potluck', advice: 'Nothing is stored here yet.' }
   if (!safety) return { title: 'This machine keeps no copies for others' }
   if (!safety.ok || safety.copying) return { title: 'Your copies are not proven', source: safety }
+
   const advice = members.some(isAway) ? 'This counts the copies on machines that are offline.' : ''
   if (hasNotes) return { title: 'Your files are safe, with exceptions', advice }
+
   // Leave out folders with 0 copies, so that an empty folder does not lower the minimum.
   const copies = folders.flatMap(({ replication }) => replication?.copiesWithAway || [])
   const where = copies.length > 0 ? ` on ${counted(Math.min(...copies), 'machine')}` : ''
@@ -50,21 +52,25 @@ export function Safety(props) {
   const { status, members, folders, isNew } = props
   const now = useNow()
   const viewer = useViewer()
+
   const mood = moodOf(props)
   const heldBytes = status.replicas?.heldBytes ?? 0
   const zone = members.find(({ self }) => self)?.zone
+
   const { urgent, notes } = headlinesOf(isNew ? { problems: status.problems ?? [] } : status, viewer)
   const [first = calmHeadline(props, notes.length > 0), ...more] = urgent
+
   // Forgetting a machine is the last resort, so its button is not highlighted.
   const isMain = mood === 'ill' && status.problems?.[0]?.kind !== 'absent'
   const ended = status.problems?.find(({ id }) => viewer.isAdmin && id.startsWith('off-site/'))
+
   return html`
     <section class=${`safety ${mood}`}>
       <span class="seal"><${Icon} name=${seals[mood]} size=${28} /></span>
       <div>
         <h1>${first.title}</h1>
         <${Advice} ...${first} isMain=${isMain} />
-        ${[...more, ...notes].map((one) => html`<div class="problem"><h2>${one.title}</h2><${Advice} ...${one} /></div>`)}
+        ${[...more, ...notes].map((headline) => html`<div class="problem"><h2>${headline.title}</h2><${Advice} ...${headline} /></div>`)}
         ${ended && html`<div class="buttons"><${Act} run=${() => ask('alerts/dismiss', { id: ended.id })}>Continue without an off-site copy<//></div>`}
         ${!isNew && html`<p class="quiet">${machinesText(members, folders, now)}</p>`}
         ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
@@ -87,16 +93,35 @@ export function Safety(props) {
  */
 function machinesText(members, folders, now) {
   const away = members.filter(isAway).sort((a, b) => Number(isMissed(b, members)) - Number(isMissed(a, members)))
-  if (away.length > 0) {
-    const names = away.slice(0, 3).map(nameOf).join(', ') + (away.length > 3 ? ` and ${away.length - 3} more` : '')
-    const seen = away.length === 1 && seenText(/** @type {MemberInfo} */ (away[0]), now)
-    const here = members.length - away.length
-    return `${names} ${away.length === 1 ? 'is' : 'are'} offline${seen ? `, ${seen}` : ''}; ${here} of ${members.length} machines ${here === 1 ? 'is' : 'are'} online.`
-  }
+  if (away.length > 0) return offlineText(away, members.length, now)
   if (members.length === 0) return ''
 
   // Mention the latest change, so that the user can see that syncing works.
-  const last = folders.flatMap(({ changes }) => changes.slice(0, 1)).sort((a, b) => b.at.localeCompare(a.at))[0]
+  const latestChanges = folders.flatMap(({ changes }) => changes.slice(0, 1))
+  const [last] = latestChanges.sort((a, b) => b.at.localeCompare(a.at))
   const change = last ? ` The last change came from ${last.machine}, ${agoText(last.at, now)}.` : ''
-  return `${members.length === 1 ? 'This is your only machine' : `${members.length === 2 ? 'Both' : `All ${members.length}`} machines are online`}.${change}`
+  return `${allOnlineText(members.length)}.${change}`
+}
+
+/** @param {number} total */
+function allOnlineText(total) {
+  if (total === 1) return 'This is your only machine'
+  return total === 2 ? 'Both machines are online' : `All ${total} machines are online`
+}
+
+/**
+ * @param {MemberInfo[]} away
+ * @param {number} total
+ * @param {number} now
+ */
+function offlineText(away, total, now) {
+  const verb = (/** @type {number} */ count) => (count === 1 ? 'is' : 'are')
+
+  const names = away.slice(0, 3).map(nameOf).join(', ')
+  const others = away.length > 3 ? ` and ${away.length - 3} more` : ''
+  const seen = away.length === 1 && seenText(/** @type {MemberInfo} */ (away[0]), now)
+  const since = seen ? `, ${seen}` : ''
+  const online = total - away.length
+
+  return `${names}${others} ${verb(away.length)} offline${since}; ${online} of ${total} machines ${verb(online)} online.`
 }

@@ -14,26 +14,32 @@ const pauseMs = 250
 const most = 100
 
 export function Search({ query }) {
-  const [words, type] = useState(query.get('for') ?? '')
-  const [found, set] = useState()
+  const [words, setWords] = useState(query.get('for') ?? '')
+  const [found, setFound] = useState()
   const field = useRef()
   useLayoutEffect(() => field.current.focus(), [])
+
   useLayoutEffect(() => {
     const wanted = words.trim()
-    if (!wanted) return set(undefined)
+    if (!wanted) return setFound(undefined)
+
     const controller = new AbortController()
     const { signal } = controller
     const cancel = after(pauseMs, () => {
       // Do not overwrite the address if the user has navigated away. This view stays mounted for a moment after that.
       if (placeOf(location.hash).names[0] !== 'search') return
       history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: wanted })}`)
-      askList('search', { words: wanted, most }, { signal }).then(set, (error) => signal.aborted || sayWrong(error))
+      askList('search', { words: wanted, most }, { signal }).then(setFound, (error) => {
+        if (!signal.aborted) sayWrong(error)
+      })
     })
+
     return () => {
       cancel()
       controller.abort()
     }
   }, [words])
+
   return html`
     <header class="title"><h1>Search</h1></header>
     <form class="search" role="search" onSubmit=${(event) => event.preventDefault()}>
@@ -44,14 +50,14 @@ export function Search({ query }) {
         aria-label="Words in the name"
         placeholder="beach 2026"
         value=${words}
-        onInput=${(event) => type(event.target.value)}
+        onInput=${(event) => setWords(event.target.value)}
       />
     </form>
     <p class="quiet hint" role="status">${found ? countText(found.length, words) : 'Part of a name is enough.'}</p>
     ${
       found?.length > 0 &&
       html`<ul class="card rows list">
-        ${found.map((one) => html`<li key=${`${one.kind} ${one.ref}`}><${Match} ...${one} /></li>`)}
+        ${found.map((match) => html`<li key=${`${match.kind} ${match.ref}`}><${Match} ...${match} /></li>`)}
       </ul>`
     }
   `
@@ -62,20 +68,25 @@ function countText(count, words) {
   return count >= most ? `The first ${most}. Add words to narrow the search.` : `${count} found`
 }
 
+function iconOf(kind, name) {
+  if (kind === 'file') return kindOf(name)
+  return kind === 'folder' ? 'folder' : 'file'
+}
+
+function whereText(kind, folder, above) {
+  if (folder) return `In ${[folder, ...above].join(' / ')}`
+  return kind === 'name' ? 'A name in your cluster' : 'Pinned content'
+}
+
 function Match({ kind, name, ref, folder, path, size }) {
-  const icon = kind === 'file' ? kindOf(name) : kind === 'folder' ? 'folder' : 'file'
   const above = path?.split('/').slice(0, -1) ?? []
-  const where = folder
-    ? ['In', [folder, ...above].join(' / ')].join(' ')
-    : kind === 'name'
-      ? 'A name in your cluster'
-      : 'Pinned content'
   const content = html`
-    <${Icon} name=${icon} size=${22} />
-    <span class="name">${name}<small>${where}</small></span>
+    <${Icon} name=${iconOf(kind, name)} size=${22} />
+    <span class="name">${name}<small>${whereText(kind, folder, above)}</small></span>
     ${size !== null && html`<span class="quiet">${sizeText(size)}</span>`}
   `
   if (!folder) return html`<div title=${ref}>${content}</div>`
+
   const place =
     kind === 'file'
       ? `${to('folders', folder, ...above)}?${new URLSearchParams({ file: name })}`

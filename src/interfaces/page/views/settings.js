@@ -77,13 +77,14 @@ function useSettings(onEdit) {
   const [settings, receiver] = useNewest()
   const reload = () => ask('settings').then(receiver(), sayWrong)
   useEffect(() => void reload(), [])
+
   const row = (key, label, explain) => {
-    const setting = settings.find((one) => one.key === key)
-    return (
-      setting &&
-      html`<${Setting} ...${setting} name=${key} label=${label} explain=${explain ?? setting.explain} onSet=${reload} onEdit=${onEdit} />`
-    )
+    const setting = settings.find((candidate) => candidate.key === key)
+    if (!setting) return undefined
+
+    return html`<${Setting} ...${setting} name=${key} label=${label} explain=${explain ?? setting.explain} onSet=${reload} onEdit=${onEdit} />`
   }
+
   return settings && { keys: settings.map(({ key }) => key), row }
 }
 
@@ -95,8 +96,10 @@ export function AlertAddress({ onEdit }) {
 export function Settings() {
   const { keys, row } = useSettings() ?? {}
   if (!keys) return html`<p class="quiet" role="status">Loading the settings …</p>`
+
   const others = keys.filter((key) => !everyday[key] && !groups.some(({ labels }) => labels[key]))
   const rest = { title: 'Advanced', labels: Object.fromEntries(others.map((key) => [key, key])) }
+
   return html`
     <header class="title"><h1>Settings</h1><a class="button" href=${to('devices')}>Phones and access keys</a></header>
     <div class="stack settings">
@@ -124,17 +127,23 @@ export function Settings() {
 }
 
 function Setting({ name, label, explain, value, next, kind, choices, atOnce, onSet, onEdit }) {
-  const now = next ?? value
-  const [typed = now, type] = useState()
-  useLayoutEffect(() => onEdit?.(typed !== now), [typed !== now])
+  const saved = next ?? value
+  const [typed = saved, setTyped] = useState()
+  const isEdited = typed !== saved
+  useLayoutEffect(() => onEdit?.(isEdited), [isEdited])
+
   const save = async (given) => {
     await ask('config', { key: name, value: given })
     say(atOnce ? `${label}: saved` : `${label}: saved; it takes effect when potluck restarts`)
+
     await onSet()
     // Show the value as the peer has normalized it, unless the user has typed another one meanwhile.
-    type((latest) => (latest === given ? undefined : latest))
+    setTyped((latest) => (latest === given ? undefined : latest))
   }
+
   const id = `set-${name}`
+  const needsButton = isEdited && kind !== 'flag' && kind !== 'choice'
+
   return html`
     <form class="setting" onSubmit=${(event) => event.preventDefault()}>
       <div>
@@ -143,8 +152,8 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
         ${next !== undefined && html`<p class="quiet"><span class="state busy">Applies after a restart</span></p>`}
       </div>
       <div class="input">
-        <${Input} id=${id} kind=${kind} choices=${choices} value=${typed} onType=${type} onChoose=${(given) => save(given).catch(sayWrong)} />
-        ${typed !== now && kind !== 'flag' && kind !== 'choice' && html`<${Act} class="main" run=${() => save(typed)}>Save<//>`}
+        <${Input} id=${id} kind=${kind} choices=${choices} value=${typed} onType=${setTyped} onChoose=${(given) => save(given).catch(sayWrong)} />
+        ${needsButton && html`<${Act} class="main" run=${() => save(typed)}>Save<//>`}
       </div>
     </form>
   `
@@ -153,14 +162,30 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
 /** Switches and menus save at once through `onChoose`. Typed text is saved only with the Save button. */
 function Input({ id, kind, choices, value, onType, onChoose }) {
   const common = { id, 'aria-describedby': `${id}-why` }
-  if (kind === 'flag')
-    return html`<input ...${common} type="checkbox" role="switch" checked=${value === 'true'} onChange=${(event) => onChoose(String(event.target.checked))} />`
+
+  if (kind === 'flag') {
+    const onChange = (event) => onChoose(String(event.target.checked))
+    return html`<input ...${common} type="checkbox" role="switch" checked=${value === 'true'} onChange=${onChange} />`
+  }
+
   if (kind === 'choice')
     return html`
       <select ...${common} value=${value} onChange=${(event) => onChoose(event.target.value)}>
-        ${choices.map((choice) => html`<option value=${choice}>${(id === 'set-presence' && presenceChoices.find((one) => one.value === choice)?.label) || choice || 'Not set'}</option>`)}
+        ${choices.map((choice) => html`<option value=${choice}>${choiceLabel(id, choice)}</option>`)}
       </select>`
-  const hint = id.startsWith('set-limit.') ? '2MB' : ({ list: 'None', size: '500GB', time: '12h' }[kind] ?? '')
+
+  const hint = placeholderOf(id, kind)
   const mode = kind === 'number' ? 'numeric' : 'text'
-  return html`<input ...${common} type="text" inputmode=${mode} spellcheck="false" placeholder=${hint} value=${value} onInput=${(event) => onType(event.target.value)} />`
+  const onInput = (event) => onType(event.target.value)
+  return html`<input ...${common} type="text" inputmode=${mode} spellcheck="false" placeholder=${hint} value=${value} onInput=${onInput} />`
+}
+
+function choiceLabel(id, choice) {
+  const presence = id === 'set-presence' ? presenceChoices.find(({ value }) => value === choice) : undefined
+  return presence?.label || choice || 'Not set'
+}
+
+function placeholderOf(id, kind) {
+  if (id.startsWith('set-limit.')) return '2MB'
+  return { list: 'None', size: '500GB', time: '12h' }[kind] ?? ''
 }

@@ -37,29 +37,41 @@ export function Snapshots({ name, folder, isReadOnly }) {
   const [shown, show] = useState(/** @type {{ View: Function, snapshot: string } | undefined} */ (undefined))
   const { isAdmin } = useRole()
   useEffect(reload, [folder?.snapshots])
+
   const take = async (/** @type {number | undefined} */ lockMs) => {
     const taken = await ask('folder/snapshot', { name, label: label.trim(), lockMs })
     setLabel('')
     reload()
+
     say(`Snapshot ${taken.label} was taken`)
     if (taken.lockPending) sayWrong({ message: 'Other machines do not enforce the lock yet. Keep this one running.' })
     for (const { message } of taken.unshared ?? [])
       sayWrong({ message: `The snapshot lacks some changes in ${message}` })
   }
+
   const close = () => {
     show(undefined)
     reload()
   }
+
   const row = (/** @type {SnapshotInfo} */ { label: snapshot, at, files, size, local, lockedUntil }) => html`
     <li key=${snapshot}>
       <div class="snapshot">
-        <span class="name"><bdi>${snapshot}</bdi><small>${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}${local && ', only on this machine'}${lockedUntil && `, ${isLocked(lockedUntil) ? 'locked until' : 'lock ended'} ${timeText(lockedUntil)}`}</small></span>
+        <span class="name">
+          <bdi>${snapshot}</bdi>
+          <small>
+            ${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}
+            ${local && ', only on this machine'}
+            ${lockedUntil && lockText(lockedUntil)}
+          </small>
+        </span>
         <div class="buttons">
           <button onClick=${() => show({ View: Changes, snapshot })}>${isReadOnly ? 'Compare' : 'Compare and restore'} …</button>
           ${!isLocked(lockedUntil) && html`<button class="danger" disabled=${!isAdmin && !local} onClick=${() => show({ View: Removal, snapshot })}>Remove …</button>`}
         </div>
       </div>
     </li>`
+
   return html`
     <form class="retention snapshot-form" onSubmit=${stay}>
       <h2><label for="snapshot-label">Take a snapshot</label></h2>
@@ -78,15 +90,23 @@ export function Snapshots({ name, folder, isReadOnly }) {
   `
 }
 
+/** @param {string} until */
+function lockText(until) {
+  const state = isLocked(until) ? 'locked until' : 'lock ended'
+  return `, ${state} ${timeText(until)}`
+}
+
 /** @param {FolderInfo} folder */
 function Schedule({ name, keepMonthly = 0, keepYearly = 0 }) {
   const [monthly, setMonthly] = useState(String(keepMonthly))
   const [yearly, setYearly] = useState(String(keepYearly))
   const isComplete = [monthly, yearly].every((typed) => /^\d+$/.test(typed))
+
   const save = async () => {
     const saved = await ask('folder/set', { name, keepMonthly: Number(monthly), keepYearly: Number(yearly) })
     say(`${name}: ${saved.keepMonthly} monthly and ${saved.keepYearly} yearly snapshots are kept`)
   }
+
   return html`
     <form class="retention snapshot-form" onSubmit=${stay}>
       <h2>Schedule</h2>
@@ -105,24 +125,33 @@ function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, is
   /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').FolderChange[]>>} */
   const { value, error, reload } = useAnswer('folder/diff', { name, snapshot })
   const changes = value?.filter(({ change }) => !deletedOnly || change === 'deleted')
+
   const restore = async (/** @type {string | undefined} */ file) => {
     const scope = file === undefined ? { affectedOnly } : { file }
     const { files } = await ask('folder/restore', { name: await exactName(name), snapshot, deletedOnly, ...scope })
+
     say(`${counted(files, 'file')} restored from ${snapshot}`)
     if (file === undefined) onClose()
     else reload()
   }
+
   const undone = affectedOnly
     ? 'the mass change on all machines, and keeps later work on other files'
     : 'these changes on all machines'
   const effect = deletedOnly
     ? 'Restoring all brings back the files that the mass change deleted, and changes nothing else.'
     : `Restoring all undoes ${undone}. What it replaces or removes stays as an earlier version.`
+
+  const summary = (/** @type {number} */ count) => {
+    if (count === 0) return 'The folder has the same files as this snapshot.'
+    return `${counted(count, 'file')}. ${isReadOnly ? '' : effect}`
+  }
+
   return html`
     <${Dialog} title=${`Changes since ${snapshot}`} onClose=${onClose}>
       ${error && html`<p class="wrong" role="alert"><${Message} text=${error.message} /></p>`}
       ${!changes && !error && html`<p class="quiet" role="status">Comparing …</p>`}
-      ${changes && html`<p>${changes.length === 0 ? 'The folder has the same files as this snapshot.' : `${counted(changes.length, 'file')}. ${isReadOnly ? '' : effect}`}</p>`}
+      ${changes && html`<p>${summary(changes.length)}</p>`}
       <ul class="snapshot-changes">
         ${changes?.slice(0, rowsMost).map(
           ({ path, change }) => html`
@@ -146,10 +175,12 @@ function Locking({ snapshot, take, onClose }) {
   const [days, setDays] = useState('30')
   const isValid = /^[1-9]\d{0,4}$/.test(days)
   const untilMs = () => nowMs() + Number(days) * dayMs
+
   const lock = async () => {
     await take(untilMs())
     onClose()
   }
+
   return html`
     <${Dialog} title=${`Take and lock ${snapshot}?`} onClose=${onClose}>
       <p>Nobody can remove the snapshot or its folder until the lock ends, not even an admin. The lock also keeps the folder's earlier versions, and cannot be shortened.</p>
@@ -167,6 +198,7 @@ function Removal({ name, snapshot, onClose }) {
     say(`Snapshot ${snapshot} was removed`)
     onClose()
   }
+
   return html`
     <${Dialog} title=${`Remove ${snapshot}?`} onClose=${onClose}>
       <p>Files that only this snapshot has are deleted permanently, on all machines. The folder and its recent versions stay.</p>
@@ -180,7 +212,10 @@ export function MassChange({ name, change, isReadOnly }) {
   const { snapshot, files, deleted, rewritten, machine, at, deletedOnly, undo, local } = change
   const [shown, show] = useState(/** @type {{ View: Function } | undefined} */ (undefined))
   const { isAdmin } = useRole()
-  const verb = deleted === 0 ? 'rewritten' : deletedOnly && rewritten === 0 ? 'deleted' : 'deleted or replaced'
+
+  const removedVerb = deletedOnly && rewritten === 0 ? 'deleted' : 'deleted or replaced'
+  const verb = deleted === 0 ? 'rewritten' : removedVerb
+
   return html`
     <section class="banner care mass-change" role="alert">
       <div>

@@ -23,12 +23,15 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
   const file = [...path, entry.name].join('/')
   const device = useDevice()
   const mayChange = !isReadOnly && !device?.isReadOnly
+
   const [chosen, choose] = useState()
   const setOld = (version) => choose({ file, version })
   const old = chosen?.file === file ? chosen.version : undefined
   const shown = { folder: name, path: file, name: entry.name, cid: old?.cid ?? entry.cid }
+
   const { previous, next, step } = useNeighbours({ name, path, entries, entry })
   const swipe = useSwipe(step)
+
   return html`
     <${Dialog} title=${entry.name} onClose=${onClose} wide>
       <div class="viewer">
@@ -59,27 +62,34 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
  */
 function useNeighbours({ name, path, entries, entry }) {
   const files = entries.filter(({ type }) => type !== 'folder')
-  const at = files.findIndex((one) => one.name === entry.name)
-  const [previous, next] = at < 0 ? [] : [files[at - 1], files[at + 1]]
+  const index = files.findIndex((file) => file.name === entry.name)
+  const previous = index < 0 ? undefined : files[index - 1]
+  const next = index < 0 ? undefined : files[index + 1]
+
   const step = (direction) => {
     const target = direction > 0 ? next : previous
     if (!target) return
+
     const { query } = placeOf(location.hash)
     query.set('file', target.name)
     location.replace(`${to('folders', name, ...path)}?${query}`)
   }
+
   useLayoutEffect(() => {
     const press = ({ key, target, altKey, ctrlKey, metaKey }) => {
       const direction = { ArrowLeft: -1, ArrowRight: 1 }[key]
       const isTaken = target.closest('video, audio, input') || document.querySelectorAll('dialog[open]').length > 1
-      if (direction && !isTaken && !altKey && !ctrlKey && !metaKey) step(direction)
+      const hasModifier = altKey || ctrlKey || metaKey
+      if (direction && !isTaken && !hasModifier) step(direction)
     }
+
     addEventListener('keydown', press)
     return () => removeEventListener('keydown', press)
   })
+
   const ahead = [next, previous]
-    .filter((one) => one && isPreviewedAsThumbnail(one.name))
-    .flatMap((one) => thumbnailAddress({ name, path, entry: one }, 'large') ?? [])
+    .filter((file) => file && isPreviewedAsThumbnail(file.name))
+    .flatMap((file) => thumbnailAddress({ name, path, entry: file }, 'large') ?? [])
   useEffect(() => {
     const images = ahead.map((src) => Object.assign(new Image(), { fetchPriority: 'low', src }))
     // Removing `src` cancels the preloads of files that the user has moved past.
@@ -87,6 +97,7 @@ function useNeighbours({ name, path, entries, entry }) {
       for (const image of images) image.removeAttribute('src')
     }
   }, [ahead.join(' ')])
+
   return { previous, next, step }
 }
 
@@ -98,36 +109,48 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
   useEffect(() => {
     ask('folder/versions', { name, file, most: versionsShown }).then(receiver(), sayWrong)
   }, [file, entry.cid])
+
   const restore = async ({ at }) => {
     await ask('folder/restore', { name: await exactName(name), file, atMs: new Date(at).getTime() })
     show(undefined)
     say(`${entry.name} was restored to the version of ${momentText(at)}`)
   }
-  const real = changes.filter(({ suspect }) => !suspect)
-  // Hide a version from before a rename if a different file had the current path at that time: a restore would bring
-  // back the wrong file.
-  const isRestorable = (one) => one.path === file || !real.find(({ path, at }) => path === file && at <= one.at)?.cid
-  const restorable = real.filter((one) => one.cid !== null && isRestorable(one))
-  // List the current version first, even if a version that lost a conflict is newer.
-  const present = restorable.find(({ cid }) => cid === entry.cid)
-  const versions = present ? [present, ...restorable.filter((one) => one !== present)] : restorable
+
+  const versions = restorableVersions(changes, file, entry.cid)
+
   return html`
     <h3>Versions</h3>
     <ul class="versions">
-      ${versions.map((one, index) => {
+      ${versions.map((version, index) => {
         const isNow = index === 0
-        const isShown = isNow ? !old : old === one
+        const isShown = isNow ? !old : old === version
+
         return html`
-          <li key=${`${one.at} ${one.cid}`}>
-            <button class="row" aria-pressed=${isShown} onClick=${() => show(isNow ? undefined : one)}>
+          <li key=${`${version.at} ${version.cid}`}>
+            <button class="row" aria-pressed=${isShown} onClick=${() => show(isNow ? undefined : version)}>
               <span class="name">
-                ${isNow ? 'Now' : agoText(one.at, now)}<small>${sizeText(one.size)}, by ${one.machine}</small>
+                ${isNow ? 'Now' : agoText(version.at, now)}<small>${sizeText(version.size)}, by ${version.machine}</small>
               </span>
             </button>
-            ${mayRestore && !isNow && isShown && html`<${Act} run=${() => restore(one)}>Restore<//>`}
+            ${mayRestore && !isNow && isShown && html`<${Act} run=${() => restore(version)}>Restore<//>`}
           </li>
         `
       })}
     </ul>
   `
+}
+
+function restorableVersions(changes, file, currentCid) {
+  const trusted = changes.filter(({ suspect }) => !suspect)
+
+  // Hide a version from before a rename if a different file had the current path at that time: a restore would bring
+  // back the wrong file.
+  const wasPathTaken = (version) => trusted.find(({ path, at }) => path === file && at <= version.at)?.cid
+  const isRestorable = (version) => version.path === file || !wasPathTaken(version)
+  const restorable = trusted.filter((version) => version.cid !== null && isRestorable(version))
+
+  // List the current version first, even if a version that lost a conflict is newer.
+  const current = restorable.find(({ cid }) => cid === currentCid)
+  if (!current) return restorable
+  return [current, ...restorable.filter((version) => version !== current)]
 }
