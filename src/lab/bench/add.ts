@@ -19,21 +19,30 @@ export async function benchAdd({ directory, runs, sizeBytes, files, signal, say 
     values: [],
     others: hasOpenssl ? [hashed] : [],
   }
+
   const file = await largeFile(directory, sizeBytes)
   const folder = await smallFiles(directory, files)
+
+  const megabytes = sizeBytes / 1e6
   for (let run = 0; run < runs; run++) {
     signal.throwIfAborted()
     say(`run ${run + 1} of ${runs}`)
     const at = (name: string) => join(directory, `${name}-${run}`)
-    large.ceiling.values.push(sizeBytes / 1e6 / (await copySeconds(file, at('copied-large'))))
-    large.values.push(sizeBytes / 1e6 / (await addSeconds(file, at('home-large'), signal)))
+
+    large.ceiling.values.push(megabytes / (await copySeconds(file, at('copied-large'))))
+    large.values.push(megabytes / (await addSeconds(file, at('home-large'), signal)))
+
     small.ceiling.values.push(files / (await copySeconds(folder, at('copied-small'))))
     small.values.push(files / (await addSeconds(folder, at('home-small'), signal)))
     running.values.push(files / (await addSeconds(folder, at('home-running'), signal, { online: true })))
-    if (hasOpenssl)
-      hashed.values.push(sizeBytes / 1e6 / (await secondsOf(() => runProgram('openssl', ['dgst', '-sha256', file]))))
-    referenced.values.push(sizeBytes / 1e6 / (await addSeconds(file, at('home-by'), signal, { reference: true })))
+
+    if (hasOpenssl) {
+      const seconds = await secondsOf(() => runProgram('openssl', ['dgst', '-sha256', file]))
+      hashed.values.push(megabytes / seconds)
+    }
+    referenced.values.push(megabytes / (await addSeconds(file, at('home-by'), signal, { reference: true })))
   }
+
   const peak: Figure = {
     what: 'peak memory of this process',
     unit: 'MB',

@@ -66,10 +66,12 @@ async function serve(command: FetchCommand & { role: 'serve' }): Promise<Partial
   const cids: string[] = []
   for (const path of paths) cids.push((await peer.add(path)).cid)
   const { line } = await peer.invite()
+
   rawHost = await bareHost(home)
   await rawHost.network.handle(rawProtocol, { streamsMax: 4 }, (channel) =>
     sendRaw(channel, (length) => new Uint8Array(length)),
   )
+
   return { line, rawAddress: rawHost.network.addresses()[0] ?? '', cids }
 }
 
@@ -89,9 +91,11 @@ async function fetch(command: FetchCommand & { role: 'fetch' }): Promise<Partial
   if (rawBytes !== undefined)
     return { seconds: await secondsOf(() => readRaw(command.home, command.rawAddress, rawBytes)) }
   if (cid === undefined) return {}
+
   await using peer = await online(command.home, givesNothing)
   await peer.join(command.line)
   await sleep(systemClock, command.settleMs ?? 0)
+
   const pids = [process.pid, command.serverPid]
   const cpuBefore = await cpuSecondsOf(pids)
   const seconds = await secondsOf(() => (output === undefined ? peer.pinAdd(cid) : peer.get(cid, { output })))

@@ -17,21 +17,27 @@ export async function benchFetch({
   const large = figureBeside('fetch one file, verified and durable', 'MB/s', 'bare libp2p stream, nothing stored')
   const small = figure('fetch 4 KiB files, verified and durable', 'files/s')
   const paths = [await largeFile(directory, sizeBytes), await smallFiles(directory, files)]
+
   using server = new Role<FetchCommand, RoleAnswer>('fetch-role', signal)
   using fetcher = new Role<FetchCommand, RoleAnswer>('fetch-role', signal)
   const { line, rawAddress, cids } = await server.ask({ role: 'serve', home: join(directory, 'server'), paths })
   const [largeCid = '', smallCid = ''] = cids ?? []
   const common = { role: 'fetch', line: line ?? '', rawAddress: rawAddress ?? '' } as const
+
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
     const home = (name: string) => join(directory, `fetcher-${name}-${run}`)
+
     const rawRun = await fetcher.ask({ ...common, home: home('raw'), rawBytes: sizeBytes })
     large.ceiling.values.push(sizeBytes / 1e6 / rawRun.seconds)
+
     const largeRun = await fetcher.ask({ ...common, home: home('large'), cid: largeCid })
     large.values.push(sizeBytes / 1e6 / largeRun.seconds)
+
     const smallRun = await fetcher.ask({ ...common, home: home('small'), cid: smallCid })
     small.values.push(files / smallRun.seconds)
   }
+
   const { peakRssBytes } = await fetcher.ask({ ...common, home: '' })
   const peak: Figure = { what: 'peak memory of the fetcher', unit: 'MB', values: [peakRssBytes / 1e6] }
   return { bench: 'fetch', figures: [large, small, peak] }

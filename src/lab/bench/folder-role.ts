@@ -30,9 +30,11 @@ answerParent<FolderCommand, FolderAnswer>(async (command) => {
     if (command.line !== undefined) await peer.join(command.line)
     return await peer.invite()
   }
+
   if (command.do === 'share') await peer.folders.share(command.path, { name: command.name, lean: command.lean })
   if (command.do === 'open') await peer.folders.open(command.name, command.path, { lean: command.lean })
   if (command.do !== 'look') return {}
+
   const { bytesReceived = 0 } = (await peer.status()) as Status
   for await (const { state, files } of peer.folders.status(command.name))
     return { isInStep: state === 'in step' && files > 0, receivedBytes: bytesReceived }

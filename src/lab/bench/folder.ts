@@ -29,10 +29,12 @@ const changes = 10
 
 export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const { directory, runs, sizeBytes, files, signal, say } = options
+
   const command = await findProgram('syncthing')
   const hasSyncthing = command !== undefined
   if (!hasSyncthing) say('Syncthing is not installed, so only potluck is measured')
   const other = hasSyncthing ? await syncthingName(command) : ''
+
   const comparedFigure = (what: string, unit: Figure['unit']): Figure =>
     hasSyncthing ? figureBeside(what, unit, other) : figure(what, unit)
   const figures = {
@@ -42,13 +44,18 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
     change: comparedFigure('a small change is on the other machine after, median of some', 'ms'),
     moved: figure(`moved for one byte overwritten in ${formatSize(sizeBytes)}`, 'MB'),
   }
+
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
+
     using potluck = new Potluck(signal)
     await potluck.start(join(directory, `potluck-${run}`))
     await measure(potluck, join(directory, `own-${run}`), options, (name, value) => figures[name].values.push(value))
+
     const path = join(directory, `own-${run}`, 'large', '0', 'file')
-    figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), path.replace('/0/', '/1/')))
+    const received = path.replace('/0/', '/1/')
+    figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), received))
+
     if (!hasSyncthing) continue
     say(`repeating the measurements with ${other}`)
     await using scope = new Scope()
@@ -57,14 +64,18 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
       figures[name].ceiling!.values.push(value),
     )
   }
+
   return { bench: 'folder', figures: Object.values(figures) }
 }
 
 async function syncthing(command: string, directory: string, scope: Scope): Promise<Pair> {
   const nodes = await startPair(command, directory, scope)
   const devices = nodes.map(({ id }) => ({ deviceID: id }))
+
   return {
-    open: async (at, id, path) => void (await nodes[at].ask('PUT', `config/folders/${id}`, { id, path, devices })),
+    async open(at, id, path) {
+      await nodes[at].ask('PUT', `config/folders/${id}`, { id, path, devices })
+    },
     async isReady(at, id) {
       const { state, localFiles } = await nodes[at].ask('GET', `db/status?folder=${id}`)
       return state === 'idle' && Number(localFiles) > 0
@@ -79,37 +90,49 @@ async function measure(
   report: (name: 'many' | 'large' | 'lean' | 'change', value: number) => void,
 ): Promise<void> {
   const many = Array.from({ length: files }, (_, at) => `${Math.floor(at / filesInFolder)}/${at % filesInFolder}`)
-  for (const [name, paths, bytes] of [
-    ['many', many, smallBytes],
-    ['large', ['file'], sizeBytes],
-    ['lean', ['file'], sizeBytes],
-  ] as const) {
+  const workloads = [
+    { name: 'many', paths: many, bytes: smallBytes },
+    { name: 'large', paths: ['file'], bytes: sizeBytes },
+    { name: 'lean', paths: ['file'], bytes: sizeBytes },
+  ] as const
+
+  for (const { name, paths, bytes } of workloads) {
     const here = join(directory, name, '0')
     const there = join(directory, name, '1')
-    for (const folder of new Set(paths.map((path) => join(here, path, '..')))) await mkdir(folder, { recursive: true })
+    const parents = new Set(paths.map((path) => join(here, path, '..')))
+    for (const parent of parents) await mkdir(parent, { recursive: true })
     await mkdir(there, { recursive: true })
     for (const path of paths) await writeFile(join(here, path), randomBytes(bytes))
+
     await pair.open(0, name, here)
     await until(() => pair.isReady(0, name), signal, 200)
+
     const startedMs = systemClock.monotonicMs()
     await pair.open(1, name, there)
     // Poll less often for many files, because counting them takes CPU time from the measured processes.
-    await until(async () => (await countOf(there)) >= paths.length, signal, name === 'many' ? 250 : 25)
+    const everyMs = name === 'many' ? 250 : 25
+    await until(async () => (await countOf(there)) >= paths.length, signal, everyMs)
     report(name, (systemClock.monotonicMs() - startedMs) / 1_000)
   }
+
   const here = join(directory, 'many', '0')
   const there = join(directory, 'many', '1')
   await until(() => pair.isReady(1, 'many'), signal, 200)
+
   const delays: number[] = []
-  for (let change = 0; change < (isSlow ? 2 : changes); change++) {
+  const editCount = isSlow ? 2 : changes
+  for (let change = 0; change < editCount; change++) {
     await sleep(systemClock, 1_000 + 100 * change, signal)
     const text = `change ${change}`
     await writeFile(join(directory, 'new'), text)
+
     const startedMs = systemClock.monotonicMs()
     await rename(join(directory, 'new'), join(here, '0', '0'))
-    await until(async () => (await readFile(join(there, '0', '0'), 'utf8').catch(() => '')) === text, signal, pollMs)
+    const hasArrived = async () => (await readFile(join(there, '0', '0'), 'utf8').catch(() => '')) === text
+    await until(hasArrived, signal, pollMs)
     delays.push(systemClock.monotonicMs() - startedMs)
   }
+
   report('change', median(delays))
 }
 
@@ -119,9 +142,8 @@ async function measure(
  */
 export async function countOf(folder: string): Promise<number> {
   const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])
-  return entries.filter(
-    (entry) => entry.isFile() && !/^[.~]/.test(entry.name) && !entry.parentPath.endsWith('.stfolder'),
-  ).length
+  const visible = entries.filter((entry) => entry.isFile() && !/^[.~]/.test(entry.name))
+  return visible.filter((entry) => !entry.parentPath.endsWith('.stfolder')).length
 }
 
 async function overwrite(path: string, sizeBytes: number): Promise<void> {
@@ -162,6 +184,7 @@ class Potluck implements Pair {
     const received = async () => (await this.#roles[1].ask({ do: 'look', name: 'large' })).receivedBytes ?? 0
     const before = await received()
     const old = await readFile(path)
+
     await work()
     await until(async () => !(await readFile(path)).equals(old), this.#signal, 200)
     return ((await received()) - before) / 1e6

@@ -72,44 +72,49 @@ answerParent<GrowthCommand, GrowthAnswer>(async (command) => (await perform(comm
 async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined> {
   switch (command.do) {
     case 'start':
-      peer = await openPeer({ home: new Home(command.home), online: true, doing: 'start', flags })
-      if (command.copies) await peer.config('copies', `${command.copies}`)
-      return void (command.line && (await peer.join(command.line)))
+      await start(command)
+      break
     case 'useSkippingClock':
       skipToBatch = (await import('./skipping-clock.ts')).useSkippingClock(command.zeroMs)
-      return undefined
+      break
     case 'skipToBatch':
-      return void (await skipToBatch())
-    case 'invite':
-      return { line: (await peer.invite()).line }
+      await skipToBatch()
+      break
     case 'stop':
-      return void (await peer[Symbol.asyncDispose]())
+      await peer[Symbol.asyncDispose]()
+      break
     case 'share':
-      await peer.folders.share(command.path, {
-        name: command.name ?? name,
-        private: command.isPrivate,
-        lean: command.lean,
-      })
-      for await (const { peerId, self } of command.isPrivate ? peer.members() : [])
-        if (!self) await peer.folders.grant(command.name ?? name, peerId)
-      return undefined
+      await share(command)
+      break
     case 'open':
-      return void (await peer.folders.open(command.name ?? name, command.path))
+      await peer.folders.open(command.name ?? name, command.path)
+      break
     case 'wait':
-      return void (await peer.wait())
+      await peer.wait()
+      break
     case 'pause':
     case 'resume':
-      return void (await peer.folders[command.do](name))
+      await peer.folders[command.do](name)
+      break
     case 'addUnpinned':
-      return void (await peer.add(command.path, { pin: false }))
+      await peer.add(command.path, { pin: false })
+      break
     case 'put':
-      return void (await peer.folders.put(name, command.file, new Blob(['x']).stream()))
+      await peer.folders.put(name, command.file, new Blob(['x']).stream())
+      break
     case 'fillLocked':
-      return void (await fillLocked(peer, command.count))
+      await fillLocked(peer, command.count)
+      break
     case 'putLocked':
-      return void (await putLocked(peer))
-    case 'read':
-      return { digest: Buffer.from(sha256(await buffer(peer.cat(`${name}/${command.file}`)))).toString('hex') }
+      await putLocked(peer)
+      break
+
+    case 'invite':
+      return { line: (await peer.invite()).line }
+    case 'read': {
+      const content = await buffer(peer.cat(`${name}/${command.file}`))
+      return { digest: Buffer.from(sha256(content)).toString('hex') }
+    }
     case 'status':
       return await status()
     case 'storedBytes':
@@ -118,6 +123,25 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
       return { bytes: (await peer.gc()).bytes }
     case 'counters':
       return counters()
+    default:
+      command satisfies never
+  }
+  return undefined
+}
+
+async function start({ home, copies, line }: GrowthCommand & { do: 'start' }): Promise<void> {
+  peer = await openPeer({ home: new Home(home), online: true, doing: 'start', flags })
+  if (copies) await peer.config('copies', `${copies}`)
+  if (line) await peer.join(line)
+}
+
+async function share(command: GrowthCommand & { do: 'share' }): Promise<void> {
+  const folder = command.name ?? name
+  await peer.folders.share(command.path, { name: folder, private: command.isPrivate, lean: command.lean })
+  if (!command.isPrivate) return
+
+  for await (const { peerId, self } of peer.members()) {
+    if (!self) await peer.folders.grant(folder, peerId)
   }
 }
 
@@ -135,9 +159,11 @@ async function status(): Promise<GrowthAnswer> {
 }
 
 function counters(): GrowthAnswer {
-  const sum = (key: 'bytesWritten' | 'bytesRead') => sockets.values().reduce((all, one) => all + (one[key] ?? 0), 0)
+  const sum = (key: 'bytesWritten' | 'bytesRead') =>
+    sockets.values().reduce((total, socket) => total + (socket[key] ?? 0), 0)
   const { user, system } = process.cpuUsage()
   const cpuMs = (user + system) / 1_000
+
   return {
     counters: {
       sentBytes: sum('bytesWritten'),

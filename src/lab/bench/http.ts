@@ -29,11 +29,14 @@ export async function benchHttp({ directory, runs, sizeBytes, signal, say }: Ben
   await largeFile(served, sizeBytes)
   for (let at = 0; at < smallFiles; at++)
     await writeFile(join(served, `${at}`), randomFillSync(new Uint8Array(smallBytes)))
-  const [server, reader] = ['server', 'reader'].map((name) => join(directory, name)) as [string, string]
+
+  const server = join(directory, 'server')
+  const reader = join(directory, 'reader')
   const { gateway } = scope.use(await startPeer(server, signal))
   const cid = await add(server, served)
   const nginx = await findNginx()
   const beside = nginx === undefined ? undefined : scope.use(await startNginx(nginx, directory, served))
+
   const figure = (what: string, unit: Figure['unit'], other: string) => {
     const others = [{ what: other, values: [] as number[] }]
     return { what, unit, values: [] as number[], others }
@@ -41,24 +44,31 @@ export async function benchHttp({ directory, runs, sizeBytes, signal, say }: Ben
   const large = figure('one large file', 'MB/s', 'nginx')
   const small = figure(`4 KiB files, ${connections} connections`, 'files/s', 'nginx')
   const first = figure('first byte of a file that another machine has', 'ms', 'cat')
-  const places = [{ address: `${gateway}/ipfs/${cid}`, at: 0 }, ...(beside ? [{ address: beside.address, at: 1 }] : [])]
+
+  const servers = [{ address: `${gateway}/ipfs/${cid}`, largeRates: large.values, smallRates: small.values }]
+  if (beside)
+    servers.push({ address: beside.address, largeRates: large.others[0]!.values, smallRates: small.others[0]!.values })
+
   await joinCluster(server, reader)
   const other = scope.use(await startPeer(reader, signal))
+
   for (let at = 0; at < runs; at++) {
     say(`run ${at + 1} of ${runs}`)
-    for (const { address, at: place } of places) {
+    for (const { address, largeRates, smallRates } of servers) {
       signal.throwIfAborted()
-      const [ofLarge, ofSmall] = [large, small].map(({ values, others }) => (place === 0 ? values : others[0]!.values))
-      ofLarge!.push(sizeBytes / 1e6 / (await secondsOf(() => read(`${address}/large`))))
-      ofSmall!.push(await filesPerSecond(address))
+      const seconds = await secondsOf(() => read(`${address}/large`))
+      largeRates.push(sizeBytes / 1e6 / seconds)
+      smallRates.push(await filesPerSecond(address))
     }
+
     const viaCat = await remoteFile(server, directory)
     const viaGateway = await remoteFile(server, directory)
-    first.others[0]!.values.push(
-      (await secondsOf(() => firstByte(`${other.api}/api/v1/cat`, { ref: viaCat }, other.token))) * 1_000,
-    )
-    first.values.push((await secondsOf(() => firstByte(`${other.gateway}/ipfs/${viaGateway}`))) * 1_000)
+    const catSeconds = await secondsOf(() => firstByte(`${other.api}/api/v1/cat`, { ref: viaCat }, other.token))
+    const gatewaySeconds = await secondsOf(() => firstByte(`${other.gateway}/ipfs/${viaGateway}`))
+    first.others[0]!.values.push(catSeconds * 1_000)
+    first.values.push(gatewaySeconds * 1_000)
   }
+
   const shown = ({ others, ...rest }: ReturnType<typeof figure>): Figure => (beside ? { ...rest, others } : rest)
   return { bench: 'http', figures: [shown(large), shown(small), first] }
 }

@@ -26,17 +26,21 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
   if (!platform.hasLinuxCalls)
     throw new NodeError('REQUEST_INVALID', 'bench idle needs Linux, which counts the bytes that a process writes')
   if (!(periodMs > 0)) throw new NodeError('REQUEST_INVALID', '--period must be longer than zero')
+
   using stack = new DisposableStack()
   const machines = Array.from({ length: 3 }, () => stack.use(new Machine(signal)))
   await setUp(machines, options)
+
   const rest = (): Promise<void> => sleep(systemClock, periodMs, signal)
   say('waiting one period for the peers to become idle')
   await rest()
+
   const periods: Usage[][] = []
   while (periods.length < runs) {
     say(`idle: run ${periods.length + 1} of ${runs}`)
     periods.push(await usageDuring(machines, rest))
   }
+
   const batches = await usageDuring(machines, async () => {
     for (let batch = 1; batch <= batchesPerDay; batch++) {
       say(`idle: measuring a day's periodic checks, batch ${batch} of ${batchesPerDay}`)
@@ -44,25 +48,25 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
       await rest()
     }
   })
+
+  const costs = [
+    { what: 'processor time', unit: '%', key: 'cpuMs', factor: 100 },
+    { what: 'sent, without TCP headers', unit: 'kB/h', key: 'sentBytes', factor: hourMs / 1e3 },
+    { what: 'written to files', unit: 'kB/h', key: 'writtenBytes', factor: hourMs / 1e3 },
+  ] as const
   const betweenMs = Math.max(0, dayMs - batchesPerDay * periodMs)
-  const pair = (what: string, unit: Figure['unit'], key: keyof Usage, factor: number): Figure[] => {
+  const perMachine: Figure[] = []
+  const overDay: Figure[] = []
+  for (const { what, unit, key, factor } of costs) {
     const mean = (all: Usage[]): number => (factor * all.reduce((sum, usage) => sum + usage[key], 0)) / all.length
-    const values = periods.map((all) => mean(all) / periodMs)
-    return [
-      { what: `${what}, per machine`, unit, values },
-      {
-        what: `${what}, over a day with its batches`,
-        unit,
-        values: values.map((rate) => (rate * betweenMs + mean(batches)) / dayMs),
-      },
-    ]
+    const rates = periods.map((all) => mean(all) / periodMs)
+    const dayRates = rates.map((rate) => (rate * betweenMs + mean(batches)) / dayMs)
+
+    perMachine.push({ what: `${what}, per machine`, unit, values: rates })
+    overDay.push({ what: `${what}, over a day with its batches`, unit, values: dayRates })
   }
-  const pairs = [
-    pair('processor time', '%', 'cpuMs', 100),
-    pair('sent, without TCP headers', 'kB/h', 'sentBytes', hourMs / 1e3),
-    pair('written to files', 'kB/h', 'writtenBytes', hourMs / 1e3),
-  ]
-  return { bench: 'idle', figures: [0, 1].flatMap((at) => pairs.map((both) => both[at]!)) }
+
+  return { bench: 'idle', figures: [...perMachine, ...overDay] }
 }
 
 async function setUp(machines: Machine[], { directory, folders, files, signal, say }: IdleOptions): Promise<void> {
@@ -73,6 +77,7 @@ async function setUp(machines: Machine[], { directory, folders, files, signal, s
     await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line })
     line ??= (await machine.ask({ do: 'invite' })).line
   }
+
   const waiting = { everyMs: 500, forMs: setUpMs, signal }
   for (let index = 0; index < folders; index++) {
     const name = `folder-${index}`
@@ -86,5 +91,6 @@ async function setUp(machines: Machine[], { directory, folders, files, signal, s
       await waitFor('the folder to open', open, waiting)
     }
   }
+
   for (const machine of machines) await machine.ask({ do: 'wait' })
 }

@@ -18,6 +18,8 @@ const filesInDeep = 1_000
 const fileBytes = 4_096
 /** Caps the file size, so that one transfer over the link takes well under ten seconds. */
 const sizeMost = 64 << 20
+/** The index of each workload in the list that the peers serve. */
+const served = { large: 0, flat: 1, deep: 2 }
 
 type Fetching = Role<FetchCommand, RoleAnswer>
 
@@ -28,6 +30,7 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   const large = await largeFile(directory, sizeBytes)
   const flat = await folder(directory, 'flat', files, 1)
   const deep = await folder(directory, 'deep', files, levels)
+
   const delayed = figureBeside(
     `get one file over a line of 100 Mbit/s, ${delayMs} ms there and back`,
     'MB/s',
@@ -35,21 +38,27 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   )
   const deeper = figureBeside(`get ${files} files ${levels} levels deep over that line`, 'files/s', 'all in one folder')
   const three = figureBeside('get one file from three machines with such a line each', 'MB/s', 'from one')
+
   for (let run = 0; run < runs; run++) {
     say(`a link with latency: run ${run + 1} of ${runs}`)
-    const length = { roundTripMs: 0, bytesPerSecond }
-    using machines = new SlowLinkPeers(join(directory, `run-${run}`), length, signal)
+    const link = { roundTripMs: 0, bytesPerSecond }
+    using machines = new SlowLinkPeers(join(directory, `run-${run}`), link, signal)
     await machines.serve([large, flat, deep])
-    delayed.ceiling.values.push(sizeBytes / 1e6 / (await machines.fetchSeconds(0)))
-    length.roundTripMs = delayMs
-    const one = sizeBytes / 1e6 / (await machines.fetchSeconds(0))
-    delayed.values.push(one)
-    deeper.ceiling.values.push(files / (await machines.fetchSeconds(1)))
-    deeper.values.push(files / (await machines.fetchSeconds(2)))
-    for (let more = 0; more < 2; more++) await machines.hold(0)
-    three.ceiling.values.push(one)
-    three.values.push(sizeBytes / 1e6 / (await machines.fetchSeconds(0)))
+    const largeRate = async () => sizeBytes / 1e6 / (await machines.fetchSeconds(served.large))
+
+    delayed.ceiling.values.push(await largeRate())
+    link.roundTripMs = delayMs
+    const fromOne = await largeRate()
+    delayed.values.push(fromOne)
+
+    deeper.ceiling.values.push(files / (await machines.fetchSeconds(served.flat)))
+    deeper.values.push(files / (await machines.fetchSeconds(served.deep)))
+
+    for (let more = 0; more < 2; more++) await machines.hold(served.large)
+    three.ceiling.values.push(fromOne)
+    three.values.push(await largeRate())
   }
+
   return { bench: 'line', figures: [delayed, deeper, three] }
 }
 
@@ -57,16 +66,16 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
 class SlowLinkPeers implements Disposable {
   readonly #scope = new DisposableStack()
   readonly #place: string
-  readonly #length: SlowLinkOptions
+  readonly #link: SlowLinkOptions
   readonly #signal: AbortSignal
   readonly #fetcher: Fetching
   #line = ''
   #cids: string[] = []
   #fetches = 0
 
-  constructor(place: string, length: SlowLinkOptions, signal: AbortSignal) {
+  constructor(place: string, link: SlowLinkOptions, signal: AbortSignal) {
     this.#place = place
-    this.#length = length
+    this.#link = link
     this.#signal = signal
     this.#fetcher = this.#scope.use(new Role('fetch-role', signal))
   }
@@ -86,19 +95,23 @@ class SlowLinkPeers implements Disposable {
   }
 
   async fetchSeconds(index: number): Promise<number> {
-    const [home, output] = ['home', 'got'].map((name) => join(this.#place, `${name}-${this.#fetches}`))
+    const home = join(this.#place, `home-${this.#fetches}`)
+    const output = join(this.#place, `got-${this.#fetches}`)
     this.#fetches++
-    const what = { line: this.#line, rawAddress: '', cid: this.#cids[index]!, output: output! }
-    return (await this.#fetcher.ask({ role: 'fetch', home: home!, ...what })).seconds
+
+    const cid = this.#cids[index]!
+    const { seconds } = await this.#fetcher.ask({ role: 'fetch', home, line: this.#line, rawAddress: '', cid, output })
+    return seconds
   }
 
   async #start(command: (given: { home: string; listen: string; announce: string }) => FetchCommand) {
     const role: Fetching = this.#scope.use(new Role('fetch-role', this.#signal))
     const port = await freePort()
-    const line = this.#scope.use(await SlowLink.open(port, this.#length))
+    const proxy = this.#scope.use(await SlowLink.open(port, this.#link))
+
     const at = (where: number) => `/ip4/127.0.0.1/tcp/${where}`
     const home = join(this.#place, `server-${port}`)
-    return await role.ask(command({ home, listen: at(port), announce: at(line.port) }))
+    return await role.ask(command({ home, listen: at(port), announce: at(proxy.port) }))
   }
 
   [Symbol.dispose](): void {

@@ -17,8 +17,12 @@ export async function closedLoop(
   const startedMs = clock.monotonicMs()
   let done = 0
   const lane = async () => {
-    for (; clock.monotonicMs() - startedMs < durationMs; done++) await work()
+    while (clock.monotonicMs() - startedMs < durationMs) {
+      await work()
+      done++
+    }
   }
+
   await Promise.all(Array.from({ length: inFlight }, lane))
   return done / ((clock.monotonicMs() - startedMs) / 1_000)
 }
@@ -36,19 +40,25 @@ export async function openLoop(
   const count = Math.ceil((perSecond * durationMs) / 1_000)
   const tookMs: number[] = []
   const all: Promise<void>[] = []
+
   while (all.length < count) {
     const dueMs = startedMs + (all.length * 1_000) / perSecond
     if (dueMs > clock.monotonicMs()) {
       await sleep(clock, paceMs)
       continue
     }
-    const one = work().then(() => void tookMs.push(clock.monotonicMs() - dueMs))
+
+    const operation = work().then(() => {
+      tookMs.push(clock.monotonicMs() - dueMs)
+    })
     // Prevent an unhandled rejection. `Promise.all` below reports the failure.
-    one.catch(handledElsewhere)
-    all.push(one)
+    operation.catch(handledElsewhere)
+    all.push(operation)
+
     if (all.length - tookMs.length > unansweredMax)
       throw new Error(`too many requests are unanswered at ${perSecond.toFixed(0)} per second`)
   }
+
   await Promise.all(all)
   return tookMs
 }

@@ -24,14 +24,15 @@ export type Mounter = (pair: Pair) => Promise<string>
 /** Calls the HTTP API, which avoids the CLI's startup time. If `given` is a buffer, put the arguments in `route`. */
 export async function call<T>(home: string, route: string, given: object | Buffer<ArrayBuffer> = {}): Promise<T> {
   const { address, token } = JSON.parse(await readFile(join(home, 'api.json'), 'utf8'))
-  const [type, body] = Buffer.isBuffer(given)
-    ? ['octet-stream', new Uint8Array(given)]
-    : ['json', JSON.stringify(given)]
+
+  const isBinary = Buffer.isBuffer(given)
+  const body = isBinary ? new Uint8Array(given) : JSON.stringify(given)
   const headers = {
     authorization: `Bearer ${token}`,
     accept: 'application/json',
-    'content-type': `application/${type}`,
+    'content-type': isBinary ? 'application/octet-stream' : 'application/json',
   }
+
   const response = await fetch(`${address}/api/v1/${route}`, { method: 'POST', headers, body })
   if (!response.ok) throw new Error(`${route} failed: ${await response.text()}`)
   return (await response.json()) as T
@@ -41,26 +42,34 @@ export async function call<T>(home: string, route: string, given: object | Buffe
 export async function startPair(scope: Scope, directory: string, server: string): Promise<Pair> {
   const laptop = join(directory, 'laptop')
   const webdav = `127.0.0.1:${await freePort()}`
+
   await startPeer(scope, server)
   const program = await startPeer(scope, laptop, '--capacity', '0', '--webdav', webdav)
+
   await potluck(laptop, 'join', JSON.parse(await potluck(server, 'invite')).line)
   await until('the laptop knows the folder', async () => (await potluck(laptop, 'folder', 'ls')).includes(benchBucket))
+
   return { scope, directory, server, laptop, webdav, programs: [program] }
 }
+
+/** A cleanup can find the directory unmounted already. */
+const ignoreUnmounted = (): void => {}
 
 async function mountPoint({ scope, directory }: Pair): Promise<string> {
   const path = join(directory, 'mount')
   await mkdir(path)
-  // It may be unmounted already.
-  scope.defer(async () => void (await run('fusermount3', ['-uz', path]).catch(() => {})))
+  scope.defer(async () => {
+    await run('fusermount3', ['-uz', path]).catch(ignoreUnmounted)
+  })
   return path
 }
 
 export const mountPotluck: Mounter = async (pair) => {
   const path = await mountPoint(pair)
   await potluck(pair.laptop, 'mount', benchBucket, path)
-  // It may be unmounted already.
-  pair.scope.defer(async () => void (await call(pair.laptop, 'mount/remove', { path, force: true }).catch(() => {})))
+  pair.scope.defer(async () => {
+    await call(pair.laptop, 'mount/remove', { path, force: true }).catch(ignoreUnmounted)
+  })
   return path
 }
 
@@ -75,11 +84,13 @@ export async function mountRclone(command: string, pair: Pair): Promise<string> 
     RCLONE_WEBDAV_USER: id,
     RCLONE_WEBDAV_PASS: (await run(command, ['obscure', '--', secret])).stdout.trim(),
   }
+
   const path = await mountPoint(pair)
   const { dev } = await stat(path)
   const args = ['mount', `:webdav:${benchBucket}`, path, '--vfs-cache-mode', 'writes']
   pair.programs.push(scope.use(new Program(command, args, env)))
   await until('rclone has mounted', async () => (await stat(path)).dev !== dev)
+
   return path
 }
 
@@ -87,11 +98,15 @@ export async function mountRclone(command: string, pair: Pair): Promise<string> 
 export async function megabytesOf({ programs }: Pair, field: 'VmHWM' | 'VmRSS'): Promise<number> {
   const pids = programs.map(({ pid }) => pid).join('|')
   const isCounted = new RegExp(`^P?Pid:\\s*(${pids})$`, 'm')
+
+  const fieldPattern = new RegExp(`^${field}:\\s*(\\d+)`, 'm')
+
   let kibibytes = 0
   for (const pid of (await readdir('/proc')).filter(Number)) {
     const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
-    if (isCounted.test(status)) kibibytes += Number(new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(status)?.[1] ?? 0)
+    if (isCounted.test(status)) kibibytes += Number(fieldPattern.exec(status)?.[1] ?? 0)
   }
+
   return (kibibytes * 1024) / 1e6
 }
 
@@ -101,12 +116,23 @@ export async function megabytesOf({ programs }: Pair, field: 'VmHWM' | 'VmRSS'):
  */
 export async function sharedMegabytesOf({ programs }: Pair): Promise<number> {
   const { pid } = programs[0]!
-  const child = Number.parseInt(await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => ''), 10)
-  const runtimeOf = async (of: number | undefined): Promise<number> => {
-    const mappings = (await readFile(`/proc/${of}/smaps`, 'utf8')).matchAll(
-      /^\S+ r-\S+ [^/\n]*(.*)\n(?:.*\n)*?Rss:\s*(\d+)/gm,
-    )
-    return mappings.reduce((sum, [, file, kibibytes]) => sum + (file === process.execPath ? Number(kibibytes) : 0), 0)
+  const children = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => '')
+  const child = Number.parseInt(children, 10)
+  if (!child) return 0
+
+  const kibibytes = Math.min(await executableKibibytes(pid), await executableKibibytes(child))
+  return (kibibytes * 1024) / 1e6
+}
+
+/** Matches a read-only mapping in `/proc/PID/smaps`, and captures its file and its resident size. */
+const readOnlyMapping = /^\S+ r-\S+ [^/\n]*(.*)\n(?:.*\n)*?Rss:\s*(\d+)/gm
+
+async function executableKibibytes(pid: number | undefined): Promise<number> {
+  const smaps = await readFile(`/proc/${pid}/smaps`, 'utf8')
+
+  let total = 0
+  for (const [, file, kibibytes] of smaps.matchAll(readOnlyMapping)) {
+    if (file === process.execPath) total += Number(kibibytes)
   }
-  return child ? (Math.min(await runtimeOf(pid), await runtimeOf(child)) * 1024) / 1e6 : 0
+  return total
 }

@@ -53,17 +53,20 @@ async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): P
   const received = async (): Promise<number> =>
     (await call<{ bytesReceived: number }>(pair.laptop, 'status')).bytesReceived
   const before = await received()
+
   await using original = await open(large)
   await using file = await open(join(mount, 'large'))
   const range = { position: Math.floor(sizeBytes / 2) }
   const { buffer } = await file.read(Buffer.alloc(seekBytes), range)
-  if (!buffer.equals((await original.read(Buffer.alloc(seekBytes), range)).buffer))
-    throw new Error('the mount returned the wrong content')
+  const { buffer: expected } = await original.read(Buffer.alloc(seekBytes), range)
+  if (!buffer.equals(expected)) throw new Error('the mount returned the wrong content')
+
   let after: number
   do {
     after = await received()
     await sleep(systemClock, quietMs, signal)
   } while (after !== (await received()))
+
   const what = `fetched for 1 MiB from the middle of ${formatSize(sizeBytes)}`
   return [{ what, unit: 'MB', value: (after - before) / 1e6 }]
 }
@@ -95,11 +98,12 @@ async function requireSame(original: string, copy: string, signal: AbortSignal):
   await using actual = await open(copy)
   const left = Buffer.alloc(seekBytes)
   const right = Buffer.alloc(seekBytes)
+
   for (;;) {
     signal.throwIfAborted()
-    const [one, other] = await Promise.all([expected.read(left), actual.read(right)])
-    if (one.bytesRead !== other.bytesRead || !left.equals(right)) throw new Error(`${copy} has the wrong content`)
-    if (one.bytesRead === 0) return
+    const [wanted, got] = await Promise.all([expected.read(left), actual.read(right)])
+    if (wanted.bytesRead !== got.bytesRead || !left.equals(right)) throw new Error(`${copy} has the wrong content`)
+    if (wanted.bytesRead === 0) return
   }
 }
 
@@ -119,19 +123,31 @@ async function list({ files, signal }: Trial, mount: string): Promise<Measured[]
 async function write({ pair, signal }: Trial, mount: string, count: number): Promise<Measured[]> {
   const contents = Array.from({ length: count }, () => randomBytes(smallBytes))
   await mkdir(join(mount, 'new'))
+
   const closed = await secondsOf(async () => {
     for (const [index, bytes] of contents.entries()) await writeFile(join(mount, `new/${index}`), bytes, { signal })
   })
+
   const isShared = async (): Promise<boolean> => {
-    if (signal.aborted || (await entryOf(pair.laptop, 'new'))?.size === count * smallBytes) return true
-    return await sleep(systemClock, pollMs).then(() => false)
+    if (signal.aborted) return true
+
+    const entry = await entryOf(pair.laptop, 'new')
+    if (entry?.size === count * smallBytes) return true
+
+    await sleep(systemClock, pollMs)
+    return false
   }
   const shared = closed + (await secondsOf(() => until('all files are in the folder', isShared, patienceMs)))
   signal.throwIfAborted()
+
   const copy = join(pair.directory, 'fetched')
-  await potluck(pair.laptop, 'get', (await entryOf(pair.laptop, 'new'))!.cid!, '-o', copy)
-  for (const [index, bytes] of contents.entries())
-    if (!bytes.equals(await readFile(join(copy, String(index))))) throw new Error(`new/${index} has the wrong content`)
+  const written = await entryOf(pair.laptop, 'new')
+  await potluck(pair.laptop, 'get', written!.cid!, '-o', copy)
+  for (const [index, bytes] of contents.entries()) {
+    const fetched = await readFile(join(copy, String(index)))
+    if (!bytes.equals(fetched)) throw new Error(`new/${index} has the wrong content`)
+  }
+
   return [
     { what: `writing ${count} files of 4 KiB, until the last close`, unit: 's', value: closed },
     { what: `writing ${count} files of 4 KiB, until all are in the folder`, unit: 's', value: shared },
@@ -162,12 +178,15 @@ async function change({ pair, signal }: Trial, mount: string): Promise<Measured[
   const times = [] as number[]
   const path = join(mount, file)
   await stat(path)
+
   for (let index = 0; index < changesTimed; index++) {
     const bytes = randomBytes(smallBytes + index)
     await call(pair.server, `folder/put?${new URLSearchParams({ name, file })}`, bytes)
-    times.push(await secondsOf(() => until('the change appears', async () => (await stat(path)).size === bytes.length)))
+    const hasAppeared = async () => (await stat(path)).size === bytes.length
+    times.push(await secondsOf(() => until('the change appears', hasAppeared)))
     if (!bytes.equals(await readFile(path, { signal }))) throw new Error(`${file} has the wrong content`)
   }
+
   return [
     {
       what: `until another machine's change appears, slowest of ${changesTimed}`,

@@ -20,6 +20,7 @@ type Measure = (trial: Trial) => Promise<Measured[]>
 export async function benchMount(options: BenchOptions & { rows?: string[] | undefined }): Promise<BenchResult> {
   const all = mountRows(options.files)
   const { rows = Object.keys(all), directory, sizeBytes, say } = options
+
   const unknown = rows.find((row) => !Object.hasOwn(all, row))
   if (unknown !== undefined)
     throw new NodeError(
@@ -27,9 +28,12 @@ export async function benchMount(options: BenchOptions & { rows?: string[] | und
       `unknown scenario '${unknown}' in --rows; choose from ${Object.keys(all).join(', ')}`,
     )
   if (!platform.hasLinuxCalls) throw new NodeError('REQUEST_INVALID', "'bench mount' needs Linux")
+
   const rclone = await findProgram(process.env.RCLONE, 'rclone')
   if (!rclone) say('rclone is not installed; to compare with it, put rclone on the PATH, or set RCLONE')
-  const large = await largeFile(directory, rows.some((row) => all[row]!.content === 'large') ? sizeBytes : 0)
+  const needsLarge = rows.some((row) => all[row]!.content === 'large')
+  const large = await largeFile(directory, needsLarge ? sizeBytes : 0)
+
   const figures: Figure[] = []
   for (const name of rows) {
     const row = all[name]!
@@ -37,8 +41,11 @@ export async function benchMount(options: BenchOptions & { rows?: string[] | und
     if (name === 'read') contenders['potluck get'] = get
     // Skip rclone for `change`: it notices a change only when its directory cache expires, after five minutes.
     if (rclone && name !== 'change') contenders['rclone mount'] = through((pair) => mountRclone(rclone, pair), row)
-    figures.push(...(await compare({ ...options, large, say: (text) => say(`${name}: ${text}`) }, row, contenders)))
+
+    const setting = { ...options, large, say: (text: string) => say(`${name}: ${text}`) }
+    figures.push(...(await compare(setting, row, contenders)))
   }
+
   return { bench: 'mount', figures }
 }
 
@@ -53,11 +60,13 @@ function through(mounter: Mounter, { measure }: Row): Measure {
 /** Runs a scenario with each contender. The first gives the main figures, and the others are shown for comparison. */
 async function compare(setting: Setting, row: Row, contenders: Record<string, Measure>): Promise<Figure[]> {
   const columns = Object.entries(contenders).map(([what, measure]) => ({ what, measure, runs: [] as Measured[][] }))
-  for (let run = 1; run <= setting.runs; run++)
+  for (let run = 1; run <= setting.runs; run++) {
     for (const { what, measure, runs } of columns) {
       setting.say(`${what}, run ${run} of ${setting.runs}`)
       runs.push(await onNewPeers(setting, row, measure))
     }
+  }
+
   return columns[0]!.runs[0]!.map(({ what, unit }, at) => {
     const [own, ...others] = columns.map(({ what, runs }) => ({ what, values: runs.map((run) => run[at]!.value) }))
     return { what, unit, values: own!.values, others }
@@ -68,13 +77,16 @@ async function onNewPeers(setting: Setting, { content }: Row, measure: Measure):
   await using scope = new Scope()
   const directory = await mkdtemp(join(setting.directory, 'peers-'))
   scope.defer(() => rm(directory, { recursive: true, force: true, maxRetries: 3 }))
+
   const server = join(directory, 'server')
   const { count, pathOf } = content === 'large' ? { count: 0, pathOf: () => 'large' } : content
   await fill(server, count, setting.signal, pathOf)
   const pair = await startPair(scope, directory, server)
   if (content === 'large') await potluck(server, 'folder', 'put', benchBucket, setting.large, 'large')
+
   const last = pathOf(count - 1).split('/')[0]!
   const { cid } = (await entryOf(server, last))!
   await until('the laptop lists the folder', async () => (await entryOf(pair.laptop, last))?.cid === cid, 120_000)
+
   return await measure({ ...setting, pair })
 }

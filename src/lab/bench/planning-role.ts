@@ -51,13 +51,16 @@ async function measure({ pins, members: count }: PlanningCommand): Promise<Plann
   const coordinator = world.coordinator()
   for (let pin = 0; pin < pins; pin++) coordinator.follow(world.requested(pin))
   await settle(coordinator)
+
   world.loseOne()
   const startedMs = clock.monotonicMs()
   let moves = 0
   for (const tracked of coordinator.coordinated()) moves += coordinator.plan(tracked).toAdd.length
   const plannedMs = clock.monotonicMs()
+
   await settle(coordinator)
   const settledMs = clock.monotonicMs()
+
   // Run again, to measure memory during a round.
   let heapBytes = usedBytes() - before
   world.loseOne()
@@ -66,6 +69,7 @@ async function measure({ pins, members: count }: PlanningCommand): Promise<Plann
     heapBytes = Math.max(heapBytes, usedBytes() - before)
   }
   await settle(coordinator)
+
   return {
     planSeconds: (plannedMs - startedMs) / 1_000,
     moves,
@@ -97,7 +101,9 @@ async function settle(coordinator: Coordinator): Promise<void> {
   const { signal } = new AbortController()
   // A delay of one millisecond means that the coordinator has more pins to process.
   const isDone = (result: StepResult): boolean => result.next === 'later' && result.delayMs > 1
-  while (!isDone(await coordinator.step(signal)));
+
+  let result = await coordinator.step(signal)
+  while (!isDone(result)) result = await coordinator.step(signal)
 }
 
 function usedBytes(): number {

@@ -24,10 +24,12 @@ export async function benchPrivate(options: BenchOptions): Promise<BenchResult> 
     { what: `${photos} photos of ${formatSize(photoBytes)}`, files: photos, fileBytes: photoBytes },
     { what: `${options.files} files of 4 KiB`, files: options.files, fileBytes: smallBytes },
   ]
+
   const figures: Figure[] = []
   for (const { what, ...tree } of workloads) {
     const source = join(directory, 'source')
     await writeTree(source, { ...tree, signal })
+
     const costs: Record<'plain' | 'private', Cost[]> = { plain: [], private: [] }
     for (let run = 0; run < runs; run++) {
       say(`${what}: run ${run + 1} of ${runs}`)
@@ -37,6 +39,7 @@ export async function benchPrivate(options: BenchOptions): Promise<BenchResult> 
         await rm(work, { recursive: true, force: true, maxRetries: 5 })
       }
     }
+
     const figure = (name: string, unit: Figure['unit'], key: keyof Cost): Figure => ({
       what: `${what}: ${name}`,
       unit,
@@ -48,8 +51,10 @@ export async function benchPrivate(options: BenchOptions): Promise<BenchResult> 
       figure('the home of that reader', 'MB', 'readerMb'),
       figure('the home of a holder', 'MB', 'holderMb'),
     )
+
     await rm(source, { recursive: true })
   }
+
   return { bench: 'private', figures }
 }
 
@@ -63,29 +68,35 @@ interface Run {
 
 async function measure({ source, work, files, isPrivate, signal }: Run): Promise<Cost> {
   using stack = new DisposableStack()
-  const [writer, reader, holder] = Array.from({ length: 3 }, () => stack.use(new Machine(signal))) as [
-    Machine,
-    Machine,
-    Machine,
-  ]
+  const writer = stack.use(new Machine(signal))
+  const reader = stack.use(new Machine(signal))
+  const holder = stack.use(new Machine(signal))
   const waiting = { everyMs: 100, forMs: setUpMs, signal }
+
   await writer.ask({ do: 'start', home: join(work, 'writer') })
   const { line } = await writer.ask({ do: 'invite' })
   await reader.ask({ do: 'start', home: join(work, 'reader'), line })
   await mkdir(join(work, 'copy'))
+
   const startedMs = systemClock.monotonicMs()
   await writer.ask({ do: 'share', path: source, isPrivate })
   const open = () => reader.ask({ do: 'open', path: join(work, 'copy') }).then(() => undefined, String)
   await waitFor('the second peer to open the folder', open, { ...waiting, everyMs: 20 })
-  const lacking = async () => ((await filesIn(join(work, 'copy'))).length >= files ? undefined : 'files are missing')
-  await waitFor('the first copy', lacking, { ...waiting, everyMs: files > 1_000 ? 250 : 25 })
+  const lacking = async () => {
+    const copied = await filesIn(join(work, 'copy'))
+    return copied.length >= files ? undefined : 'files are missing'
+  }
+  const everyMs = files > 1_000 ? 250 : 25
+  await waitFor('the first copy', lacking, { ...waiting, everyMs })
   const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
+
   await holder.ask({ do: 'start', home: join(work, 'holder'), line })
   const unproven = async () => {
     const folder = await reader.folder()
     return folder.safeCopies >= 3 && !folder.isSyncing ? undefined : folder.why
   }
   await waitFor('three proven copies', unproven, { ...waiting, everyMs: 500 })
+
   return {
     seconds,
     readerMb: await megabytesIn(join(work, 'reader')),
@@ -96,13 +107,16 @@ async function measure({ source, work, files, isPrivate, signal }: Run): Promise
 /** The paths of all files below a directory, except hidden and temporary ones. */
 async function filesIn(directory: string): Promise<string[]> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])
-  return entries.flatMap((one) => (one.isFile() && !/^[.~]/.test(one.name) ? [join(one.parentPath, one.name)] : []))
+  return entries
+    .filter((entry) => entry.isFile() && !/^[.~]/.test(entry.name))
+    .map((entry) => join(entry.parentPath, entry.name))
 }
 
 /** The disk space allocated to the blocks and the catalog of a home directory. */
 async function megabytesIn(home: string): Promise<number> {
   let bytes = 0
-  for (const part of ['blocks', 'catalog'])
+  for (const part of ['blocks', 'catalog']) {
     for (const path of await filesIn(join(home, part))) bytes += 512 * (await stat(path)).blocks
+  }
   return bytes / 1e6
 }

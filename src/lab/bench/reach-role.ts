@@ -50,18 +50,23 @@ let store: Store | undefined
 
 answerParent<ReachCommand, ReachAnswer>(async (command) => {
   if (command.do === 'open') return await open(command)
+
   const own = host!
   if (command.do === 'relayed') return { relayedBytes: own.status().relaying.relayedBytes }
   if (command.do === 'close') {
     await own[Symbol.asyncDispose]()
     return {}
   }
+
   const startedMs = clock.monotonicMs()
-  if (command.do === 'place') while (own.reach().relays.length === 0) await sleep(clock, pollMs)
+  if (command.do === 'place') {
+    while (own.reach().relays.length === 0) await sleep(clock, pollMs)
+  }
   if (command.do === 'connect') await own.network.connect(command.address)
   if (command.do === 'block') await firstBlock(own, command)
   if (command.do === 'transfer') await transfer(own, command, command.bytes)
   const seconds = (clock.monotonicMs() - startedMs) / 1000
+
   return { seconds, peer: own.network.self, addresses: own.network.addresses().map(withoutPeerId) }
 })
 
@@ -69,6 +74,7 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
   const { directory, listen, bootstrap, identity, announce = [] } = command
   const common = { clock, random: systemRandom, log: silentLog }
   store ??= await openStore({ ...common, linksOf }, { directory })
+
   const own = identity ? new Uint8Array(Buffer.from(identity, 'base64')) : newIdentity()
   host = await openHost(
     { ...common, datastore: store.table('libp2p') },
@@ -83,10 +89,12 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
       relay: { alwaysRelay: listen.length > 0, relayRate: 0 },
     },
   )
+
   using lease = store.lease('bench')
   const writer = store.writer(lease)
   await writer.put(block)
   await writer.flush()
+
   const serving = {
     store,
     clock: systemClock,
@@ -96,17 +104,20 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
   }
   await host.network.handle(blocksProtocol, { streamsMax: 8 }, (channel) => serveBlocks(channel, serving))
   await host.network.handle(rawProtocol, { streamsMax: 4 }, (channel) => sendRaw(channel, randomBytes))
+
   const addresses = host.network.addresses().map(withoutPeerId)
   return { peer: host.network.self, addresses, identity: Buffer.from(own).toString('base64') }
 }
 
 async function firstBlock(own: Host, { peer, addresses }: PeerInfo): Promise<void> {
   const channel = await own.network.open({ peer, addresses }, [blocksProtocol])
+
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const onAnswer = (cid: CID, bytes: Uint8Array | undefined) => {
     Block.verify(cid, bytes!)
     resolve()
   }
+
   const supplier = new BlocksSupplier(channel, { onAnswer, onGone: reject })
   supplier.ask([block.cid])
   await promise

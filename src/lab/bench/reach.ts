@@ -24,18 +24,22 @@ export async function benchReach(options: BenchOptions): Promise<BenchResult> {
   const loopback = figure('connection to first block on loopback', 'ms')
   const relayed = figureBeside('transfer through a relay', 'MB/s', 'direct')
   const again = figure('its only relay killed and started again, to first block', 's')
+
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
     const directory = join(options.directory, String(run))
+
     const far = await overSlowLinks({ ...options, directory })
     warm.values.push(far.warm)
     cold.values.push(far.cold)
+
     const near = await onLoopback({ ...options, directory })
     loopback.values.push(near.firstBlockMs)
     relayed.ceiling.values.push(near.direct)
     relayed.values.push(near.relayed)
     again.values.push(near.againSeconds)
   }
+
   return { bench: 'reach', figures: [warm, cold, loopback, relayed, again] }
 }
 
@@ -50,10 +54,12 @@ async function openRelay(relay: Peer, directory: string, listen = anyPort, ident
 async function overSlowLinks({ directory, signal }: BenchOptions): Promise<{ warm: number; cold: number }> {
   using relay: Peer = new Role('reach-role', signal)
   using hidden: Peer = new Role('reach-role', signal)
+
   const port = await freePort()
   const link = { roundTripMs: roundTripMs / 2, handshakeMs: roundTripMs / 2, bytesPerSecond: Infinity }
   using near = await SlowLink.open(port, link)
   using far = await SlowLink.open(port, link)
+
   // The relay announces only the slow link's address, so that no peer bypasses the link.
   const { peer = '' } = await relay.ask({
     do: 'open',
@@ -63,9 +69,11 @@ async function overSlowLinks({ directory, signal }: BenchOptions): Promise<{ war
     announce: [`/ip4/127.0.0.1/tcp/${near.port}`],
   })
   const by = (line: { port: number }) => `/ip4/127.0.0.1/tcp/${line.port}/p2p/${peer}`
+
   await hidden.ask({ do: 'open', directory: join(directory, 'slow-hidden'), listen: [], bootstrap: [by(far)] })
   const placed = await hidden.ask({ do: 'place' })
   const target = { peer: placed.peer!, addresses: [`${by(near)}/p2p-circuit`] }
+
   using dialer: Peer = new Role('reach-role', signal)
   const measure = async (name: string, connects: boolean) => {
     await dialer.ask({ do: 'open', directory: join(directory, name), listen: [], bootstrap: [] })
@@ -74,6 +82,7 @@ async function overSlowLinks({ directory, signal }: BenchOptions): Promise<{ war
     await dialer.ask({ do: 'close' })
     return (seconds * 1000) / roundTripMs
   }
+
   // Warm up, because newly started processes are slower.
   await measure('slow-first', true)
   return { warm: await measure('slow-warm', true), cold: await measure('slow-cold', false) }
@@ -91,21 +100,26 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
   using dialer: Peer = new Role('reach-role', signal)
   using killed: Peer = new Role('reach-role', signal)
   const at = (name: string) => join(directory, name)
+
   const relay = await openRelay(killed, at('relay'))
   const bootstrap = [`${relay.address}/p2p/${relay.peer}`]
   await hidden.ask({ do: 'open', directory: at('hidden'), listen: [], bootstrap })
   const { peer } = await hidden.ask({ do: 'place' })
+
   await dialer.ask({ do: 'open', directory: at('dialer'), listen: anyPort, bootstrap: [] })
   const toRelay = { peer: relay.peer, addresses: [relay.address] }
   const through = { peer: peer!, addresses: [`${relay.address}/p2p/${relay.peer}/p2p-circuit`] }
+
   await dialer.ask({ do: 'block', ...toRelay })
   await dialer.ask({ do: 'close' })
   await dialer.ask({ do: 'open', directory: at('dialer-warm'), listen: anyPort, bootstrap: [] })
   const first = await dialer.ask({ do: 'block', ...toRelay })
+
   // Warm up, because the first transfer is slower on either route.
   await dialer.ask({ do: 'transfer', ...toRelay, bytes: sizeBytes })
   const direct = await dialer.ask({ do: 'transfer', ...toRelay, bytes: sizeBytes })
   await dialer.ask({ do: 'close' })
+
   // Reopen the dialer without a listen address, and start the transfer immediately. Otherwise the peers would upgrade
   // to a direct connection and bypass the relay.
   await dialer.ask({ do: 'open', directory: at('dialer-hidden'), listen: [], bootstrap: [] })
@@ -113,6 +127,7 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
   const { relayedBytes = 0 } = await killed.ask({ do: 'relayed' })
   if (relayedBytes < sizeBytes) throw new Error(`only ${relayedBytes} of ${sizeBytes} bytes went through the relay`)
   await dialer.ask({ do: 'close' })
+
   killed[Symbol.dispose]()
   const startedMs = systemClock.monotonicMs()
   using again: Peer = new Role('reach-role', signal)
@@ -120,6 +135,7 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
   await openRelay(again, at('relay-again'), listen, relay.identity)
   await reach(dialer, at('dialer-again'), through, signal)
   const againSeconds = (systemClock.monotonicMs() - startedMs) / 1000
+
   const rate = ({ seconds = 0 }: ReachAnswer) => sizeBytes / 1e6 / seconds
   return { firstBlockMs: (first.seconds ?? 0) * 1000, direct: rate(direct), relayed: rate(relayed), againSeconds }
 }
@@ -132,6 +148,7 @@ async function reach(
   signal: AbortSignal,
 ): Promise<void> {
   await dialer.ask({ do: 'open', directory, listen: [], bootstrap: [] })
+
   const deadlineMs = systemClock.monotonicMs() + recoveryMaxMs
   for (;;) {
     try {

@@ -76,6 +76,7 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
     own = await openMember(command)
     return { peer: own.membership.self, address: own.address }
   }
+
   const member = own!
   switch (command.do) {
     case 'gather':
@@ -87,7 +88,8 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
       return { tookMs: await openLoop(systemClock, command, () => work(member, command.work)) }
     case 'watch':
       member.records.watch(newsPrefix, ({ winner }) => {
-        newsMs.push(systemClock.nowMs() - Number(Buffer.from(winner?.value ?? []).toString()))
+        const writtenMs = Number(Buffer.from(winner?.value ?? []).toString())
+        newsMs.push(systemClock.nowMs() - writtenMs)
       })
       return {}
     case 'watched':
@@ -104,9 +106,11 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
 async function openMember(command: RecordsCommand & { do: 'open' }): Promise<BenchMember> {
   const { home, secret, bootstrap, zone, capacity } = command
   const common = { clock: systemClock, random: systemRandom, log: silentLog }
+
   // The scope is never closed, because the parent kills this process.
   const scope = new Scope()
   const store = scope.use(await openStore({ ...common, linksOf }, { directory: home }))
+
   const secrets = secretsOf({ kind: 'member', bytes: Buffer.from(secret, 'base64') })
   const host = scope.use(
     await openHost(
@@ -120,6 +124,7 @@ async function openMember(command: RecordsCommand & { do: 'open' }): Promise<Ben
       },
     ),
   )
+
   const tables = { members: store.table('members'), records: store.table('records') }
   const { network, broadcast, signer, admission } = host
   const { members, records } = scope.use(
@@ -128,18 +133,21 @@ async function openMember(command: RecordsCommand & { do: 'open' }): Promise<Ben
       { zone, capacity, copies, isInvited: bootstrap.length > 0 },
     ),
   )
+
   const echo = await openCalls(
     { ...common, network },
     { protocol: '/potluck/bench-echo/1.0.0', answer: async (request) => request },
   )
+
   return { address: network.addresses()[0]!, membership: members, records, table: store.table('bench'), echo }
 }
 
 function haveMet({ membership, records }: BenchMember, count: number): boolean {
   const members = membership.view().members.map(({ peer }) => membership.member(peer))
   const others = members.filter((member) => member?.peer !== membership.self)
-  const all = others.every((member) => member?.liveness === 'alive' && membership.proven(member.peer))
-  return members.length === count && all && records.status().ringsUnsettled === 0
+  const areOthersAlive = others.every((member) => member?.liveness === 'alive' && membership.proven(member.peer))
+
+  return members.length === count && areOthersAlive && records.status().ringsUnsettled === 0
 }
 
 async function work({ membership, records, table, echo }: BenchMember, what: Work): Promise<unknown> {
@@ -171,5 +179,7 @@ async function work({ membership, records, table, echo }: BenchMember, what: Wor
 async function watched(count: number, waitMs: number): Promise<number[]> {
   // Updates that are still missing are counted below.
   await until('all updates have arrived', async () => newsMs.length >= count, waitMs).catch(() => {})
-  return [...newsMs, ...Array.from({ length: Math.max(0, count - newsMs.length) }, () => waitMs)]
+
+  const missing = Math.max(0, count - newsMs.length)
+  return [...newsMs, ...Array.from({ length: missing }, () => waitMs)]
 }

@@ -64,29 +64,37 @@ async function measureLoad(member: MemberRole, figures: Figures): Promise<void> 
     (await member.ask({ do: 'closed', work, inFlight: lanes, durationMs: forMs })).perSecond!
   const slowest = async (work: Work, perSecond: number) =>
     p99((await member.ask({ do: 'open-loop', work, perSecond, durationMs })).tookMs!)
+
   for (const work of ['write', 'read'] as const) await closed(work, inFlight, warmUpMs)
-  const { writes, reads, writesAlone, readsAlone } = figures
-  for (const [work, limit, many, one, slow] of [
-    ['write', 'table', writes, writesAlone, figures.writesSlowest],
-    ['read', 'echo', reads, readsAlone, figures.readsSlowest],
-  ] as const) {
-    many.ceiling.values.push(await closed(limit, inFlight))
+
+  const { writes, reads, writesAlone, readsAlone, writesSlowest, readsSlowest } = figures
+  const loads = [
+    { work: 'write', baseline: 'table', parallel: writes, serial: writesAlone, latency: writesSlowest },
+    { work: 'read', baseline: 'echo', parallel: reads, serial: readsAlone, latency: readsSlowest },
+  ] as const
+  for (const { work, baseline, parallel, serial, latency } of loads) {
+    parallel.ceiling.values.push(await closed(baseline, inFlight))
     const perSecond = await closed(work, inFlight)
-    many.values.push(perSecond)
-    slow.values.push(await slowest(work, perSecond / 2))
-    one.ceiling.values.push(await closed(limit, 1))
-    one.values.push(await closed(work, 1))
+    parallel.values.push(perSecond)
+
+    latency.values.push(await slowest(work, perSecond / 2))
+
+    serial.ceiling.values.push(await closed(baseline, 1))
+    serial.values.push(await closed(work, 1))
   }
 }
 
 async function measureWatchDelay(cluster: Cluster, figures: Figures): Promise<void> {
   const [writer, ...owners] = cluster.members as [Member, ...Member[]]
   const other = await cluster.join('d', 0)
+
   for (const { role } of [...owners, other]) await role.ask({ do: 'watch' })
   const { tookMs } = await writer.role.ask({ do: 'open-loop', work: 'news', ...news })
+
   const heard = ({ role }: Member) =>
     role.ask({ do: 'watched', count: tookMs!.length, waitMs: news.waitMs }).then(({ tookMs: took }) => took!)
-  figures.newsAtOwners.values.push(p99((await Promise.all(owners.map(heard))).flat()))
+  const atOwners = await Promise.all(owners.map(heard))
+  figures.newsAtOwners.values.push(p99(atOwners.flat()))
   figures.newsAtOthers.values.push(p99(await heard(other)))
 }
 
@@ -94,8 +102,10 @@ async function measureFailureDetection({ members }: Cluster, figures: Figures): 
   const [first, second, killed] = members as [Member, Member, Member]
   const { peer } = killed
   const notices = [first, second].map(({ role }) => role.ask({ do: 'notice', peer }))
+
   const killedMs = systemClock.nowMs()
   killed.role[Symbol.dispose]()
+
   const noticedMs = (await Promise.all(notices)).map((notice) => notice.noticedMs!)
   figures.noticed.values.push((Math.max(...noticedMs) - killedMs) / 1_000)
 }
@@ -105,12 +115,14 @@ export function startCluster(directory: string, signal: AbortSignal): Cluster {
   const members: Member[] = []
   const secret = Buffer.from(newSecret(systemRandom)).toString('base64')
   const bootstrap: string[] = []
+
   return {
     members,
     async join(name, capacity) {
       const role: MemberRole = stack.use(new Role('records-role', signal))
       const place = { home: join(directory, name), secret, bootstrap, zone: name, capacity }
       const { peer, address } = await role.ask({ do: 'open', ...place })
+
       const member = { role, peer: peer! }
       members.push(member)
       bootstrap.push(address!)

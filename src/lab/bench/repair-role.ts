@@ -54,6 +54,7 @@ answerParent(answer)
 
 async function answer(command: RepairCommand): Promise<RepairAnswer> {
   if (command.do === 'open') return await open(command)
+
   const own = peer!
   switch (command.do) {
     case 'gather':
@@ -66,7 +67,10 @@ async function answer(command: RepairCommand): Promise<RepairAnswer> {
       return {}
     case 'serve': {
       const cids: string[] = []
-      while (cids.length < command.files) cids.push((await own.add(randomBytes(command.sizeBytes), { pin: false })).cid)
+      while (cids.length < command.files) {
+        const { cid } = await own.add(randomBytes(command.sizeBytes), { pin: false })
+        cids.push(cid)
+      }
       return { cids }
     }
     case 'fetch':
@@ -77,7 +81,9 @@ async function answer(command: RepairCommand): Promise<RepairAnswer> {
       return { look: countersOf(await statusOf(own)) }
     case 'list': {
       const held: number[] = []
-      for await (const pin of own.pinList()) if (pin.size !== null) held.push(pin.held)
+      for await (const pin of own.pinList()) {
+        if (pin.size !== null) held.push(pin.held)
+      }
       return { pins: held.length, copies: Math.min(...held) }
     }
   }
@@ -94,6 +100,7 @@ async function open({ home, line, zone, capacity, bytesPerSecond, graceMs }: Rep
     'repair.grace': graceMs,
     'repair.rate': bytesPerSecond,
   }
+
   peer = await openPeer({ home: new Home(home), online: true, doing: 'start', flags })
   if (line !== undefined) await peer.join(line)
   return { line: (await peer.invite()).line }
@@ -102,8 +109,12 @@ async function open({ home, line, zone, capacity, bytesPerSecond, graceMs }: Rep
 async function give(own: LocalPeer, { pins, pinBytes, copies }: RepairCommand & { do: 'give' }): Promise<void> {
   let left = pins
   const lane = async () => {
-    while (left-- > 0) await own.add(randomBytes(pinBytes), { copies, wait: copies })
+    while (left > 0) {
+      left--
+      await own.add(randomBytes(pinBytes), { copies, wait: copies })
+    }
   }
+
   await Promise.all(Array.from({ length: addedAtATime }, lane))
   await own.leave()
 }

@@ -47,6 +47,7 @@ const plannedMembers = [20, 500]
 export async function benchRepair(options: RepairOptions): Promise<BenchResult> {
   const { directory, runs, plannedPins, graceMs = 1_000, signal, say } = options
   const figures = emptyFigures(options)
+
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
     using cluster = new RepairCluster(join(directory, `cluster-${run}`), graceMs, signal)
@@ -54,6 +55,7 @@ export async function benchRepair(options: RepairOptions): Promise<BenchResult> 
     await measureRepair(cluster, options, figures)
     await measureReading(cluster, options, figures)
   }
+
   const planned = await measurePlanning({ runs, plannedPins, signal, say })
   return { bench: 'repair', figures: [...Object.values(figures), ...planned] }
 }
@@ -83,23 +85,27 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   const { cids = [] } = await cluster.ask('a', { do: 'serve', files: reads, sizeBytes })
   const fetched: number[] = []
   for (const cid of cids) fetched.push((await cluster.ask('d', { do: 'fetch', cid })).seconds!)
+
   say('killing one member, to time the repair of its copies')
   const before = await cluster.look()
   const lost = requireHolder(before, 'c')
   before.delete('c')
   const killedMs = systemClock.monotonicMs()
   cluster.kill('c')
+
   const startedMs = await cluster.until('the first pin is assigned to another member', (counters) =>
     [...counters].some(([name, { pins }]) => pins > before.get(name)!.pins),
   )
   const endedMs = await cluster.until('every pin is held again', (counters) => isReplicated(counters, pins))
+
   const after = await cluster.look()
   await cluster.confirm(pins)
-  say(
-    `pins held by each member, before and after the repair: ${Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`).join(', ')}`,
-  )
+
+  const changes = Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`)
+  say(`pins held by each member, before and after the repair: ${changes.join(', ')}`)
   for (const [name, { bytesReceived }] of after)
     say(`${name} received ${formatSize(bytesReceived - before.get(name)!.bytesReceived)}`)
+
   const copied = received(after) - received(before)
   const seconds = (endedMs - startedMs) / 1_000
   figures.rate.values.push(copied / 1e6 / seconds)
@@ -116,17 +122,21 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   await cluster.reopen(budget)
   const readers = ['b', 'd'] as const
   const { cids = [] } = await cluster.ask('a', { do: 'serve', files: 2 * readers.length * reads, sizeBytes })
+
   const readAll = async () => {
     const seconds = { b: [] as number[], d: [] as number[] }
-    for (let read = 0; read < reads; read++)
+    for (let read = 0; read < reads; read++) {
       for (const name of readers) {
         const cid = cids.pop()!
         const output = join(cluster.directory, cid)
         seconds[name].push((await cluster.ask(name, { do: 'get', cid, output })).seconds!)
       }
+    }
     return seconds
   }
+
   const alone = await readAll()
+
   say('killing a second member, to time reads during the repair')
   const before = await cluster.look()
   requireHolder(before, 'e')
@@ -135,13 +145,16 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
     'the first pin is assigned to another member',
     (counters) => counters.get('d')!.pins > before.get('d')!.pins,
   )
+
   const duringRepair = await readAll()
   if (isReplicated(await cluster.look(), options.pins))
     throw new Error('the repair finished before the reads did; pin more data, or use a smaller --budget')
-  for (const [name, figure, loss] of [
-    ['b', figures.serving, figures.servingLoss],
-    ['d', figures.repairing, figures.repairingLoss],
-  ] as const) {
+
+  const comparisons = [
+    { name: 'b', figure: figures.serving, loss: figures.servingLoss },
+    { name: 'd', figure: figures.repairing, loss: figures.repairingLoss },
+  ] as const
+  for (const { name, figure, loss } of comparisons) {
     figure.values.push(...duringRepair[name])
     figure.ceiling.values.push(...alone[name])
     loss.values.push(100 * (1 - median(alone[name]) / median(duringRepair[name])))
@@ -149,9 +162,9 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
 }
 
 function requireHolder(counters: ReadonlyMap<Name, ReplicaCounters>, name: Name): ReplicaCounters {
-  const look = counters.get(name)!
-  if (look.pins === 0) throw new Error('the member that the benchmark would kill holds no pins; use a higher --pins')
-  return look
+  const holder = counters.get(name)!
+  if (holder.pins === 0) throw new Error('the member that the benchmark would kill holds no pins; use a higher --pins')
+  return holder
 }
 
 function received(counters: ReadonlyMap<Name, ReplicaCounters>): number {
@@ -161,10 +174,9 @@ function received(counters: ReadonlyMap<Name, ReplicaCounters>): number {
 /** True when the members hold enough copies in total, and none reports reserved space or an under-replicated pin. */
 function isReplicated(counters: ReadonlyMap<Name, ReplicaCounters>, pins: number): boolean {
   const all = [...counters.values()]
-  const held = all.reduce((sum, look) => sum + look.pins, 0)
-  return (
-    held >= pins * copies && all.every(({ reservedBytes, underReplicated }) => reservedBytes + underReplicated === 0)
-  )
+  const held = all.reduce((sum, member) => sum + member.pins, 0)
+  const isSettled = all.every(({ reservedBytes, underReplicated }) => reservedBytes + underReplicated === 0)
+  return held >= pins * copies && isSettled
 }
 
 async function measurePlanning({
@@ -179,6 +191,7 @@ async function measurePlanning({
     const planning: Figure = { what: `planning a change of ${of}`, unit: 's', values: [] }
     const round: Figure = { what: `a round of a driver after it, messages and records included`, unit: 's', values: [] }
     const heap: Figure = { what: `memory of ${of}`, unit: 'MB', values: [] }
+
     for (let run = 0; run < runs; run++) {
       say(`timing the planning of a repair for ${members} members, run ${run + 1} of ${runs}`)
       using planner = new Role<PlanningCommand, PlanningAnswer>('planning-role', signal)
@@ -187,6 +200,7 @@ async function measurePlanning({
       round.values.push(answer.roundSeconds)
       heap.values.push(answer.heapBytes / 1e6)
     }
+
     figures.push(planning, round, heap)
   }
   return figures
@@ -212,12 +226,14 @@ class RepairCluster implements Disposable {
     const line = await this.#open(first, 0)
     await Promise.all(others.map((name) => this.#open(name, 0, { line })))
     await this.#gather()
+
     say(`adding ${pins} pins, ${formatSize(pinnedBytes)} in total`)
     using giver: MemberRole = new Role('repair-role', this.#signal)
     const common = { zone: 'elsewhere', capacity: 0, bytesPerSecond: 0, graceMs: this.#graceMs }
     await giver.ask({ do: 'open', home: join(this.directory, 'giver'), line, ...common })
     await giver.ask({ do: 'gather', alive: names.length + 1 })
     await giver.ask({ do: 'give', pins, pinBytes: Math.ceil(pinnedBytes / pins), copies })
+
     await this.#gather()
     await this.until('every pin is held', (counters) => isReplicated(counters, pins))
     await this.confirm(pins)

@@ -67,7 +67,14 @@ export function median(values: number[]): number {
 
 export function machine(): string {
   const processors = cpus()
-  return `potluck ${version}, Node.js ${process.versions.node}, ${platform.name} ${process.arch}, ${processors.length} x ${processors[0]?.model.trim()}, ${formatSize(totalmem())}, load ${loadavg()[0]!.toFixed(1)}`
+  return [
+    `potluck ${version}`,
+    `Node.js ${process.versions.node}`,
+    `${platform.name} ${process.arch}`,
+    `${processors.length} x ${processors[0]?.model.trim()}`,
+    formatSize(totalmem()),
+    `load ${loadavg()[0]!.toFixed(1)}`,
+  ].join(', ')
 }
 
 /** Formats a heading and one line per figure: its median, its range, and its median ratio to each baseline. */
@@ -76,8 +83,11 @@ export function lines({ bench, figures }: BenchResult): string[] {
 }
 
 function line({ what, unit, values, ceiling, others = [] }: Figure): string {
-  const own = `${what}: ${show(median(values))} ${unit} (${show(Math.min(...values))} to ${show(Math.max(...values))}, ${values.length} runs)`
-  return [own, ...[ceiling ?? [], others].flat().map((beside) => ratioTo(beside, values, unit))].join('; ')
+  const range = `${show(Math.min(...values))} to ${show(Math.max(...values))}`
+  const own = `${what}: ${show(median(values))} ${unit} (${range}, ${values.length} runs)`
+
+  const baselines = ceiling ? [ceiling, ...others] : others
+  return [own, ...baselines.map((baseline) => ratioTo(baseline, values, unit))].join('; ')
 }
 
 function ratioTo(beside: Baseline, values: number[], unit: string): string {
@@ -102,5 +112,8 @@ export function document({ bench, figures }: BenchResult): object {
 }
 
 function show(value: number): string {
-  return value >= 100 ? Math.round(value).toString() : value.toFixed(value > 0 && value < 1 ? 2 : 1)
+  if (value >= 100) return Math.round(value).toString()
+
+  const decimals = value > 0 && value < 1 ? 2 : 1
+  return value.toFixed(decimals)
 }

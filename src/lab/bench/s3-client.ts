@@ -26,14 +26,18 @@ export function signedHeaders(
   const scope = `${date.slice(0, 8)}/${benchRegion}/s3/aws4_request`
   const host = address.slice(address.indexOf('//') + 2)
   const headers = { host, 'x-amz-date': date, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...given }
+
   const sorted = Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1))
   const names = sorted.map(([name]) => name).join(';')
   const [path, query = ''] = target.split('?')
   const lines = [method, path, query, ...sorted.map((pair) => pair.join(':')), '', names]
   const canonical = hash('sha256', Buffer.from([...lines, headers['x-amz-content-sha256']].join('\n'), 'latin1'))
-  const signature = [...scope.split('/'), `AWS4-HMAC-SHA256\n${date}\n${scope}\n${canonical}`]
-    .reduce((key, part) => createHmac('sha256', key).update(part).digest(), Buffer.from(`AWS4${secret}`))
-    .toString('hex')
+
+  let key = Buffer.from(`AWS4${secret}`)
+  for (const part of scope.split('/')) key = createHmac('sha256', key).update(part).digest()
+  const stringToSign = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${canonical}`
+  const signature = createHmac('sha256', key).update(stringToSign).digest('hex')
+
   const authorization = `AWS4-HMAC-SHA256 Credential=${id}/${scope},SignedHeaders=${names},Signature=${signature}`
   return { ...headers, authorization }
 }
@@ -52,6 +56,7 @@ export class BenchClient implements Disposable {
   send(method: string, target: string, body?: Uint8Array): Promise<number> {
     this.#signal.throwIfAborted()
     const options = { method, agent: this.#agent, headers: signedHeaders(this.#endpoint, method, target) }
+
     return new Promise((resolve, reject) => {
       const sending = request(this.#endpoint.address + target, options, (reply) => {
         let sizeBytes = 0
@@ -60,9 +65,10 @@ export class BenchClient implements Disposable {
           sizeBytes += piece.byteLength
           if (reply.statusCode !== 200) problem += piece
         })
-        reply.on('end', () =>
-          reply.statusCode === 200 ? resolve(sizeBytes) : reject(new Error(`${method} ${target}: ${problem}`)),
-        )
+        reply.on('end', () => {
+          if (reply.statusCode === 200) resolve(sizeBytes)
+          else reject(new Error(`${method} ${target}: ${problem}`))
+        })
       })
       sending.on('error', reject).end(body)
     })

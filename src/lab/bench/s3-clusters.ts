@@ -30,6 +30,7 @@ export async function startPeer(scope: Scope, home: string, ...flags: string[]):
   const api = `127.0.0.1:${await freePort()}`
   const args = [launcher, '--home', home, 'start', ...local, '--api', api, '--copies', '3', ...flags]
   const program = scope.use(new Program(process.execPath, [...heapFlags, ...args]))
+
   await program.until('potluck listens', () => fetch(`http://${api}/health`).then(({ ok }) => ok), 600_000)
   await until('potluck is ready', () => potluck(home, 'members').then(Boolean))
   return program
@@ -38,17 +39,20 @@ export async function startPeer(scope: Scope, home: string, ...flags: string[]):
 export async function startPotluck(scope: Scope, directory: string): Promise<S3Cluster> {
   const [first, ...others] = nodeNames.map((name) => join(directory, name)) as [string, ...string[]]
   const cluster = await startPotluckPeer(scope, first)
+
   const { line } = JSON.parse(await potluck(first, 'invite'))
   for (const home of others) {
     cluster.programs.push(await startPeer(scope, home))
     await potluck(home, 'join', line)
   }
+
   await until('all members offer space', async () => {
     const members = (await potluck(first, 'members')).trim().split('\n')
     const isReady = ({ liveness, used }: { liveness: string; used: unknown }): boolean =>
       liveness === 'alive' && used !== null
     return members.filter((member) => isReady(JSON.parse(member))).length === nodeNames.length
   })
+
   await potluck(first, 'folder', 'create', benchBucket)
   return cluster
 }
@@ -57,21 +61,25 @@ export async function startGarage(scope: Scope, directory: string, command: stri
   const rpcSecret = randomBytes(32).toString('hex')
   const nodes = await Promise.all(nodeNames.map((name) => configureGarage(join(directory, name), rpcSecret)))
   const programs = nodes.map(({ config }) => scope.use(new Program(command, ['-c', config, 'server'])))
+
   const garage = async (config: string, ...args: string[]): Promise<string> =>
     (await run(command, ['-c', config, ...args])).stdout.trim()
   const { config: first, address } = nodes[0]!
   for (const { config } of nodes) await until('Garage is ready', () => garage(config, 'status').then(Boolean))
+
   for (const [index, { config }] of nodes.entries()) {
     const node = await garage(config, 'node', 'id', '--quiet')
     if (config !== first) await garage(first, 'node', 'connect', node)
     await garage(first, 'layout', 'assign', '--zone', `zone${index}`, '--capacity', '100G', node.split('@')[0]!)
   }
   await garage(first, 'layout', 'apply', '--version', '1')
+
   const id = `GK${randomBytes(12).toString('hex')}`
   const secret = randomBytes(32).toString('hex')
   await until('Garage has a layout', () => garage(first, 'bucket', 'create', benchBucket).then(() => true))
   await garage(first, 'key', 'import', '--yes', id, secret)
   await garage(first, 'bucket', 'allow', '--read', '--write', benchBucket, '--key', id)
+
   return { endpoint: { address, id, secret }, programs }
 }
 
@@ -92,6 +100,7 @@ async function configureGarage(directory: string, rpcSecret: string): Promise<{ 
     's3_api.api_bind_addr': api,
     's3_api.s3_region': benchRegion,
   }
+
   const config = join(directory, 'garage.toml')
   await mkdir(directory, { recursive: true })
   const lines = Object.entries(settings).map(([name, value]) => `${name} = ${JSON.stringify(value)}\n`)

@@ -30,9 +30,11 @@ export async function measureRclone(
     RCLONE_S3_SECRET_ACCESS_KEY: secret,
     RCLONE_S3_NO_CHECK_BUCKET: 'true',
   }
+
   const remote = (name: string): string => `:s3:${benchBucket}/rclone/${name}`
   const copy = (...args: string[]): Promise<number> =>
     secondsOf(() => run('rclone', ['copy', ...args], { env, signal }))
+
   const upload = async (name: string, files: number, bytes: number, transfers: number): Promise<number> => {
     await mkdir(join(place.path, name))
     for (let index = 0; index < files; index++) await writeFile(join(place.path, name, `${index}`), randomBytes(bytes))
@@ -40,16 +42,18 @@ export async function measureRclone(
   }
   const smallRate = async (transfers: number): Promise<number> =>
     smallFiles / (await upload(`small-${transfers}`, smallFiles, smallBytes, transfers))
+
   const size = formatSize(sizeBytes)
   const megabytes = sizeBytes / 1e6
+  const serialRate = await smallRate(1)
+  const parallelRate = await smallRate(16)
+  const putSeconds = await upload('large', 1, sizeBytes, 1)
+  const getSeconds = await copy(remote('large'), join(place.path, 'back'))
+
   return [
-    { what: 'rclone: PUT of 4 KiB, one at a time', unit: 'writes/s', value: await smallRate(1) },
-    { what: 'rclone: PUT of 4 KiB, 16 in flight', unit: 'writes/s', value: await smallRate(16) },
-    { what: `rclone: PUT of ${size}`, unit: 'MB/s', value: megabytes / (await upload('large', 1, sizeBytes, 1)) },
-    {
-      what: `rclone: GET of ${size}`,
-      unit: 'MB/s',
-      value: megabytes / (await copy(remote('large'), join(place.path, 'back'))),
-    },
+    { what: 'rclone: PUT of 4 KiB, one at a time', unit: 'writes/s', value: serialRate },
+    { what: 'rclone: PUT of 4 KiB, 16 in flight', unit: 'writes/s', value: parallelRate },
+    { what: `rclone: PUT of ${size}`, unit: 'MB/s', value: megabytes / putSeconds },
+    { what: `rclone: GET of ${size}`, unit: 'MB/s', value: megabytes / getSeconds },
   ]
 }

@@ -44,6 +44,7 @@ export async function benchS3(options: S3Options): Promise<BenchResult> {
     throw new NodeError('REQUEST_INVALID', `unknown scenario '${unknown}' in --rows; choose from ${allRows.join(', ')}`)
   if (rows.includes('rclone') && !(await findProgram('rclone')))
     throw new NodeError('REQUEST_INVALID', "rclone is not on the PATH; install it, or remove 'rclone' from --rows")
+
   const figures = rows.some((row) => row !== 'listing') ? await compareClusters(options) : []
   if (rows.includes('listing')) figures.push(await measureListing(options))
   return { bench: 's3', figures }
@@ -53,9 +54,10 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
   const { directory, runs, signal, say } = options
   const own: Contender = { what: 'potluck', start: startPotluck, runs: [] }
   const others = new Set(await installedOthers(options))
+
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
-    for (const contender of [own, ...others])
+    for (const contender of [own, ...others]) {
       try {
         await using scope = new Scope()
         const cluster = await contender.start(scope, join(directory, `${contender.what}-${run}`))
@@ -65,7 +67,9 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
         say(`${contender.what} failed and is left out of the comparison: ${sentenceOf(error)}`)
         others.delete(contender)
       }
+    }
   }
+
   const column = ({ what, runs }: Contender, at: number) => ({ what, values: runs.map((run) => run[at]!.value) })
   const figures = own.runs[0]!.map(({ what, unit }, at) => ({
     what,
@@ -73,6 +77,7 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
     values: column(own, at).values,
     others: [...others].map((other) => column(other, at)),
   }))
+
   // Drop the memory figure where it is 0: it is measured only on Linux.
   return figures.filter(({ values }) => values[0]! > 0)
 }
@@ -83,6 +88,7 @@ async function installedOthers({ signal, say }: S3Options): Promise<Contender[]>
     const name = what.toLowerCase()
     const variable = what.toUpperCase()
     const command = await findProgram(process.env[variable], name)
+
     if (command) found.push({ what, start: (scope, directory) => start(scope, directory, command, signal), runs: [] })
     else say(`${what} is not installed; to compare with it, put ${name} on the PATH, or set ${variable}`)
   }
@@ -93,11 +99,18 @@ async function installedOthers({ signal, say }: S3Options): Promise<Contender[]>
 async function measure(options: S3Options, { endpoint, programs }: S3Cluster): Promise<Measured[]> {
   const { rows = usualRows, signal } = options
   using client = new BenchClient(endpoint, signal)
+
   const small = rows.includes('small') ? await measureSmall(client, options) : []
   const copied = rows.includes('rclone') ? await measureRclone(endpoint, options) : []
   const large = rows.includes('large') ? await measureLarge(client, options) : []
-  const value = Math.max(...(await Promise.all(programs.map(({ pid }) => peakMegabytes(pid)))))
-  return [...small, ...large, ...copied, { what: 'peak resident memory of the largest process', unit: 'MB', value }]
+
+  const peaks = await Promise.all(programs.map(({ pid }) => peakMegabytes(pid)))
+  const memory: Measured = {
+    what: 'peak resident memory of the largest process',
+    unit: 'MB',
+    value: Math.max(...peaks),
+  }
+  return [...small, ...large, ...copied, memory]
 }
 
 async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Options): Promise<Measured[]> {
@@ -105,10 +118,12 @@ async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Optio
     await closedLoop(systemClock, { inFlight, durationMs: durationMs / 2 }, work)
     return await closedLoop(systemClock, { inFlight, durationMs }, work)
   }
+
   let written = 0
   let read = 0
   const putNext = () => client.send('PUT', `/${benchBucket}/small/${written++}`, randomBytes(smallBytes))
   const getNext = () => get(client, `small/${read++ % written}`, smallBytes)
+
   return [
     { what: 'PUT of 4 KiB, 32 in flight', unit: 'writes/s', value: await rateOf(32, putNext) },
     { what: 'GET of 4 KiB, 32 in flight', unit: 'reads/s', value: await rateOf(32, getNext) },
@@ -119,13 +134,15 @@ async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Optio
 
 async function measureLarge(client: BenchClient, { sizeBytes }: S3Options): Promise<Measured[]> {
   let putSeconds = 0
-  let getSeconds = 0
   for (let index = 0; index < largeObjects; index++) {
     const body = randomBytes(sizeBytes)
     putSeconds += await secondsOf(() => client.send('PUT', `/${benchBucket}/large/${index}`, body))
   }
+
+  let getSeconds = 0
   for (let index = 0; index < largeObjects; index++)
     getSeconds += await secondsOf(() => get(client, `large/${index}`, sizeBytes))
+
   const megabytes = (largeObjects * sizeBytes) / 1e6
   return [
     { what: `PUT of ${formatSize(sizeBytes)}`, unit: 'MB/s', value: megabytes / putSeconds },
@@ -147,37 +164,47 @@ async function measureListing(options: BenchOptions): Promise<Figure> {
 
 async function peakMegabytes(pid: number | undefined): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
-  return (Number(/^VmHWM:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1024) / 1e6
+  const kibibytes = Number(/^VmHWM:\s*(\d+)/m.exec(status)?.[1] ?? 0)
+  return (kibibytes * 1024) / 1e6
 }
 
 /**
  * The key of an object. Each directory gets a thousand objects, so that filling takes linear time. Listings use a flat
  * index of the keys, which directories do not affect.
  */
-const nameOf = (index: number): string =>
-  `${String(Math.floor(index / 1_000)).padStart(6, '0')}/object-${String(index).padStart(9, '0')}`
+function nameOf(index: number): string {
+  const directory = String(Math.floor(index / 1_000)).padStart(6, '0')
+  const number = String(index).padStart(9, '0')
+  return `${directory}/object-${number}`
+}
 
 /** For each run, the median time to list one page, over several start keys in a bucket of `objects` objects. */
 async function pageMs({ directory, runs, files, signal, say }: BenchOptions, objects: number): Promise<number[]> {
   const home = join(directory, `listing-${objects}`)
   say(`filling a bucket with ${objects} objects`)
   await fill(home, objects, signal)
+
   await using scope = new Scope()
   scope.defer(() => rm(home, { recursive: true, force: true, maxRetries: 3 }))
   using client = new BenchClient((await startPotluckPeer(scope, home)).endpoint, signal)
+
   const keys = Math.min(1_000, Math.ceil(files / 10))
   const page = async (index: number): Promise<number> => {
     const after = nameOf(Math.floor((index * (objects - keys)) / pagesTimed))
     const target = `/${benchBucket}?list-type=2&max-keys=${keys}&start-after=${encodeURIComponent(after)}`
     return 1_000 * (await secondsOf(() => client.send('GET', target)))
   }
-  say(`the first page of the bucket listing, which builds the index, took ${Math.round(await page(0))} ms`)
+
+  const firstMs = await page(0)
+  say(`the first page of the bucket listing, which builds the index, took ${Math.round(firstMs)} ms`)
+
   const medians: number[] = []
   for (let run = 0; run <= runs; run++) {
     const times: number[] = []
     for (let index = 0; index < pagesTimed; index++) times.push(await page(index))
     medians.push(median(times))
   }
+
   // The first run warms up.
   return medians.slice(1)
 }
@@ -187,7 +214,9 @@ export async function fill(home: string, objects: number, signal: AbortSignal, k
   const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   await using peer = await openPeer({ home: new Home(home), online: true, doing: 'start', flags, signal })
   await peer.folders.create(benchBucket, { signal })
-  const grant = (await peer.keys.byId((await peer.keys.create('fill')).id))!
+  const key = await peer.keys.create('fill')
+  const grant = (await peer.keys.byId(key.id))!
+
   await peer.served.change(grant, benchBucket, { signal }, async (folder) => {
     await using content = await peer.served.ingest(folder, Readable.from([randomBytes(100)]), { signal })
     const { cid, sizeBytes, dagBytes } = content

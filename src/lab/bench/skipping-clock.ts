@@ -18,21 +18,25 @@ export function useSkippingClock(zeroMs: number): () => Promise<void> {
     schedule: real.timer,
   }
   const clock = new PeerClock(time, { skewMs: real.nowMs() - zeroMs - time.nowMs })
+
   Object.assign(systemClock, {
     nowMs: () => Math.round(clock.nowMs()),
     monotonicMs: () => clock.monotonicMs(),
     timer: (delayMs, fire) => clock.timer(delayMs, fire),
   } satisfies Clock)
+
   const { step } = Activities.prototype
   let tick: typeof step | undefined
   Activities.prototype.step = function (this: Activities) {
     tick = step.bind(this)
     return tick()
   }
+
   return async () => {
     const batchMs = (batchAt(clock.nowMs()) + 1) * times.batchEveryMs
     const byMs = batchMs - clock.nowMs()
     clock.skip(byMs)
+
     // Undo the skip on the wall clock, and repeat it in small steps with a scheduler tick after each. After one large
     // jump, the scheduler would conclude that the machine had been suspended.
     clock.jump(-byMs)

@@ -32,17 +32,17 @@ export class SlowLink implements Disposable {
   /** Starts a proxy to the loopback port `toPort`. The caller may change `options` while it is open. */
   static async open(toPort: number, options: SlowLinkOptions): Promise<SlowLink> {
     const sockets = new Set<Socket>()
+    const connect = (from: Socket, to: Socket) => {
+      sockets.add(from)
+      from.on('error', () => to.destroy())
+      from.on('close', () => sockets.delete(from))
+      forward(from, to, options)
+    }
+
     const server = createServer({ noDelay: true }, (near) => {
       const far = createConnection({ host: '127.0.0.1', port: toPort, noDelay: true })
-      for (const [from, to] of [
-        [near, far],
-        [far, near],
-      ] as const) {
-        sockets.add(from)
-        from.on('error', () => to.destroy())
-        from.on('close', () => sockets.delete(from))
-        forward(from, to, options)
-      }
+      connect(near, far)
+      connect(far, near)
     }).listen(0, '127.0.0.1')
     await once(server, 'listening')
     return new SlowLink(server, (server.address() as { port: number }).port, sockets)
@@ -59,6 +59,7 @@ function forward(from: Socket, to: Socket, link: SlowLinkOptions): void {
   const waiting: { dueMs: number; piece: Buffer | undefined }[] = []
   let freeMs = systemClock.monotonicMs() + (link.handshakeMs ?? 0)
   let bufferedBytes = 0
+
   const deliver = () => {
     const nowMs = systemClock.monotonicMs()
     while (waiting.length > 0 && waiting[0]!.dueMs <= nowMs) {
@@ -67,17 +68,21 @@ function forward(from: Socket, to: Socket, link: SlowLinkOptions): void {
       if (!piece) to.end()
       else if (!to.destroyed) to.write(piece)
     }
+
     if (bufferedBytes <= bufferedBytesMax / 2) from.resume()
     if (waiting.length > 0) systemClock.timer(waiting[0]!.dueMs - nowMs, deliver)
   }
+
   const take = (piece?: Buffer) => {
     const bytes = piece?.byteLength ?? 0
     freeMs = Math.max(freeMs, systemClock.monotonicMs()) + (bytes / link.bytesPerSecond) * 1_000
     bufferedBytes += bytes
     if (bufferedBytes > bufferedBytesMax) from.pause()
+
     waiting.push({ dueMs: freeMs + link.roundTripMs / 2, piece })
     if (waiting.length === 1) systemClock.timer(waiting[0]!.dueMs - systemClock.monotonicMs(), deliver)
   }
+
   from.on('data', take)
   from.on('end', () => take())
 }

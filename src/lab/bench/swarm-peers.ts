@@ -86,9 +86,10 @@ export class SwarmPeers implements AsyncDisposable {
     for (const step of steps) {
       const waitMs = startedMs + step.atMs - systemClock.monotonicMs()
       if (waitMs > 0) await sleep(systemClock, waitMs)
-      const one = this.#do(step)
-      one.catch(handledElsewhere)
-      running.push(one)
+
+      const outcome = this.#do(step)
+      outcome.catch(handledElsewhere)
+      running.push(outcome)
     }
     return await Promise.all(running)
   }
@@ -97,9 +98,11 @@ export class SwarmPeers implements AsyncDisposable {
   gauge(): Gauge {
     const lateMs = Math.max(0, this.#late.percentile(99) / 1e6 - lateResolutionMs)
     this.#late.reset()
+
     const hosts = [...this.#hosts.values()]
     const { user, system } = process.cpuUsage()
     const sum = (of: (host: Host) => number) => hosts.reduce((total, host) => total + of(host), 0)
+
     return {
       peers: hosts.length,
       rssBytes: process.memoryUsage.rss(),
@@ -125,10 +128,12 @@ export class SwarmPeers implements AsyncDisposable {
       this.#kill(step.peer)
       return { do: 'kill', peer: step.peer }
     }
+
     const path = new LookupPath()
     const startedMs = systemClock.monotonicMs()
     const { peer, content } = step
     const host = this.#hosts.get(peer)
+
     let result: Pick<AskOutcome, 'ok' | 'why' | 'found'>
     try {
       if (!host) throw new Error('this peer is not running')
@@ -138,6 +143,7 @@ export class SwarmPeers implements AsyncDisposable {
     } catch (error) {
       result = { ok: false, why: sentenceOf(error) }
     }
+
     const tookMs = systemClock.monotonicMs() - startedMs
     const { asked, failed, hops } = path
     return { do: step.do, peer, content, ...result, tookMs, asked, failed, ...(hops !== undefined && { hops }) }
@@ -150,15 +156,19 @@ export class SwarmPeers implements AsyncDisposable {
   ): Promise<Pick<AskOutcome, 'ok' | 'why' | 'found'>> {
     const key = contentKey(this.#seed, step.content)
     if (step.do === 'find') {
-      for await (const { peer } of dht.findProviders(CID.createV1(rawCodec, Digest.decode(key)), options))
+      const cid = CID.createV1(rawCodec, Digest.decode(key))
+      for await (const { peer } of dht.findProviders(cid, options)) {
         if (peer === step.announcer) return { ok: true }
+      }
       return { ok: false, why: 'the search ended without the announcer' }
     }
+
     const servers = await dht.closest(key, options)
     if (step.do === 'closest') return { ok: true, found: servers.map(({ peer }) => peer) }
+
     const { signal } = options
-    const told = await Promise.allSettled(servers.map((server) => dht.addProviders(server, [key], { signal })))
-    const failures = told.filter((result) => result.status === 'rejected')
+    const results = await Promise.allSettled(servers.map((server) => dht.addProviders(server, [key], { signal })))
+    const failures = results.filter((result) => result.status === 'rejected')
     const enough = failures.length * 2 <= servers.length
     return enough ? { ok: true } : { ok: false, why: sentenceOf(failures[0]!.reason) }
   }
@@ -175,6 +185,7 @@ export class SwarmPeers implements AsyncDisposable {
         mdns: false,
       },
     )
+
     const peer = host.network.self
     this.#hosts.set(peer, host)
     const tookMs = systemClock.monotonicMs() - startedMs
@@ -185,6 +196,7 @@ export class SwarmPeers implements AsyncDisposable {
     const host = this.#hosts.get(peer)
     if (!host) return
     this.#hosts.delete(peer)
+
     // Drop all connections first, so that the orderly shutdown cannot notify other peers.
     host.changeSecrets(this.#secrets, { only: [] })
     const closing = Promise.resolve(host[Symbol.asyncDispose]()).catch(abandoned)

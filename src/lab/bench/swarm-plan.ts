@@ -45,37 +45,47 @@ export function planRound(
   const spread = (count: number, take: (atMs: number) => void) => {
     for (let index = 0; index < count; index++) take(((index + random.unit()) * durationMs) / count)
   }
+
   const order = shuffled([...roll.keys()], random)
   const killed = order.slice(0, kills)
   const staying = order.slice(kills)
   const stayingSet = new Set(staying)
   const sought = [...contents].filter(([, announcer]) => stayingSet.has(announcer))
   const anyone = () => pick(random, staying)
+
   spread(killed.length, (atMs) => {
     const peer = killed.pop()!
     put(peer, { atMs, do: 'kill', peer })
   })
-  let next = 0
+
+  let started = 0
   spread(starts, (atMs) => {
-    const bootstrap = shuffled(staying, random).slice(0, bootstrapCount)
-    plan[next++ % processes]!.push({ atMs, do: 'start', bootstrap: bootstrap.map((peer) => roll.get(peer)!.address) })
+    const contacts = shuffled(staying, random).slice(0, bootstrapCount)
+    const bootstrap = contacts.map((peer) => roll.get(peer)!.address)
+    plan[started % processes]!.push({ atMs, do: 'start', bootstrap })
+    started++
   })
+
   let content = contents.size === 0 ? 0 : Math.max(...contents.keys()) + 1
   spread(asks.announce, (atMs) => {
     const peer = anyone()
     put(peer, { atMs, do: 'announce', peer, content: content++ })
   })
-  if (sought.length > 0)
+
+  if (sought.length > 0) {
     spread(asks.find, (atMs) => {
       const [found, announcer] = pick(random, sought)
       const others = staying.filter((other) => other !== announcer)
       const peer = pick(random, others)
       put(peer, { atMs, do: 'find', peer, content: found, announcer })
     })
+  }
+
   spread(asks.closest, (atMs) => {
     const peer = anyone()
     put(peer, { atMs, do: 'closest', peer, content: Math.floor(random.unit() * 2 ** 32) })
   })
+
   return plan.map((steps) => steps.sort((a, b) => a.atMs - b.atMs))
 }
 

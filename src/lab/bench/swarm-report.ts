@@ -76,8 +76,12 @@ export function lookupStatisticsOf(outcomes: readonly (AskOutcome & { recall?: n
   const hops = numbers(({ hops }) => hops)
   const took = numbers(({ tookMs }) => tookMs)
   const recalls = numbers(({ recall }) => recall)
+
   const failures: Record<string, number> = {}
-  for (const { ok, why = 'unknown' } of outcomes) if (!ok) failures[why] = (failures[why] ?? 0) + 1
+  for (const { ok, why = 'unknown' } of outcomes) {
+    if (!ok) failures[why] = (failures[why] ?? 0) + 1
+  }
+
   return {
     lookups: outcomes.length,
     succeeded: mean(numbers(({ ok }) => (ok ? 1 : 0))),
@@ -97,6 +101,7 @@ export function costOf(gauges: readonly Gauge[], before: readonly Gauge[], secon
   const sum = (of: (gauge: Gauge) => number, all = gauges) => all.reduce((total, gauge) => total + of(gauge), 0)
   const peers = sum((gauge) => gauge.peers)
   const cpuMs = sum((gauge) => gauge.cpuMs) - sum((gauge) => gauge.cpuMs, before)
+
   return {
     peers,
     mbPerPeer: sum((gauge) => gauge.rssBytes) / MB / peers,
@@ -118,13 +123,16 @@ export function recallOf(
   { found, asker, steady, passing }: { found: PeerId[]; asker: PeerId; steady: PeerId[]; passing: ReadonlySet<PeerId> },
 ): number {
   const given = new Set(found)
-  const there = [...steady, ...found.filter((peer) => passing.has(peer))].filter((peer) => peer !== asker)
+  const candidates = [...steady, ...found.filter((peer) => passing.has(peer))].filter((peer) => peer !== asker)
+
   const position = positionOf(key)
-  const nearest = there
+  const nearest = candidates
     .map((peer) => ({ peer, position: positionOfPeer(peer) }))
     .sort((a, b) => compareDistance(position, a.position, b.position))
     .slice(0, limits.dhtReplicas)
-  return nearest.length === 0 ? 1 : nearest.filter(({ peer }) => given.has(peer)).length / nearest.length
+  if (nearest.length === 0) return 1
+
+  return nearest.filter(({ peer }) => given.has(peer)).length / nearest.length
 }
 
 /** The results of `sim lookup` for a network of this size, with the settings of a private DHT. */
@@ -149,12 +157,14 @@ export function simulatedPhase(nodes: number, seed: number): SimulatedPhase {
 /** Formats a table of lookups, a table of resource use per peer, and the reasons for failed lookups. */
 export function swarmLines(phases: readonly Phase[], simulated: readonly SimulatedPhase[] = []): string[] {
   const names = { find: 'find providers', closest: 'find servers', announce: 'announce' }
-  const asks = [...phases, ...simulated].flatMap(({ phase, asks }) =>
-    (['find', 'closest', 'announce'] as const).flatMap((kind) => {
+  const lookups: string[][] = []
+  for (const { phase, asks } of [...phases, ...simulated]) {
+    for (const kind of ['find', 'closest', 'announce'] as const) {
       const asked = asks[kind]
-      return asked ? [[phase, names[kind], ...cellsOf(asked)]] : []
-    }),
-  )
+      if (asked) lookups.push([phase, names[kind], ...cellsOf(asked)])
+    }
+  }
+
   const costs = phases.map(({ phase, seconds, killed, started, cost }) => [
     phase,
     seconds.toFixed(0),
@@ -167,15 +177,17 @@ export function swarmLines(phases: readonly Phase[], simulated: readonly Simulat
     `${(cost.corePerPeer * 100).toFixed(2)} %`,
     cost.lateMs.toFixed(0),
   ])
+
   const why = phases.flatMap(({ phase, asks }) =>
     Object.entries(asks).flatMap(([kind, { failures }]) =>
       Object.entries(failures).map(([sentence, times]) => `${phase}: ${kind} failed ${times} times: ${sentence}`),
     ),
   )
+
   return [
     ...table([
       ['phase', 'lookups', 'count', 'success', 'recall', 'hops', 'p99', 'asked', 'no answer', 'ms', 'p99 ms'],
-      ...asks,
+      ...lookups,
     ]),
     '',
     ...table([

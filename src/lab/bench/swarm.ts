@@ -64,16 +64,19 @@ const contentsMost = 50
 
 export async function runSwarm(options: SwarmOptions): Promise<SwarmResult> {
   const { nodes, processes, seed, churnPerMinute } = options
+
   // The peers end with their processes.
   using stack = new DisposableStack()
   const roles = Array.from({ length: processes }, (): SwarmRole => stack.use(new Role('swarm-role', options.signal)))
   const swarm = new Swarm(options, roles)
   await swarm.open()
+
   const phases = [await swarm.grow(), await swarm.phase('still', options.restMs, 0)]
   if (options.churnMs > 0) {
     phases.push(await swarm.phase('churn', options.churnMs, churnPerMinute))
     phases.push(await swarm.phase('after', options.restMs, 0))
   }
+
   return { nodes, processes, seed, churnPerMinute, phases, simulated: simulatedPhase(nodes, seed) }
 }
 
@@ -107,6 +110,7 @@ class Swarm {
     const startedMs = systemClock.monotonicMs()
     const outcomes: Judged[] = []
     const none = { announce: 0, find: 0, closest: 0 }
+
     while (this.#running.size < nodes) {
       // A batch at most doubles the number of peers. The first peer must start alone, or peers without addresses would
       // form separate networks.
@@ -115,12 +119,15 @@ class Swarm {
       await this.#waitUntilCalm()
       say(`${this.#running.size} of ${nodes} peers are running`)
     }
+
     await sleep(systemClock, settleMs, this.#options.signal)
     await this.#waitUntilCalm()
+
     const contents = Math.min(nodes, contentsMost)
     const durationMs = (contents / this.#options.asksPerSecond) * 1_000
     const asks = { ...none, announce: contents }
     outcomes.push(...(await this.#round({ durationMs, kills: 0, starts: 0, asks })))
+
     return await this.#endPhase('warm-up', startedMs, outcomes)
   }
 
@@ -129,18 +136,21 @@ class Swarm {
     const { asksPerSecond, say } = this.#options
     const startedMs = systemClock.monotonicMs()
     const outcomes: Judged[] = []
+
     for (let leftMs = durationMs; leftMs > 0; leftMs -= roundMs) {
       const lengthMs = Math.min(leftMs, roundMs)
       this.#killsOwed += (this.#running.size * churnPerMinute * lengthMs) / 60_000
       const kills = Math.min(Math.floor(this.#killsOwed), this.#running.size - 2)
       this.#killsOwed -= kills
+
       const asks = Math.max(5, (asksPerSecond * lengthMs) / 1_000)
       const round = { announce: Math.round(asks * 0.2), find: Math.round(asks * 0.6), closest: Math.round(asks * 0.2) }
       outcomes.push(...(await this.#round({ durationMs: lengthMs, kills, starts: kills, asks: round })))
-      say(
-        `phase '${name}': ${Math.round((systemClock.monotonicMs() - startedMs) / 1_000)} s elapsed, ${outcomes.length} operations done`,
-      )
+
+      const elapsedSeconds = Math.round((systemClock.monotonicMs() - startedMs) / 1_000)
+      say(`phase '${name}': ${elapsedSeconds} s elapsed, ${outcomes.length} operations done`)
     }
+
     return await this.#endPhase(name, startedMs, outcomes)
   }
 
@@ -149,11 +159,15 @@ class Swarm {
     const { processes } = this.#options
     const plan = planRound({ roll: this.#running, contents: this.#contents, processes, random: this.#random }, round)
     const answers = await Promise.all(this.#roles.map((role, index) => role.ask({ do: 'run', steps: plan[index]! })))
-    for (const [process, { outcomes = [] }] of answers.entries())
+
+    for (const [process, { outcomes = [] }] of answers.entries()) {
       for (const outcome of outcomes) this.#note(outcome, process)
+    }
+
     const steady = before.filter((peer) => this.#running.has(peer))
     const passing = new Set([...before, ...this.#running.keys()])
     for (const peer of steady) passing.delete(peer)
+
     return answers.flatMap(({ outcomes = [] }) => outcomes).map((outcome) => this.#judge(outcome, { steady, passing }))
   }
 
@@ -161,8 +175,11 @@ class Swarm {
     if (outcome.do === 'start') this.#running.set(outcome.peer, { process, address: outcome.address })
     if (outcome.do === 'announce' && outcome.ok) this.#contents.set(outcome.content, outcome.peer)
     if (outcome.do !== 'kill') return
+
     this.#running.delete(outcome.peer)
-    for (const [content, announcer] of this.#contents) if (announcer === outcome.peer) this.#contents.delete(content)
+    for (const [content, announcer] of this.#contents) {
+      if (announcer === outcome.peer) this.#contents.delete(content)
+    }
   }
 
   #judge(outcome: Outcome, there: { steady: PeerId[]; passing: ReadonlySet<PeerId> }): Judged {
@@ -175,11 +192,13 @@ class Swarm {
     const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
     const before = this.#gauges
     this.#gauges = await this.#gauge()
+
     const asks: Phase['asks'] = {}
     for (const kind of ['find', 'closest', 'announce'] as const) {
       const own = outcomes.filter((outcome): outcome is JudgedAsk => outcome.do === kind)
       if (own.length > 0) asks[kind] = lookupStatisticsOf(own)
     }
+
     const count = (kind: Outcome['do']) => outcomes.filter((outcome) => outcome.do === kind).length
     const cost = costOf(this.#gauges, before, seconds)
     return { phase, seconds, killed: count('kill'), started: count('start'), asks, cost }
@@ -196,7 +215,8 @@ class Swarm {
   }
 
   async #gauge(): Promise<Gauge[]> {
-    return (await Promise.all(this.#roles.map((role) => role.ask({ do: 'gauge' })))).map(({ gauge }) => gauge!)
+    const answers = await Promise.all(this.#roles.map((role) => role.ask({ do: 'gauge' })))
+    return answers.map(({ gauge }) => gauge!)
   }
 }
 

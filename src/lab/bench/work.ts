@@ -34,13 +34,17 @@ export async function benchWork({ rows = kinds, ...options }: WorkOptions): Prom
   if (!(options.periodMs > 0)) throw new NodeError('REQUEST_INVALID', '--period must be longer than zero')
   if (rows.some((row) => !kinds.includes(row)))
     throw new NodeError('REQUEST_INVALID', `unknown scenario in --rows; choose from ${kinds.join(', ')}`)
+
   const figures = new Map<string, Figure>()
-  for (const kind of new Set(rows))
-    await measure(kind, { ...options, directory: join(options.directory, kind) }, (what, unit, value) => {
+  for (const kind of new Set(rows)) {
+    const note: Note = (what, unit, value) => {
       const name = `${kind}: ${what}`
       if (!figures.has(name)) figures.set(name, figure(name, unit))
       figures.get(name)!.values.push(value)
-    })
+    }
+    await measure(kind, { ...options, directory: join(options.directory, kind) }, note)
+  }
+
   return { bench: 'work', figures: [...figures.values()] }
 }
 
@@ -54,16 +58,21 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
   const waitForAll = async (): Promise<void> => {
     for (const machine of machines) await machine.ask({ do: 'wait' })
   }
+
   say(`${kind}: sharing ${files} files`)
   await writeTree(join(path, 'tree-0'), { files, fileBytes: 4_096, signal })
-  for (const [at, home] of homes.entries())
-    await machines[at]!.ask({ do: 'start', home, line: at > 0 ? (await author.ask({ do: 'invite' })).line : undefined })
+  for (const [at, home] of homes.entries()) {
+    const invite = at > 0 ? await author.ask({ do: 'invite' }) : undefined
+    await machines[at]!.ask({ do: 'start', home, line: invite?.line })
+  }
   await waitForAll()
+
   await author.ask({ do: 'share', path, isPrivate: kind === 'private', lean: kind === 'lean' })
-  for (const at of kind === 'holder' ? [1] : [1, 2])
-    await machines[at]!.ask({ do: 'open', path: join(directory, `files-${at}`) })
+  const readers = kind === 'holder' ? [1] : [1, 2]
+  for (const at of readers) await machines[at]!.ask({ do: 'open', path: join(directory, `files-${at}`) })
   await waitForAll()
   await sleep(systemClock, periodMs, signal)
+
   for (let run = 1; run <= runs; run++) {
     say(`${kind}: saves, run ${run} of ${runs}`)
     const used = await usageDuring(machines, async () => {
@@ -73,23 +82,31 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
       }
       await author.ask({ do: 'wait' })
     })
+
     note(`CPU time of ${saves} saves`, 's', total(used, 'cpuMs') / 1e3)
     note('catalog commits of one save', 'commits', total(used, 'commits') / saves)
     note('written to files for one save', 'MB', total(used, 'writtenBytes') / saves / 1e6)
     note('sent for one save, without TCP headers', 'kB', total(used, 'sentBytes') / saves / 1e3)
   }
-  for (let run = 1; run <= runs && kind === 'plain'; run++) {
+
+  if (kind !== 'plain') return
+
+  for (let run = 1; run <= runs; run++) {
     say(`${kind}: rename and restart, run ${run} of ${runs}`)
     for (const machine of machines) machine.takePeakBytes()
     const move = (): Promise<void> => rename(join(path, `tree-${run - 1}`), join(path, `tree-${run}`)).then(waitForAll)
-    note('CPU time of renaming all files', 's', total(await usageDuring(machines, move), 'cpuMs') / 1e3)
-    note('peak private memory meanwhile', 'MB', Math.max(...machines.map((one) => one.takePeakBytes())) / 1e6)
+    const renaming = await usageDuring(machines, move)
+    note('CPU time of renaming all files', 's', total(renaming, 'cpuMs') / 1e3)
+    const peaks = machines.map((machine) => machine.takePeakBytes())
+    note('peak private memory meanwhile', 'MB', Math.max(...peaks) / 1e6)
+
     await machines.pop()!.ask({ do: 'stop' })
     const restarted = stack.use(new Machine(signal))
     const used = await usageDuring(machines, async () => {
       await restarted.ask({ do: 'start', home: homes[2]! })
       await restarted.ask({ do: 'wait' })
     })
+
     note('CPU time of a restart', 's', total([...used, await restarted.usage()], 'cpuMs') / 1e3)
     machines.push(restarted)
   }

@@ -11,9 +11,11 @@ const smallFileBytes = 4_096
 export async function largeFile(directory: string, sizeBytes: number): Promise<string> {
   const path = join(directory, 'large')
   await using file = await open(path, 'w')
+
   const buffer = new Uint8Array(1 << 20)
   for (let at = 0; at < sizeBytes; at += buffer.byteLength)
     await file.writeFile(randomFillSync(buffer).subarray(0, Math.min(buffer.byteLength, sizeBytes - at)))
+
   await file.sync()
   return path
 }
@@ -22,11 +24,13 @@ export async function largeFile(directory: string, sizeBytes: number): Promise<s
 export async function smallFiles(directory: string, count: number): Promise<string> {
   const root = join(directory, 'small')
   const buffer = new Uint8Array(smallFileBytes)
+
   for (let index = 0; index < count; index++) {
     const folder = join(root, `folder-${index % 100}`)
     if (index < 100) await mkdir(folder, { recursive: true })
     await writeFile(join(folder, `file-${index}`), randomFillSync(buffer))
   }
+
   await run('sync', ['-f', root])
   return root
 }

@@ -21,9 +21,13 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
   const files = Math.max(2, Math.round(options.files / filesPerPath))
   const directory = join(options.directory, `${peers}`)
   const name = peers === 1 ? 'add on one peer' : `add on ${peers} peers`
+
   say(`${name}: ${files} files`)
-  for (const tree of ['warm-up', 'folder', 'paths'])
-    await writeTree(join(directory, tree), { files: tree === 'warm-up' ? 10 : files, fileBytes: 4_096, signal })
+  for (const tree of ['warm-up', 'folder', 'paths']) {
+    const count = tree === 'warm-up' ? 10 : files
+    await writeTree(join(directory, tree), { files: count, fileBytes: 4_096, signal })
+  }
+
   const argsOf = (peer: number, args: string[]) => [
     ...heapFlags,
     launcher,
@@ -34,20 +38,27 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
   ]
   const potluck = (peer: number, args: string[]) =>
     run(process.execPath, argsOf(peer, args), { cwd: directory, signal, maxBuffer: Number.POSITIVE_INFINITY })
+
   await using stack = new Scope()
   const pids: number[] = []
   for (let peer = 0; peer < peers; peer++) {
-    if (peer > 0) await potluck(peer, ['join', JSON.parse((await potluck(0, ['invite'])).stdout).line])
+    if (peer > 0) {
+      const invite = await potluck(0, ['invite'])
+      await potluck(peer, ['join', JSON.parse(invite.stdout).line])
+    }
     pids.push(await startPeer(argsOf(peer, ['start', ...quiet]), stack, signal))
   }
+
   await potluck(0, ['add', 'warm-up'])
   const rateOf = async (paths: string[]) => files / (await secondsOf(() => potluck(0, ['add', ...paths])))
   const folder = await rateOf(['folder'])
   await potluck(0, ['wait'])
+
   const beforeMs = await totalCpuMs(pids)
   const separate = await rateOf(Array.from({ length: files }, (_, index) => `paths/${pathOf(index)}`))
   await potluck(0, ['wait'])
   const cpuMs = ((await totalCpuMs(pids)) - beforeMs) / peers / files
+
   return [
     { what: `${name}: files`, unit: '', value: files },
     { what: `${name}: as one folder`, unit: 'files/s', value: folder },
@@ -71,6 +82,7 @@ async function startPeer(args: string[], stack: Scope, signal: AbortSignal): Pro
     child.kill('SIGKILL')
     await ended
   })
+
   const isReady = await Promise.race([once(child.stdout, 'data', { signal }).then(() => true), ended.then(() => false)])
   if (!isReady) throw new Error('a peer of the benchmark did not start')
   return child.pid!

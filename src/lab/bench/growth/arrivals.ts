@@ -34,6 +34,7 @@ async function sentTo(receivers: number, options: RowOptions): Promise<Measureme
   using stack = new DisposableStack()
   const directory = join(options.directory, `${receivers}`)
   const cluster = await clusterOf(receivers + 1, stack, { ...options, directory })
+
   const sizeBytes = Math.round((largeBytes * scale) / 100)
   const ratios: number[] = []
   for (let files = 2; ratios.length < edits; files++) {
@@ -43,8 +44,10 @@ async function sentTo(receivers: number, options: RowOptions): Promise<Measureme
       await waitUntilSafe(cluster, files, signal)
       await sleep(systemClock, afterMs, signal)
     })
-    ratios.push(usages.reduce((sum, { sentBytes }) => sum + sentBytes, 0) / sizeBytes / receivers)
+    const sentBytes = usages.reduce((sum, usage) => sum + usage.sentBytes, 0)
+    ratios.push(sentBytes / sizeBytes / receivers)
   }
+
   const what = `new file, ${receivers + 1} peers: most sent per receiver, in percent of its size`
   return { what, unit: '', value: 100 * Math.max(...ratios) }
 }
@@ -53,6 +56,7 @@ export async function measureDeepPath(options: RowOptions): Promise<Measurement[
   const { scale, edits, signal } = options
   using stack = new DisposableStack()
   const { machines, roots } = await clusterOf(1, stack, options)
+
   const levels = (levelsMax * scale) / 100
   const costs: number[] = []
   while (costs.length < edits) {
@@ -66,6 +70,7 @@ export async function measureDeepPath(options: RowOptions): Promise<Measurement[
     })
     costs.push(usage!.cpuMs)
   }
+
   return [
     { what: 'deep path: levels', unit: '', value: levels },
     { what: 'deep path: CPU time', unit: 'ms', value: median(costs) },

@@ -33,19 +33,23 @@ export async function measureEdit(options: RowOptions): Promise<Measurement[]> {
   using stack = new DisposableStack()
   const machines = Array.from({ length: copies }, () => stack.use(new Machine(signal)))
   const cluster = { machines, roots: machines.map((_, at) => join(directory, `folder-${at}`)) }
+
   await writeTree(cluster.roots[0]!, options)
   say('copying the folder to three peers')
   await share(cluster, options)
   await waitUntilSafe(cluster, files, signal)
   const firstCopy = memory('first copy', machines)
+
   say('editing')
   const plain = await measureEdits('edit', cluster, options)
   if (conflicts === 0) return [firstCopy, ...plain]
+
   say(`making ${conflicts} conflicts`)
   await makeConflicts(cluster, options)
   await waitUntilSafe(cluster, files + 2 * conflicts, signal)
   say('editing again, now that the folder has conflicts')
-  return [firstCopy, ...plain, ...(await measureEdits('edit beside conflicts', cluster, options))]
+  const besideConflicts = await measureEdits('edit beside conflicts', cluster, options)
+  return [firstCopy, ...plain, ...besideConflicts]
 }
 
 export async function share({ machines, roots }: Cluster, { directory, isPrivate, signal }: RowOptions): Promise<void> {
@@ -54,6 +58,7 @@ export async function share({ machines, roots }: Cluster, { directory, isPrivate
     await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line, copies: machines.length })
     line ??= (await machine.ask({ do: 'invite' })).line
   }
+
   await machines[0]!.ask({ do: 'share', path: roots[0]!, isPrivate })
   for (let at = 1; at < machines.length; at++) {
     await mkdir(roots[at]!)
@@ -65,9 +70,11 @@ export async function share({ machines, roots }: Cluster, { directory, isPrivate
 export function waitUntilSafe({ machines }: Cluster, files: number, signal: AbortSignal): Promise<void> {
   const obstacle = async () => {
     const folders = await Promise.all(machines.map((machine) => machine.folder()))
-    const isDone = folders.every((one) => one.files >= files && !one.isSyncing && one.cid === folders[0]!.cid)
-    if (isDone && folders[0]!.safeCopies >= machines.length) return undefined
-    return folders.map((one) => `${one.files} of ${files} files, ${one.why}`).join('; ')
+    const first = folders[0]!
+    const isDone = folders.every((folder) => folder.files >= files && !folder.isSyncing && folder.cid === first.cid)
+    if (isDone && first.safeCopies >= machines.length) return undefined
+
+    return folders.map((folder) => `${folder.files} of ${files} files, ${folder.why}`).join('; ')
   }
   return waitFor('a proven copy on each peer', obstacle, { everyMs: 2_000, forMs: setUpMs, signal })
 }
@@ -88,9 +95,11 @@ async function makeConflicts({ machines, roots }: Cluster, { conflicts, signal }
 async function measureEdits(name: string, cluster: Cluster, options: RowOptions): Promise<Measurement[]> {
   const { machines } = cluster
   const edits: Edit[] = []
+
   // Collect garbage now: the setup has written enough to trigger a collection during the measured edits.
   for (const machine of machines) await machine.ask({ do: 'gc' })
   for (const machine of machines) machine.takePeakBytes()
+
   let statusRequests = 0
   const allUsages = await usageDuring(machines, async () => {
     for (let index = 0; index < options.edits; index++) {
@@ -100,16 +109,18 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
     await sleep(systemClock, restMs, options.signal)
   })
   const status = await usageDuring(machines, () => machines[0]!.folder())
+
   const of = (what: string, unit: Measurement['unit'], values: (edit: Edit) => number[]): Measurement => ({
     what: `${name}: ${what}`,
     unit,
-    value: median(edits.map((one) => sum(values(one)))),
-    machines: machines.map((_, at) => median(edits.map((one) => values(one)[at]!))),
+    value: median(edits.map((measured) => sum(values(measured)))),
+    machines: machines.map((_, at) => median(edits.map((measured) => values(measured)[at]!))),
   })
-  const kilobytes = (key: keyof Usage) => (one: Edit) => one.usages.map((usage) => usage[key] / 1e3)
+  const kilobytes = (key: keyof Usage) => (measured: Edit) => measured.usages.map((usage) => usage[key] / 1e3)
   // Every machine stores the edited block. Subtract its size from the growth of the store, so that only metadata
   // counts.
   const contentBytes = Math.min(Math.max(options.fileBytes, editBytes), 1 << 20)
+
   return [
     of('read from files', 'kB', kilobytes('readBytes')),
     of('sent', 'kB', kilobytes('sentBytes')),
@@ -141,6 +152,7 @@ async function edit({ machines, roots }: Cluster, { signal }: RowOptions, onStat
   const stored = () => Promise.all(machines.map(async (machine) => (await machine.ask({ do: 'storedBytes' })).bytes!))
   const { cid } = await machines[0]!.folder()
   const before = await stored()
+
   const undelivered = async () => {
     const [own, ...others] = await Promise.all(paths.map((path) => readFile(path).catch(() => Buffer.alloc(0))))
     return others.every((bytes) => bytes.equals(own!)) ? undefined : 'the files differ'
@@ -150,6 +162,7 @@ async function edit({ machines, roots }: Cluster, { signal }: RowOptions, onStat
     const folder = await machines[0]!.folder()
     return folder.cid !== cid && folder.safeCopies >= copies ? undefined : folder.why
   }
+
   let seconds = 0
   const usages = await usageDuring(machines, async () => {
     seconds = await secondsOf(async () => {
@@ -158,7 +171,9 @@ async function edit({ machines, roots }: Cluster, { signal }: RowOptions, onStat
       await waitFor('three proven copies of the edit', unproven, { everyMs: 500, forMs: editMs, signal })
     })
   })
-  return { usages, seconds, storedBytes: (await stored()).map((bytes, at) => bytes - before[at]!) }
+
+  const after = await stored()
+  return { usages, seconds, storedBytes: after.map((bytes, at) => bytes - before[at]!) }
 }
 
 function memory(name: string, machines: Machine[]): Measurement {

@@ -57,38 +57,54 @@ export interface GrowthResult {
 /** Throws REQUEST_INVALID for invalid options, and on systems other than Linux. */
 export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult> {
   const { chosen, sizes, fileBytes } = plan(options)
+
   const measured = new Map<string, Measurement[]>()
-  for (const row of chosen)
+  for (const row of chosen) {
     for (const { scale, files } of sizes) {
       const directory = join(options.directory, `${row}-${scale}`)
       const say = (sentence: string) => options.say(`${row} at ${scale}x: ${sentence}`)
       await mkdir(directory)
-      for (const one of await rows[row]({ ...options, directory, scale, files, fileBytes, say })) {
-        measured.set(one.what, [...(measured.get(one.what) ?? []), one])
-        say(`${one.what}: ${show(one.value)} ${one.unit}`.trimEnd())
+
+      const measurements = await rows[row]({ ...options, directory, scale, files, fileBytes, say })
+      for (const measurement of measurements) {
+        const { what, value, unit } = measurement
+        measured.set(what, [...(measured.get(what) ?? []), measurement])
+        say(`${what}: ${show(value)} ${unit}`.trimEnd())
       }
+
       // Allow retries, because the processes have just been killed and may still be writing to the directory.
       await rm(directory, { recursive: true, force: true, maxRetries: 5 })
     }
-  const figures = [...measured].map(([what, bySize]) => {
-    const values = bySize.map(({ value }) => value)
-    const ratio = values.length > 1 && values[0]! > 0 ? values.at(-1)! / values[0]! : null
-    const machines = bySize[0]!.machines && { machines: bySize.map((one) => one.machines!) }
-    return { what, unit: bySize[0]!.unit, values, ratio, ...machines }
-  })
+  }
+
+  const figures = [...measured].map(([what, bySize]) => figureOf(what, bySize))
   return { bench: 'growth', machine: machine(), sizes, conflicts: options.conflicts, figures }
+}
+
+function figureOf(what: string, bySize: Measurement[]): GrowthResult['figures'][number] {
+  const first = bySize[0]!
+  const values = bySize.map(({ value }) => value)
+  const hasRatio = values.length > 1 && first.value > 0
+  const ratio = hasRatio ? values.at(-1)! / first.value : null
+
+  const figure = { what, unit: first.unit, values, ratio }
+  if (!first.machines) return figure
+  return { ...figure, machines: bySize.map(({ machines }) => machines!) }
 }
 
 function plan({ files, sizeBytes, rows: named = Object.keys(rows), scales = allScales }: GrowthOptions) {
   const refuse = (why: string) => new NodeError('REQUEST_INVALID', why)
   if (!platform.hasLinuxCalls) throw refuse('bench growth needs Linux, which counts the bytes that a process reads')
+
   const unknown = named.find((row) => !Object.hasOwn(rows, row))
   if (unknown !== undefined)
     throw refuse(`unknown scenario '${unknown}' in --rows; choose from ${Object.keys(rows).join(', ')}`)
   if (!scales.every((scale) => allScales.includes(scale)))
     throw refuse(`unsupported value in --scales; choose from ${allScales.join(', ')}`)
+
   const fileBytes = Math.floor(sizeBytes / files)
   if (fileBytes < 16 || fileBytes > 1 << 30) throw refuse('--size divided by --files must be from 16 bytes to 1GiB')
+
   const sizes = allScales
     .filter((scale) => scales.includes(scale))
     .map((scale) => ({ scale, files: Math.ceil((files * scale) / 100) }))
@@ -102,11 +118,13 @@ export function growthLines({ machine, sizes, figures }: GrowthResult): string[]
     ['', ...sizes.map(({ scale }) => `${scale}x`), 'ratio'],
     ['files', ...sizes.map(({ files }) => `${files}`), ''],
     ['size', ...sizes.map(({ bytes }) => formatSize(bytes)), ''],
-    ...figures.flatMap(({ what, unit, values, ratio, machines }) => [
-      [unit ? `${what} (${unit})` : what, ...values.map(show), ratio?.toFixed(2) ?? '-'],
-      ...(machines ? [['  by machine', ...machines.map((each) => each.map(show).join('/')), '']] : []),
-    ]),
   ]
+  for (const { what, unit, values, ratio, machines } of figures) {
+    const label = unit ? `${what} (${unit})` : what
+    table.push([label, ...values.map(show), ratio?.toFixed(2) ?? '-'])
+    if (machines) table.push(['  by machine', ...machines.map((each) => each.map(show).join('/')), ''])
+  }
+
   const widths = table[0]!.map((_, column) => Math.max(...table.map((cells) => cells[column]!.length)))
   const pad = (cell: string, column: number) =>
     column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!)
@@ -114,5 +132,8 @@ export function growthLines({ machine, sizes, figures }: GrowthResult): string[]
 }
 
 function show(value: number): string {
-  return value >= 100 ? `${Math.round(value)}` : `${Number(value.toPrecision(value >= 10 ? 3 : 2))}`
+  if (value >= 100) return `${Math.round(value)}`
+
+  const digits = value >= 10 ? 3 : 2
+  return `${Number(value.toPrecision(digits))}`
 }

@@ -30,20 +30,24 @@ function newObject(): { key: string; extension: Buffer } {
 /** Builds the state that `count` separate writes would produce, but in a few large batches. */
 export async function fillLocked(peer: LocalPeer, count: number): Promise<void> {
   await peer.folders.create(name)
+
   await inBucket(peer, async ({ folder: { state, store } }) => {
     const change = async (puts: DraftPut[]): Promise<void> =>
       await state.adopt(await state.draft(async () => puts, {}), { isUrgent: true })
     using lease = store.lease('a benchmark')
     await using writer = store.writer(lease)
+
     await state.requireForm3('versioning')
     await change(settingsPuts({ versioning: 'Enabled', hasLock: true, defaultRetention }))
+
     const empty = state.state
     for (let left = count; left > 0; left -= batchSize) {
-      const blocks = Array.from({ length: Math.min(left, batchSize) }, () =>
-        Block.of(codecs.raw, randomBytes(sizeBytes)),
-      )
-      const [puts, sinceMs]: [DraftPut[], number] = [[], systemClock.nowMs()]
+      const length = Math.min(left, batchSize)
+      const blocks = Array.from({ length }, () => Block.of(codecs.raw, randomBytes(sizeBytes)))
+      const sinceMs = systemClock.nowMs()
       const retention = { mode: defaultRetention.mode, sinceMs, untilMs: sinceMs + defaultRetention.count * dayMs }
+
+      const puts: DraftPut[] = []
       for (const block of blocks) {
         const { key, extension } = newObject()
         const file = { ...noContent, cid: block.cid, sizeBytes, dagBytes: sizeBytes, mode: 0o644, extension }
@@ -51,14 +55,14 @@ export async function fillLocked(peer: LocalPeer, count: number): Promise<void> 
         puts.push(...(await versions.add(file, { tags: [], retention, hold: undefined }, sinceMs)))
         await writer.put(block)
       }
+
       await writer.flush()
       await change(puts)
-      await state.keepContent(
-        blocks.map(({ cid }) => cid),
-        {},
-      )
+      const cids = blocks.map(({ cid }) => cid)
+      await state.keepContent(cids, {})
     }
   })
+
   await peer.wait({ timeoutMs: setUpMs })
   // List once to wait until the bucket's key index is built.
   await inBucket(peer, (bucket) => bucket.list({ prefix: '', delimiter: '', after: '', limit: 1 }))

@@ -81,9 +81,11 @@ export async function usageDuring(machines: Machine[], work: () => Promise<unkno
   const before = await Promise.all(machines.map((machine) => machine.usage()))
   await work()
   const after = await Promise.all(machines.map((machine) => machine.usage()))
+
   return after.map((usage, at) => {
     const keys = Object.keys(usage) as (keyof Usage)[]
-    return Object.fromEntries(keys.map((key) => [key, Math.max(0, usage[key] - before[at]![key])])) as unknown as Usage
+    const increases = keys.map((key) => [key, Math.max(0, usage[key] - before[at]![key])])
+    return Object.fromEntries(increases) as Usage
   })
 }
 

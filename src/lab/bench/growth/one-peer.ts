@@ -14,6 +14,7 @@ const editEverySeconds = 1.5
 /** Restarts the peer and measures from the creation of its process. */
 export async function measureStart(options: RowOptions): Promise<Measurement[]> {
   const { directory, files, signal, say } = options
+
   let firstScanBytes: number
   {
     using first = new Machine(signal)
@@ -21,6 +22,7 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
     firstScanBytes = first.takePeakBytes()
     await first.ask({ do: 'stop' })
   }
+
   say('restarting')
   const file = pathOf(files - 1)
   const path = join(directory, 'folder', file)
@@ -29,6 +31,7 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
   const seconds = () => (systemClock.monotonicMs() - startedMs) / 1_000
   using machine = new Machine(signal)
   await machine.ask({ do: 'start', home: join(directory, 'home') })
+
   const digests = [await digestOf(path)]
   const secondsUntilServed = async (beforeRead: () => Promise<void>) => {
     const check = ({ digest }: { digest?: string }) =>
@@ -37,7 +40,9 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
     await waitFor(`${file} to be served`, obstacle, { everyMs: 50, forMs: setUpMs, signal })
     return seconds()
   }
+
   const readSeconds = await secondsUntilServed(async () => {})
+
   digests.length = 0
   // Repeat the edit until it is served: one made before its directory is watched would have to wait for the scan.
   let editedAtSeconds = Number.NEGATIVE_INFINITY
@@ -47,12 +52,15 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
     await editFile(path)
     digests.push(await digestOf(path))
   })
+
   const unscanned = async () => {
     const { lastScan, isSyncing, why } = await machine.folder()
-    return !isSyncing && lastScan !== null && Date.parse(lastScan) >= startedAtMs ? undefined : why
+    const hasScanned = !isSyncing && lastScan !== null && Date.parse(lastScan) >= startedAtMs
+    return hasScanned ? undefined : why
   }
   await waitFor('the scan', unscanned, { everyMs: 500, forMs: setUpMs, signal })
   const scanSeconds = seconds()
+
   const { readBytes, writtenBytes, cpuMs } = await machine.usage()
   return [
     { what: 'first scan: private memory', unit: 'MB', value: firstScanBytes / 1e6 },
@@ -72,11 +80,14 @@ async function digestOf(path: string): Promise<string> {
 
 export async function measureCollection(options: RowOptions): Promise<Measurement[]> {
   const { directory, signal, say } = options
+
   using machine = new Machine(signal)
   await shareTree(machine, options)
+
   say('collecting garbage')
   await writeTree(join(directory, 'garbage'), { ...garbage, signal })
   const { usage, freedBytes } = await collectGarbage(machine, join(directory, 'garbage'))
+
   return [
     { what: 'gc: garbage deleted', unit: 'kB', value: freedBytes / 1e3 },
     { what: 'gc: written to files', unit: 'kB', value: usage.writtenBytes / 1e3 },
@@ -95,10 +106,12 @@ async function collectGarbage(machine: Machine, path: string): Promise<{ usage: 
     await machine.ask({ do: 'gc' })
     await machine.ask({ do: 'addUnpinned', path })
     machine.takePeakBytes()
+
     let freedBytes = 0
     const [usage] = await usageDuring([machine], async () => {
       freedBytes = (await machine.ask({ do: 'gc' })).bytes!
     })
+
     if (freedBytes >= garbage.files * garbage.fileBytes || tries === 5) return { usage: usage!, freedBytes }
   }
 }
@@ -106,9 +119,11 @@ async function collectGarbage(machine: Machine, path: string): Promise<{ usage: 
 async function shareTree(machine: Machine, options: RowOptions): Promise<void> {
   const { directory, files, signal, say } = options
   await writeTree(join(directory, 'folder'), options)
+
   say('sharing the folder on one peer')
   await machine.ask({ do: 'start', home: join(directory, 'home') })
   await machine.ask({ do: 'share', path: join(directory, 'folder') })
+
   const obstacle = async () => {
     const folder = await machine.folder()
     const isDone = folder.files >= files && !folder.isSyncing && folder.lastScan !== null && !folder.isCopying

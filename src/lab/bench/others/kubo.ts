@@ -13,18 +13,23 @@ export async function startKubo(command: string, directory: string, source: stri
     await mkdir(env.IPFS_PATH, { recursive: true })
     const ipfs = async (...args: string[]) =>
       (await run(command, args, { env: { ...process.env, ...env } })).stdout.trim()
+
     await ipfs('init', '--profile=test')
     for (const [key, value] of Object.entries(settings)) await ipfs('config', '--json', key, JSON.stringify(value))
+
     scope.use(new Program(command, ['daemon'], env))
     // Wait for the `api` file: an earlier command would take the repository lock that the daemon needs.
     await until('Kubo is running', async () => (await readFile(join(env.IPFS_PATH, 'api'))).length > 0)
     return ipfs
   }
+
   const server = await start('server')
   const fetcher = await start('fetcher')
+
   const cid = await server('add', '-r', '-Q', '--cid-version=1', source)
   const [address = ''] = (await server('id', '-f', '<addrs>')).split('\n')
   await fetcher('swarm', 'connect', address)
+
   return {
     async fetch(to) {
       const seconds = await secondsOf(() => fetcher('get', cid, '-o', join(to, basename(source))))

@@ -20,8 +20,10 @@ export async function startMinio(
   const host = process.env.MINIO_HOST ?? '127.0.0.1'
   const addresses = await Promise.all(names.map(async () => `${host}:${await freePort()}`))
   const endpoint = { address: `http://${addresses[0]}`, id: 'benchmark', secret: randomBytes(16).toString('hex') }
+
   for (const name of names) await mkdir(join(directory, name), { recursive: true })
   const drives = names.map((name, at) => `http://${addresses[at]}${join(directory, name)}`)
+
   const env = {
     HOME: directory,
     // Allows drives on the system disk.
@@ -34,12 +36,15 @@ export async function startMinio(
   const programs = addresses.map((address) =>
     scope.use(new Program(command, ['server', '--quiet', '--address', address, ...drives], env)),
   )
+
   for (const address of addresses)
     await until('MinIO is ready (in a container, set MINIO_HOST to a local address outside 127.0.0.0/8)', () =>
       fetch(`http://${address}/minio/health/cluster`).then(({ ok }) => ok),
     )
+
   using client = new BenchClient(endpoint, signal)
   await until('MinIO has a bucket', () => client.send('PUT', `/${benchBucket}`).then(() => true))
+
   // Wait for all drives: MinIO reports healthy with two, and then refuses writes while the third joins.
   for (const [at, address] of addresses.entries()) {
     using node = new BenchClient({ ...endpoint, address: `http://${address}` }, signal)
@@ -49,5 +54,6 @@ export async function startMinio(
       return true
     })
   }
+
   return { endpoint, programs }
 }

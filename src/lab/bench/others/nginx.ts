@@ -20,6 +20,7 @@ export async function startNginx(command: string, directory: string, served: str
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
     (kind) => `${kind}_temp_path ${path(kind)};`,
   )
+
   const config = join(directory, 'nginx.conf')
   // Without a master process, nginx keeps running as the current user and can read that user's files.
   await writeFile(
@@ -29,6 +30,7 @@ events {}
 http { ${temporary.join(' ')} access_log off; sendfile on; tcp_nopush on; keepalive_requests 1000000;
 server { listen 127.0.0.1:${port}; root ${JSON.stringify(served)}; } }`,
   )
+
   const server = new Program(command, ['-e', join(directory, 'nginx-errors'), '-c', config])
   const address = `http://127.0.0.1:${port}`
   await until('nginx answers', () => fetch(address).then(() => true))

@@ -61,6 +61,7 @@ export class Program implements AsyncDisposable {
     this.#child.stderr?.destroy()
     const { pid, exitCode, signalCode } = this.#child
     if (pid === undefined || exitCode !== null || signalCode !== null) return
+
     const ended = once(this.#child, 'exit')
     this.#child.kill('SIGKILL')
     await ended
@@ -79,7 +80,9 @@ export async function freePort(): Promise<number> {
   for (let tried = 0; tried < ports.count; tried++) {
     const port = ports.first + (nextPort++ % ports.count)
     const server = createServer().listen(port, '127.0.0.1')
-    if (!(await once(server, 'listening').catch(() => false))) continue
+    const isFree = await once(server, 'listening').catch(() => false)
+    if (!isFree) continue
+
     await once(server.close(), 'close')
     return port
   }
@@ -104,6 +107,7 @@ export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
 /** The CPU time that these processes have used so far. Zero except on Linux. */
 export async function cpuSecondsOf(pids: readonly (number | undefined)[]): Promise<number> {
   const stats = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')))
+  // After the program's name in parentheses come the user and system times, in hundredths of a second.
   const ticks = stats.flatMap((stat) => stat.slice(stat.lastIndexOf(')')).split(' ').slice(12, 14))
   return ticks.reduce((sum, count) => sum + Number(count), 0) / 100
 }

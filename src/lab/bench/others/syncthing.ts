@@ -37,36 +37,44 @@ export async function startPair(
 ): Promise<readonly [server: Node, fetcher: Node]> {
   const server = await startNode(command, join(directory, 'server'), scope)
   const fetcher = await startNode(command, join(directory, 'fetcher'), scope)
-  for (const [node, other] of [
-    [server, fetcher],
-    [fetcher, server],
-  ] as const)
-    await node.ask('PUT', `config/devices/${other.id}`, { deviceID: other.id, addresses: [other.address] })
+
+  const introduce = (node: Node, other: Node) =>
+    node.ask('PUT', `config/devices/${other.id}`, { deviceID: other.id, addresses: [other.address] })
+  await introduce(server, fetcher)
+  await introduce(fetcher, server)
+
   return [server, fetcher]
 }
 
 export async function startSyncthing(command: string, directory: string, source: string): Promise<OtherFetcher> {
   const scope = new Scope()
   const [server, fetcher] = await startPair(command, directory, scope)
+
   const share = (node: Node, id: string, path: string, type: string) => {
     const devices = [server, fetcher].map((each) => ({ deviceID: each.id }))
     return node.ask('PUT', `config/folders/${id}`, { id, path, type, devices, fsWatcherEnabled: false })
   }
   const status = (node: Node, id: string) => node.ask('GET', `db/status?folder=${id}`)
+
   let runs = 0
   const cpuSeconds: number[] = []
   const cpu = (): Promise<number> => cpuSecondsOf([server.pid, fetcher.pid])
+
   return {
     cpuSeconds,
     async fetch(to) {
       const id = `run-${runs++}`
       await mkdir(join(dirname(source), '.stfolder'), { recursive: true })
       await share(server, id, source, 'sendonly')
-      const isScanned = async ({ state, globalBytes } = {} as Record<string, unknown>) =>
-        state === 'idle' && Number(globalBytes) > 0
-      await until('Syncthing has scanned the folder', async () => isScanned(await status(server, id)), fetchMs)
+      const isScanned = async () => {
+        const { state, globalBytes } = await status(server, id)
+        return state === 'idle' && Number(globalBytes) > 0
+      }
+      await until('Syncthing has scanned the folder', isScanned, fetchMs)
+
       await share(fetcher, id, to, 'receiveonly')
       await until('Syncthing starts downloading', async () => (await status(fetcher, id)).state === 'syncing', fetchMs)
+
       const startedMs = systemClock.monotonicMs()
       const cpuBefore = await cpu()
       const isHere = async () => {
@@ -76,6 +84,7 @@ export async function startSyncthing(command: string, directory: string, source:
       await until('Syncthing has finished downloading', isHere, fetchMs)
       const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
       cpuSeconds.push((await cpu()) - cpuBefore)
+
       // Remove the folder, or the next run would copy its blocks locally instead of fetching them.
       for (const node of [fetcher, server]) await node.ask('DELETE', `config/folders/${id}`)
       return seconds
@@ -108,6 +117,7 @@ async function startNode(command: string, home: string, scope: Scope): Promise<N
   // Version 2 makes no default folder, and refuses the flag.
   const flags = (await syncthingName(command)).startsWith('Syncthing 1.') ? ['--no-default-folder'] : []
   await run(command, ['generate', `--home=${home}`, ...flags])
+
   const port = await freePort()
   const apiPort = await freePort()
   const address = `tcp://127.0.0.1:${port}`
@@ -115,10 +125,12 @@ async function startNode(command: string, home: string, scope: Scope): Promise<N
   // Configure Syncthing before the first start, because by default it contacts discovery servers on the internet at
   // once.
   await writeFile(path, isolatedConfig(await readFile(path, 'utf8'), address))
+
   const api = `--gui-address=127.0.0.1:${apiPort}`
   const args = ['serve', `--home=${home}`, '--no-browser', api, `--gui-apikey=${apiKey}`]
   // Without STMONITORED, Syncthing runs as the child of a monitor process and would survive the kill.
   const { pid } = scope.use(new Program(command, args, { STMONITORED: 'yes', STNOUPGRADE: '1' }))
+
   const ask: Node['ask'] = async (method, what, body) => {
     const answer = await fetch(`http://127.0.0.1:${apiPort}/rest/${what}`, {
       method,
@@ -129,6 +141,7 @@ async function startNode(command: string, home: string, scope: Scope): Promise<N
     if (!answer.ok) throw new Error(`Syncthing returned HTTP ${answer.status}: ${text}`)
     return text ? JSON.parse(text) : {}
   }
+
   await until('Syncthing is running', async () => Boolean((await ask('GET', 'system/status')).myID))
   return { id: String((await ask('GET', 'system/status')).myID), pid, address, ask }
 }
