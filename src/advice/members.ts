@@ -18,5 +18,6 @@ export const leave = `'${commands.leave()}' leaves the cluster`
 export const addAdminFirst = `make another machine an admin first with '${commands.role('MACHINE', 'admin')}'`
 
 export function upgradeOrForget(outdatedCount: number): string {
-  return `upgrade and start ${outdatedCount === 1 ? 'it' : 'them'}, or run '${commands.forget('MACHINE')}' for a machine that is gone`
+  const pronoun = outdatedCount === 1 ? 'it' : 'them'
+  return `upgrade and start ${pronoun}, or run '${commands.forget('MACHINE')}' for a machine that is gone`
 }

@@ -25,6 +25,7 @@ export interface Absence {
 
 export function startAbsent({ count, names, online, presence }: Absence): string {
   if (count === 0) return `try again in a moment; '${commands.recover()}' says whether a majority is lost`
+
   const forget =
     count === 1
       ? `it is gone for good, run '${commands.forget(names)}'`
@@ -33,6 +34,7 @@ export function startAbsent({ count, names, online, presence }: Absence): string
   const first =
     online &&
     `try again, and check the network and the load: this machine still lists ${online} as online. If that changes, `
+
   return `${first}start ${names}, or if ${forget} and then '${commands.recoverAcceptLoss()}'${hint}`
 }
 
@@ -59,7 +61,10 @@ export function startFounders(names: string | undefined): string {
 export const acceptLoss = `If they are gone for good, run '${commands.recoverAcceptLoss()}'`
 
 export function unblockRecovery({ couldRecoverAlone }: { couldRecoverAlone: boolean }): string {
-  return `start them, or run '${commands.forget('MACHINE')}' for each one that is lost${couldRecoverAlone ? `. After '${commands.configPresence('always')}', this machine can recover without them` : ''}`
+  const alone = couldRecoverAlone
+    ? `. After '${commands.configPresence('always')}', this machine can recover without them`
+    : ''
+  return `start them, or run '${commands.forget('MACHINE')}' for each one that is lost${alone}`
 }
 
 export function allowMinorityReads(folder: string): string {

@@ -56,12 +56,8 @@ export function operation<
   R = unknown,
   G extends Gives = 'one',
 >(declared: Declared<First, F, R, G>): Operation<First, F, R, G> {
-  return { positional: positional({}), options: {}, gives: 'one', result: {}, ...declared } as unknown as Operation<
-    First,
-    F,
-    R,
-    G
-  >
+  const defaults = { positional: positional({}), options: {}, gives: 'one', result: {} }
+  return { ...defaults, ...declared } as unknown as Operation<First, F, R, G>
 }
 
 /** The options that every method accepts: an abort signal and a progress listener. */

@@ -13,10 +13,12 @@ export async function agrees(
   { byDefault = false } = {},
 ): Promise<boolean | undefined> {
   if (!hasTerminal()) return undefined
+
   const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
   const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('no')))
   try {
-    const asked = lines.question(`${question} [${byDefault ? 'Y/n' : 'y/N'}] `, { signal })
+    const choices = byDefault ? 'Y/n' : 'y/N'
+    const asked = lines.question(`${question} [${choices}] `, { signal })
     const answer = (await Promise.race([asked, ended])).trim()
     return answer === '' ? byDefault : /^y/i.test(answer)
   } finally {

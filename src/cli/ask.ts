@@ -6,8 +6,10 @@ import { Writable } from 'node:stream'
 export function askLine(question: string, signal: AbortSignal, { isSecret = false } = {}): Promise<string> {
   const isHidden = isSecret && process.stdin.isTTY === true
   if (isHidden || !isSecret) process.stderr.write(question)
+
   const nowhere = new Writable({ write: (_bytes, _encoding, done) => done() })
   const lines = createInterface({ input: process.stdin, output: nowhere, terminal: isHidden })
+
   return new Promise<string>((resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true })
     lines.once('SIGINT', () => process.kill(process.pid, 'SIGINT'))

@@ -7,7 +7,8 @@ import type { Output } from './output.ts'
 
 /** Opens the page for `start --open`. The caller must have printed a link already, in case there is no browser. */
 export async function showPage(output: Output, url: string): Promise<void> {
-  output.say((await openInBrowser(url)) ? 'opened in your browser' : 'no browser was found here; open the link above')
+  const isOpened = await openInBrowser(url)
+  output.say(isOpened ? 'opened in your browser' : 'no browser was found here; open the link above')
 }
 
 export async function openRunningPage(context: Context): Promise<void> {
@@ -22,18 +23,21 @@ export async function openRunningPage(context: Context): Promise<void> {
 export async function openInBrowser(url: string): Promise<boolean> {
   const { env } = process
   if (platform.name === 'linux' && !env.DISPLAY && !env.WAYLAND_DISPLAY) return false
-  const [program, ...args] =
-    platform.name === 'darwin'
-      ? ['open']
-      : platform.name === 'win32'
-        ? ['rundll32', 'url.dll,FileProtocolHandler']
-        : ['xdg-open']
-  const child = spawn(program!, [...args, url], { stdio: 'ignore', detached: true })
+
+  const { program, args } = opener()
+  const child = spawn(program, [...args, url], { stdio: 'ignore', detached: true })
   child.unref()
+
   try {
     await once(child, 'spawn')
     return true
   } catch {
     return false
   }
+}
+
+function opener(): { program: string; args: string[] } {
+  if (platform.name === 'darwin') return { program: 'open', args: [] }
+  if (platform.name === 'win32') return { program: 'rundll32', args: ['url.dll,FileProtocolHandler'] }
+  return { program: 'xdg-open', args: [] }
 }

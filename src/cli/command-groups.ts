@@ -139,14 +139,16 @@ export function groupCommands(program: Command): void {
 
 function applyGroups(parent: Command, groups: Groups): void {
   const commands = parent.createHelp().visibleCommands(parent)
-  const listed = Object.entries(groups).flatMap(([heading, lines]) =>
-    Object.entries(lines).map(([name, line]) =>
-      commands
-        .find((command) => command.name() === name)!
-        .helpGroup(`${heading}:`)
-        .summary(line),
-    ),
-  )
+
+  const listed: Command[] = []
+  for (const [heading, lines] of Object.entries(groups)) {
+    for (const [name, line] of Object.entries(lines)) {
+      const command = commands.find((candidate) => candidate.name() === name)!
+      command.helpGroup(`${heading}:`).summary(line)
+      listed.push(command)
+    }
+  }
+
   parent.configureHelp({
     visibleCommands: () => [...new Set([...listed, ...commands])],
     subcommandTerm: (command) => command.name(),

@@ -42,6 +42,29 @@ export class Interrupted extends Error {
 
 const byHand = `'${commands.start()}'`
 
+/** A suggested command that acts on this machine, up to the program's name. */
+const commandForThisMachine =
+  /'potluck(?= (start|doctor|status|join|leave|config|disk|verify|gc)\b[^']*'(?! there| on (that|an?) ))/g
+
+/**
+ * A terminal and a launcher may both deliver the same Ctrl-C. Only a signal that comes more than this long after the
+ * first forces an immediate exit.
+ */
+const repeatedSignalMs = 500
+
+function abortOnSignals(controller: AbortController): void {
+  let abortedMs = 0
+
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'] as const) {
+    process.on(name, () => {
+      if (!controller.signal.aborted) abortedMs = systemClock.monotonicMs()
+      else if (systemClock.monotonicMs() - abortedMs > repeatedSignalMs) exitProcess(exitCodes.interrupted)
+
+      controller.abort(new Interrupted(name))
+    })
+  }
+}
+
 export class Context {
   /** A command may replace this with the home directory of the user who ran sudo, or with one for a friend's copies. */
   home: Home
@@ -57,18 +80,11 @@ export class Context {
     this.home = new Home(homePath(options.home, process.env))
     this.#isHomeChosen = (options.home ?? process.env.POTLUCK_HOME) !== undefined
     this.output = new Output({ json: false, quiet: false, verbose: false, ...options })
+
     const controller = new AbortController()
     this.signal = controller.signal
-    let abortedMs = 0
-    for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'] as const) {
-      process.on(name, () => {
-        // A terminal and a launcher may both deliver the same Ctrl-C. Only a signal more than 500 ms after the first
-        // forces an immediate exit.
-        if (controller.signal.aborted && systemClock.monotonicMs() - abortedMs > 500) exitProcess(exitCodes.interrupted)
-        if (!controller.signal.aborted) abortedMs = systemClock.monotonicMs()
-        controller.abort(new Interrupted(name))
-      })
-    }
+    abortOnSignals(controller)
+
     if (options.timeout !== undefined) {
       const limitMs = parseTime(options.timeout)
       const late = (): void => {
@@ -85,6 +101,7 @@ export class Context {
    */
   delegateTimeout(): number | undefined {
     if (!this.#timeout) return undefined
+
     const { limitMs, cancel, abort } = this.#timeout
     cancel()
     systemClock.timer(limitMs + times.catchUpMs, abort)
@@ -115,6 +132,7 @@ export class Context {
    */
   async requireOwner(): Promise<void> {
     if (process.getuid?.() !== 0) return
+
     const home = (await this.#homeOfSudoUser()) ?? this.home
     const autostart = new Autostart({ home, random: systemRandom })
     const owner = (await autostart.installed()) && (await autostart.otherOwner())
@@ -133,8 +151,9 @@ export class Context {
   /** The command that starts or restarts the service of this home directory; undefined if none is installed. */
   async serviceCommand(verb: 'start' | 'restart'): Promise<string | undefined> {
     const service = await this.autostart.installed()
-    if (service?.runsAsRoot && (process.getuid?.() !== 0 || sudoUser()))
-      return `sudo ${commands.inHome(this.home.path, commands.service(verb))}`
+    const needsSudo = service?.runsAsRoot && (process.getuid?.() !== 0 || sudoUser())
+    if (needsSudo) return `sudo ${commands.inHome(this.home.path, commands.service(verb))}`
+
     return service && commands.inHome(this.customHome, commands.service(verb))
   }
 
@@ -145,14 +164,12 @@ export class Context {
   async adaptAdvice(text: string, verb: 'start' | 'restart' = 'start'): Promise<string> {
     const command = text.includes(byHand) && (await this.serviceCommand(verb))
     const advice = command ? text.replaceAll(byHand, () => `'${command}'`) : text
+
     // If this home directory keeps a friend's copies, add `--home` to the commands suggested for this machine. Without
     // it they would act on the user's own home directory.
-    return /-friend\d*$/.test(this.home.path)
-      ? advice.replace(
-          /'potluck(?= (start|doctor|status|join|leave|config|disk|verify|gc)\b[^']*'(?! there| on (that|an?) ))/g,
-          () => `'${commands.program(this.customHome)}`,
-        )
-      : advice
+    const keepsFriendsCopies = /-friend\d*$/.test(this.home.path)
+    if (!keepsFriendsCopies) return advice
+    return advice.replace(commandForThisMachine, () => `'${commands.program(this.customHome)}`)
   }
 
   /**
@@ -160,24 +177,30 @@ export class Context {
    * version, if the caller knows it already.
    */
   async warnOfOlderPeer(running?: string): Promise<void> {
-    const api = running === undefined && (await isTaken(this.home)) && (await this.home.readApi())
-    const theirs = api
-      ? await remotePeer(api)
-          .version({ signal: this.signal })
-          // The version only serves a warning.
-          .catch(() => undefined)
-      : running
-    if (theirs === undefined || theirs === version || theirs.localeCompare(version, 'en', { numeric: true }) > 0) return
+    const theirs = running ?? (await this.#runningVersion())
+    if (theirs === undefined || theirs === version) return
+    const isNewer = theirs.localeCompare(version, 'en', { numeric: true }) > 0
+    if (isNewer) return
+
     const command = await this.serviceCommand('restart')
-    this.output.say(
-      `the running peer (${theirs}) is older than the installed program (${version}): ${command ? `run '${command}'` : 'restart it'}`,
-    )
+    const advice = command ? `run '${command}'` : 'restart it'
+    this.output.say(`the running peer (${theirs}) is older than the installed program (${version}): ${advice}`)
+  }
+
+  async #runningVersion(): Promise<string | undefined> {
+    const api = (await isTaken(this.home)) && (await this.home.readApi())
+    if (!api) return undefined
+
+    const answer = remotePeer(api).version({ signal: this.signal })
+    // The version only serves a warning.
+    return await answer.catch(() => undefined)
   }
 
   /** The running peer. Throws NO_PEER. */
   async runningPeer(): Promise<Peer> {
     const running = await this.peerIfRunning()
     if (running) return running
+
     this.isHomeMissing = await this.home.isMissing()
     throw new NodeError('NO_PEER', noPeer)
   }
@@ -209,9 +232,11 @@ export class Context {
   ): Promise<Peer> {
     const running = await this.peerIfRunning()
     if (running) return running
+
     await this.requireOwner()
     const { openPeer } = await import('../peer/operations/open.ts')
     countBuffersAsHeap()
+
     try {
       const home = this.#scratch?.home ?? this.home
       return await openPeer({ home, online, doing, ...(log && { log }), hasDesktop: true, signal: this.signal })
@@ -227,6 +252,7 @@ export class Context {
   async peerIfRunning(): Promise<Peer | undefined> {
     const remote = await runningPeerOf(this.home, { signal: this.signal })
     if (!remote) return undefined
+
     // A peer of an older release does not report machine names.
     const names = await remote.machines({ signal: this.signal }).catch(() => ({}))
     this.output.names = new Map(Object.entries(names))

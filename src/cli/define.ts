@@ -43,26 +43,40 @@ export function define(parent: Command, doc: CommandDoc): void {
     if (how === 'repeats') command.option(flag, explain, (value: string, all: string[] = []) => [...all, value])
     else command.option(flag, explain)
   }
+
   const explained = /\bref\b/.test(doc.args ?? '') ? refHelp : ''
   const examples = doc.examples.map((line) => `  ${line}`).join('\n')
   command.addHelpText('after', `${explained}\nExamples:\n${examples}\n${exitHelp}`)
+
   command.action(async (...given: unknown[]) => {
     const [flags, self] = given.slice(-2) as [Record<string, unknown>, Command]
     using context = new Context(self.optsWithGlobals<GlobalOptions>())
     current = context
+
     try {
       await doc.action(context, readArguments(self), readFlags(self, flags))
     } catch (error) {
-      if (context.missingHomeNote && error instanceof CodedError) error.message += ` (${context.missingHomeNote})`
-      if (error instanceof CodedError && error.code === 'NO_PEER')
-        error.message = await context.adaptAdvice(error.message)
-      const restart = codeOf(error) === 'PEER_OUTDATED' && (await context.serviceCommand('restart'))
-      if (restart) (error as Error).message += ` ('${restart}')`
+      await addAdvice(error, context)
       throw error
     }
+
     if (context.missingHomeNote) context.output.say(`warning: ${context.missingHomeNote}`)
   })
 }
+
+/** Adds to an error's message what depends on this home directory: that it is missing, or how to start its service. */
+async function addAdvice(error: unknown, context: Context): Promise<void> {
+  if (error instanceof CodedError) {
+    if (context.missingHomeNote) error.message += ` (${context.missingHomeNote})`
+    if (error.code === 'NO_PEER') error.message = await context.adaptAdvice(error.message)
+  }
+
+  const restart = codeOf(error) === 'PEER_OUTDATED' && (await context.serviceCommand('restart'))
+  if (restart) (error as Error).message += ` ('${restart}')`
+}
+
+/** `.`, `./`, `..` or a path below `..`. */
+const relativeDirectory = /^(\.\/?|\.\.(\/.*)?)$/
 
 /**
  * Expands local paths. A folder may be given as `.` or `../DIR`, which is made absolute here because the running peer
@@ -72,11 +86,13 @@ function readArguments(command: Command): string[] {
   const isFolderCommand = command.parent?.name() === 'folder'
   // In the other folder commands, `path` and `file` are paths within the folder.
   const hasLocalPaths = !isFolderCommand || ['share', 'open', 'recover'].includes(command.name())
+
   return command.registeredArguments.flatMap((argument, index) => {
     const values = [command.processedArgs[index]].flat().filter((value): value is string => typeof value === 'string')
     if (hasLocalPaths && ['path', 'file'].includes(argument.name())) return values.map(expandPath)
+
     if (argument.name() !== 'name' || !isFolderCommand) return values
-    return values.map((value) => (/^(\.\/?|\.\.(\/.*)?)$/.test(value) ? resolve(value) : value))
+    return values.map((value) => (relativeDirectory.test(value) ? resolve(value) : value))
   })
 }
 

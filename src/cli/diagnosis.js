@@ -22,7 +22,9 @@ export function oldGlibc() {
 
 /** Returns an error message if the installation is incomplete, as when npm was not allowed to run install scripts. */
 function unbuilt() {
-  if (isCheckout ? has('node_modules/lmdb') : has('dist')) return undefined
+  const isBuilt = has(isCheckout ? 'node_modules/lmdb' : 'dist')
+  if (isBuilt) return undefined
+
   const remedy = isCheckout ? `run 'npm run install:command' in ${root}` : reinstall
   return `potluck is not completely installed, probably because npm did not run its install scripts: ${remedy}`
 }
@@ -49,6 +51,7 @@ export function loadFailure(error) {
 export function runtimeFailure(node) {
   const { stderr, error } = spawnSync(node, ['--version'], { encoding: 'utf8' })
   const reason = error?.message ?? stderr.split('\n')[0]
+
   const remedy = reason?.includes('libatomic')
     ? ' without libatomic: install the package libatomic1 (libatomic on Fedora and RHEL), or'
     : ` (${reason}): install`

@@ -28,6 +28,7 @@ export function returnFreeMemory(clock: Clock, trim: () => unknown = () => mallo
     awaitCollection()
   })
   const awaitCollection = (): void => collections.register({}, undefined, collections)
+
   awaitCollection()
   return () => {
     collections.unregister(collections)

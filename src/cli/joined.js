@@ -22,12 +22,16 @@ export function runJoined(filename, cache) {
   const cachedData = cache && readCache(source, cache)
   // esbuild escapes non-ASCII characters, so the file can be decoded as Latin-1, which is faster than UTF-8.
   const script = new Script(text.toString('latin1'), { filename, cachedData, importModuleDynamically })
+
   const module = { exports: {} }
   const folder = dirname(filename)
   const meta = { url: pathToFileURL(filename).href, filename, dirname: folder, resolve: import.meta.resolve }
   script.runInThisContext()(module.exports, createRequire(filename), module, filename, folder, meta)
+
   const isCached = cachedData && !script.cachedDataRejected
-  const keepCompiled = () => cache && !isCached && writeCache(script.createCachedData(), { source, cache })
+  const keepCompiled = () => {
+    if (cache && !isCached) writeCache(script.createCachedData(), { source, cache })
+  }
   return { ...module.exports, keepCompiled }
 }
 

@@ -26,25 +26,47 @@ const restartEnv = startsPeer ? { UV_THREADPOOL_SIZE: '16', ...process.env } : p
 // Services and the single executable pass the heap flag themselves, but may not set the size of the thread pool.
 const lacksThreads = restartEnv.UV_THREADPOOL_SIZE !== process.env.UV_THREADPOOL_SIZE
 
-// Windows has no `execve`, so the program runs as a child process there.
-if (major >= 24 && isWindows && lacksThreads && !process.channel) await runChild(process.execPath)
-else if (major >= 24) {
+if (major < 24) {
+  await runOnOwnRuntime()
+} else if (isWindows && lacksThreads && !process.channel) {
+  // Windows has no `execve`, so the program runs as a child process there.
+  await runChild(process.execPath)
+} else {
+  await runInThisProcess()
+}
+
+async function runInThisProcess() {
   if (needsRestart()) process.execve(process.execPath, [process.execPath, ...restartArgs], restartEnv)
-  if (process.env.POTLUCK_LAUNCHED && process.channel) {
-    delete process.env.POTLUCK_LAUNCHED
-    process.channel.unref()
-    // If the channel closes, the parent launcher was killed by a signal that it cannot forward, such as SIGKILL. That
-    // signal was meant for the program, so end this process too.
-    process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
-  }
+  if (process.env.POTLUCK_LAUNCHED && process.channel) endWithParent()
+
   const { createRequire, enableCompileCache } = await import('node:module')
   const compiled = compileCacheDirectory()
   if (compiled) enableCompileCache(compiled)
+
   // Keep lmdb from loading a second native library. It only speeds up long strings in MessagePack, and we store only
   // numbers in that format.
   process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED ??= 'true'
-  // Print a diagnosis if lmdb's native library cannot be loaded. It is first loaded when a command opens a home
-  // directory, and a failure there would otherwise be reported as a bug.
+  diagnoseLmdbFailure(createRequire)
+
+  const { main, keepCompiled } = await load(compiled).catch((error) => fail(({ loadFailure }) => loadFailure(error)))
+  await main(keepCompiled)
+}
+
+/**
+ * If the channel closes, the parent launcher was killed by a signal that it cannot forward, such as SIGKILL. That
+ * signal was meant for the program, so end this process too.
+ */
+function endWithParent() {
+  delete process.env.POTLUCK_LAUNCHED
+  process.channel.unref()
+  process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+}
+
+/**
+ * Prints a diagnosis if lmdb's native library cannot be loaded. It is first loaded when a command opens a home
+ * directory, and a failure there would otherwise be reported as a bug.
+ */
+function diagnoseLmdbFailure(createRequire) {
   const { dlopen } = process
   process.dlopen = (...args) => {
     try {
@@ -54,13 +76,17 @@ else if (major >= 24) {
       exitWith(createRequire(import.meta.url)('./diagnosis.js').loadFailure(error))
     }
   }
-  const { main, keepCompiled } = await load(compiled).catch((error) => fail(({ loadFailure }) => loadFailure(error)))
-  await main(keepCompiled)
-} else {
+}
+
+/** Runs the program on the Node.js that was installed with potluck, or says that a newer one is needed. */
+async function runOnOwnRuntime() {
+  const executable = isWindows ? 'node.exe' : 'node'
   const ownRuntime = ['node_modules/node/bin', 'runtime']
-    .map((directory) => fileURLToPath(new URL(`${directory}/${isWindows ? 'node.exe' : 'node'}`, root)))
+    .map((directory) => fileURLToPath(new URL(`${directory}/${executable}`, root)))
     .find((path) => existsSync(path))
-  await (ownRuntime ? runChild(ownRuntime) : fail(({ oldNode }) => oldNode()))
+
+  if (ownRuntime) await runChild(ownRuntime)
+  else await fail(({ oldNode }) => oldNode())
 }
 
 /** Runs the program as a child process with the Node.js executable `runtime`, and exits when the child does. */
@@ -70,14 +96,22 @@ async function runChild(runtime) {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     env: { ...restartEnv, POTLUCK_LAUNCHED: '1' },
   })
+
   // Forward signals, and let the child shut down by itself. Do not forward them on Windows: the console signals the
   // child too, and `kill` would terminate it at once.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
-    process.on(signal, () => isWindows || child.kill(signal))
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK']) {
+    process.on(signal, () => {
+      if (!isWindows) child.kill(signal)
+    })
+  }
+
   const cannotStart = () => fail(({ runtimeFailure }) => runtimeFailure(runtime))
   child.on('error', cannotStart)
-  // Exit code 127 means that the dynamic loader could not start Node.js. The program itself never uses it.
-  child.on('exit', (code, signal) => (code === 127 ? cannotStart() : process.exit(signal ? 1 : code)))
+  child.on('exit', (code, signal) => {
+    // Exit code 127 means that the dynamic loader could not start Node.js. The program itself never uses it.
+    if (code === 127) cannotStart()
+    else process.exit(signal ? 1 : code)
+  })
 }
 
 /** Loads diagnosis.js, passes it to `explain`, prints the returned message and exits. */
@@ -93,6 +127,7 @@ function exitWith(sentence) {
 async function load(compiled) {
   const path = await entry()
   if (path !== bundle) return import(new URL(path, root).href)
+
   const { runJoined } = await import('./joined.js')
   // A peer has a separate cache, so that other commands do not read compiled code that only a peer needs.
   const cache = compiled && `${compiled}/${startsPeer ? 'peer' : 'command'}`
@@ -104,9 +139,12 @@ async function load(compiled) {
  * commands are worth a second start.
  */
 function needsRestart() {
-  if ((hasHeapFlag && !lacksThreads) || isWindows || !process.execve) return false
+  const isConfigured = hasHeapFlag && !lacksThreads
+  if (isConfigured || isWindows || !process.execve) return false
+
   // `execve` keeps only the standard streams open, so an IPC channel or `<(command)` would be lost.
   if (process.channel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
+
   return startsPeer || process.argv.includes('bench')
 }
 
@@ -115,6 +153,7 @@ async function entry() {
   const has = (path) => existsSync(new URL(path, root))
   if (!has('src/cli/main.ts')) return has(bundle) ? bundle : 'dist/cli/main.js'
   if (!has(bundle)) return 'src/cli/main.ts'
+
   const { stateOfSources } = await import('./sources.js')
   // This file has the fingerprint of the bundle's sources. It is missing if a build is running or was interrupted.
   const stamp = 'dist/bundle/made-from'

@@ -10,10 +10,13 @@ export function withNames(text: string, names: ReadonlyMap<string, string>): str
   return text.replace(peerId, (peer, at: number) => {
     const name = names.get(peer)
     if (name === undefined) return peer
+
     const isUnique = [...names.values()].filter((other) => other === name).length === 1
-    const isArgument = /(potluck forget |--exclude |forget=)$/.test(text.slice(Math.max(0, at - 20), at))
-    if (isUnique && isArgument) return shellWord(name)
-    return isUnique ? name : `${name} (…${peer.slice(-6)})`
+    if (!isUnique) return `${name} (…${peer.slice(-6)})`
+
+    const textBefore = text.slice(Math.max(0, at - 20), at)
+    const isArgument = /(potluck forget |--exclude |forget=)$/.test(textBefore)
+    return isArgument ? shellWord(name) : name
   })
 }
 

@@ -62,6 +62,7 @@ export function program(): Command {
     .showHelpAfterError("(run with '--help' for the flags and examples)")
     .enablePositionalOptions(false)
     .exitOverride()
+
   const registers: Register[] = [
     registerSetup,
     registerStart,
@@ -97,6 +98,7 @@ export function program(): Command {
     registerSim,
   ]
   for (const register of registers) register(root)
+
   groupCommands(root)
   root.configureOutput({ outputError: (text, write) => write(folderCommandError(root) ?? text) })
   return root
@@ -108,6 +110,7 @@ function folderCommandError(root: Command): string | undefined {
   const hasTyped = (parent: Command) => parent.commands.some((command) => command.name() === typed)
   const folder = root.commands.find((command) => command.name() === 'folder')!
   if (hasTyped(root) || !hasTyped(folder)) return undefined
+
   return `error: unknown command '${typed}'\n(Did you mean '${commands.folder(typed)}'?)\n`
 }
 
@@ -134,6 +137,7 @@ export async function main(keepCompiled = () => {}): Promise<void> {
   whenLoaded(keepCompiled)
   // Keep working if the reader of stderr has closed the pipe.
   process.stderr.on('error', () => {})
+
   // Keep the event loop alive. Otherwise the process would exit while it only waits, as for a locked home directory.
   const mayEnd = stayAwake()
   try {
@@ -143,6 +147,7 @@ export async function main(keepCompiled = () => {}): Promise<void> {
   } finally {
     mayEnd()
   }
+
   await flushMessages()
   // Exit explicitly once stdout is written. Commands close what they open, but a leaked handle would otherwise keep the
   // process running.
@@ -165,15 +170,18 @@ async function flushMessages(): Promise<void> {
 
 function report(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.done : exitCodes.usage
+
   const current = currentContext()
   const reason = current?.signal.aborted ? current.signal.reason : error
   if (reason instanceof Interrupted) {
     current?.output.fail('interrupted', 'INTERRUPTED')
     return exitCodes.interrupted
   }
+
   const { exit, message, code, reasons } = describeError(reason)
   if (current) current.output.fail(message, code, reasons && { reasons })
   else process.stderr.write(`potluck: ${escapeControls(message)}\n`)
+
   if (code === 'INTERNAL' && process.env.POTLUCK_DEBUG) console.error(reason, codeOf(reason))
   return exit
 }

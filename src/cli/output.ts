@@ -30,7 +30,7 @@ export class Output {
   #bar: SingleBar | undefined
   #phase: string | undefined
   #progress: Progress | undefined
-  #counted = false
+  #hasTotal = false
   #phaseStartedMs = 0
   #phaseStartDone = 0
   #plainAtMs = systemClock.monotonicMs()
@@ -85,16 +85,19 @@ export class Output {
   readonly progress = (progress: Progress): void => {
     this.#progress = progress
     if (this.#quiet || this.#json) return
+
     const nowMs = systemClock.monotonicMs()
-    const counted = progress.total !== undefined
-    if (counted !== this.#counted) this.clear()
-    this.#counted = counted
+    const hasTotal = progress.total !== undefined
+    if (hasTotal !== this.#hasTotal) this.clear()
+    this.#hasTotal = hasTotal
+
     if (progress.phase !== this.#phase) {
       this.clear()
       this.#phase = progress.phase
       this.#phaseStartedMs = nowMs
       this.#phaseStartDone = progress.done
     }
+
     if (process.stderr.isTTY) this.#draw(progress, nowMs)
     else if (nowMs - this.#plainAtMs >= plainEveryMs) {
       this.#plainAtMs = nowMs
@@ -124,18 +127,16 @@ export class Output {
       })
       return
     }
+
     const line = this.#shown(this.#line(progress, nowMs))
     if (!this.#bar) {
-      const options = {
+      this.#bar = new bars.SingleBar({
         // A bar needs a total; without one, show only the text.
         format: progress.total === undefined ? '{line}' : '{bar} {line}',
         clearOnComplete: true,
         hideCursor: true,
         barsize: 24,
         stream: process.stderr,
-      }
-      this.#bar = new bars.SingleBar({
-        ...options,
         barCompleteChar: '━',
         barIncompleteChar: ' ',
         linewrap: false,
@@ -143,24 +144,44 @@ export class Output {
       })
       this.#bar.start(progress.total ?? 0, progress.done, { line })
     }
+
     if (progress.total !== undefined) this.#bar.setTotal(progress.total)
     this.#bar.update(progress.done, { line })
   }
 
   #line(progress: Progress, nowMs: number): string {
     const { phase, done, total, unit, note } = progress
-    const show = (value: number) =>
-      unit === 'bytes' ? formatSize(value) : `${value} ${value === 1 ? unit.slice(0, -1) : unit}`
-    const perSecond = ((done - this.#phaseStartDone) * 1000) / Math.max(nowMs - this.#phaseStartedMs, 1)
-    const part = unit === 'bytes' ? show(done) : done
-    const amount = total === undefined || total === 0 ? (done > 0 ? show(done) : '') : `${part} of ${show(total)}`
-    const known = perSecond > 0 && nowMs - this.#phaseStartedMs > 1000
-    const rate =
-      known && unit !== 'peers' ? (unit === 'bytes' ? `${formatSize(perSecond)}/s` : `${Math.round(perSecond)}/s`) : ''
-    const left =
-      known && total !== undefined && total > done ? `${formatTime(((total - done) / perSecond) * 1000)} left` : ''
-    return [phase, amount, rate, left, note].filter(Boolean).join(' · ')
+    const parts = [phase, amountText(progress)]
+
+    const elapsedMs = nowMs - this.#phaseStartedMs
+    const perSecond = ((done - this.#phaseStartDone) * 1000) / Math.max(elapsedMs, 1)
+    const isRateKnown = perSecond > 0 && elapsedMs > 1000
+    if (isRateKnown) {
+      parts.push(rateText(perSecond, unit))
+      if (total !== undefined && total > done) parts.push(`${formatTime(((total - done) / perSecond) * 1000)} left`)
+    }
+
+    return [...parts, note].filter(Boolean).join(' · ')
   }
+}
+
+function amountText({ done, total, unit }: Progress): string {
+  if (total === undefined || total === 0) return done > 0 ? withUnit(done, unit) : ''
+
+  const part = unit === 'bytes' ? formatSize(done) : done
+  return `${part} of ${withUnit(total, unit)}`
+}
+
+function withUnit(value: number, unit: Progress['unit']): string {
+  if (unit === 'bytes') return formatSize(value)
+
+  const noun = value === 1 ? unit.slice(0, -1) : unit
+  return `${value} ${noun}`
+}
+
+function rateText(perSecond: number, unit: Progress['unit']): string {
+  if (unit === 'peers') return ''
+  return unit === 'bytes' ? `${formatSize(perSecond)}/s` : `${Math.round(perSecond)}/s`
 }
 
 // Waits for a slow reader, so that a large `cat` into a pipe uses little memory. If the reader closes the pipe (`|

@@ -58,6 +58,7 @@ export function keepOptions({ copies, wait, expires }: Record<string, unknown>, 
 
 function countOf(flag: string, given: unknown): number | undefined {
   if (given === undefined) return undefined
+
   const count = Number(given)
   if (Number.isInteger(count) && count >= 1 && count <= limits.copiesMax) return count
   throw new NodeError('REQUEST_INVALID', `${flag} takes a number from 1 to ${limits.copiesMax}, not '${given}'`)
@@ -73,17 +74,26 @@ export function pinLine(pin: PinInfo, nowMs: number): string {
   const { copies, why, state, open = 0 } = pin
   // A coordinator of an earlier release reports no cause, so derive it from the pin's status.
   const { cause } = pin.cause || pin.places.length === 0 ? pin : causeOf(pin)
+
   // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
-  const all = state === 'waiting' && cause === 'members' ? pin.held + open : 0
-  const isEverywhere = all > 1
-  const held = isEverywhere ? all - open : pin.held
-  const machines =
-    held === 1 ? `on 1 machine${open > 0 ? '' : ' alone'}` : held === 0 ? 'on no machine yet' : `on ${held} machines`
-  const where = state === 'held' || isEverywhere || held < 2 ? machines : `on ${held} of ${copies} machines`
+  const reachable = state === 'waiting' && cause === 'members' ? pin.held + open : 0
+  const isEverywhere = reachable > 1
+
+  const showsTarget = state !== 'held' && !isEverywhere && pin.held >= 2
+  const where = showsTarget ? `on ${pin.held} of ${copies} machines` : machinesText(pin.held, open)
   // Machines that have a folder open also have its content, even if they are not holders.
-  const besides = open > 0 ? `, besides the ${open === 1 ? 'one' : open} where it is open` : ''
+  const openOn = open === 1 ? 'one' : open
+  const besides = open > 0 ? `, besides the ${openOn} where it is open` : ''
   const doing = state === 'copying' ? ', being copied' : ''
-  return `${origin(pin, nowMs).join(', ')}, ${where}${besides}${doing}${why === undefined || isEverywhere ? '' : `: ${why}`}`
+  const reason = why === undefined || isEverywhere ? '' : `: ${why}`
+
+  return `${origin(pin, nowMs).join(', ')}, ${where}${besides}${doing}${reason}`
+}
+
+function machinesText(held: number, open: number): string {
+  if (held === 0) return 'on no machine yet'
+  if (held === 1) return open > 0 ? 'on 1 machine' : 'on 1 machine alone'
+  return `on ${held} machines`
 }
 
 export function removedLine(pin: PinInfo, nowMs: number): string {
@@ -95,7 +105,10 @@ export function removedLine(pin: PinInfo, nowMs: number): string {
 export function verbosePinLine(pin: PinInfo): string {
   const { cid, label, size, state, why } = pin
   const named = label === undefined ? '' : oneLine(label)
-  const parts = [cid, named, copiesText(pin), size === null ? '' : formatSize(size), why ? `${state}: ${why}` : state]
+  const sizeText = size === null ? '' : formatSize(size)
+  const stateText = why ? `${state}: ${why}` : state
+
+  const parts = [cid, named, copiesText(pin), sizeText, stateText]
   return parts.filter((part) => part !== '').join('  ')
 }
 
@@ -106,19 +119,20 @@ export function pinValue({ cid, label = '' }: PinInfo): string {
 
 /** The pin's label or CID, its size, its creation date and the machine that created it. */
 function origin({ cid, alsoAs, label, size, since, by }: PinInfo, nowMs: number): string[] {
-  return [
-    label === undefined ? cid : oneLine(label),
-    ...(alsoAs === undefined ? [] : ['under both CID versions']),
-    ...(size === null ? [] : [formatSize(size)]),
-    ...(since === undefined ? [] : [dayOf(since, nowMs)]),
-    ...(by === undefined ? [] : [`from ${by}`]),
-  ]
+  const parts = [label === undefined ? cid : oneLine(label)]
+  if (alsoAs !== undefined) parts.push('under both CID versions')
+  if (size !== null) parts.push(formatSize(size))
+  if (since !== undefined) parts.push(dayOf(since, nowMs))
+  if (by !== undefined) parts.push(`from ${by}`)
+
+  return parts
 }
 
 /** `today` or `3 May`, followed by the year unless it is the current one. */
 function dayOf(iso: string, nowMs: number): string {
   const day = new Date(iso)
   const now = new Date(nowMs)
+
   if (day.toDateString() === now.toDateString()) return 'today'
   const year = day.getFullYear() === now.getFullYear() ? '' : ` ${day.getFullYear()}`
   return `${day.getDate()} ${months[day.getMonth()]}${year}`
@@ -127,29 +141,38 @@ function dayOf(iso: string, nowMs: number): string {
 const months = 'January February March April May June July August September October November December'.split(' ')
 
 export function pinPage(pin: PinInfo, nowMs: number): string {
-  const { cid, label, size, state, why, places, holders, bytesToGo, bytesPerSecond, expires } = pin
-  const named = label === undefined ? [] : [`  ${origin({ ...pin, size: null }, nowMs).join(', ')}`]
-  const lines = [
-    cid,
-    ...named,
-    `  ${[copiesText(pin), ...(size === null ? [] : [formatSize(size)]), state].join(', ')}`,
-  ]
+  const { cid, label, size, state, why, places, holders, expires } = pin
+
+  const lines = [cid]
+  if (label !== undefined) lines.push(`  ${origin({ ...pin, size: null }, nowMs).join(', ')}`)
+  const sizeText = size === null ? '' : `, ${formatSize(size)}`
+  lines.push(`  ${copiesText(pin)}${sizeText}, ${state}`)
+
   if (pin.alsoAs) lines.push(`  also pinned as ${pin.alsoAs}`)
   if (why) lines.push(`  ${why}`)
   if (pin.lost) lines.push(`  ${lostText(pin.lost)}`)
-  lines.push(...places.map((place) => `  ${placeLine(place, pin.groups === undefined ? size : null)}`))
+
+  const placeSize = pin.groups === undefined ? size : null
+  for (const place of places) lines.push(`  ${placeLine(place, placeSize)}`)
   if (pin.groups !== undefined)
     lines.push(
       `  it is in ${counted(pin.groups, 'group')}; each line shows one machine's part, and the copies are those of the weakest group`,
     )
   if (places.length === 0) lines.push(...holders.map((peer) => `  held by ${peer}`))
-  if (bytesToGo > 0) {
-    const speed = bytesPerSecond > 0 ? [`${formatSize(bytesPerSecond)}/s`] : ['no transfer is running']
-    if (bytesPerSecond > 0) speed.push(`${formatTime((bytesToGo / bytesPerSecond) * 1000)} left`)
-    lines.push(`  ${[`${formatSize(bytesToGo)} to go`, ...speed].join(', ')}`)
-  }
+
+  if (pin.bytesToGo > 0) lines.push(`  ${transferText(pin)}`)
   if (expires) lines.push(`  until ${expires}`)
+
   return lines.join('\n')
+}
+
+function transferText({ bytesToGo, bytesPerSecond }: PinInfo): string {
+  const toGo = `${formatSize(bytesToGo)} to go`
+  const isRunning = bytesPerSecond > 0
+  if (!isRunning) return `${toGo}, no transfer is running`
+
+  const leftMs = (bytesToGo / bytesPerSecond) * 1000
+  return `${toGo}, ${formatSize(bytesPerSecond)}/s, ${formatTime(leftMs)} left`
 }
 
 function placeLine({ peerId, zone, state, bytes, why }: PlaceInfo, size: number | null): string {
@@ -164,19 +187,23 @@ export function previewText(preview: PreviewInfo): string {
     forget: `${peerId} is forgotten`,
     zone: `this peer moves to zone '${zone}'`,
   }
+  const verb = pins === 1 ? 'is' : 'are'
   const moved =
-    pins === 0
-      ? 'nothing is copied'
-      : `${counted(pins, 'pin')} with up to ${formatSize(bytes)} ${pins === 1 ? 'is' : 'are'} copied`
+    pins === 0 ? 'nothing is copied' : `${counted(pins, 'pin')} with up to ${formatSize(bytes)} ${verb} copied`
+
   const lines = [`if ${when[change]}: ${moved}`]
   lines.push(...Object.entries(byPeer).map(([peer, bytes]) => `  up to ${formatSize(bytes)} to ${peer}`))
   if (short > 0)
     lines.push(
       `  ${counted(short, 'pin')} will have fewer copies than wanted: too few machines would remain to store them`,
     )
+
   if (preview.endingKeys) lines.push(`  ${endingKeysText(preview)}`)
-  for (const upload of preview.endingUploads ?? [])
-    lines.push(`  ${uploadText(upload)} will end${upload.active ? ', unless it completes while the leave waits' : ''}`)
+  for (const upload of preview.endingUploads ?? []) {
+    const unless = upload.active ? ', unless it completes while the leave waits' : ''
+    lines.push(`  ${uploadText(upload)} will end${unless}`)
+  }
+
   if (unreached.length > 0) lines.push(`  there may be more: ${unreached.join(', ')} did not answer`)
   return lines.join('\n')
 }

@@ -21,6 +21,7 @@ const starvation = { checkMs: 1_000, lateMs: 500, recoveryMs: 600_000 }
 export function lowerPriority(clock: Clock): () => void {
   if (os.getPriority() !== 0) return () => {}
   if (platform.hasStrictPriorities) return lowerUnlessStarved(clock)
+
   for (const thread of otherThreads()) setPriority(thread, niceness.others)
   setPriority(0, niceness.main)
   return () => {}
@@ -33,13 +34,16 @@ export function lowerPriority(clock: Clock): () => void {
 function lowerUnlessStarved(clock: Clock): () => void {
   const { PRIORITY_NORMAL, PRIORITY_BELOW_NORMAL } = os.constants.priority
   let cancel: () => void
+
   const check = (dueMs: number): void => {
     const isStarved = clock.monotonicMs() - dueMs > starvation.lateMs
     setPriority(0, isStarved ? PRIORITY_NORMAL : PRIORITY_BELOW_NORMAL)
+
     const delayMs = isStarved ? starvation.recoveryMs : starvation.checkMs
     const nextMs = clock.monotonicMs() + delayMs
     cancel = clock.timer(delayMs, () => check(nextMs))
   }
+
   check(clock.monotonicMs())
   return () => cancel()
 }

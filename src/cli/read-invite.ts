@@ -14,6 +14,7 @@ export async function readInvite(
 ): Promise<{ line: string; isHub: boolean; hasRendezvous: boolean }> {
   const { decodeInvite } = await import('../network/p2p/secrets/invite.ts')
   const line = words.join() === '-' ? await readStdin(context) : words.join(' ')
+
   const invite = decodeInvite(line)
   const hasRendezvous = [...invite.addresses, ...(invite.further ?? [])].some(isRendezvous)
   return { line, hasRendezvous, isHub: 'key' in invite && invite.key.kind === 'hub' }
@@ -21,12 +22,14 @@ export async function readInvite(
 
 async function readStdin({ output, signal }: Context): Promise<string> {
   if (process.stdin.isTTY) output.say('paste the invite, then press Enter and Ctrl-D')
+
   let bytes = Buffer.alloc(0)
   for await (const chunk of addAbortSignal(signal, process.stdin)) {
     bytes = Buffer.concat([bytes, chunk])
     if (bytes.length > 4 * limits.inviteMessageCharactersMax)
       throw new NetError('INVITE_INVALID', 'this text is too long: paste only the invite')
   }
+
   try {
     return decodeText(bytes)
   } catch {

@@ -17,15 +17,20 @@ function entriesOf(command: Command, path = ''): Entry[] {
 
 const flagsOf = (command: Command) => command.options.flatMap(({ long }) => long ?? [])
 
+/** The paths of all commands below the program. */
+const pathsOf = (entries: readonly Entry[]) => entries.map(({ path }) => path).filter((path) => path !== '')
+
 /** Returns a script for the shell to source. Where no command or flag matches, it completes file names. */
 export function completionFor(shell: Shell, program: Command): string {
   if (shell === 'fish') return fish(program)
+
   const entries = entriesOf(program)
-  const known = entries.flatMap(({ path }) => (path === '' ? [] : [`'${path}'`]))
+  const known = pathsOf(entries).map((path) => `'${path}'`)
   const cases = entries.map(({ path, command }) => {
     const words = [...command.commands.map((child) => child.name()), ...flagsOf(command)]
     return `    '${path}') words='${words.join(' ')}' ;;`
   })
+
   const bash = `_potluck() {
   local current="\${COMP_WORDS[COMP_CWORD]}" path='' words='' word at
   for ((at = 1; at < COMP_CWORD; at++)); do
@@ -47,20 +52,23 @@ complete -o default -F _potluck potluck
 function fish(program: Command): string {
   const entries = entriesOf(program)
   const quoted = (text: string) => `'${text.replace(/[\\']/g, '\\$&')}'`
-  const lines = entries.flatMap(({ path, command }) => {
+
+  const lines: string[] = []
+  for (const { path, command } of entries) {
     const here = `complete -c potluck -n ${quoted(`__potluck_at '${path}'`)}`
-    return [
-      ...command.commands.map((child) => `${here} -f -a ${child.name()} -d ${quoted(child.description())}`),
-      ...command.options.flatMap(({ long, description, required }) =>
-        long ? [`${here} -l ${long.slice(2)}${required ? ' -r' : ''} -d ${quoted(description)}`] : [],
-      ),
-    ]
-  })
+    for (const child of command.commands) lines.push(`${here} -f -a ${child.name()} -d ${quoted(child.description())}`)
+
+    for (const { long, description, required } of command.options) {
+      const needsValue = required ? ' -r' : ''
+      if (long) lines.push(`${here} -l ${long.slice(2)}${needsValue} -d ${quoted(description)}`)
+    }
+  }
+
   return `function __potluck_at
   set -l path
   for word in (commandline -opc)[2..]
     set -l next (string trim -- "$path $word")
-    contains -- "$next" ${entries.flatMap(({ path }) => (path === '' ? [] : [quoted(path)])).join(' ')}; and set path "$next"
+    contains -- "$next" ${pathsOf(entries).map(quoted).join(' ')}; and set path "$next"
   end
   test "$path" = "$argv[1]"
 end
@@ -79,6 +87,7 @@ export function manualPage(program: Command, { version, exits }: { version: stri
     const usage = roff(command.usage().replace('[options] ', '').replace('[command] ', ''))
     return [`.SS potluck ${path} ${usage}`, `${roff(command.description())}.`, ...options(command)].join('\n')
   })
+
   return `.TH POTLUCK 1 "" "potluck ${version}"
 .SH NAME
 potluck \\- ${roff(program.description())}

@@ -10,11 +10,12 @@ import { NodeError } from '../peer/home/errors.ts'
  */
 export async function sourceAt(path: string): Promise<AsyncIterable<Uint8Array>> {
   if (path === '-') return process.stdin
+
   const stats = await stat(path).catch((error: unknown) => {
-    const isMissing = codeOf(error) === 'ENOENT'
-    const why = isMissing ? 'there is no such file' : sentenceOf(error)
-    throw new NodeError(isMissing ? 'FILE_MISSING' : 'REQUEST_INVALID', `${path}: ${why}`)
+    if (codeOf(error) === 'ENOENT') throw new NodeError('FILE_MISSING', `${path}: there is no such file`)
+    throw new NodeError('REQUEST_INVALID', `${path}: ${sentenceOf(error)}`)
   })
   if (stats.isDirectory()) throw new NodeError('REQUEST_INVALID', `${path} is a directory, and a file is needed`)
+
   return createReadStream(path, { highWaterMark: 1 << 20 })
 }

@@ -7,14 +7,19 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 export function stateOfSources(root) {
   const lines = []
   const folders = ['src']
-  const add = (path) => {
-    const { size, mtimeMs } = statSync(`${root}/${path}`)
-    lines.push(`${path} ${size} ${mtimeMs}`)
+
+  for (const folder of folders) {
+    for (const entry of readdirSync(`${root}/${folder}`, { withFileTypes: true })) {
+      const path = `${folder}/${entry.name}`
+      if (entry.isDirectory()) {
+        folders.push(path)
+      } else {
+        const { size, mtimeMs } = statSync(`${root}/${path}`)
+        lines.push(`${path} ${size} ${mtimeMs}`)
+      }
+    }
   }
-  for (const folder of folders)
-    for (const entry of readdirSync(`${root}/${folder}`, { withFileTypes: true }))
-      if (entry.isDirectory()) folders.push(`${folder}/${entry.name}`)
-      else add(`${folder}/${entry.name}`)
+
   // Include the installed packages. Their list is compared by content, because npm often rewrites it without changes.
   const installed = readFileSync(`${root}/node_modules/.package-lock.json`, 'utf8')
   return `${lines.sort().join('\n')}\n${installed}`

@@ -13,12 +13,15 @@ export type Target = 'place' | 'stream' | 'stdout'
 /** Throws OUTPUT_FAILED for a block device. */
 export async function targetAt(path: string): Promise<Target> {
   if (path === '-') return 'stdout'
+
   // Writing to the path reports why it cannot be examined.
   const stats = await stat(path, { bigint: true }).catch(() => undefined)
   if (!stats) return 'place'
+
   // Recognize paths such as /dev/stdout here: in the running peer they would refer to that process's stdout.
   const stdout = fstatSync(1, { bigint: true })
   if (stats.dev === stdout.dev && stats.ino === stdout.ino) return 'stdout'
+
   if (stats.isBlockDevice())
     throw new NodeError('OUTPUT_FAILED', `${path} is a disk, and what is on it would be lost; choose a file`)
   return stats.isFile() || stats.isDirectory() ? 'place' : 'stream'
@@ -37,11 +40,13 @@ export async function writeToStream(
     throw new NodeError('OUTPUT_FAILED', `${path} cannot be written: ${sentenceOf(error)}`, { cause: error })
   }
   await using file = target === 'stream' ? await open(path, 'w').catch(failed) : undefined
+
   let sizeBytes = 0
   for await (const bytes of pieces) {
     if (file) await file.writeFile(bytes).catch(failed)
     else await output.bytes(bytes)
     sizeBytes += bytes.byteLength
   }
+
   return sizeBytes
 }

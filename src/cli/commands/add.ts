@@ -13,7 +13,8 @@ import { parseRef } from '../../core/ref.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { addEach } from '../../peer/operations/add-each.ts'
-import { define, type Register } from '../define.ts'
+import type { Context } from '../context.ts'
+import { type Action, define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { copiesText, keepFlags, keepOptions, offloadFlag, replacesFlag, replacesOf } from '../pin-text.ts'
 
@@ -59,41 +60,53 @@ export const registerAdd: Register = (parent) =>
       'potluck add build.tar --expires 30d',
       'potluck add --reference /srv/videos    add a directory without a second copy',
     ],
-    async action(context, paths, given) {
-      const flags = given as unknown as AddFlags
-      const { output, signal } = context
-      const { pin, onlyHash, name, ...rest } = flags
-      if (name !== undefined) requireNamable(name, paths, flags)
-      const pinOptions = { ...keepOptions(given, output), ...replacesOf(given, paths.length) }
-      const needsPeer = (pin && !onlyHash) || name !== undefined
-      await using peer = needsPeer
-        ? await context.runningPeer()
-        : await (onlyHash ? context.readingPeer('add') : context.anyPeer('add'))
-      const options: AddOptions = { pin, onlyHash, ...addOptionsOf(rest), ...pinOptions }
-      const add = (path: string, how: LongOptions) =>
-        peer.add(path === '-' ? process.stdin : resolve(path), { ...options, ...how })
-      let misnamed = 0
-      for await (const { path, added, follows } of addEach(paths, add, { signal, onProgress: output.progress })) {
-        const before = name === undefined ? null : await valueIfKnown(peer, name, signal)
-        if (name !== undefined) await peer.names.set(name, added.cid, { signal })
-        misnamed += added.misnamed
-        const document = { ...added, path, ...(name !== undefined && { name }) }
-        const named = name === undefined ? '' : `  named ${name}`
-        // Show the copies only if the command has waited for them; otherwise no holder has confirmed one yet.
-        const waited = pinOptions.wait !== undefined || flags.offload
-        const copies = waited && isPinned(added) ? `  ${copiesText(added)}` : ''
-        const text = `${added.cid}  ${oneLine(path)}  (${formatSize(added.size)})${copies}${named}`
-        // Scripts match piped CIDs to paths by position, so print a bare CID only while no earlier path has failed.
-        await output.result(document, text, follows ? added.cid : undefined)
-        if (added.note) output.say(added.note)
-        if (before !== null && before !== added.cid && isCid(before))
-          output.say(`${name} previously pointed to ${before}, ${fateOf(before, pinOptions.replaces)}`)
-        if (name !== undefined && !pin) output.say(contentAdvice.pinNamed(added.cid))
-        for (const what of leftOut(added, path)) output.say(what)
-      }
-      if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))
-    },
+    action: addPaths,
   })
+
+const addPaths: Action = async (context, paths, given) => {
+  const { output, signal } = context
+  const flags = given as unknown as AddFlags
+  const { pin, onlyHash, name, ...rest } = flags
+  if (name !== undefined) requireNamable(name, paths, flags)
+  const pinOptions = { ...keepOptions(given, output), ...replacesOf(given, paths.length) }
+
+  await using peer = await peerFor(context, flags)
+  const options: AddOptions = { pin, onlyHash, ...addOptionsOf(rest), ...pinOptions }
+  const add = (path: string, how: LongOptions) => {
+    const source = path === '-' ? process.stdin : resolve(path)
+    return peer.add(source, { ...options, ...how })
+  }
+  // Show the copies only if the command has waited for them; otherwise no holder has confirmed one yet.
+  const showsCopies = pinOptions.wait !== undefined || flags.offload
+
+  let misnamed = 0
+  for await (const { path, added, follows } of addEach(paths, add, { signal, onProgress: output.progress })) {
+    const before = name === undefined ? null : await valueIfKnown(peer, name, signal)
+    if (name !== undefined) await peer.names.set(name, added.cid, { signal })
+    misnamed += added.misnamed
+
+    const document = { ...added, path, ...(name !== undefined && { name }) }
+    const named = name === undefined ? '' : `  named ${name}`
+    const copies = showsCopies && isPinned(added) ? `  ${copiesText(added)}` : ''
+    const text = `${added.cid}  ${oneLine(path)}  (${formatSize(added.size)})${copies}${named}`
+    // Scripts match piped CIDs to paths by position, so print a bare CID only while no earlier path has failed.
+    await output.result(document, text, follows ? added.cid : undefined)
+
+    if (added.note) output.say(added.note)
+    if (before !== null && before !== added.cid && isCid(before))
+      output.say(`${name} previously pointed to ${before}, ${fateOf(before, pinOptions.replaces)}`)
+    if (name !== undefined && !pin) output.say(contentAdvice.pinNamed(added.cid))
+    for (const what of leftOut(added, path)) output.say(what)
+  }
+
+  if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))
+}
+
+function peerFor(context: Context, { pin, onlyHash, name }: AddFlags): Promise<Peer> {
+  const needsRunningPeer = (pin && !onlyHash) || name !== undefined
+  if (needsRunningPeer) return context.runningPeer()
+  return onlyHash ? context.readingPeer('add') : context.anyPeer('add')
+}
 
 function fateOf(cid: string, replaced: string | undefined): string {
   if (cid === replaced) return 'which this name no longer keeps from being replaced'

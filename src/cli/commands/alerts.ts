@@ -8,6 +8,7 @@ export const registerAlerts: Register = (parent) => {
   const alerts = parent
     .command('alerts')
     .description('send a test alert, or dismiss the alert about a lost off-site copy')
+
   define(alerts, {
     name: 'dismiss',
     args: '<id>',
@@ -19,6 +20,7 @@ export const registerAlerts: Register = (parent) => {
       await output.result(dismissed, `${dismissed.id}  is dismissed`)
     }),
   })
+
   define(alerts, {
     name: 'test',
     summary: 'send a test alert to alerts.url and the desktop, and request alerts.heartbeat',
@@ -27,6 +29,7 @@ export const registerAlerts: Register = (parent) => {
       await using peer = await context.anyPeer('alerts test')
       const tested = await peer.alerts.test({ signal: context.signal })
       await context.output.result(tested, tested.channels.map(line).join('\n'))
+
       const failed = tested.channels.filter(({ state }) => state === 'failed')
       if (failed.length > 0) throw new NodeError('ALERT_FAILED', failed.map(line).join('; '))
       if (!tested.channels.some(({ state }) => state === 'sent'))

@@ -14,6 +14,7 @@ import { count, define, type Register } from '../define.ts'
 const plannedPins = 100_000
 
 const defaultRuns: Record<string, string> = { repair: '1', folder: '1', mount: '3', work: '3' }
+const defaultSizes: Record<string, string> = { s3: '64MiB', mount: '2GB' }
 
 const examples = [
   'potluck bench',
@@ -67,38 +68,52 @@ export const registerBench: Register = (parent) =>
     ],
     examples,
     async action(context, names, flags) {
-      if (names[0] === 'growth') return await growth(context, flags)
-      const { output, signal } = context
-      const { document, lines } = await import('../../lab/bench/report.ts')
-      const benches = await benchesNamed(names)
-      countBuffersAsHeap()
-      const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
-      const sizes = {
-        sizeBytes: parseSize(text('size', names[0] === 's3' ? '64MiB' : names[0] === 'mount' ? '2GB' : '256MiB')),
-        files: count('files', text('files', names[0] === 'idle' ? '1000' : '10000')),
-        folders: count('folders', text('folders', '8')),
-        periodMs: parseTime(text('period', '2m')),
-        pins: count('pins', text('pins', '200')),
-        pinnedBytes: parseSize(text('pinned', '2GiB')),
-        budget: parseSize(text('budget', '20MB')),
-        plannedPins,
-        rows: (flags.rows as string | undefined)?.split(',').map((row) => row.trim()),
-      }
-      const directory = await makeDirectory(text('dir', tmpdir()))
-      try {
-        for (const [name, bench] of benches) {
-          const runs = count('runs', text('runs', defaultRuns[name] ?? (benches.length > 1 ? '3' : '5')))
-          const work = join(directory, name)
-          await mkdir(work)
-          const say = (sentence: string) => output.say(sentence)
-          const result = await bench({ ...sizes, directory: work, runs, signal, say })
-          await output.result(document(result), lines(result).join('\n'))
-        }
-      } finally {
-        await rm(directory, { recursive: true, force: true })
-      }
+      if (names[0] === 'growth') await growth(context, flags)
+      else await runBenches(context, names, flags)
     },
   })
+
+async function runBenches({ output, signal }: Context, names: string[], flags: Record<string, unknown>): Promise<void> {
+  const { document, lines } = await import('../../lab/bench/report.ts')
+  const benches = await benchesNamed(names)
+  countBuffersAsHeap()
+
+  const given = flags as Record<string, string | undefined>
+  const sizes = sizesOf(names[0] ?? '', given)
+  const usualRuns = benches.length > 1 ? '3' : '5'
+  const say = (sentence: string) => output.say(sentence)
+
+  const directory = await makeDirectory(given.dir ?? tmpdir())
+  try {
+    for (const [name, bench] of benches) {
+      const runs = count('runs', given.runs ?? defaultRuns[name] ?? usualRuns)
+      const work = join(directory, name)
+      await mkdir(work)
+
+      const result = await bench({ ...sizes, directory: work, runs, signal, say })
+      await output.result(document(result), lines(result).join('\n'))
+    }
+  } finally {
+    await rm(directory, { recursive: true, force: true })
+  }
+}
+
+/** The sizes that the flags give, with the defaults of the benchmark `name`. */
+function sizesOf(name: string, given: Record<string, string | undefined>) {
+  const defaultFiles = name === 'idle' ? '1000' : '10000'
+
+  return {
+    sizeBytes: parseSize(given.size ?? defaultSizes[name] ?? '256MiB'),
+    files: count('files', given.files ?? defaultFiles),
+    folders: count('folders', given.folders ?? '8'),
+    periodMs: parseTime(given.period ?? '2m'),
+    pins: count('pins', given.pins ?? '200'),
+    pinnedBytes: parseSize(given.pinned ?? '2GiB'),
+    budget: parseSize(given.budget ?? '20MB'),
+    plannedPins,
+    rows: given.rows?.split(',').map((row) => row.trim()),
+  }
+}
 
 function makeDirectory(parent: string): Promise<string> {
   return mkdtemp(join(resolve(parent), 'potluck-bench-')).catch((error: unknown) => {
@@ -108,6 +123,7 @@ function makeDirectory(parent: string): Promise<string> {
 
 async function growth({ output, signal }: Context, flags: Record<string, unknown>): Promise<void> {
   const { benchGrowth, growthLines } = await import('../../lab/bench/growth/growth.ts')
+
   const defaults = flags.million ? { files: '1000000', size: '100MB', rows: 'start', scales: '100' } : {}
   const given = { ...defaults, ...flags } as Record<string, string | undefined>
   const options = {
@@ -119,6 +135,7 @@ async function growth({ output, signal }: Context, flags: Record<string, unknown
     rows: given.rows?.split(',').map((row) => row.trim()),
     scales: given.scales?.split(',').map((scale) => count('scales', scale)),
   }
+
   const directory = await makeDirectory(given.dir ?? tmpdir())
   try {
     const result = await benchGrowth({ ...options, directory, signal, say: (sentence) => output.say(sentence) })
@@ -145,8 +162,10 @@ async function benchesNamed([name]: string[]) {
   const { benchRest } = await import('../../lab/bench/rest.ts')
   const { benchS3 } = await import('../../lab/bench/s3.ts')
   const { benchWork } = await import('../../lab/bench/work.ts')
+
   const defaultSet = { compare: benchCompare, add: benchAdd, line: benchLine, rest: benchRest }
   if (name === undefined) return Object.entries(defaultSet)
+
   const all = {
     ...defaultSet,
     fetch: benchFetch,
@@ -164,6 +183,7 @@ async function benchesNamed([name]: string[]) {
   }
   const found = Object.entries(all).filter(([each]) => each === name)
   if (found.length > 0) return found
+
   const known = [...Object.keys(all), 'growth'].join(', ')
   throw new NodeError('REQUEST_INVALID', `there is no benchmark '${name}'; there are ${known}`)
 }

@@ -23,12 +23,14 @@ export const registerCar: Register = (parent) => {
     async action(context, [ref = ''], flags) {
       const path = (flags.output as string | undefined) ?? `${lastName(ref)}.car`
       const target = await targetAt(path)
+
       await using peer = await context.readingPeer('export')
       const { cid, size } = await writeCar(context, peer, ref, { path, target })
       if (target !== 'stdout')
         await context.output.result({ cid, path: resolve(path), size }, `${path}  ${formatSize(size)}`)
     },
   })
+
   define(parent, {
     name: 'import',
     args: '<file...>',
@@ -74,8 +76,10 @@ async function writeCar(
       yield bytes
     }
   }
+
   if (target === 'place') await writeWhole({ random: systemRandom }, path, measured())
   else await writeToStream(output, { path, target }, measured())
+
   // The REF may be a name, so read the root CID from the CAR's header.
   const [root] = await carRoots(Readable.from([beginning]))
   return { cid: String(root), size }

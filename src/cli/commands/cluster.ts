@@ -34,6 +34,7 @@ export const registerCluster: Register = (parent) => {
       }
     }),
   })
+
   define(parent, {
     name: 'connect',
     args: '<address>',
@@ -44,6 +45,7 @@ export const registerCluster: Register = (parent) => {
       await output.result(connected, `connected to ${connected.peerId}`)
     }),
   })
+
   registerInvite(parent)
   registerJoin(parent)
   registerRotate(parent)
@@ -86,21 +88,39 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
   const zone = flags.zone as string | undefined
   const { friend, convert, rendezvous } = flags as InviteOptions
   const folders = foldersFlag(flags.folders as string[] | undefined)
+
   if ((friend ?? convert ?? rendezvous) !== undefined)
     return await inviteFriend({ peer, output, signal }, { friend, convert, rendezvous, hub, zone, folders, ...terms })
-  const offered = folders || hub || role === 'storage' ? [] : await grantable({ peer, output, signal })
+
+  const asksForFolders = !folders && !hub && role !== 'storage'
+  const offered = asksForFolders ? await grantable({ peer, output, signal }) : []
   if (offered.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
   const chosen = await choosePrivate(offered, 'the new machine', signal)
-  const invited = await peer.invite({ signal, hub, zone, ...terms, folders: chosen.length > 0 ? chosen : folders })
+
+  const granted = chosen.length > 0 ? chosen : folders
+  const invited = await peer.invite({ signal, hub, zone, ...terms, folders: granted })
+
   // A running peer of an older version ignores these options, and returns an unrestricted invite with the secret.
-  if (!invited.role && [folders, ...Object.values(terms)].some((term) => term !== undefined))
+  const isRestricted = [folders, ...Object.values(terms)].some((term) => term !== undefined)
+  if (isRestricted && !invited.role)
     throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
   if (zone !== undefined && invited.zone === undefined)
     throw new NodeError(
       'PEER_OUTDATED',
       'the running peer cannot put a zone in an invite; restart it with this release',
     )
+
   await output.result(invited, invited.line)
+  sayInviteNotes(output, invited, { hub, role, zone, once: terms.once, wereFoldersOffered: offered.length > 0 })
+}
+
+function sayInviteNotes(
+  output: OnPeer['output'],
+  invited: Invited,
+  asked: Pick<InviteOptions, 'hub' | 'role' | 'zone' | 'once'> & { wereFoldersOffered: boolean },
+): void {
+  const { hub, role, zone, once } = asked
+
   if (invited.rotated) sayRotated(output, invited.rotated)
   if (invited.warning) output.say(`warning: ${invited.warning}`)
   if (invited.note) output.say(invited.note)
@@ -108,18 +128,18 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
     output.say(
       `to connect without an open port, run '${commands.configRendezvous('public')}' on each machine here, and invite again. Then ${invited.disclosure}`,
     )
+
   if (role === 'storage' && zone === undefined)
     output.say(
       "the new machine's copies count as off-site only in a zone of its own: add '--zone NAME' if it is in another house",
     )
-  if (invited.grants || offered.length > 0) output.say(grantsText(invited))
+  if (invited.grants || asked.wereFoldersOffered) output.say(grantsText(invited))
   if (!hub && role !== 'storage') output.say(ticketAdvice.insteadOfInvite)
-  const warning = hub
-    ? 'the invite lets a machine connect and relay'
-    : warningOf(invited.role, terms.once ?? invited.grants !== undefined)
-  output.say(
-    `run ${hub ? '' : `'${commands.setupWithInvite()}' or `}'${commands.join('INVITE')}' on the other machine; ${warning}`,
-  )
+
+  const admitsOne = once ?? invited.grants !== undefined
+  const warning = hub ? 'the invite lets a machine connect and relay' : warningOf(invited.role, admitsOne)
+  const orSetup = hub ? '' : `'${commands.setupWithInvite()}' or `
+  output.say(`run ${orSetup}'${commands.join('INVITE')}' on the other machine; ${warning}`)
 }
 
 function foldersFlag(values: readonly string[] | undefined): InviteOptions['folders'] {
@@ -132,20 +152,23 @@ function foldersFlag(values: readonly string[] | undefined): InviteOptions['fold
  * cannot be listed, as on a hub.
  */
 async function grantable({ peer, output, signal }: OnPeer): Promise<ListedFolder[]> {
-  const all = await Array.fromAsync(
-    untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap))),
-  ).catch(() => [])
+  const listing = untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap)))
+  const all = await Array.fromAsync(listing).catch(() => [])
+
   return all.filter((folder) => folder.private && !folder.readOnly)
 }
 
 async function warnOfRoles({ peer, output, signal }: OnPeer): Promise<void> {
-  if ((await Array.fromAsync(peer.members({ signal }))).some(({ role }) => role)) return
+  const members = await Array.fromAsync(peer.members({ signal }))
+  if (members.some(({ role }) => role)) return
+
   output.warn('an invite that grants a folder turns roles on permanently, which invalidates earlier invites')
 }
 
 function grantsText({ grants, expires }: Invited): string {
   if (!grants)
     return `the invite grants no private folder; for another laptop of yours, use '${commands.inviteAllFolders()}'`
+
   const what =
     grants.length > 0
       ? `access to ${grants.join(', ')}`
@@ -155,6 +178,7 @@ function grantsText({ grants, expires }: Invited): string {
 
 function warningOf(role: Role | undefined, once: boolean | undefined): string {
   if (!role) return 'keep the invite secret: it gives access to the whole cluster'
+
   const whom = once ? 'one machine' : 'any number of machines'
   return `keep the invite secret: it admits ${whom} as ${role}, and works only while this machine is running`
 }
@@ -168,14 +192,17 @@ const registerRotate: Register = (parent) =>
     action: onPeer(async ({ peer, output, signal }, _args, { exclude = [] }) => {
       const excluded = exclude as string[]
       const rotated = await peer.rotate({ exclude: excluded, signal })
+
       const reached = rotated.reached.length
       const having = reached === 1 ? '1 other member has it' : `${reached} other members have it`
       await output.result(rotated, `the cluster has a new secret; ${having}`)
-      const members =
-        rotated.missed.length > 0 && excluded.length > 0 ? await Array.fromAsync(peer.members({ signal })) : undefined
+
+      const needsRoles = rotated.missed.length > 0 && excluded.length > 0
+      const members = needsRoles ? await Array.fromAsync(peer.members({ signal })) : undefined
       const roleOf = (id: string): string | undefined => members?.find(({ peerId }) => peerId === id)?.role
       for (const [role, missed] of Map.groupBy(rotated.missed, roleOf))
         output.say(missedHint(missed, members && inviteFor(role)))
+
       if (excluded.length === 0)
         output.say(
           `members can still connect with the old secret for 7 days; '${commands.rotateExclude('MACHINE')}' excludes a machine immediately`,
@@ -193,12 +220,16 @@ function affectedLines({ folders = [], kits = [] }: Rotated): string[] {
   const ofFolders = folders.map(({ id, name = id, recoveryKeys, readers }) => {
     if (readers.length === 0)
       return `the private folder ${name} has no reader left, and opens only with a recovery key or a kit`
-    const keys = `; the recovery key printed on ${recoveryKeys.join(', ')} does not open later changes, so run '${commands.kitCreate()}' or '${commands.folderKey()}' on ${readers.join(' or ')}`
-    return `the private folder ${name} gets a new key with its next change${recoveryKeys.length > 0 ? keys : ''}`
+
+    const rekeyed = `the private folder ${name} gets a new key with its next change`
+    if (recoveryKeys.length === 0) return rekeyed
+    return `${rekeyed}; the recovery key printed on ${recoveryKeys.join(', ')} does not open later changes, so run '${commands.kitCreate()}' or '${commands.folderKey()}' on ${readers.join(' or ')}`
   })
+
   const ofKits = kits.map(
     (id) =>
       `the recovery kit ${id} gets no new keys: if you have it and nobody else does, run '${commands.kitConfirm(id)}' on a remaining reader, and otherwise '${commands.kitRevoke(id)}'`,
   )
+
   return [...ofFolders, ...ofKits]
 }

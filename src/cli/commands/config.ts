@@ -25,12 +25,12 @@ export const registerConfig: Register = (parent) =>
       const { output } = context
       // If no peer is running, only the log reports a clash with the zones of the stored members.
       const log = key === 'zone' ? { ...silentLog, warn: (text: string) => output.say(`warning: ${text}`) } : undefined
-      await using peer = await (value === undefined
-        ? context.readingPeer('config')
-        : context.anyPeer('config', { log }))
+      const opening = value === undefined ? context.readingPeer('config') : context.anyPeer('config', { log })
+      await using peer = await opening
+
       const settings = await peer.config(key, value)
-      const lines = Object.entries(settings).map(([name, now]) => {
-        const shown = showSetting(name as ConfigKey, now)
+      const lines = Object.entries(settings).map(([name, current]) => {
+        const shown = showSetting(name as ConfigKey, current)
         return `${name.padEnd(10)} ${shown}\n${' '.repeat(11)}${configKeys[name as ConfigKey].explain}`
       })
       await output.result(settings, lines.join('\n'))
@@ -43,17 +43,14 @@ export const registerConfig: Register = (parent) =>
       if (warning) output.say(`warning: ${warning}`)
       if (overrides.length > 0) return
 
-      const isAtOnce = configKeys[key as ConfigKey].atOnce
-      const condition =
-        key === 'presence' ? `, if every member runs 0.3.0 or later; '${commands.doctor()}' checks that` : ''
-      output.say(
-        isAtOnce
-          ? `the setting applies from now on${condition}`
-          : await context.adaptAdvice(
-              `the setting applies after the next '${commands.start()}'; a running peer keeps the old value`,
-              'restart',
-            ),
-      )
+      if (configKeys[key as ConfigKey].atOnce) {
+        const condition =
+          key === 'presence' ? `, if every member runs 0.3.0 or later; '${commands.doctor()}' checks that` : ''
+        output.say(`the setting applies from now on${condition}`)
+      } else {
+        const advice = `the setting applies after the next '${commands.start()}'; a running peer keeps the old value`
+        output.say(await context.adaptAdvice(advice, 'restart'))
+      }
       if (key === 'copies') output.say(contentAdvice.changeExistingPins)
     },
   })

@@ -6,6 +6,7 @@ import { sourceAt } from '../source.ts'
 
 export const registerDag: Register = (parent) => {
   const dag = parent.command('dag').description('store and read DAG nodes, which link to other content')
+
   define(dag, {
     name: 'put',
     args: '[file]',
@@ -29,11 +30,14 @@ export const registerDag: Register = (parent) => {
         ...maxSizeOf(flags),
         ...(flags.pin === false && { pin: false }),
       }
-      const stored = await peer.dag.put(await sourceAt(file), { ...options, signal, onProgress: output.progress })
+
+      const source = await sourceAt(file)
+      const stored = await peer.dag.put(source, { ...options, signal, onProgress: output.progress })
       await output.result(stored, stored.cid)
       if (stored.note) output.say(stored.note)
     }),
   })
+
   define(dag, {
     name: 'get',
     args: '<ref>',

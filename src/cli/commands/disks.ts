@@ -10,6 +10,7 @@ import { define, onAnyPeer, onReadingPeer, type Register } from '../define.ts'
 
 export const registerDisks: Register = (parent) => {
   const disk = parent.command('disk').description('choose the disks on which this machine stores blocks')
+
   define(disk, {
     name: 'add',
     args: '<path>',
@@ -25,15 +26,17 @@ export const registerDisks: Register = (parent) => {
       for (const note of await notesOn(added, peer, signal)) output.say(note)
     }),
   })
+
   define(disk, {
     name: 'ls',
     summary: 'list the home directory and the added disks, with their states and their space',
     examples: ['potluck disk ls', 'potluck --json disk ls'],
     action: onReadingPeer('disk ls', async ({ peer, isHomeMissing, output, signal }) => {
       if (isHomeMissing) return
-      for await (const one of peer.disks.list({ signal })) await output.result(one, lineOf(one))
+      for await (const info of peer.disks.list({ signal })) await output.result(info, lineOf(info))
     }),
   })
+
   define(disk, {
     name: 'remove',
     args: '<path>',
@@ -42,9 +45,11 @@ export const registerDisks: Register = (parent) => {
     examples: ['potluck disk remove /mnt/old', 'potluck disk remove /mnt/dead --lost'],
     action: onReadingPeer('disk remove', async ({ peer, isHomeMissing, output, signal }, [path = ''], flags) => {
       if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store yet, so there is no disk to remove')
+
       const how = { lost: flags.lost === true, signal, onProgress: output.progress }
       const removed = await peer.disks.remove(localPath(path), how)
       await output.result(removed, `${removed.path}  is removed; ${formatSize(removed.moved)} moved`)
+
       if (removed.lost > 0)
         output.say(
           `${formatSize(removed.lost)} could not be read; a running peer fetches what other machines have, and '${commands.status()}' names what is lost`,
@@ -62,24 +67,34 @@ function localPath(given: string): string {
 function lineOf({ path, state, why, home, inUse, removing, size, used, free }: DiskInfo): string {
   const limit = size === null ? '' : ` of at most ${formatSize(size)}`
   const space = state === 'missing' || state === 'failed' ? '' : `, ${formatSize(free)} free`
-  const notes = [
-    home && 'the home',
-    removing ? 'being removed' : !inUse && 'keeps only the catalog and earlier blocks',
-    why,
-  ]
-  const note = notes.filter(Boolean).join('; ')
-  return `${path}  ${state}  ${formatSize(used)}${limit} used${space}${note && `  (${note})`}`
+
+  const notes: string[] = []
+  if (home) notes.push('the home')
+  if (removing) notes.push('being removed')
+  else if (!inUse) notes.push('keeps only the catalog and earlier blocks')
+  if (why) notes.push(why)
+
+  const note = notes.length > 0 ? `  (${notes.join('; ')})` : ''
+  return `${path}  ${state}  ${formatSize(used)}${limit} used${space}${note}`
 }
 
 async function notesOn(added: DiskInfo & { known: boolean }, peer: Peer, signal: AbortSignal): Promise<string[]> {
   const [home, ...others] = await Array.fromAsync(peer.disks.list({ signal }))
   const capacity = Number((await peer.config('capacity')).capacity)
   const isFirst = !added.known && !home!.inUse && others.length === 1
-  return [
-    isFirst &&
+
+  const notes: string[] = []
+  if (isFirst)
+    notes.push(
       `new blocks no longer go to potluck's home directory; existing blocks stay there until '${commands.diskRemove(home!.path)}' moves them`,
-    added.sharesWith.length > 0 &&
+    )
+  if (added.sharesWith.length > 0)
+    notes.push(
       `this directory is on the same file system as ${added.sharesWith.join(', ')}: they share their free space, and fail together`,
+    )
+  notes.push(
     `this machine offers ${formatSize(capacity)} to the cluster; '${commands.configCapacity('SIZE')}' changes that`,
-  ].filter((note) => note !== false)
+  )
+
+  return notes
 }

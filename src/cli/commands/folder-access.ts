@@ -17,11 +17,13 @@ export const keyAdvice = (name: string): string =>
 
 export function readerLines({ name, readers }: Pick<FolderInfo, 'name' | 'readers'>): string[] {
   if (!readers) return []
+
   const names = readers.map(({ peerId, access }) => (access === 'read' ? `${peerId} (read-only)` : peerId))
-  const warning = readers.some(({ recoveryKey }) => recoveryKey)
-    ? []
-    : [`  the folder has no recovery key: on a machine that can read it, ${keyAdvice(name)}`]
-  return [`  private, read by ${names.join(', ') || 'no machine'}`, ...warning]
+  const lines = [`  private, read by ${names.join(', ') || 'no machine'}`]
+  if (!readers.some(({ recoveryKey }) => recoveryKey))
+    lines.push(`  the folder has no recovery key: on a machine that can read it, ${keyAdvice(name)}`)
+
+  return lines
 }
 
 export const registerFolderAccess: Register = (folder) => {
@@ -33,13 +35,12 @@ export const registerFolderAccess: Register = (folder) => {
     examples: ['potluck folder grant photos laptop', 'potluck folder grant photos tv --read-only'],
     action: onPeer(async ({ peer, output, signal }, [name = '', machine = ''], flags) => {
       const granted = await peer.folders.grant(name, machine, { readOnly: flags.readOnly === true, signal })
-      await output.result(
-        granted,
-        `${granted.peerId} can ${flags.readOnly ? 'read' : 'read and write'} ${granted.name}`,
-      )
+      const access = flags.readOnly ? 'read' : 'read and write'
+      await output.result(granted, `${granted.peerId} can ${access} ${granted.name}`)
       output.say(`on that machine: ${commands.folderOpen(granted.name)}`)
     }),
   })
+
   define(folder, {
     name: 'revoke',
     args: '<name> <machine>',
@@ -48,6 +49,7 @@ export const registerFolderAccess: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', machine = '']) => {
       const revoked = await peer.folders.revoke(name, machine, { signal })
       await output.result(revoked, `${revoked.peerId} has no access to ${revoked.name}`)
+
       if (revoked.changed)
         output.say(
           `that machine keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('${commands.kitLs()}')`,
@@ -56,6 +58,7 @@ export const registerFolderAccess: Register = (folder) => {
         output.say(`on a machine that can read the folder, ${keyAdvice(revoked.name)}`)
     }),
   })
+
   define(folder, {
     name: 'key',
     args: '<name>',
@@ -69,6 +72,7 @@ export const registerFolderAccess: Register = (folder) => {
       )
     }),
   })
+
   registerRecover(folder)
 }
 
@@ -87,6 +91,7 @@ const registerRecover: Register = (folder) =>
       const { from, name } = flags as { from?: string; name?: string }
       if (from === undefined)
         throw new NodeError('REQUEST_INVALID', 'give the address of a machine that stores the folder: --from ADDRESS')
+
       const atMs = flags.at === undefined ? undefined : pastFlag(output, '--at', String(flags.at))
       const got = await peer.folders.recover(key, resolve(path), {
         atMs,
@@ -95,20 +100,26 @@ const registerRecover: Register = (folder) =>
         signal,
         onProgress: output.progress,
       })
+
       const changed = got.changed ? `, last changed ${got.changed.slice(0, 16).replace('T', ' ')} UTC` : ''
       await output.result(
         got,
         `${got.name}  ${got.path}  ${counted(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
       )
+
       output.say(
         `the recovered folder is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`,
       )
       for (const text of leftOutTexts(got)) output.say(oneLine(text))
+
       const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see '${commands.folderStatus()}'`
       const lost = lossReasons({ ...got, unwritten: undefined })
-      if (got.unwritten !== undefined && lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
-      if (got.unwritten !== undefined) output.say(`warning: ${unwritten}`)
+      if (got.unwritten !== undefined) {
+        if (lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
+        output.say(`warning: ${unwritten}`)
+      }
       if (lost.length === 0) return
+
       const altered = got.altered > 0 ? ` (${counted(got.altered, 'block')} arrived altered)` : ''
       throw new NodeError(
         'FILE_MISSING',

@@ -23,6 +23,7 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
       await output.result(info, statusText(info))
     }),
   })
+
   define(folder, {
     name: 'accept',
     args: '<name> [path...]',
@@ -33,6 +34,7 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
       await output.result(accepted, `${accepted.name}  ${counted(accepted.files, 'held file')} accepted`)
     }),
   })
+
   define(folder, {
     name: 'revert',
     args: '<name> [path...]',
@@ -42,6 +44,7 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
     action: onPeer(async ({ peer, output, signal }, [name = '', ...paths]) => {
       const reverted = await peer.folders.revert(name, { ...(paths.length > 0 && { paths }), signal })
       await output.result(reverted, `${reverted.name}  ${counted(reverted.files, 'local change')} reverted`)
+
       for (const directory of reverted.savedIn) output.say(`the local files are kept in ${directory}`)
       for (const { path, why } of reverted.skipped.slice(0, linesMost))
         output.say(oneLine(`not reverted: ${path}: ${why}`))
@@ -57,18 +60,20 @@ export function checkLines(
   name: string,
   { warnings = [], localChanges = [], held, fileSystems = [], lastScan, lastRehash }: Checks,
 ): string[] {
-  const lines = [
-    ...(lastScan
-      ? [
-          `last full scan: ${shownTime(Date.parse(lastScan))}; last rehash: ${lastRehash ? shownTime(Date.parse(lastRehash)) : 'not yet'}`,
-        ]
-      : []),
+  const lines: string[] = []
+  if (lastScan) {
+    const rehash = lastRehash ? shownTime(Date.parse(lastRehash)) : 'not yet'
+    lines.push(`last full scan: ${shownTime(Date.parse(lastScan))}; last rehash: ${rehash}`)
+  }
+
+  lines.push(
     ...fileSystems.flatMap(limitLine),
     ...heldLines(held),
     ...first(warnings.map(({ path, why }) => `warning: ${path}: ${why}`)),
     ...first(localChanges.map(({ path, change }) => `${change} locally: ${path}`)),
-    ...(localChanges.length > 0 ? [`to undo local changes: ${commands.folderRevert(name)}`] : []),
-  ]
+  )
+  if (localChanges.length > 0) lines.push(`to undo local changes: ${commands.folderRevert(name)}`)
+
   return lines.map((line) => `  ${line}`)
 }
 
@@ -80,6 +85,7 @@ export function sayExisting(
 ): void {
   if (conflictCopies)
     output.say(`${counted(conflictCopies, 'file')} differed from the folder; each is kept as a conflict copy`)
+
   for (const line of heldLines(held)) output.say(oneLine(line))
   if (held)
     output.say(
@@ -101,9 +107,10 @@ function limitLine({ path, probed, modes, symlinks, foldsCase }: NonNullable<Che
     !symlinks && 'symbolic links',
     foldsCase && 'names that differ only in case',
   ].filter(Boolean)
-  return probed && lacks.length > 0
-    ? [`${path === '' ? 'this disk' : `the disk at ${path}`} cannot store: ${lacks.join(', ')}`]
-    : []
+  if (!probed || lacks.length === 0) return []
+
+  const disk = path === '' ? 'this disk' : `the disk at ${path}`
+  return [`${disk} cannot store: ${lacks.join(', ')}`]
 }
 
 function first(lines: string[]): string[] {

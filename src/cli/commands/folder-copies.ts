@@ -15,44 +15,52 @@ const deselectingText = {
 type Kept = Pick<FolderInfo, 'replication' | 'only' | 'lean' | 'referenced' | 'deselecting' | 'history' | 'shortage'>
 
 export function copyLines({ replication, only, lean, referenced, deselecting, history, shortage }: Kept): string[] {
-  const lines = [
-    ...(shortage ? [`${shortage.why}; ${shortage.mend}`] : []),
-    ...(history?.largest ?? []).map(
-      ({ path, size, versions }) => `history: ${path}  ${formatSize(size)} in ${counted(versions, 'version')}`,
-    ),
-    ...(replication ? replicationLines(replication) : []),
-    ...(lean || referenced
-      ? [`${lean ? 'lean: ' : ''}${formatSize(referenced ?? 0)} referenced in the files here, not counted as a copy`]
-      : []),
-    ...(only ? [`selected: ${only.slice(0, pathsMost).join(', ')}${more(only.length - pathsMost)}`] : []),
-    ...(deselecting
-      ? [
-          `deselected: ${counted(deselecting.files, 'file')}, ${formatSize(deselecting.bytes)}; ${deselectingText[deselecting.waitingFor]}`,
-        ]
-      : []),
-  ]
+  const lines: string[] = []
+  if (shortage) lines.push(`${shortage.why}; ${shortage.mend}`)
+  for (const { path, size, versions } of history?.largest ?? [])
+    lines.push(`history: ${path}  ${formatSize(size)} in ${counted(versions, 'version')}`)
+  if (replication) lines.push(...replicationLines(replication))
+
+  if (lean || referenced) {
+    const prefix = lean ? 'lean: ' : ''
+    lines.push(`${prefix}${formatSize(referenced ?? 0)} referenced in the files here, not counted as a copy`)
+  }
+
+  if (only) lines.push(`selected: ${only.slice(0, pathsMost).join(', ')}${more(only.length - pathsMost)}`)
+  if (deselecting) {
+    const { files, bytes, waitingFor } = deselecting
+    lines.push(`deselected: ${counted(files, 'file')}, ${formatSize(bytes)}; ${deselectingText[waitingFor]}`)
+  }
+
   return lines.map((line) => `  ${line}`)
 }
 
 function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, lost }: Replication): string[] {
   if (state === 'safe' && groups === 0 && copies === 0) return []
+
   const reason = why ? `: ${why}` : ''
   if (state === 'unknown') return [`copies: unknown${reason}`]
+
+  const proven = copies > wanted ? copies : `${copies} of ${wanted}`
   const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are offline` : ''
   const limit = copiesWithAway < wanted ? '; no other member can store one' : ''
-  const lines = [
-    `copies: ${copies > wanted ? copies : `${copies} of ${wanted}`} proven${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
-  ]
-  if (!lost || lost.files + lost.versions === 0) return lines
-  const paths = lost.paths.slice(0, pathsMost)
-  const word = lost.away.length > 0 ? 'unavailable' : 'lost'
+  const remark = state === 'safe' && !why ? limit : `; ${state}${reason}`
+
+  return [`copies: ${proven} proven${away}${remark}`, ...lostLines(lost)]
+}
+
+function lostLines(lost: Replication['lost']): string[] {
+  if (!lost || lost.files + lost.versions === 0) return []
+
   const hope = lost.away.length > 0 ? `; ${counted(lost.away.length, 'offline machine')} may still have them` : ''
-  return [
-    ...lines,
-    `unreadable: ${counted(lost.files, 'file')} and ${counted(lost.versions, 'earlier version')}${hope}`,
-    ...paths.map((path) => `${word}: ${path}`),
-    ...(lost.files > paths.length ? [`${word}:${more(lost.files - paths.length)}`] : []),
-  ]
+  const lines = [`unreadable: ${counted(lost.files, 'file')} and ${counted(lost.versions, 'earlier version')}${hope}`]
+
+  const word = lost.away.length > 0 ? 'unavailable' : 'lost'
+  const paths = lost.paths.slice(0, pathsMost)
+  for (const path of paths) lines.push(`${word}: ${path}`)
+  if (lost.files > paths.length) lines.push(`${word}:${more(lost.files - paths.length)}`)
+
+  return lines
 }
 
 function more(number: number): string {

@@ -39,23 +39,29 @@ export const registerFolderFiles: Register = (folder) => {
           'REQUEST_INVALID',
           'a file read from stdin needs a name: add its path in the folder as the last argument',
         )
+
       const wait = flags.wait === undefined ? undefined : Number(flags.wait)
       if (wait !== undefined && !/^[1-9]\d*$/.test(String(flags.wait)))
         throw new NodeError('REQUEST_INVALID', `--wait must be a whole number, 1 or more, and not '${flags.wait}'`)
+
       if (flags.resume) {
         if (wait !== undefined) throw new NodeError('REQUEST_INVALID', '--wait cannot be used with --resume')
+
         const options = { replace: Boolean(flags.replace), signal, onProgress: output.progress }
         const put = await uploadFile(peer.folders, { name, file, source }, options)
         const text = `${oneLine(`${name}/${put.file}`)}  ${formatSize(put.size)}  ${outcomes[put.outcome]}`
         return await output.result(put, `${text}, ${formatSize(put.sent)} sent`)
       }
+
       const content = await sourceAt(source)
       const put = await peer.folders.put(name, file, content, { wait, signal, onProgress: output.progress })
       const copies = put.copies === undefined ? '' : `  ${counted(put.copies, 'copy', 'copies')}`
       await output.result(put, `${put.name}/${put.file}  ${formatSize(put.size)}${copies}`)
     }),
   })
+
   registerPaths(folder)
+
   define(folder, {
     name: 'settle',
     args: '<name> <copy>',
@@ -68,8 +74,9 @@ export const registerFolderFiles: Register = (folder) => {
     ],
     examples: ["potluck folder settle notes 'todo (conflict of ben, 2026-12-24 18.05.11).txt' --keep copy"],
     action: onPeer(async ({ peer, output, signal }, [name = '', copy = ''], flags) => {
-      const keep = kept.find((one) => one === (flags.keep ?? 'both'))
+      const keep = kept.find((choice) => choice === (flags.keep ?? 'both'))
       if (!keep) throw new NodeError('REQUEST_INVALID', `--keep must be one of ${kept.join(', ')}, not '${flags.keep}'`)
+
       const settled = await peer.folders.settle(name, copy, keep, { signal })
       await output.result(settled, `kept as ${settled.file}`)
     }),
@@ -83,12 +90,16 @@ const registerPaths: Register = (folder) => {
     summary: 'delete files or directories from a folder on all machines; they can be restored',
     examples: ['potluck folder delete photos 2026/blurred.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...files]) => {
-      if (files.length > 1)
-        return await report(output, name, await peer.folders.deleteMany(name, files, { signal }), 'deleted')
+      if (files.length > 1) {
+        const batch = await peer.folders.deleteMany(name, files, { signal })
+        return await report(output, name, batch, 'deleted')
+      }
+
       const deleted = await peer.folders.delete(name, files[0]!, { signal })
       await output.result(deleted, `${deleted.file}  ${counted(deleted.files, 'file')} deleted`)
     }),
   })
+
   define(folder, {
     name: 'undelete',
     args: '<name> <file...>',
@@ -97,13 +108,15 @@ const registerPaths: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', ...files]) => {
       const { done, failed, remaining } = await peer.folders.undelete(name, files, { signal })
       for (const file of done) {
-        const left = remaining.find((one) => one.file === file)?.files ?? 0
+        const left = remaining.find((entry) => entry.file === file)?.files ?? 0
         const note = left > 0 ? `; ${counted(left, 'file')} deleted earlier not restored: ${restoreHint}` : ''
         await output.result({ name, file, remaining: left }, `${oneLine(file)}  restored${note}`)
       }
+
       reportFailures(output, failed)
     }),
   })
+
   define(folder, {
     name: 'mv',
     args: '<name> <path...>',
@@ -114,13 +127,17 @@ const registerPaths: Register = (folder) => {
       'potluck folder mv photos 2024 2025 --into archive',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...paths], { into }) => {
-      if (into !== undefined)
-        return await report(output, name, await peer.folders.moveMany(name, paths, String(into), { signal }), 'moved')
+      if (into !== undefined) {
+        const batch = await peer.folders.moveMany(name, paths, String(into), { signal })
+        return await report(output, name, batch, 'moved')
+      }
+
       if (paths.length !== 2) throw new NodeError('REQUEST_INVALID', 'give the old and the new path, or use --into')
       const moved = await peer.folders.move(name, paths[0]!, paths[1]!, { signal })
       await output.result(moved, `${oneLine(moved.to)}  ${counted(moved.files, 'file')} moved`)
     }),
   })
+
   define(folder, {
     name: 'mkdir',
     args: '<name> <directory>',

@@ -16,12 +16,10 @@ export const registerFolderLocal: Register = (folder) => {
     ],
     examples: ['potluck folder select photos 2026 favorites', 'potluck folder select photos --all'],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...subpaths], flags) => {
-      if (flags.all && subpaths.length > 0) throw new NodeError('REQUEST_INVALID', 'give either paths or --all')
-      if (flags.none && (flags.all || subpaths.length > 0))
-        throw new NodeError('REQUEST_INVALID', '--none cannot be combined with paths or --all')
-      const only = flags.none ? [] : flags.all ? ['.'] : subpaths.length > 0 ? subpaths : undefined
+      const only = selectionOf(subpaths, flags)
       const selected = await peer.folders.select(name, { only, signal })
       await output.result(selected, selected.only?.map(oneLine).join('\n') ?? '.')
+
       if (!selected.only) output.say('the whole folder is selected')
       else if (selected.only.length === 0) output.say('nothing is selected; files are fetched as they are read')
       else if (only)
@@ -31,6 +29,7 @@ export const registerFolderLocal: Register = (folder) => {
       warnMissing(output, selected.missing)
     }),
   })
+
   define(folder, {
     name: 'pause',
     args: '<name>',
@@ -41,6 +40,7 @@ export const registerFolderLocal: Register = (folder) => {
       await output.result(paused, `${paused.name}  paused`)
     }),
   })
+
   define(folder, {
     name: 'resume',
     args: '<name>',
@@ -51,6 +51,18 @@ export const registerFolderLocal: Register = (folder) => {
       await output.result(resumed, `${resumed.name}  resumed`)
     }),
   })
+}
+
+/** The paths to select, or undefined if the selection is only to be shown. Throws REQUEST_INVALID. */
+function selectionOf(subpaths: string[], flags: Record<string, unknown>): string[] | undefined {
+  const hasPaths = subpaths.length > 0
+  if (flags.all && hasPaths) throw new NodeError('REQUEST_INVALID', 'give either paths or --all')
+  if (flags.none && (flags.all || hasPaths))
+    throw new NodeError('REQUEST_INVALID', '--none cannot be combined with paths or --all')
+
+  if (flags.none) return []
+  if (flags.all) return ['.']
+  return hasPaths ? subpaths : undefined
 }
 
 export function warnMissing(output: Output, missing: readonly string[] = []): void {

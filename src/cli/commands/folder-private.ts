@@ -16,15 +16,17 @@ function affectedLine({ kind, name, peerId }: Affected): string {
   if (kind === 'publication') return `  what was published from it stays public until '${commands.unpublish(name)}'`
   if (kind === 'link')
     return `  the link to ${JSON.stringify(name)} on ${peerId} continues to show its content to anybody who has the URL, later files included`
-  return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for this folder`
+
+  const where = peerId ? ` on ${peerId}` : ''
+  return `  the ${kind} ${JSON.stringify(name)}${where} stops working for this folder`
 }
 
 export function consequenceLines({ affected, locked, unasked }: Converted): string[] {
-  return [
-    ...affected.map(affectedLine),
-    ...(locked ? [`  ${lockedText}`] : []),
-    ...(unasked.length > 0 ? [`  links on ${unasked.join(', ')} could not be checked`] : []),
-  ]
+  const lines = affected.map(affectedLine)
+  if (locked) lines.push(`  ${lockedText}`)
+  if (unasked.length > 0) lines.push(`  links on ${unasked.join(', ')} could not be checked`)
+
+  return lines
 }
 
 /**
@@ -37,11 +39,14 @@ export async function confirmPrivate(
 ): Promise<boolean> {
   const { conversion } = await folders.set(name, { private: true, dryRun: true, signal })
   if (!conversion?.affected.length && !conversion?.locked) return false
+
   const listed = [`if ${name} is made private:`, ...consequenceLines(conversion)].join('\n')
   if (!process.stdin.isTTY || !process.stderr.isTTY)
     throw new NodeError('CONFIRMATION_NEEDED', `${listed}\nthere is no terminal to ask on; add --yes to go on`)
+
   output.warn(listed)
-  if (/^y(es)?$/i.test((await askLine('This cannot be undone. Make it private? [y/N] ', signal)).trim())) return true
+  const answer = await askLine('This cannot be undone. Make it private? [y/N] ', signal)
+  if (/^y(es)?$/i.test(answer.trim())) return true
   throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; the folder is unchanged')
 }
 
@@ -57,6 +62,7 @@ export function sayConverted(
   { isListed }: { isListed: boolean },
 ): void {
   if (!conversion.changed) return
+
   const { affected, unasked } = conversion
   output.say(
     'the members have already seen this folder unencrypted: making it private cannot take back what they have read or saved',
@@ -66,18 +72,23 @@ export function sayConverted(
       ? lockedText
       : `the folder's unencrypted copies are deleted once the encrypted ones are proven; see '${commands.folderStatus(name)}'`,
   )
-  if (!isListed) for (const one of affected) output.say(affectedLine(one).trim())
+
+  if (!isListed) {
+    for (const item of affected) output.say(affectedLine(item).trim())
+  }
   if (affected.some(({ kind }) => kind === 'key' || kind === 'device'))
     output.say(
       `an access key or device can use a private folder only if its key names the folder: ${commands.keyCreateForFolder('KEY', name)}`,
     )
   if (unasked.length > 0)
     output.say(`links on ${unasked.join(', ')} could not be checked; '${commands.linkLs()}' there shows them`)
+
   output.say(keyAdvice(name))
 }
 
 export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>): string[] {
   if (!converting) return []
+
   const { waitingFor, peers = [], why } = converting
   const texts: Record<typeof waitingFor, string> = {
     access: `the folder was made private, and this machine is waiting for its keys; if they do not arrive, a machine that can read it must run '${commands.folderGrant()}'`,
@@ -86,5 +97,7 @@ export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>):
     lost: 'its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired',
     machines: `its unencrypted copies stay while the conversion waits for ${peers.join(', ')}`,
   }
-  return [`  ${texts[waitingFor]}${why === undefined ? '' : `: ${why}`}`]
+
+  const reason = why === undefined ? '' : `: ${why}`
+  return [`  ${texts[waitingFor]}${reason}`]
 }

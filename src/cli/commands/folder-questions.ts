@@ -28,6 +28,7 @@ export function folderQuestions({ peer, output, signal }: OnPeer): FolderQuestio
     async wantsPrivate(name) {
       const members = await Array.fromAsync(peer.members({ signal }))
       if (!members.some(({ role, state }) => role === 'storage' && state === 'joined')) return false
+
       const question = `Only private folders get a copy at your friend's. Make ${name} private? Other machines then need a grant to read it.`
       return (await agrees(oneLine(question), signal, { byDefault: true })) === true
     },
@@ -64,11 +65,15 @@ export async function choosePrivate(
   recipient: string,
   signal: AbortSignal,
 ): Promise<string[]> {
+  if (!isInteractive()) return []
+
   const chosen: string[] = []
-  for (const { name, id } of isInteractive() ? folders : []) {
-    const label = folders.some((other) => other.name === name && other.id !== id) ? `${name} (${id})` : name
+  for (const { name, id } of folders) {
+    const isAmbiguous = folders.some((other) => other.name === name && other.id !== id)
+    const label = isAmbiguous ? `${name} (${id})` : name
     if (await agrees(oneLine(`Give ${recipient} access to the private folder ${label}?`), signal)) chosen.push(id!)
   }
+
   return chosen
 }
 
@@ -79,20 +84,27 @@ export async function choosePrivate(
 export async function offerGranted({ peer, output, signal }: OnPeer): Promise<SetupChange[]> {
   const changes: SetupChange[] = []
   const listed = untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap)))
+
   for (const folder of await Array.fromAsync(listed)) {
     if (!folder.private || folder.files !== null) continue
+
     const path = join(homedir(), basename(folder.name))
     // Never offer a dot directory: another machine chose the name, and programs execute files from such directories.
     const mayOffer = isInteractive() && !basename(path).startsWith('.') && (await isUnused(path))
+    const isWanted =
+      mayOffer && (await agrees(oneLine(`Put the folder ${folder.name} in ${path}?`), signal, { byDefault: true }))
     const opened =
-      mayOffer &&
-      (await agrees(oneLine(`Put the folder ${folder.name} in ${path}?`), signal, { byDefault: true })) &&
+      isWanted &&
       (await peer.folders.open(folder.id!, path, { signal }).catch((error) => output.warn(sentenceOf(error))))
-    const command = commands.folderOpen(folder.name, 'DIRECTORY')
-    if (opened) changes.push({ what: 'open', value: opened.path })
-    else
+
+    if (opened) {
+      changes.push({ what: 'open', value: opened.path })
+    } else {
+      const command = commands.folderOpen(folder.name, 'DIRECTORY')
       output.say(oneLine(`this machine can read the private folder ${folder.name}; '${command}' puts it on this disk`))
+    }
   }
+
   await sayHidden({ peer, output, signal })
   return changes
 }

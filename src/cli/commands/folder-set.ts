@@ -63,12 +63,14 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
   const path = flags.path ? resolve(expandPath(flags.path as string)) : undefined
   const keepMonthly = countFlag('--keep-monthly', flags.keepMonthly)
   const keepYearly = countFlag('--keep-yearly', flags.keepYearly)
-  const budget = flags.historyMax as string | undefined
-  const historyMax = budget === undefined ? undefined : budget === 'none' ? 0 : parseSize(budget)
-  const isScheduled = (keepMonthly ?? keepYearly) !== undefined
+  const historyMax = historyMaxFlag(flags.historyMax as string | undefined)
   const reads = flags.reads as FolderInfo['reads']
-  if ((keepMs ?? historyMax ?? reads ?? lean ?? path ?? flags.private) === undefined && !isScheduled)
+
+  const isScheduled = (keepMonthly ?? keepYearly) !== undefined
+  const hasSetting = [keepMs, historyMax, reads, lean, path, flags.private].some((value) => value !== undefined)
+  if (!hasSetting && !isScheduled)
     throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
+
   const isListed =
     flags.private === true && !flags.yes && (await confirmPrivate({ folders: peer.folders, output, signal }, name))
   const settings = await peer.folders.set(name, {
@@ -82,6 +84,7 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
     ...(flags.private === true && { private: true, yes: isListed || flags.yes === true, onProgress: output.progress }),
     signal,
   })
+
   const { directory, conversion } = settings
   const changed = [
     conversion && privateText(conversion),
@@ -92,6 +95,7 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
     directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
   ]
   await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
+
   if (keepMs !== undefined && keepMs < times.folderRetentionGraceMs)
     output.say(
       `such a short retention period applies only after an hour, in case it was mistyped; '${commands.folderPurge(name, 'FILE')}' deletes versions at once`,
@@ -119,6 +123,12 @@ export const registerFolderMerge: Register = (folder) =>
     }),
   })
 
+/** `none` removes the limit, which the API expresses as 0. */
+function historyMaxFlag(value: string | undefined): number | undefined {
+  if (value === undefined) return undefined
+  return value === 'none' ? 0 : parseSize(value)
+}
+
 function countFlag(flag: string, value: unknown): number | undefined {
   if (value === undefined) return undefined
   if (/^\d{1,9}$/.test(String(value))) return Number(value)
@@ -137,5 +147,6 @@ export function retentionText({
   historyMax,
 }: Pick<FolderInfo, 'keep' | 'keepLimit' | 'historyMax'>): string {
   const limit = keepLimit && ` (only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')})`
-  return `versions are kept for ${keep}${limit ?? ''}${historyMax ? `, up to ${formatSize(historyMax)} in all` : ''}`
+  const budget = historyMax ? `, up to ${formatSize(historyMax)} in all` : ''
+  return `versions are kept for ${keep}${limit ?? ''}${budget}`
 }

@@ -29,6 +29,7 @@ export const registerFolderSnapshots: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', label = ''], flags) => {
       if (flags.remove && flags.lock !== undefined)
         throw new NodeError('REQUEST_INVALID', 'give either --lock or --remove')
+
       if (flags.remove) {
         const result = await peer.folders.removeSnapshot(name, label, { signal })
         await output.result(result, oneLine(`${result.name}  snapshot ${result.removed.join(', ')} removed`))
@@ -36,15 +37,18 @@ export const registerFolderSnapshots: Register = (folder) => {
           `content of the snapshot that is also an earlier version of a file stays until that version expires; '${commands.folderPurge()}' deletes it at once`,
         )
       }
+
       const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
       const taken = await peer.folders.snapshot(name, label, { lockMs, signal })
       await output.result(taken, snapshotLine(taken))
+
       if (taken.lockPending)
         output.say(
           `warning: the holders do not enforce the lock yet; keep this machine running until '${commands.wait()}' returns`,
         )
       for (const { message } of taken.unshared ?? [])
         output.say(`warning: the snapshot lacks some changes: ${oneLine(message)}`)
+
       output.say(
         taken.unshared?.length
           ? `restoring this snapshot would undo those changes too; to get a copy of it instead: ${commands.copySnapshot(name, taken.label)}`
@@ -52,18 +56,21 @@ export const registerFolderSnapshots: Register = (folder) => {
       )
     }),
   })
+
   define(folder, {
     name: 'snapshots',
     args: '<name>',
     summary: 'list the snapshots of a folder, oldest first',
     examples: ['potluck folder snapshots photos'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
-      const all = await Array.fromAsync(peer.folders.snapshots(name, { signal }))
-      for (const one of all) await output.result(one, snapshotLine(one))
-      if (all.length === 0) output.say(`no snapshots; to take one: ${commands.folderSnapshot(name, 'LABEL')}`)
+      const snapshots = await Array.fromAsync(peer.folders.snapshots(name, { signal }))
+      for (const snapshot of snapshots) await output.result(snapshot, snapshotLine(snapshot))
+      if (snapshots.length === 0) output.say(`no snapshots; to take one: ${commands.folderSnapshot(name, 'LABEL')}`)
     }),
   })
+
   registerLocks(folder)
+
   define(folder, {
     name: 'dismiss',
     args: '<name> [label]',
@@ -91,59 +98,71 @@ const registerLocks: Register = (folder) =>
       'potluck folder restore backups --locked --at 2d -o /tmp/backups',
     ],
     action: onPeer(async ({ peer, output, signal }, [name]) => {
-      const all = await Array.fromAsync(peer.folders.locks(name, { signal }))
-      for (const one of all) {
-        const { snapshots = [], states = [] } = one
+      const folders = await Array.fromAsync(peer.folders.locks(name, { signal }))
+      for (const locked of folders) {
+        const { snapshots = [], states = [] } = locked
+        const head = oneLine(`${locked.name ?? '(private)'}  ${locked.id}  ${lockedText(locked)}`)
         const details = [...snapshots.map(snapshotLine), ...states.slice(-statesShown).map(stateLine)]
-        const head = oneLine(`${one.name ?? '(private)'}  ${one.id}  ${lockedText(one)}`)
-        await output.result(one, [head, ...details].join('\n  '))
+        await output.result(locked, [head, ...details].join('\n  '))
+
         if (states.length > statesShown)
           output.say(`and ${counted(states.length - statesShown, 'earlier state')}; --json lists them`)
       }
-      if (all.length === 0)
-        output.say(`nothing ${name === undefined ? '' : 'of that folder '}is locked on this machine`)
+
+      const subject = name === undefined ? 'nothing' : 'nothing of that folder'
+      if (folders.length === 0) output.say(`${subject} is locked on this machine`)
     }),
   })
 
 function stateLine({ label, at, files, size = 0 }: NonNullable<LockedFolderInfo['states']>[number]): string {
-  return `${label}  ${shownTime(Date.parse(at))}${files === undefined ? '' : `  ${counted(files, 'file')}, ${formatSize(size)}`}`
+  const content = files === undefined ? '' : `  ${counted(files, 'file')}, ${formatSize(size)}`
+  return `${label}  ${shownTime(Date.parse(at))}${content}`
 }
 
 function lockedText({ size, until, hold, capped, incomplete }: LockedData): string {
-  const ends = [...(until ? [`until ${shownTime(Date.parse(until))}`] : []), ...(hold ? ['by a legal hold'] : [])]
+  const ends: string[] = []
+  if (until) ends.push(`until ${shownTime(Date.parse(until))}`)
+  if (hold) ends.push('by a legal hold')
+
   const what = incomplete ? 'under a lock, and INCOMPLETE here after a loss of blocks,' : 'locked here'
-  return `${formatSize(size)} ${what} ${ends.join(' and ')}${capped ? "; this machine's lock.max ends a longer lock early" : ''}`
+  const cap = capped ? "; this machine's lock.max ends a longer lock early" : ''
+  return `${formatSize(size)} ${what} ${ends.join(' and ')}${cap}`
 }
 
 export function lockedLines(locked: readonly LockedFolderInfo[] = []): string[] {
-  return locked.map((one) => oneLine(`${one.name ?? 'a private folder'}: ${lockedText(one)}`))
+  return locked.map((folder) => oneLine(`${folder.name ?? 'a private folder'}: ${lockedText(folder)}`))
 }
 
 function snapshotLine({ label, at, machine, files, size, local, lockedUntil, lostFiles }: SnapshotInfo): string {
   const content = `${counted(files, 'file')}, ${formatSize(size)}${local ? '  (only on this machine)' : ''}`
   const lost = lostFiles ? `  INCOMPLETE: no online machine has ${counted(lostFiles, 'file')}` : ''
   const lock = lockedUntil ? `  locked until ${shownTime(Date.parse(lockedUntil))}` : ''
+
   return oneLine(`${label}  ${shownTime(Date.parse(at))}  ${machine}  ${content}${lock}${lost}`)
 }
 
 export function massChangeLines(name: string, { massChanges = [] }: Pick<FolderInfo, 'massChanges'>): string[] {
-  return massChanges.flatMap((one) => [
-    `  ${massChangeText(name, one).what}`,
-    `    to undo it: ${one.undo}`,
-    `    if it was intended: ${commands.folderDismiss(name, one.snapshot)}`,
-    ...(one.local ? ['    only this machine keeps the state from before that change'] : []),
-  ])
+  const lines: string[] = []
+  for (const change of massChanges) {
+    lines.push(
+      `  ${massChangeText(name, change).what}`,
+      `    to undo it: ${change.undo}`,
+      `    if it was intended: ${commands.folderDismiss(name, change.snapshot)}`,
+    )
+    if (change.local) lines.push('    only this machine keeps the state from before that change')
+  }
+
+  return lines
 }
 
 export function snapshotLines(
   status: Pick<FolderInfo, 'locked' | 'snapshots' | 'keepMonthly' | 'keepYearly'>,
 ): string[] {
-  const isScheduled = status.keepMonthly || status.keepYearly
-  const parts = [
-    ...(status.snapshots ? [counted(status.snapshots, 'snapshot')] : []),
-    ...(isScheduled ? [scheduleText(status)] : []),
-    ...(status.locked ? [lockedText(status.locked)] : []),
-  ]
+  const parts: string[] = []
+  if (status.snapshots) parts.push(counted(status.snapshots, 'snapshot'))
+  if (status.keepMonthly || status.keepYearly) parts.push(scheduleText(status))
+  if (status.locked) parts.push(lockedText(status.locked))
+
   return parts.length > 0 ? [`  ${parts.join('; ')}`] : []
 }
 

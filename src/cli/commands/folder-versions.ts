@@ -38,9 +38,11 @@ export const registerVersions: Register = (folder) => {
     summary: 'list the history of a folder or a path in it, newest first',
     examples: ['potluck folder versions photos', 'potluck folder versions photos 2026/beach.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', file]) => {
-      for await (const one of peer.folders.versions(name, file, { signal })) await output.result(one, changeLine(one))
+      for await (const change of peer.folders.versions(name, file, { signal }))
+        await output.result(change, changeLine(change))
     }),
   })
+
   define(folder, {
     name: 'diff',
     args: '<name>',
@@ -52,12 +54,14 @@ export const registerVersions: Register = (folder) => {
       const { since, snapshot: label } = flags as Flags
       if ((since ?? label) === undefined)
         throw new NodeError('REQUEST_INVALID', 'give a time or snapshot to compare with, such as --since 2h')
+
       await using peer = await context.runningPeer()
       const { atMs, snapshot } = await pointInHistory({ peer, output, signal }, name, ['--since', since], label)
-      for await (const one of peer.folders.diff(name, atMs, { snapshot, signal }))
-        await output.result(one, changeLine(one))
+      for await (const change of peer.folders.diff(name, atMs, { snapshot, signal }))
+        await output.result(change, changeLine(change))
     },
   })
+
   registerRestore(folder)
   define(folder, {
     name: 'purge',
@@ -67,18 +71,19 @@ export const registerVersions: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const purged = await peer.folders.purge(name, file, { signal })
       await output.result(purged, `${purged.file}  ${counted(purged.versions, 'version')} purged`)
-      for (const label of purged.snapshots ?? [])
-        output.say(
-          purged.lockedSnapshots?.includes(label)
-            ? `the snapshot ${label} still has earlier content of this path, and cannot be removed until its lock ends`
-            : `the snapshot ${label} still has earlier content of this path; to remove that: ${commands.folderSnapshotRemove(name, label)}`,
-        )
+
+      for (const label of purged.snapshots ?? []) {
+        const problem = `the snapshot ${label} still has earlier content of this path`
+        if (purged.lockedSnapshots?.includes(label)) output.say(`${problem}, and cannot be removed until its lock ends`)
+        else output.say(`${problem}; to remove that: ${commands.folderSnapshotRemove(name, label)}`)
+      }
       if (purged.objectVersions)
         output.say('the versions that S3 lists were not purged: only an S3 client or a lifecycle rule deletes those')
       if (purged.locked)
         output.say(
           `content that was in the folder when a lock was set is kept until that lock expires; see '${commands.folderLocks()}'`,
         )
+
       output.say(
         `each machine deletes the purged versions at its next garbage collection, which '${commands.gc()}' starts at once; files that it had moved aside are deleted after ten minutes to a week`,
       )
@@ -109,39 +114,50 @@ const registerRestore: Register = (folder) =>
       'potluck folder restore photos 2026 --at 2026-12-24 -o /tmp/as-it-was',
     ],
     async action(context, [name = '', file], flags) {
-      const { output: out, signal } = context
-      const { at, snapshot: label, output, deletedOnly, affectedOnly, dryRun, skipUnavailable, locked } = flags as Flags
-      if (locked && (at ?? label) === undefined)
-        throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
+      const { output, signal } = context
+      const {
+        at,
+        snapshot: label,
+        output: outputPath,
+        deletedOnly,
+        affectedOnly,
+        dryRun,
+        skipUnavailable,
+        locked,
+      } = flags as Flags
+      const undoesLast = (at ?? label) === undefined
+      if (locked && undoesLast) throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
+
       await using peer = await context.runningPeer()
-      const isLast = (at ?? label) === undefined
-      const { atMs, snapshot } = isLast
+      const { atMs, snapshot } = undoesLast
         ? { atMs: await beforeLast(peer, name, file, signal), snapshot: undefined }
-        : await pointInHistory({ peer, output: out, signal }, name, ['--at', at], label)
-      const target = output === undefined ? undefined : resolve(output)
-      const undeletes = (deletedOnly || (isLast && file === undefined)) && { deletedOnly: true }
+        : await pointInHistory({ peer, output, signal }, name, ['--at', at], label)
+
+      const onlyUndeletes = deletedOnly || (undoesLast && file === undefined)
       const options = {
         file,
         snapshot,
-        output: target,
-        ...undeletes,
+        output: outputPath === undefined ? undefined : resolve(outputPath),
+        ...(onlyUndeletes && { deletedOnly: true }),
         affectedOnly,
         dryRun,
         skipUnavailable,
         locked,
         signal,
       }
-      const undo = (isLast && file !== undefined) || undefined
+      const undo = undoesLast && file !== undefined ? true : undefined
       const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
         if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
         return peer.folders.restore(name, atMs, options)
       })
+
       const changes = (restored.changes ?? []).map(({ change, path }) => `${change}  ${oneLine(path)}\n`)
       const point = snapshot === undefined ? shownTime(atMs) : `snapshot ${snapshot}`
       const summary = `${restored.path}  ${counted(restored.files, 'file')} as of ${point}`
-      await out.result(restored, changes.join('') + summary)
-      for (const note of notesOn(restored)) out.say(note)
-      if (dryRun) out.say('this was a dry run: nothing was changed')
+      await output.result(restored, changes.join('') + summary)
+
+      for (const note of notesOn(restored)) output.say(note)
+      if (dryRun) output.say('this was a dry run: nothing was changed')
     },
   })
 
@@ -154,69 +170,86 @@ const pathsShown = 20
 
 function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredFolder): string[] {
   const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no online machine has that version`)
-  const uncertain = (gaps?.listed ?? []).map(
-    ({ path, why, restored }) =>
-      `${oneLine(path)}: ${gapTexts[why]}, so ${restored ? 'the nearest earlier one is used' : why === 'clock' ? 'it is not restored unless you name it' : 'it is not restored'}`,
-  )
+  const uncertain = (gaps?.listed ?? []).map(gapNote)
   const later = (kept?.paths ?? []).map(
     (path) => `${oneLine(path)}: it was changed again later and stays; without --affected-only it is restored`,
   )
-  const shown = [...lacking, ...uncertain, ...later].slice(0, pathsShown)
-  const more = (gaps?.files ?? 0) + (unavailable?.files ?? 0) + (kept?.files ?? 0) - shown.length
-  return [
-    ...shown,
-    ...(more > 0 ? [`and ${counted(more, 'more file')}; --json lists them`] : []),
-    ...leftOutTexts({ leftOut }).map(oneLine),
-    ...(lockedAt
-      ? [`restored from the content that was locked on this machine at ${shownTime(Date.parse(lockedAt))}`]
-      : []),
-    ...(note ? [note] : []),
-  ]
+
+  const notes = [...lacking, ...uncertain, ...later].slice(0, pathsShown)
+  const affectedFiles = (gaps?.files ?? 0) + (unavailable?.files ?? 0) + (kept?.files ?? 0)
+  const more = affectedFiles - notes.length
+  if (more > 0) notes.push(`and ${counted(more, 'more file')}; --json lists them`)
+
+  notes.push(...leftOutTexts({ leftOut }).map(oneLine))
+  if (lockedAt)
+    notes.push(`restored from the content that was locked on this machine at ${shownTime(Date.parse(lockedAt))}`)
+  if (note) notes.push(note)
+
+  return notes
 }
 
+function gapNote({ path, why, restored }: NonNullable<RestoredFolder['gaps']>['listed'][number]): string {
+  const gap = `${oneLine(path)}: ${gapTexts[why]}`
+
+  if (restored) return `${gap}, so the nearest earlier one is used`
+  if (why === 'clock') return `${gap}, so it is not restored unless you name it`
+  return `${gap}, so it is not restored`
+}
+
+/** The time to restore to if none is given: before the last change of `file`, or the last deletions in the folder. */
 async function beforeLast(peer: Peer, name: string, file: string | undefined, signal: AbortSignal): Promise<number> {
   const [status] = await Array.fromAsync(peer.folders.status(name, { signal }))
-  if (file === undefined) {
-    // Changes that a wrong clock has dated in the future are listed first, and could hide the latest deletions. So
-    // search both with and without future changes, and prefer the result without them.
-    const found = await Promise.all(
-      [Number.POSITIVE_INFINITY, systemClock.nowMs() + times.folderClockSlackMs].map((latestMs) =>
-        beforeDeletions(peer, name, latestMs, signal),
-      ),
-    )
-    const atMs = found[1] ?? found[0]
-    // If a paused folder has no recent deletions, restore its current state. It may have paused because its whole
-    // directory disappeared, before any deletion was recorded.
-    if (atMs !== undefined || status?.state === 'paused') return atMs ?? systemClock.nowMs()
-    // A deletion dated by a slow clock is not listed as the newest change. A restore undoes it whatever time is given,
-    // so look for one with a dry run at the current time.
-    const nowMs = systemClock.nowMs()
-    const trial = peer.folders.restore(name, nowMs, { deletedOnly: true, dryRun: true, signal })
-    if (
-      await trial.then(
-        ({ files }) => files > 0,
-        () => false,
-      )
-    )
-      return nowMs
-    throw new NodeError(
-      'REQUEST_INVALID',
-      'the last change was not a deletion; give the time to restore to, such as --at 10m',
-    )
-  }
+  if (file === undefined) return beforeLastDeletions(peer, name, { isPaused: status?.state === 'paused', signal })
+
   if (status?.conflicts.some((conflict) => conflict.file === file))
     throw new NodeError(
       'REQUEST_INVALID',
       `'${file}' was changed on several machines at once: choose one with '${commands.folderSettle()}', or go back further with --at`,
     )
-  const changes = (await Array.fromAsync(peer.folders.versions(name, file, { signal }))).filter(
-    ({ suspect }) => !suspect,
-  )
+
+  const versions = await Array.fromAsync(peer.folders.versions(name, file, { signal }))
+  const changes = versions.filter(({ suspect }) => !suspect)
   const isOnlyRename = ({ change, renamedFrom, cid }: FolderChange): boolean =>
     change === 'added' && changes.find(({ path }) => path === renamedFrom)?.cid === cid
+
   const last = changes.find((change) => !isOnlyRename(change)) ?? changes[0]
   if (last) return Date.parse(last.at) - 1
   throw new NodeError('REQUEST_INVALID', `no changes are recorded for '${file}'`)
+}
+
+async function beforeLastDeletions(
+  peer: Peer,
+  name: string,
+  { isPaused, signal }: { isPaused: boolean; signal: AbortSignal },
+): Promise<number> {
+  // Changes that a wrong clock has dated in the future are listed first, and could hide the latest deletions. So
+  // search both with and without future changes, and prefer the result without them.
+  const presentMs = systemClock.nowMs() + times.folderClockSlackMs
+  const [withFuture, withoutFuture] = await Promise.all([
+    beforeDeletions(peer, name, Number.POSITIVE_INFINITY, signal),
+    beforeDeletions(peer, name, presentMs, signal),
+  ])
+  const atMs = withoutFuture ?? withFuture
+  if (atMs !== undefined) return atMs
+
+  // If a paused folder has no recent deletions, restore its current state. It may have paused because its whole
+  // directory disappeared, before any deletion was recorded.
+  const nowMs = systemClock.nowMs()
+  if (isPaused) return nowMs
+
+  // A deletion dated by a slow clock is not listed as the newest change. A restore undoes it whatever time is given,
+  // so look for one with a dry run at the current time.
+  const trial = peer.folders.restore(name, nowMs, { deletedOnly: true, dryRun: true, signal })
+  const hasDeletions = await trial.then(
+    ({ files }) => files > 0,
+    () => false,
+  )
+  if (hasDeletions) return nowMs
+
+  throw new NodeError(
+    'REQUEST_INVALID',
+    'the last change was not a deletion; give the time to restore to, such as --at 10m',
+  )
 }
 
 /** Deletions that are at most this far apart count as one mistake, and are undone together. */
@@ -236,20 +269,25 @@ async function beforeDeletions(
     let firstMs: number | undefined
     let newestMs: number | undefined
     let seen = 0
+
     for await (const { at, change, suspect } of peer.folders.versions(name, undefined, { most, signal })) {
       const atMs = Date.parse(at)
       seen++
       if (atMs > latestMs || suspect) continue
       newestMs ??= atMs
+
       // All changes from one scan have the same time, so an edit among them does not end the series.
       if (change !== 'deleted' && atMs === (firstMs ?? newestMs)) continue
       if (firstMs === undefined && atMs < newestMs) return undefined
+
       // This change precedes the series. Go back as far as this change, but at most `deletionGapMs` before the first
       // deletion: the series may have begun with deletions of empty directories, which are not listed.
-      if (change !== 'deleted' || (firstMs ?? atMs) - atMs > deletionGapMs)
-        return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - deletionGapMs))
+      const endsSeries = change !== 'deleted' || (firstMs ?? atMs) - atMs > deletionGapMs
+      if (endsSeries) return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - deletionGapMs))
+
       firstMs = atMs
     }
+
     if (seen < most) return firstMs && firstMs - 1
   }
 }
@@ -257,7 +295,9 @@ async function beforeDeletions(
 export function changeLine({ at, machine, change, path, size, renamedFrom, suspect }: FolderChange): string {
   const origin = renamedFrom === undefined ? '' : `  (renamed from ${oneLine(renamedFrom)})`
   const note = suspect ? '  (may be damaged; never current)' : origin
-  return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${change === 'deleted' ? '' : `  ${formatSize(size)}`}${note}`
+  const sizeText = change === 'deleted' ? '' : `  ${formatSize(size)}`
+
+  return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${sizeText}${note}`
 }
 
 /** Formats a time as `2026-12-24 18:00:00`, in the local time zone. */

@@ -50,6 +50,7 @@ Getting started:
 export const registerFolders: Register = (parent) => {
   const folder = parent.command('folder').description('synchronize folders between machines, with version history')
   folder.addHelpText('after', gettingStarted)
+
   registerShare(folder)
   registerOpen(folder)
   registerCreate(folder)
@@ -58,7 +59,7 @@ export const registerFolders: Register = (parent) => {
   registerFolderMerge(folder)
   registerFolderLocal(folder)
   registerFolderAccess(folder)
-  registerFolderChecks(folder, text)
+  registerFolderChecks(folder, statusText)
   registerVersions(folder)
   registerFolderSnapshots(folder)
   registerFolderFiles(folder)
@@ -97,6 +98,7 @@ const registerShare: Register = (folder) => {
       const { output, signal } = context
       const { name, keep, lean } = flags as Flags
       await using peer = await context.runningPeer()
+
       const keepMs = durationFlag(output, '--keep', keep)
       const options = { name, keepMs, lean, mode: modeOf(flags), private: flags.private as true | undefined, signal }
       const yes =
@@ -104,6 +106,7 @@ const registerShare: Register = (folder) => {
       const shared = await confirmDownload({ peer, output, signal }, flags.yes, (download) =>
         peer.folders.share(resolve(path), { ...options, yes, download }),
       )
+
       await output.result(shared, `${shared.name}  ${shared.path}`)
       if (shared.note) output.warn(oneLine(`warning: ${shared.note}`))
       if (flags.private) output.say(keyAdvice(shared.name))
@@ -138,6 +141,7 @@ const registerOpen: Register = (folder) => {
       const opened = await confirmDownload({ peer, output, signal }, flags.yes, (download) =>
         peer.folders.open(name, resolve(path), { only, lean, mode: modeOf(flags), download, signal }),
       )
+
       await output.result(opened, `${opened.name}  ${opened.path}`)
       if (opened.note) output.warn(oneLine(`warning: ${opened.note}`))
       warnMissing(output, opened.missing)
@@ -162,6 +166,7 @@ const registerCreate: Register = (folder) => {
         private: flags.private as true | undefined,
         signal,
       })
+
       await output.result(created, `${created.name}  created`)
       if (created.note) output.warn(oneLine(`warning: ${created.note}`))
       if (flags.private) output.say(keyAdvice(created.name))
@@ -171,22 +176,22 @@ const registerCreate: Register = (folder) => {
 }
 
 function entryLine({ name, type, size, files }: FolderEntry): string {
-  return oneLine(
-    type === 'folder' ? `${name}/  ${counted(files, 'file')}, ${formatSize(size)}` : `${name}  ${formatSize(size)}`,
-  )
+  if (type === 'folder') return oneLine(`${name}/  ${counted(files, 'file')}, ${formatSize(size)}`)
+  return oneLine(`${name}  ${formatSize(size)}`)
 }
 
 function listedLine(
   { name, path, files, private: isPrivate, id }: ListedFolder,
   { isAmbiguous }: { isAmbiguous: boolean },
 ): string {
-  const kind =
-    isAmbiguous && id
-      ? `  (${isPrivate ? 'private' : 'plain'}; another folder has the same name, so in commands use its ID, ${id})`
-      : isPrivate
-        ? '  (private)'
-        : ''
-  return `${name}  ${path ?? (files === null ? 'not open here' : noDirectory)}${kind}`
+  const absence = files === null ? 'not open here' : noDirectory
+  const line = `${name}  ${path ?? absence}`
+
+  if (isAmbiguous && id) {
+    const kind = isPrivate ? 'private' : 'plain'
+    return `${line}  (${kind}; another folder has the same name, so in commands use its ID, ${id})`
+  }
+  return isPrivate ? `${line}  (private)` : line
 }
 
 const registerListings: Register = (folder) => {
@@ -198,20 +203,25 @@ const registerListings: Register = (folder) => {
     examples: ['potluck folder ls', 'potluck folder ls photos 2026'],
     action: onPeer(async ({ peer, output, signal }, [name, directory], flags) => {
       const options = { ...partialOf(flags), signal }
-      if (name !== undefined)
+      if (name !== undefined) {
         for await (const entry of peer.folders.files(name, directory, options))
           await output.result(entry, entryLine(entry))
-      else {
-        const gaps: unknown[] = []
-        const all = await Array.fromAsync(untilGap(peer.folders.list(options), (gap) => gaps.push(gap)))
-        const byName = Map.groupBy(all, (one) => one.name)
-        for (const one of all)
-          await output.result(one, listedLine(one, { isAmbiguous: byName.get(one.name)!.length > 1 }))
-        await sayHidden({ peer, output, signal })
-        if (gaps.length > 0) throw gaps[0]
+        return
       }
+
+      const gaps: unknown[] = []
+      const folders = await Array.fromAsync(untilGap(peer.folders.list(options), (gap) => gaps.push(gap)))
+      const byName = Map.groupBy(folders, (listed) => listed.name)
+      for (const listed of folders) {
+        const isAmbiguous = byName.get(listed.name)!.length > 1
+        await output.result(listed, listedLine(listed, { isAmbiguous }))
+      }
+
+      await sayHidden({ peer, output, signal })
+      if (gaps.length > 0) throw gaps[0]
     }),
   })
+
   define(folder, {
     name: 'status',
     args: '[name]',
@@ -220,7 +230,7 @@ const registerListings: Register = (folder) => {
     examples: ['potluck folder status', 'potluck folder status photos --disk', 'potluck --json folder status photos'],
     action: onPeer(async ({ peer, output, signal }, [name], flags) => {
       const { disk = false } = flags as Flags
-      for await (const info of peer.folders.status(name, { disk, signal })) await output.result(info, text(info))
+      for await (const info of peer.folders.status(name, { disk, signal })) await output.result(info, statusText(info))
     }),
   })
 }
@@ -233,15 +243,15 @@ const registerCloseAndRemove: Register = (folder) => {
     examples: ['potluck folder close photos'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const closed = await peer.folders.close(name, { signal })
-      await output.result(
-        closed,
-        `${closed.name}  closed${closed.path === '' ? '' : `; its files stay in ${closed.path}`}`,
-      )
+      const files = closed.path === '' ? '' : `; its files stay in ${closed.path}`
+      await output.result(closed, `${closed.name}  closed${files}`)
+
       output.say(
         'the stored copy of the folder stays on this machine for at least a week; to free that space sooner, open it again with --lean',
       )
     }),
   })
+
   define(folder, {
     name: 'rm',
     args: '<name>',
@@ -250,6 +260,7 @@ const registerCloseAndRemove: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const ended = await peer.folders.remove(name, { signal })
       await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
+
       output.say('the machines free the space of its copies only after 7 days')
       output.say(`its links end, except those made with --as-it-is-now; '${commands.linkRm()}' ends those`)
       output.say(`to restore the folder and its versions within 7 days: ${commands.pinRestore(ended.name)}`)
@@ -261,7 +272,9 @@ function modeOf(flags: Record<string, unknown>): 'both' | 'send' | 'receive' {
   const { sendOnly = false, receiveOnly = false } = flags as Flags
   if (sendOnly && receiveOnly)
     throw new NodeError('REQUEST_INVALID', '--send-only and --receive-only cannot be combined: choose one')
-  return sendOnly ? 'send' : receiveOnly ? 'receive' : 'both'
+
+  if (sendOnly) return 'send'
+  return receiveOnly ? 'receive' : 'both'
 }
 
 const modeLines = {
@@ -270,60 +283,64 @@ const modeLines = {
   receive: ['  receive only: changes on this disk are not sent, and have no copies'],
 }
 
-function text({
-  name,
-  path,
-  mode = 'both',
-  state,
-  why,
-  files,
-  size,
-  machines,
-  behind,
-  problems,
-  conflicts,
-  changes,
-  disk,
-  keep,
-  keepLimit,
-  ...checks
-}: FolderInfo): string {
+function statusText(info: FolderInfo): string {
+  const { name, mode = 'both', mounts = [], disk, keep, systemFiles } = info
   const lines = [
-    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${counted(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${counted(machines, 'machine')}` : ''}  ${path || (checks.mounts?.length ? '(mount only)' : `(${noDirectory})`)}`,
-    ...massChangeLines(name, checks),
+    headline(info),
+    ...massChangeLines(name, info),
     ...modeLines[mode],
-    ...readerLines({ name, ...checks }),
-    ...convertingLines(checks),
-    ...(checks.mounts ?? []).map((mount) => `  ${mountLine(mount)}`),
-    ...copyLines(checks),
-    ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
-    ...behind.map(({ machine, files, bytes, why }) => {
-      // A machine that has missed only deletions lacks no bytes, so count changes instead.
-      const amount = bytes ? `${counted(files ?? 0, 'file')}, ${formatSize(bytes)}` : counted(files ?? 0, 'change')
-      const lacks = files === null ? 'may lack some changes' : `lacks ${amount}`
-      return `  ${machine} ${lacks}: ${why}`
-    }),
-    // Leave out the held files, which are at the end of `problems`, because `checkLines` prints them.
-    ...problems
-      .slice(0, problems.length - (checks.held?.paths.length ?? 0))
-      .map(({ path, why }) => `  not shared: ${path}: ${why}`),
-    ...checkLines(name, checks),
-    ...conflicts.map(({ path }) => `  conflict: ${path}`),
-    ...changes.map((change) => `  ${changeLine(change)}`),
-    ...snapshotLines(checks),
-    ...(checks.systemFiles?.length
-      ? [`  system files are left out ('!NAME' in .potluckignore shares one): ${checks.systemFiles.join(', ')}`]
-      : []),
-    // A running peer of an older release does not report `keep`.
-    ...(keep ? [`  ${retentionText({ keep, keepLimit, ...checks })}`] : []),
-    ...(checks.reads === 'available' ? [`  ${readsText(checks.reads)}`] : []),
+    ...readerLines(info),
+    ...convertingLines(info),
+    ...mounts.map((mount) => `  ${mountLine(mount)}`),
+    ...copyLines(info),
   ]
+  if (disk && disk.shared + disk.besides > 0) lines.push(`  ${costs(disk)}`)
+
+  lines.push(
+    ...info.behind.map(behindLine),
+    ...problemLines(info),
+    ...checkLines(name, info),
+    ...info.conflicts.map(({ path }) => `  conflict: ${path}`),
+    ...info.changes.map((change) => `  ${changeLine(change)}`),
+    ...snapshotLines(info),
+  )
+
+  if (systemFiles?.length)
+    lines.push(`  system files are left out ('!NAME' in .potluckignore shares one): ${systemFiles.join(', ')}`)
+  // A running peer of an older release does not report `keep`.
+  if (keep) lines.push(`  ${retentionText(info)}`)
+  if (info.reads === 'available') lines.push(`  ${readsText(info.reads)}`)
+
   return lines.map(oneLine).join('\n')
+}
+
+function headline({ name, path, state, why, files, size, machines, mounts }: FolderInfo): string {
+  const reason = why === undefined ? '' : `: ${why}`
+  const spread = machines > 0 ? `, on ${counted(machines, 'machine')}` : ''
+  const absence = mounts?.length ? '(mount only)' : `(${noDirectory})`
+
+  return `${name}  ${state}${reason}  ${counted(files, 'file')}, ${formatSize(size)}${spread}  ${path || absence}`
+}
+
+function behindLine({ machine, files, bytes, why }: FolderInfo['behind'][number]): string {
+  if (files === null) return `  ${machine} may lack some changes: ${why}`
+
+  // A machine that has missed only deletions lacks no bytes, so count changes instead.
+  const amount = bytes ? `${counted(files ?? 0, 'file')}, ${formatSize(bytes)}` : counted(files ?? 0, 'change')
+  return `  ${machine} lacks ${amount}: ${why}`
+}
+
+/** Leaves out the held files, which are at the end of `problems`, because `checkLines` prints them. */
+function problemLines({ problems, held }: FolderInfo): string[] {
+  const heldCount = held?.paths.length ?? 0
+  return problems.slice(0, problems.length - heldCount).map(({ path, why }) => `  not shared: ${path}: ${why}`)
 }
 
 /** Describes the disk space that a folder uses in addition to its files. */
 function costs({ shared, besides, versions, snapshots }: NonNullable<FolderInfo['disk']>): string {
   const kept = snapshots === undefined ? '' : `, ${formatSize(snapshots)} for snapshots`
   const more = `${formatSize(besides)} besides its files (${formatSize(versions)} for earlier versions${kept})`
-  return `on this disk: ${shared > 0 ? `${formatSize(shared)} shared with its files, ` : ''}${more}`
+  const sharedPart = shared > 0 ? `${formatSize(shared)} shared with its files, ` : ''
+
+  return `on this disk: ${sharedPart}${more}`
 }

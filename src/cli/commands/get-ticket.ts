@@ -71,6 +71,9 @@ async function follow(context: Context, deps: GuestDeps, ticket: string, options
   )
 
   const follower = follows.followerOf(got.path)
-  for (let step = await follower.step(signal); step.next === 'later'; step = await follower.step(signal))
+  let step = await follower.step(signal)
+  while (step.next === 'later') {
     await sleep(clock, step.delayMs, signal)
+    step = await follower.step(signal)
+  }
 }

@@ -25,19 +25,25 @@ export async function pointInHistory(
 ): Promise<Point> {
   if (typed === undefined) return { atMs: 0, snapshot: label }
   if (label !== undefined) throw new NodeError('REQUEST_INVALID', `give either ${flag} or --snapshot`)
+
   // Ignore errors: the operation that follows reports problems with the folder, and an older peer has no snapshots.
-  const all = await Array.fromAsync(peer.folders.snapshots(name, { signal })).catch(() => signal.throwIfAborted())
+  const snapshots = await Array.fromAsync(peer.folders.snapshots(name, { signal })).catch(() => signal.throwIfAborted())
   const bare = (text: string): string => text.normalize('NFC').replace(/@.*/, '')
-  const isLabel = all?.some((one) => bare(one.label) === bare(typed))
+  const isLabel = snapshots?.some((snapshot) => bare(snapshot.label) === bare(typed))
+
+  // Warnings about the time would mislead if the text is meant as a label.
+  const messages = isLabel ? { say: () => {} } : output
   let atMs: number
   try {
-    atMs = pastFlag(isLabel ? { say: () => {} } : output, flag, typed)
+    atMs = pastFlag(messages, flag, typed)
   } catch (error) {
     if (isLabel) return { atMs: 0, snapshot: typed }
-    if (!all?.length || codeOf(error) !== 'REQUEST_INVALID') throw error
+    if (!snapshots?.length || codeOf(error) !== 'REQUEST_INVALID') throw error
+
     const why = `${(error as Error).message}; no snapshot has that label either, as '${commands.folderSnapshots()}' shows`
     throw new NodeError('REQUEST_INVALID', why, { cause: error })
   }
+
   if (!isLabel) return { atMs, snapshot: undefined }
   throw new NodeError(
     'REQUEST_INVALID',

@@ -14,14 +14,18 @@ import { sayRotated } from './rotation-text.ts'
 export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<void> {
   const { peer, output, signal } = on
   await checkFriend(peer, given)
-  const invited = await peer.invite({ ...given, ...(await askFor(on, given)), signal, onProgress: output.progress })
+  const answers = await askFor(on, given)
+
+  const invited = await peer.invite({ ...given, ...answers, signal, onProgress: output.progress })
   const { folders = [], withoutRendezvous = [], rotated, note } = invited
   await output.result(invited, invited.line)
+
   if (rotated) sayRotated(output, rotated)
   for (const { name, private: isPrivate } of folders.filter(({ why }) => why === undefined)) {
     const plain = `stays unencrypted, and gets no copy on your friend's machine until you run '${commands.folderSetPrivate(name)}'`
     output.say(oneLine(`${name} ${isPrivate ? 'is now private' : plain}`))
   }
+
   if (invited.warning) output.say(`warning: ${invited.warning}`)
   if (note) output.say(note)
   if (withoutRendezvous.length > 0) {
@@ -30,13 +34,16 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
       `run '${commands.configRendezvous(String(rendezvous))}' on ${withoutRendezvous.join(', ')} too, to reach your friend while this machine is off`,
     )
   }
+
   output.say(
     `your friend runs '${commands.setupWithInvite()}' while this machine is on; send the invite privately: it admits one machine`,
   )
   output.say(
     `after that, print a recovery kit with '${commands.kitCreate()}', so that you can restore from your friend's machine`,
   )
-  const failures = folders.flatMap(({ name, why }) => (why === undefined ? [] : `${name} was not made private: ${why}`))
+
+  const failed = folders.filter(({ why }) => why !== undefined)
+  const failures = failed.map(({ name, why }) => `${name} was not made private: ${why}`)
   if (failures.length > 0) throw new NodeError('SETUP_INCOMPLETE', `the invite is valid, but ${failures.join('; ')}`)
 }
 
@@ -46,28 +53,29 @@ async function askFor(
 ): Promise<Pick<InviteOptions, 'convert' | 'rendezvous'>> {
   const { folders, disclosure } = await peer.friendPreview({ signal })
   const tell = (text: string): void => (hasTerminal() ? output.warn(text) : output.say(text))
+
   const convert: string[] = []
   if (folders.length > 0)
     tell(
       `only private folders go to a friend. Making one private cannot be undone, and machines that join later need '${commands.inviteFolders()}' to read it`,
     )
   for (const { name, conversion, why } of folders) {
-    const ends = conversion ? consequenceLines(conversion) : [`  that is not possible now: ${why}`]
-    tell(
-      [
-        oneLine(
-          `${name} must become private (encrypted) to be copied to your friend${ends.length > 0 ? ':' : '; no access key or link is affected'}`,
-        ),
-        ...ends,
-      ].join('\n'),
-    )
-    if (given.convert || (conversion && (await agrees('make it private?', signal)))) convert.push(name)
+    const consequences = conversion ? consequenceLines(conversion) : [`  that is not possible now: ${why}`]
+    const ending = consequences.length > 0 ? ':' : '; no access key or link is affected'
+    const heading = oneLine(`${name} must become private (encrypted) to be copied to your friend${ending}`)
+    tell([heading, ...consequences].join('\n'))
+
+    const isAgreed = given.convert || (conversion && (await agrees('make it private?', signal)))
+    if (isAgreed) convert.push(name)
   }
+
   const nodes = given.rendezvous && parseNodes(given.rendezvous)
   if (nodes) output.say(`with this rendezvous, ${disclosureOf(nodes)}`)
   if (given.rendezvous !== undefined || !disclosure) return { convert }
+
   tell(
     `without an open port or a hub, machines in different houses need the rendezvous to find each other (--rendezvous public): ${disclosure}`,
   )
-  return { convert, ...((await agrees('turn on the public rendezvous?', signal)) && { rendezvous: 'public' }) }
+  const wantsRendezvous = await agrees('turn on the public rendezvous?', signal)
+  return wantsRendezvous ? { convert, rendezvous: 'public' } : { convert }
 }

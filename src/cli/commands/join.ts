@@ -21,18 +21,19 @@ export const registerJoin: Register = (parent) =>
     async action(context, words, flags) {
       const { output, signal } = context
       const { line, isHub, hasRendezvous } = await readInvite(words, context)
+
       if (flags.dryRun) {
         await using peer = await context.readingPeer('join')
         const visible = await peer.joinPreview({ signal, ...(hasRendezvous && { line }) })
         if (visible.disclosure) output.say(`${turnsOn} ${visible.disclosure}`)
-        return await output.result(
-          visible,
-          visibleLines(visible).join('\n') || 'this machine has no data that the members could read',
-        )
+        const text = visibleLines(visible).join('\n') || 'this machine has no data that the members could read'
+        return await output.result(visible, text)
       }
+
       await using peer = await context.anyPeer('join')
       if (hasRendezvous) await agreeToRendezvous({ peer, output, signal }, line)
       const joined = await peer.join(line, { signal })
+
       const next = joined.connected
         ? 'this peer is now in the cluster'
         : `'${commands.start()}' will connect this peer to the cluster`
@@ -45,6 +46,7 @@ export const registerJoin: Register = (parent) =>
 export async function agreeToRendezvous({ peer, output, signal }: OnPeer, line: string): Promise<void> {
   const { disclosure } = await peer.joinPreview({ line, signal })
   if (!disclosure) return
+
   output.say(`${turnsOn} ${disclosure}`)
   if ((await agrees('use the rendezvous?', signal)) === false) await peer.config('rendezvous', 'off')
 }
@@ -60,11 +62,13 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, home?:
     )
   if (joined.warning) output.say(`warning: ${joined.warning}`)
   for (const text of joinedLines(joined)) output.say(text)
+
   const { capacity = 0 } = await peer.config('capacity')
   if (Number(capacity) > 0)
     output.say(
       `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; '${commands.inHome(home, commands.configCapacity('20GB'))}' sets another limit`,
     )
+
   // Read all settings instead of asking for `presence` by name, which a running peer of an earlier release lacks.
   if ((await peer.config()).presence === '')
     output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), home))
@@ -73,7 +77,7 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, home?:
 const turnsOn = 'this invite turns on the rendezvous, which connects machines in different houses without an open port:'
 
 function visibleLines({ folders, pins, names, keys }: Visible, members: readonly string[] = []): string[] {
-  const whom = `every member of the cluster${members.length > 0 ? ` (now ${members.join(', ')})` : ''}`
+  const current = members.length > 0 ? ` (now ${members.join(', ')})` : ''
   const things = [
     folders.length > 0 &&
       `the ${folders.length === 1 ? 'folder' : 'folders'} ${folders.join(', ')} with all earlier versions`,
@@ -81,23 +85,33 @@ function visibleLines({ folders, pins, names, keys }: Visible, members: readonly
     names > 0 && counted(names, 'name'),
     keys > 0 && counted(keys, 'access key'),
   ].filter(Boolean)
-  return [
-    ...(things.length > 0 ? [`${whom} can read and change: ${things.join('; ')}`] : []),
-    ...(keys > 0
-      ? [
-          `an access key of this machine that is not limited to folders also opens the cluster's plain folders; see '${commands.keyLs()}'`,
-        ]
-      : []),
-  ].map(oneLine)
+
+  const lines: string[] = []
+  if (things.length > 0) lines.push(`every member of the cluster${current} can read and change: ${things.join('; ')}`)
+  if (keys > 0)
+    lines.push(
+      `an access key of this machine that is not limited to folders also opens the cluster's plain folders; see '${commands.keyLs()}'`,
+    )
+
+  return lines.map(oneLine)
 }
 
 function joinedLines({ visible, members, renamed }: Joined): string[] {
   if (!visible) return []
-  const apart = renamed?.map(
+
+  const lines = visibleLines(visible, members)
+  if (visible.folders.length > 0) lines.push(...renamedLines(renamed).map(oneLine))
+  return lines
+}
+
+function renamedLines(renamed: Joined['renamed']): string[] {
+  if (!renamed)
+    return [
+      `a folder whose name is already used in the cluster is kept separately under a new name; '${commands.folderLs()}' will show it`,
+    ]
+
+  return renamed.map(
     ({ from, to }) =>
       `the cluster has another folder ${from}, so this machine's is now ${to}; '${commands.folderMerge(to, from)}' merges them`,
-  ) ?? [
-    `a folder whose name is already used in the cluster is kept separately under a new name; '${commands.folderLs()}' will show it`,
-  ]
-  return [...visibleLines(visible, members), ...(visible.folders.length > 0 ? apart.map(oneLine) : [])]
+  )
 }

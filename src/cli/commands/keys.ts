@@ -7,6 +7,7 @@ import { partialFlag, partialOf } from '../partial.ts'
 
 export const registerKeys: Register = (parent) => {
   const key = parent.command('key').description('manage access keys, with which other programs use the cluster')
+
   define(key, {
     name: 'create',
     args: '<name>',
@@ -31,20 +32,17 @@ export const registerKeys: Register = (parent) => {
       output.say(`the key '${made.name}' is for ${scopeOf(made)}; its secret is not shown again`)
     }),
   })
+
   define(key, {
     name: 'ls',
     summary: 'list the access keys of the cluster',
     flags: [partialFlag],
     examples: ['potluck key ls'],
     action: onPeer(async ({ peer, output, signal }, _args, flags) => {
-      for await (const one of peer.keys.list({ ...partialOf(flags), signal })) {
-        const problem = one.problem ? `  (does not work here: ${one.problem})` : ''
-        const line = `${one.name}  ${one.id}  ${scopeOf(one)}${one.device ? '  (paired device)' : ''}${problem}`
-        const isMarked = one.countsAsAdmin && !one.admin && process.stdout.isTTY
-        await output.result(one, isMarked ? `${line}  (counts as an admin's key)` : line)
-      }
+      for await (const info of peer.keys.list({ ...partialOf(flags), signal })) await output.result(info, lineOf(info))
     }),
   })
+
   define(key, {
     name: 'keep',
     args: '<name>',
@@ -53,14 +51,16 @@ export const registerKeys: Register = (parent) => {
     examples: ['potluck key keep backup'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const kept = await peer.keys.keep(name, { signal })
-      await output.result(
-        kept,
-        `${kept.name}  ${kept.changed ? `works again, for ${scopeOf(kept)}` : 'has not been disabled, so nothing was changed; run this command after its machine is forgotten'}`,
-      )
+      const outcome = kept.changed
+        ? `works again, for ${scopeOf(kept)}`
+        : 'has not been disabled, so nothing was changed; run this command after its machine is forgotten'
+      await output.result(kept, `${kept.name}  ${outcome}`)
+
       if (kept.changed)
         output.say(`whoever has the lost machine's disk may know its secret; '${commands.keyRm()}' revokes it`)
     }),
   })
+
   define(key, {
     name: 'rm',
     args: '<name>',
@@ -78,7 +78,22 @@ export const registerKeys: Register = (parent) => {
 
 type CreateFlags = { folder?: string[]; readOnly?: true; appendOnly?: true; admin?: true; api?: true }
 
+function lineOf(key: KeyInfo): string {
+  const parts = [key.name, key.id, scopeOf(key)]
+  if (key.device) parts.push('(paired device)')
+  if (key.problem) parts.push(`(does not work here: ${key.problem})`)
+  if (key.countsAsAdmin && !key.admin && process.stdout.isTTY) parts.push("(counts as an admin's key)")
+
+  return parts.join('  ')
+}
+
 function scopeOf({ folders, readOnly, appendOnly, admin, api }: KeyInfo): string {
-  const kind = (readOnly && 'read-only') || (appendOnly && 'append-only') || (admin && 'admin')
-  return `${folders?.join(', ') ?? 'everything that is not private'}${kind ? `, ${kind}` : ''}${api ? ', with the remote API' : ''}`
+  const parts = [folders?.join(', ') ?? 'everything that is not private']
+
+  if (readOnly) parts.push('read-only')
+  else if (appendOnly) parts.push('append-only')
+  else if (admin) parts.push('admin')
+
+  if (api) parts.push('with the remote API')
+  return parts.join(', ')
 }

@@ -23,6 +23,7 @@ const fromFlag: [string, string] = [
 
 export const registerKits: Register = (parent) => {
   const kit = parent.command('kit').description('print, test and use a recovery kit for all private folders')
+
   define(kit, {
     name: 'create',
     summary: 'print a page with one key for all private folders that this machine reads, now and later',
@@ -30,6 +31,7 @@ export const registerKits: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }) => {
       const made = await peer.kits.create({ signal })
       await output.result(made, pageOf(made, { isForPaper: !process.stdout.isTTY }))
+
       output.say(
         `no machine keeps this key: print it now, store it outside your house, and try it with '${commands.kitCheck()}'`,
       )
@@ -42,15 +44,18 @@ export const registerKits: Register = (parent) => {
       sayUnreached(output, made.unreached, 'cannot be used to restore with this kit')
     }),
   })
+
   define(kit, {
     name: 'ls',
     summary: 'list the kits, who made them, and whether they still get new keys',
     examples: ['potluck kit ls', 'potluck --json kit ls'],
     action: onPeer(async ({ peer, output, signal }) => {
-      for await (const one of peer.kits.list({ signal })) await output.result(one, lineOf(one))
+      for await (const info of peer.kits.list({ signal })) await output.result(info, lineOf(info))
     }),
   })
+
   registerCheck(kit)
+
   define(kit, {
     name: 'confirm',
     args: '<id>',
@@ -63,6 +68,7 @@ export const registerKits: Register = (parent) => {
       sayUnreached(output, confirmed.unreached, 'lack the new keys of the kit')
     }),
   })
+
   define(kit, {
     name: 'revoke',
     args: '<id>',
@@ -74,6 +80,7 @@ export const registerKits: Register = (parent) => {
       sayUnreached(output, revoked.unreached, 'still accept the kit')
     }),
   })
+
   registerRestore(kit)
 }
 
@@ -86,10 +93,9 @@ const registerCheck: Register = (kit) =>
     flags: [fromFlag],
     examples: ['potluck kit check potluckkit1-…', 'potluck kit check potluckkit1-… --from nas.example.org'],
     action: onPeer(async ({ peer, output, signal }, words, { from }) => {
-      const checked = await peer.kits.check(await agreedKey({ peer, output, signal }, words.join(' ')), {
-        from: from as string | undefined,
-        signal,
-      })
+      const key = await agreedKey({ peer, output, signal }, words.join(' '))
+      const checked = await peer.kits.check(key, { from: from as string | undefined, signal })
+
       const { id, folders, state } = checked
       const lines = folders.map(({ name, holders }) =>
         holders.length > 0
@@ -97,6 +103,7 @@ const registerCheck: Register = (kit) =>
           : `  ${name}  needs several holders at once`,
       )
       await output.result(checked, [`the kit ${id} restores ${counted(folders.length, 'folder')}`, ...lines].join('\n'))
+
       if (state === 'unconfirmed')
         output.say(
           `warning: the kit gets no new folder keys until a machine that can still read the folders runs '${commands.kitConfirm(id)}'`,
@@ -104,10 +111,12 @@ const registerCheck: Register = (kit) =>
       if (folders.length === 0) output.say('warning: the holders have no private folder yet')
       for (const { message } of checked.unshared ?? [])
         output.say(`warning: a restore would lack some changes: ${oneLine(message)}`)
-      for (const { name, private: isPrivate } of checked.uncovered)
-        output.say(
-          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? `'${commands.kitCreate()}' here makes one that opens it` : `it is not private; see '${commands.folderSetPrivate(name)}'`}`,
-        )
+      for (const { name, private: isPrivate } of checked.uncovered) {
+        const advice = isPrivate
+          ? `'${commands.kitCreate()}' here makes one that opens it`
+          : `it is not private; see '${commands.folderSetPrivate(name)}'`
+        output.say(`warning: this machine's folder ${oneLine(name)} is not in the kit: ${advice}`)
+      }
       sayRest(output, checked)
     }),
   })
@@ -125,10 +134,11 @@ const registerRestore: Register = (kit) =>
     examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
     action: onPeer(async ({ peer, output, signal }, words, { from, at, trash }) => {
       // A key that is pasted without quotes arrives as several arguments, so join all but the last.
-      const key = words.slice(0, -1).join(' ')
+      const typedKey = words.slice(0, -1).join(' ')
       const directory = words.at(-1)!
       // An empty argument, such as an unset shell variable, would resolve to the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
+
       const atMs = at === undefined ? undefined : pastFlag(output, '--at', String(at))
       const options = {
         atMs,
@@ -137,16 +147,19 @@ const registerRestore: Register = (kit) =>
         signal,
         onProgress: output.progress,
       }
-      const got = await peer.kits.restore(
-        await agreedKey({ peer, output, signal }, key),
-        resolve(expandPath(directory)),
-        options,
+      const key = await agreedKey({ peer, output, signal }, typedKey)
+      const restored = await peer.kits.restore(key, resolve(expandPath(directory)), options)
+
+      const lines = restored.folders.map(
+        (folder) => `${folder.name}  ${formatSize(folder.size)}, ${recoveredText(folder)}`,
       )
-      const lines = got.folders.map((one) => `${one.name}  ${formatSize(one.size)}, ${recoveredText(one)}`)
-      await output.result(got, lines.join('\n') || 'the kit has no folders')
-      for (const one of got.folders) for (const text of leftOutTexts(one)) output.say(oneLine(`${one.name}: ${text}`))
-      sayRest(output, got)
-      if (got.folders.length > 0)
+      await output.result(restored, lines.join('\n') || 'the kit has no folders')
+
+      for (const folder of restored.folders) {
+        for (const text of leftOutTexts(folder)) output.say(oneLine(`${folder.name}: ${text}`))
+      }
+      sayRest(output, restored)
+      if (restored.folders.length > 0)
         output.say(
           `the restored folders are new private folders of this machine's cluster; give them copies elsewhere, and run '${commands.kitCreate()}' for a new kit`,
         )
@@ -160,14 +173,18 @@ const registerRestore: Register = (kit) =>
 async function agreedKey({ peer, output, signal }: OnPeer, typed: string): Promise<string> {
   const { formatKitKey, parseKitKey } = await import('../../folders/private/kit-key.ts')
   const { unpackAddress } = await import('../../network/p2p/packed-address.ts')
+
   const key = parseKitKey(typed)
   const nodes = nodesIn(key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? []))
   if (!nodes || (await peer.config('rendezvous')).rendezvous !== 'off') return typed
+
   output.say(
     `unless you have set 'rendezvous' to off, this kit uses the rendezvous while the command runs: ${disclosureOf(nodes)}`,
   )
   if ((await agrees('use the rendezvous?', signal)) !== false) return typed
-  return formatKitKey({ ...key, addresses: key.addresses.filter((bytes) => !isRendezvous(unpackAddress(bytes) ?? '')) })
+
+  const addresses = key.addresses.filter((bytes) => !isRendezvous(unpackAddress(bytes) ?? ''))
+  return formatKitKey({ ...key, addresses })
 }
 
 function sayUnreached(output: OnPeer['output'], unreached: readonly string[], effect: string): void {
@@ -194,6 +211,7 @@ function lineOf({ id, state, maker, machine, created, confirmedBy, folders, unst
     unstored && `not known to be stored: if you have it, run '${commands.kitConfirm(id)}'`,
     state === 'unconfirmed' && `needs '${commands.kitConfirm(id)}' on a machine that can still read the folders`,
   ]
+
   return `${id}  ${state}  ${parts.filter(Boolean).join('; ')}`
 }
 
@@ -204,6 +222,7 @@ function lineOf({ id, state, maker, machine, created, confirmedBy, folders, unst
 export function pageOf({ id, key, machine, maker, created, holders }: KitCreated, { isForPaper = false } = {}): string {
   const [secret = '', addresses] = key.split('.')
   const rows = addresses?.match(/.{1,72}/g) ?? []
+
   return [
     `POTLUCK RECOVERY KIT ${id}`,
     `Made on ${machine ?? maker}, ${created.slice(0, 10)}. Whoever has it can read the private folders.`,

@@ -53,6 +53,7 @@ export const registerLinks: Register = (parent) => {
     ],
     action: createLink,
   })
+
   registerManaging(parent.commands.find((command) => command.name() === 'link')!)
 }
 
@@ -69,18 +70,21 @@ const createLink: Action = async (context, [ref = ''], flags) => {
   const password = await passwordFlag(flags, signal)
   const options = { expiresMs, password, asItIsNow, upload, ticket, web, maxSize, ...common }
 
-  const ofPath = async () => {
-    const found = await refOfPath(peer, ticket ? realpathSync(ref) : resolve(ref), { ...common, upload, ticket })
+  const linkToPath = async () => {
+    const path = ticket ? realpathSync(ref) : resolve(ref)
+    const found = await refOfPath(peer, path, { ...common, upload, ticket })
     return await peer.links.create(found, { ...options, name: name ?? basename(resolve(ref)) })
   }
-  const make = () => peer.links.create(ref, { ...options, name })
-  const isThere = existsSync(ref)
-  const link = await (isThere && /^\.{0,2}\//.test(ref)
-    ? ofPath()
-    : make().catch((error) => {
-        if (isThere && /^REF_/.test(describeError(error).code)) return ofPath()
-        throw error
-      }))
+
+  // An argument that exists on disk is a path if it begins with `/`, `./` or `../`, or if it is no valid REF.
+  const isOnDisk = existsSync(ref)
+  const linkToRefOrPath = () =>
+    peer.links.create(ref, { ...options, name }).catch((error) => {
+      if (isOnDisk && /^REF_/.test(describeError(error).code)) return linkToPath()
+      throw error
+    })
+  const isPath = isOnDisk && /^\.{0,2}\//.test(ref)
+  const link = isPath ? await linkToPath() : await linkToRefOrPath()
 
   // A peer of an older version ignores these flags, and has made another kind of link. Revoke it.
   const lacking = (['upload', 'ticket', 'web'] as const).find((kind) => flags[kind] && !link[kind])
@@ -103,10 +107,17 @@ async function reportLink(output: Output, link: LinkInfo): Promise<void> {
   await output.result(link, addresses + code, addresses)
 
   const end = expires === null ? `'${commands.linkRm()}' revokes it` : `it expires ${timeOf(expires)}`
-  const lines = [`the link ${upload ? '' : 'shows '}${shows(link)}; ${end}`]
-  if (showsUrl) lines.push(`it opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`)
-  if (ticketNote)
-    lines.push(ticketNote, `the other person runs '${upload ? commands.sendTo('PATH') : commands.get('TICKET')}'`)
+  const verb = upload ? '' : 'shows '
+  const lines = [`the link ${verb}${shows(link)}; ${end}`]
+  if (showsUrl) {
+    const remark = note === undefined ? '' : `: ${note}`
+    lines.push(`it opens ${whom[opens]}${remark}`)
+  }
+  if (ticketNote) {
+    const command = upload ? commands.sendTo('PATH') : commands.get('TICKET')
+    lines.push(ticketNote, `the other person runs '${command}'`)
+  }
+
   output.say(lines.join('\n'))
 }
 
@@ -116,24 +127,26 @@ const registerManaging: Register = (link) => {
     summary: 'list the links served by this machine',
     examples: ['potluck link ls', 'potluck --json link ls'],
     action: onPeer(async ({ peer, output, signal }) => {
-      for await (const one of peer.links.list({ signal })) {
-        await output.result(one, line(one))
-        if (one.ticketNote) output.say(one.ticketNote)
-        if (one.gone)
+      for await (const info of peer.links.list({ signal })) {
+        await output.result(info, line(info))
+
+        if (info.ticketNote) output.say(info.ticketNote)
+        if (info.gone)
           output.say(
-            `that link shows nothing: the '${one.ref}' that it was made for was removed, or can no longer be read here`,
+            `that link shows nothing: the '${info.ref}' that it was made for was removed, or can no longer be read here`,
           )
       }
     }),
   })
+
   define(link, {
     name: 'rm',
     args: '<link...>',
     summary: 'revoke a link by URL or ticket, or all links to a REF; also affects visitors who have it open',
     examples: ['potluck link rm http://192.168.1.7:8101/link/…', 'potluck link rm photos/summer'],
     action: onPeer(async ({ peer, output, signal }, links) => {
-      for (const one of links) {
-        const ended = await peer.links.remove(one, { signal })
+      for (const given of links) {
+        const ended = await peer.links.remove(given, { signal })
         await output.result(ended, ended.urls.map((url) => `${url}  has ended`).join('\n'))
       }
     }),
@@ -154,13 +167,16 @@ async function refOfPath(
   const listed = untilGap(peer.folders.list({ signal }), () => {})
   // Listing fails on a machine that is not a member, which has no folders.
   const folders = await Array.fromAsync(listed).catch(() => [])
-  const folder = folders.find((one) => one.path !== null && `${path}${sep}`.startsWith(`${one.path}${sep}`))
-  if (folder)
-    return [folder.name, ...path.slice(folder.path!.length).split(sep)].filter((part) => part !== '').join('/')
+
+  const folder = folders.find(({ path: root }) => root !== null && `${path}${sep}`.startsWith(`${root}${sep}`))
+  if (folder) {
+    const segments = path.slice(folder.path!.length).split(sep)
+    return [folder.name, ...segments].filter((part) => part !== '').join('/')
+  }
   if (upload)
     throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; '${commands.folderShare()}' makes one`)
 
-  const inner = ticket && folders.find((one) => one.path !== null && isWithin(one.path, path))
+  const inner = ticket && folders.find(({ path: root }) => root !== null && isWithin(root, path))
   if (inner)
     throw new NodeError(
       'REQUEST_INVALID',

@@ -22,14 +22,17 @@ export const registerMembers: Register = (parent) => {
     examples: ['potluck members', 'potluck --json members'],
     action: onPeer(async ({ peer, output, signal }) => {
       const members = await Array.fromAsync(peer.members({ signal }))
+
       // This machine first, then the others by name.
       const key = ({ self, name, peerId }: MemberInfo) => `${self ? 0 : 1}${name ?? peerId}`
       for (const member of members.sort((a, b) => key(a).localeCompare(key(b))))
         await output.result(member, output.isVerbose ? verboseLine(member) : line(member))
     }),
   })
+
   registerRole(parent)
   registerLeave(parent)
+
   define(parent, {
     name: 'forget',
     args: '<peer>',
@@ -39,8 +42,10 @@ export const registerMembers: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
       const forgotten = await peer.forget(given, { signal, ...(acceptLoss === true && { acceptLoss }) })
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
+
       if (forgotten.hub)
         return output.say('this machine no longer keeps dialing that hub; other machines that know it still do')
+
       output.say(
         `the forgotten machine still has the cluster's secret, or as a storage machine its network key: '${commands.rotateExclude('PEER')}' excludes it`,
       )
@@ -83,10 +88,12 @@ const registerLeave: Register = (parent) =>
       for (const { message } of left.unshared ?? [])
         output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
       if (left.unpinned) output.say(unpinnedWarning(left.unpinned))
-      if (left.short)
+      if (left.short) {
+        const short = left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`
         output.say(
-          `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run '${commands.invite()}' on one of them to add a machine`,
+          `too few members remain for all wanted copies of ${short}; run '${commands.invite()}' on one of them to add a machine`,
         )
+      }
     }),
   })
 
@@ -111,6 +118,7 @@ const registerRole: Register = (parent) =>
     action: onPeer(async ({ peer, output, signal }, [machine = '', role = '']) => {
       const changed = await peer.role(machine, parseRole(role), { signal })
       await output.result(changed, `${changed.peerId} has the role ${changed.role}`)
+
       if (changed.rotated) sayRotated(output, changed.rotated)
       for (const warning of demotionWarnings(changed)) output.say(warning)
     }),
@@ -118,6 +126,7 @@ const registerRole: Register = (parent) =>
 
 function demotionWarnings({ role, previous }: RoleChanged): string[] {
   if (role === previous || role === 'admin' || previous === 'storage') return []
+
   const invites = `reusable invites that the machine knows still work until you run '${commands.rotate()}'`
   if (role === 'member') return [invites]
   return [
@@ -132,38 +141,61 @@ function demotionWarnings({ role, previous }: RoleChanged): string[] {
  * alive, when it was last seen. They come last so that the other fields keep the positions that scripts expect.
  */
 function laterParts({ role, presence, liveness, lastSeen }: MemberInfo): string[] {
-  const agoMs = lastSeen === undefined ? undefined : Math.max(0, systemClock.nowMs() - Date.parse(lastSeen))
-  const seen = agoMs === undefined ? 'not seen by this machine' : `last seen ${spanText(agoMs)} ago`
-  return [...(role ? [] : ['admin']), `presence ${presence ?? 'not set'}`, ...(liveness === 'alive' ? [] : [seen])]
+  const parts = role ? [] : ['admin']
+  parts.push(`presence ${presence ?? 'not set'}`)
+  if (liveness !== 'alive') parts.push(lastSeenText(lastSeen))
+
+  return parts
 }
+
+function lastSeenText(lastSeen: string | undefined): string {
+  if (lastSeen === undefined) return 'not seen by this machine'
+
+  const agoMs = Math.max(0, systemClock.nowMs() - Date.parse(lastSeen))
+  return `last seen ${spanText(agoMs)} ago`
+}
+
+const livenessTexts = { alive: 'here', suspect: 'does not answer', dead: 'away' }
 
 /** For example, `attic, away, zone cellar, gives 100 GB, admin, presence always, last seen 3 h ago`. */
 function line(member: MemberInfo): string {
-  const { peerId, self, role, state, liveness, zone, capacity, used, free, trouble } = member
+  const { peerId, self, role, state, liveness, zone } = member
   if (zone === '') return `${peerId}, ${role}, has never connected`
+  if (state === 'left') return `${peerId}, has left${troubleLine(member)}`
+
+  const parts = [peerId, self ? 'this machine' : livenessTexts[liveness]]
+  if (role) parts.push(role)
+  if (state === 'leaving') parts.push('leaving')
+  parts.push(`zone ${zone}`, ...spaceParts(member), ...laterParts(member))
+
+  return parts.join(', ') + troubleLine(member)
+}
+
+function spaceParts({ capacity, used, free }: MemberInfo): string[] {
+  if (capacity === 0) return ['keeps nothing for others']
+
+  const parts: string[] = []
+  if (used !== null) parts.push(`keeps ${formatSize(used)} for others`)
+  parts.push(`gives ${givenSize(capacity)}`)
+
   const isDiskSmaller = free !== undefined && used !== null && free < capacity - used
-  const limit = isDiskSmaller ? [`but its disk has ${formatSize(free)} free`] : []
-  const seen = { alive: 'here', suspect: 'does not answer', dead: 'away' }[liveness]
-  const kept = used === null ? [] : [`keeps ${formatSize(used)} for others`]
-  const parts = [
-    peerId,
-    self ? 'this machine' : seen,
-    ...(role ? [role] : []),
-    ...(state === 'leaving' ? ['leaving'] : []),
-    `zone ${zone}`,
-    ...(capacity === 0 ? ['keeps nothing for others'] : [...kept, `gives ${givenSize(capacity)}`, ...limit]),
-    ...laterParts(member),
-  ]
-  return (state === 'left' ? `${peerId}, has left` : parts.join(', ')) + (trouble ? `\n  ${trouble}` : '')
+  if (isDiskSmaller) parts.push(`but its disk has ${formatSize(free)} free`)
+
+  return parts
+}
+
+function troubleLine({ trouble }: MemberInfo): string {
+  return trouble ? `\n  ${trouble}` : ''
 }
 
 function verboseLine(member: MemberInfo): string {
-  const { peerId, self, role, state, liveness, zone, capacity, share, latencyMs, used, trouble } = member
-  const seen = self ? 'this peer' : state === 'left' ? '' : liveness
+  const { peerId, self, role, state, liveness, zone, capacity, share, latencyMs, used } = member
+  const seenByOthers = state === 'left' ? '' : liveness
   const latency = latencyMs === undefined ? '' : formatTime(latencyMs)
+
   const parts = [
     state,
-    seen,
+    self ? 'this peer' : seenByOthers,
     role ?? '',
     `zone ${zone}`,
     used === null ? formatSize(capacity) : `${formatSize(used)} of ${formatSize(capacity)}`,
@@ -171,5 +203,5 @@ function verboseLine(member: MemberInfo): string {
     latency,
     ...laterParts(member),
   ]
-  return [peerId, ...parts.filter((part) => part !== '')].join('  ') + (trouble ? `\n  ${trouble}` : '')
+  return [peerId, ...parts.filter((part) => part !== '')].join('  ') + troubleLine(member)
 }

@@ -8,14 +8,15 @@ import { localText, mountLine, stagedText } from '../../peer/mounts/text.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 
 const list = onReadingPeer('mount', async ({ peer, output, signal }) => {
-  const all = await Array.fromAsync(peer.mounts.list({ signal }))
-  for (const one of all) await output.result(one, mountLine(one))
-  if (all.length === 0) output.say(`no folder is mounted; '${commands.mount('NAME', 'DIR')}' mounts one`)
+  const mounts = await Array.fromAsync(peer.mounts.list({ signal }))
+  for (const mount of mounts) await output.result(mount, mountLine(mount))
+  if (mounts.length === 0) output.say(`no folder is mounted; '${commands.mount('NAME', 'DIR')}' mounts one`)
 })
 
 const add = onPeer(async ({ peer, output, signal }, [name = '', path], flags) => {
   const added = await peer.mounts.add(name, localPath(path), { readOnly: flags.readOnly === true, signal })
   await output.result(added, mountLine(added))
+
   const { capacity } = await peer.config('capacity')
   if (capacity)
     output.say(
@@ -31,8 +32,12 @@ export const registerMounts: Register = (parent) => {
       'mount a folder on an empty directory and fetch its files on demand; the mount persists across restarts; without arguments, list the mounts',
     flags: [['--read-only', 'refuse all changes']],
     examples: ['potluck mount photos ~/photos', 'potluck mount films ~/films --read-only', 'potluck mount'],
-    action: (context, args, flags) => (args[0] === undefined ? list : add)(context, args, flags),
+    action(context, args, flags) {
+      const run = args[0] === undefined ? list : add
+      return run(context, args, flags)
+    },
   })
+
   define(parent, {
     name: 'unmount',
     args: '<dir>',
@@ -42,6 +47,7 @@ export const registerMounts: Register = (parent) => {
     action: onReadingPeer('unmount', async ({ peer, output, signal }, [path], flags) => {
       const removed = await peer.mounts.remove(localPath(path), { force: flags.force === true, signal })
       await output.result(removed, `${removed.name} is unmounted from ${removed.path}`)
+
       if (removed.localIn) output.say(`${localText(removed.localIn)}; the next mount of this folder shows them again`)
       if (removed.keptIn)
         output.say(

@@ -38,11 +38,13 @@ const writeFlags: [string, string][] = [
 
 export const registerNames: Register = (parent) => {
   const name = parent.command('name').description('manage names for content and short texts, shared by all members')
+
   registerSetAndGet(name)
   registerIpns(name)
   registerPolicy(name)
   registerRecover(parent)
   registerList(name)
+
   define(name, {
     name: 'rm',
     args: '<name>',
@@ -55,6 +57,7 @@ export const registerNames: Register = (parent) => {
       warn(output, info)
     }),
   })
+
   define(name, {
     name: 'watch',
     args: '[prefix]',
@@ -75,6 +78,7 @@ export const registerNames: Register = (parent) => {
       }
     }),
   })
+
   define(name, {
     name: 'history',
     args: '<name>',
@@ -87,6 +91,7 @@ export const registerNames: Register = (parent) => {
         found++
         await output.result(past, `${past.at}  ${past.value ?? '(removed)'}  by ${past.author}`)
       }
+
       if (found === 0) output.say(`no earlier value of '${given}' is known`)
     }),
   })
@@ -117,6 +122,7 @@ const registerList: Register = (name) => {
         if (info.stale) stale++
         await output.result(info, line(info))
       }
+
       if (stale > 0)
         output.say(`${stale} of these values may be stale: they were read without a majority, and names may be missing`)
     }),
@@ -144,13 +150,16 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
           `give a value: ${commands.nameSet('NAME', 'VALUE')}, or NAME --merge VALUE`,
         )
       const value = await givenValue(merge ?? text!)
+
       await using peer = await context.runningPeer()
       const options = { ...writing(flags), merge: merge !== undefined, signal }
       const info = await peer.names.set(given, value, options)
+
       await output.result(info, line(info))
       warn(output, info)
     },
   })
+
   define(name, {
     name: 'get',
     args: '<name>',
@@ -160,10 +169,13 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
     async action(context, [given = ''], flags) {
       const { output, signal } = context
       const { r, strict } = flags as Flags
+
       await using peer = await context.runningPeer()
       const options = { ...(r !== undefined && { r: parseLevel(r) }), ...(strict && { strict }), signal }
       const info = await peer.names.get(given, options)
-      if (strict || r !== undefined || info.value !== null) warn(output, info)
+
+      const asksForCertainty = strict || r !== undefined
+      if (asksForCertainty || info.value !== null) warn(output, info)
       await output.result(info, line(info), requireValue(info))
     },
   })
@@ -183,6 +195,7 @@ function registerIpns(name: Parameters<Register>[0]): void {
     async action(context, [ref = ''], { lifetime }) {
       const { output, signal } = context
       const lifetimeMs = durationFlag(output, '--lifetime', lifetime)
+
       await using peer = await context.runningPeer()
       const { servers, ...published } = await peer.names.publish(ref, { lifetimeMs, signal })
       await output.result(published, published.name)
@@ -190,6 +203,7 @@ function registerIpns(name: Parameters<Register>[0]): void {
         output.say('no other peer has the IPNS record yet; it is published as soon as a peer accepts it')
     },
   })
+
   define(name, {
     name: 'resolve',
     args: '<name>',
@@ -216,23 +230,31 @@ function registerPolicy(name: Parameters<Register>[0]): void {
     action: onPeer(async ({ peer, output, signal }, [prefix, policy]) => {
       const show = (info: NamePolicy): Promise<void> =>
         output.result(info, `${info.prefix || '(all names)'}  ${info.policy}`)
+
       if (prefix !== undefined && policy !== undefined) {
         const set = await peer.names.policy(prefix, parsePolicy(policy), { signal })
         if (set.unreached.length > 0) output.say(`${set.unreached.join(', ')} will receive the policy on reconnecting`)
         return await show(set)
       }
+
       if (prefix === 'strict' || prefix === 'available')
         throw new NodeError(
           'REQUEST_INVALID',
           `the prefix is missing; for all names write: ${commands.namePolicyForAll(prefix)}`,
         )
+
       const all = await Array.fromAsync(peer.names.policies({ signal }))
-      const shown =
-        prefix === undefined ? all : all.filter((each) => prefix.normalize('NFC').startsWith(each.prefix)).slice(-1)
+      const shown = prefix === undefined ? all : policyOf(prefix, all)
       if (shown.length === 0) await show({ prefix: prefix ?? '', policy: 'available' })
-      for (const each of shown) await show(each)
+      for (const info of shown) await show(info)
     }),
   })
+}
+
+/** The last of the policies whose prefix matches, as a list that is empty if none does. */
+function policyOf(prefix: string, policies: readonly NamePolicy[]): NamePolicy[] {
+  const normalized = prefix.normalize('NFC')
+  return policies.filter((policy) => normalized.startsWith(policy.prefix)).slice(-1)
 }
 
 function registerRecover(parent: Parameters<Register>[0]): void {
@@ -245,10 +267,12 @@ function registerRecover(parent: Parameters<Register>[0]): void {
     action: onPeer(async ({ peer, output, signal }, _args, { acceptLoss }) => {
       const recovery = await peer.recover({ acceptLoss: acceptLoss === true, signal })
       if (!recovery.needed) return await output.result(recovery, 'no majority is lost, so there is nothing to recover')
+
       const members = recovery.lost.join(', ') || 'the forgotten members'
       const risk = `writes that reached only ${members} may be lost: a name can return to an earlier value, and a lock can be granted twice`
       if (!recovery.recovered)
         throw new NodeError('REQUEST_INVALID', `${risk}. To continue, run '${commands.recoverAcceptLoss()}'`)
+
       output.say(risk)
       await output.result(recovery, 'strict operations now continue among the remaining members')
     }),
@@ -285,6 +309,7 @@ function line({ name, value, conflicts, acks, wanted }: NameInfo): string {
 // cannot say how large the value is.
 async function givenValue(text: string): Promise<string> {
   if (text !== '-') return text
+
   const pieces: Uint8Array[] = []
   let bytes = 0
   for await (const piece of process.stdin) {
@@ -296,6 +321,7 @@ async function givenValue(text: string): Promise<string> {
         `a value may have at most ${limits.recordValueBytesMax} bytes and this one has more; '${commands.addStdin()}' stores larger content`,
       )
   }
+
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(pieces))
   } catch {

@@ -20,17 +20,15 @@ export const registerOverview: Register = (parent) => {
       'potluck --json activity | jq .text',
     ],
     action: onPeer(async ({ peer, output, signal }, _args, { most, ...flags }) => {
-      for await (const happening of peer.overview.activity({
-        most: countOf(most),
-        ...partialOf(flags),
-        ...(output.isVerbose && { verbose: true }),
-        signal,
-      })) {
+      const options = { most: countOf(most), ...partialOf(flags), ...(output.isVerbose && { verbose: true }), signal }
+
+      for await (const happening of peer.overview.activity(options)) {
         const text = oneLine(happening.text)
         await output.result(happening, `${momentOf(happening.at)}  ${text}`, `${happening.at}\t${text}`)
       }
     }),
   })
+
   define(parent, {
     name: 'search',
     args: '<words...>',
@@ -38,18 +36,19 @@ export const registerOverview: Register = (parent) => {
     flags: [['--most <count>', 'maximum number of results (default 200)'], partialFlag],
     examples: ['potluck search beach', 'potluck search 2026 invoice', 'potluck get "$(potluck search handbook.pdf)"'],
     action: onPeer(async ({ peer, output, signal }, words, { most, ...flags }) => {
+      const query = words.join(' ')
+      const options = { most: countOf(most), ...partialOf(flags), signal }
+
       let found = 0
-      for await (const match of peer.overview.search(words.join(' '), {
-        most: countOf(most),
-        ...partialOf(flags),
-        signal,
-      })) {
+      for await (const match of peer.overview.search(query, options)) {
         found++
         await output.result(match, matchLine(match), match.ref)
       }
-      if (found === 0) throw new NodeError('REF_NOT_FOUND', `no file, folder, name or pin matches '${words.join(' ')}'`)
+
+      if (found === 0) throw new NodeError('REF_NOT_FOUND', `no file, folder, name or pin matches '${query}'`)
     }),
   })
+
   define(parent, {
     name: 'space',
     summary: "show this peer's disk usage: current, hourly for a week and daily for a year",
@@ -65,12 +64,14 @@ function countOf(given: unknown): number | undefined {
 }
 
 function matchLine({ kind, name, ref, size }: Match): string {
-  const where = kind === 'content' ? `${oneLine(name)}  ${ref}` : oneLine(ref) + (kind === 'folder' ? '/' : '')
+  const slash = kind === 'folder' ? '/' : ''
+  const where = kind === 'content' ? `${oneLine(name)}  ${ref}` : oneLine(ref) + slash
   return size === null ? where : `${where}  ${formatSize(size)}`
 }
 
 function spaceLine({ at, used, free }: SpaceSample): string {
-  return `${momentOf(at)}  ${formatSize(used)} used${free === null ? '' : `, ${formatSize(free)} free`}`
+  const freeText = free === null ? '' : `, ${formatSize(free)} free`
+  return `${momentOf(at)}  ${formatSize(used)} used${freeText}`
 }
 
 /** Formats a time as `2026-12-24 18:00`, in the local time zone. */

@@ -27,6 +27,7 @@ import {
 
 export const registerPins: Register = (parent) => {
   const pin = parent.command('pin').description('manage pins, which keep content replicated in the cluster')
+
   define(pin, {
     name: 'add',
     args: '<ref...>',
@@ -40,14 +41,17 @@ export const registerPins: Register = (parent) => {
     async action(context, refs, flags) {
       const { output, signal } = context
       const pinOptions = { ...keepOptions(flags, output), ...replacesOf(flags, refs.length), ...maxSizeOf(flags) }
+
       await using peer = await context.runningPeer()
       for (const ref of refs) {
         const pinned = await peer.pinAdd(ref, { ...pinOptions, signal, onProgress: output.progress })
-        await output.result(pinned, `${pinned.cid}  ${pinOptions.wait === undefined ? 'pinned' : copiesText(pinned)}`)
+        const state = pinOptions.wait === undefined ? 'pinned' : copiesText(pinned)
+        await output.result(pinned, `${pinned.cid}  ${state}`)
         if (pinned.note) output.say(pinned.note)
       }
     },
   })
+
   define(pin, {
     name: 'rm',
     args: '<ref...>',
@@ -58,29 +62,29 @@ export const registerPins: Register = (parent) => {
     ],
     examples: ['potluck pin rm bafy…', 'potluck pin rm bafy… --now && potluck gc'],
     action: onPeer(async ({ peer, output, signal }, refs, { now = false, force = false }) => {
+      const skipsTrash = now === true
+      const options = { now: skipsTrash, ...(force === true && { force: true }), signal }
+
       const released: PinInfo[] = []
       for (const ref of refs) {
-        const unpinned = await peer.pinRemove(ref, {
-          now: now === true,
-          ...(force === true && { force: true }),
-          signal,
-        })
-        const until =
-          now === true || unpinned.final ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
+        const unpinned = await peer.pinRemove(ref, options)
+        const isFinal = skipsTrash || unpinned.final
+        const until = isFinal ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
         await output.result(unpinned, `${oneLine(ref)}  no longer pinned${until}`, unpinned.cid)
         if (unpinned.note) output.say(unpinned.note)
         if (!unpinned.alsoAs) released.push(unpinned)
       }
       if (released.length === 0) return
 
-      output.say(
-        now === true || released.every(({ final }) => final)
-          ? `each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`
-          : `the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`,
-      )
+      if (skipsTrash || released.every(({ final }) => final))
+        output.say(
+          `each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`,
+        )
+      else output.say(`the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`)
       output.say('data that another pin, a folder, a version, a link or a lock also needs stays stored')
     }),
   })
+
   registerSet(pin)
   registerRestoreAndList(pin)
   registerOrphans(pin)
@@ -109,9 +113,9 @@ const registerSet: Register = (pin) =>
         return await peer.pinSet(refs, { ...options, lower: true })
       })
 
-      for (const one of result.pins) {
-        const change = one.before === one.copies ? 'unchanged' : `was ${one.before}`
-        await output.result(one, `${one.cid}  ${counted(one.copies, 'copy', 'copies')} wanted (${change})`)
+      for (const changed of result.pins) {
+        const change = changed.before === changed.copies ? 'unchanged' : `was ${changed.before}`
+        await output.result(changed, `${changed.cid}  ${counted(changed.copies, 'copy', 'copies')} wanted (${change})`)
       }
       if (result.pins.length === 0) output.say('there are no pins')
       for (const note of result.notes) output.say(note)
@@ -128,9 +132,12 @@ const registerOrphans: Register = (pin) => {
     ],
     examples: ['potluck pin orphans', 'potluck pin orphans --restore ID', 'potluck pin orphans --release ID'],
     action: onPeer(async ({ peer, output, signal }, _, flags) => {
-      const [restore, release] = [flags.restore, flags.release] as (string | undefined)[]
+      const { restore, release } = flags as { restore?: string; release?: string }
       const result = await peer.pinOrphans({ restore, release, signal })
-      if (restore ?? release) output.say(`${oneLine(restore ?? release!)} is ${restore ? 'restored' : 'released'}`)
+
+      const chosen = restore ?? release
+      if (chosen) output.say(`${oneLine(chosen)} is ${restore ? 'restored' : 'released'}`)
+
       const lines = result.orphans.map(
         ({ id, cid = '', label = cid, peerId, size }) =>
           `${oneLine(id)}  ${formatSize(size)} on ${peerId}  ${oneLine(label)}`,
@@ -158,6 +165,7 @@ const registerRestoreAndList: Register = (pin) => {
       }
     }),
   })
+
   define(pin, {
     name: 'ls',
     summary:
@@ -167,8 +175,11 @@ const registerRestoreAndList: Register = (pin) => {
     action: onReadingPeer('pin ls', async ({ peer, output, signal }, _, { removed = false, ...flags }) => {
       const line = removed === true ? removedLine : pinLine
       const shown = (pin: PinInfo) => (output.isVerbose ? verbosePinLine(pin) : line(pin, systemClock.nowMs()))
-      for await (const pinned of peer.pinList({ removed: removed === true, ...partialOf(flags), signal }))
-        await output.result(pinned, shown(pinned), output.isVerbose ? undefined : pinValue(pinned))
+
+      for await (const pinned of peer.pinList({ removed: removed === true, ...partialOf(flags), signal })) {
+        const piped = output.isVerbose ? undefined : pinValue(pinned)
+        await output.result(pinned, shown(pinned), piped)
+      }
     }),
   })
 }

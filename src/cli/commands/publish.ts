@@ -23,7 +23,8 @@ export const registerPublish: Register = (parent) => {
 
       await using peer = await context.runningPeer()
       const on = { peer, output: context.output, signal: context.signal }
-      await (ref === undefined ? list(on) : publish(on, ref))
+      if (ref === undefined) await list(on)
+      else await publish(on, ref)
     },
   })
 
@@ -62,5 +63,6 @@ async function list({ peer, output, signal }: OnPeer): Promise<void> {
 }
 
 function line({ cid, ref, since, servers }: Published): string {
-  return `${cid}  ${since.slice(0, 10)}  served by ${counted(servers.length, 'member')}${ref === cid ? '' : `  ${ref}`}`
+  const source = ref === cid ? '' : `  ${ref}`
+  return `${cid}  ${since.slice(0, 10)}  served by ${counted(servers.length, 'member')}${source}`
 }

@@ -47,7 +47,10 @@ const registerGet: Register = (parent) =>
     ],
     async action(context, words, flags) {
       const ref = refIn(words)
-      if (isForGuest(ref, flags)) return await (await import('./get-ticket.ts')).getTicket(context, ref, flags)
+      if (isForGuest(ref, flags)) {
+        const { getTicket } = await import('./get-ticket.ts')
+        return await getTicket(context, ref, flags)
+      }
 
       const { output, signal } = context
       const path = (flags.output as string | undefined) ?? resolve(lastName(ref))
@@ -58,31 +61,29 @@ const registerGet: Register = (parent) =>
           'REQUEST_INVALID',
           "--max-size needs a file or directory as output; 'cat --length' limits a stream",
         )
+
       await using peer = await context.readingPeer('get')
       if (target !== 'place') {
-        const size = await writeToStream(
-          output,
-          { path, target },
-          peer.cat(ref, { signal, onProgress: output.progress }),
-        )
+        const content = peer.cat(ref, { signal, onProgress: output.progress })
+        const size = await writeToStream(output, { path, target }, content)
         output.say(`${path}  ${formatSize(size)}`)
         return
       }
-      const got = await peer
-        .get(ref, {
-          output: resolve(path),
-          overwrite: flags.overwrite === true,
-          ...(flags.delete === true && { delete: true }),
-          preserveMode: flags.preserveMode === true,
-          preserveMtime: flags.preserveMtime === true,
-          ...limit,
-          signal,
-          onProgress: output.progress,
-        })
-        .finally(() => {
-          if (signal.aborted && process.stderr.isTTY)
-            output.say('the data fetched so far is kept; run the same command to resume')
-        })
+
+      const options = {
+        output: resolve(path),
+        overwrite: flags.overwrite === true,
+        ...(flags.delete === true && { delete: true }),
+        preserveMode: flags.preserveMode === true,
+        preserveMtime: flags.preserveMtime === true,
+        ...limit,
+        signal,
+        onProgress: output.progress,
+      }
+      const got = await peer.get(ref, options).finally(() => {
+        if (signal.aborted && process.stderr.isTTY)
+          output.say('the data fetched so far is kept; run the same command to resume')
+      })
       await reportGot(output, got)
     },
   })
@@ -100,6 +101,7 @@ const registerCat: Register = (parent) =>
     async action(context, [ref = ''], flags) {
       const { output, signal } = context
       const size = (name: string) => (flags[name] === undefined ? undefined : parseSize(flags[name] as string))
+
       await using peer = await context.readingPeer('cat')
       for await (const bytes of peer.cat(ref, { offset: size('offset'), length: size('length'), signal }))
         await output.bytes(bytes)
@@ -117,10 +119,8 @@ const registerLs: Register = (parent) =>
       for await (const entry of peer.ls(ref, { recursive: flags.recursive === true, signal })) {
         const shown = oneLine(entry.name)
         const name = entry.type === 'directory' ? `${shown}/` : shown
-        await output.result(
-          entry,
-          `${entry.cid}  ${(entry.size === null ? '-' : formatSize(entry.size)).padStart(10)}  ${name}`,
-        )
+        const size = entry.size === null ? '-' : formatSize(entry.size)
+        await output.result(entry, `${entry.cid}  ${size.padStart(10)}  ${name}`)
       }
     }),
   })
@@ -152,6 +152,7 @@ const registerFind: Register = (parent) =>
         count++
         await output.result(found, `${found.peerId}  ${found.via}  ${found.addresses.join(' ')}`)
       }
+
       if (count === 0) throw new NodeError('NOT_PROVIDED', `no reachable peer provides ${ref}`, { retryable: true })
     }),
   })

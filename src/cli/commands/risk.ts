@@ -25,38 +25,32 @@ export const registerRisk: Register = (parent) =>
       const report = await peer.overview.risk(machine, { zone, signal })
       if (zone !== undefined && report.zone === undefined)
         throw new NodeError('PEER_OUTDATED', 'the running peer cannot check a zone; restart it with this release')
+
       const most = output.isVerbose ? report.itemsMax : itemsShown
-      await output.result(
-        report,
-        [headline(report), ...report.findings.flatMap((one) => linesOf(one, most, report.zone !== undefined))].join(
-          '\n',
-        ),
-      )
+      const isZone = report.zone !== undefined
+      const findings = report.findings.flatMap((finding) => linesOf(finding, most, isZone))
+      await output.result(report, [headline(report), ...findings].join('\n'))
     }),
   })
 
 const itemsShown = 10
 
-function headline({
-  verdict,
-  self,
-  machine,
-  zone,
-  machines = [],
-  peerId,
-  at,
-  checked,
-  proofAgeMs,
-}: RiskReport): string {
-  const died =
-    zone === undefined
-      ? `if ${self ? 'this machine' : (machine ?? peerId)} died`
-      : oneLine(`if zone '${zone}' (${machines.join(', ')}) were destroyed`)
+function disasterText({ self, machine, zone, machines = [], peerId }: RiskReport): string {
+  if (zone !== undefined) return oneLine(`if zone '${zone}' (${machines.join(', ')}) were destroyed`)
+  if (self) return 'if this machine died'
+  return `if ${machine ?? peerId} died`
+}
+
+function headline(report: RiskReport): string {
+  const { verdict, at, checked, proofAgeMs } = report
+  const died = disasterText(report)
   if (verdict === 'loss') return `data would be lost ${died}`
   if (verdict === 'unknown') return `unknown: could not verify that nothing would be lost ${died}`
+
   const { folders, pins, names } = checked
   const scope = `${counted(folders, 'folder')}, ${counted(pins, 'pin')} and ${counted(names, 'name')}`
   const proof = `checked ${scope} at ${at}; copies were proven at most ${describeDuration(proofAgeMs)} ago`
+
   if (verdict === 'access')
     return `access would be lost ${died}: the data would survive, but you would lose the access described below (${proof})`
   return `nothing would be lost ${died} (${proof})`
@@ -64,83 +58,131 @@ function headline({
 
 function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] {
   const { severity, folder, count, items, obstacles, why } = finding
-  const [what, advice] = describe(finding, isZone)
+  const { what, advice } = describe(finding, isZone)
+  const where = folder === undefined ? '' : `in ${oneLine(folder)}, `
+  const reason = why ? ` (${oneLine(why)})` : ''
+  const lines = ['', `${severity}: ${where}${what}${reason}`]
+
   const shown = items.slice(0, most)
-  const isCut = shown.length > 0 && finding.kind !== 'versions' && finding.kind !== 'records' && count > shown.length
-  return [
-    '',
-    `${severity}: ${folder === undefined ? '' : `in ${oneLine(folder)}, `}${what}${why ? ` (${oneLine(why)})` : ''}`,
-    ...shown.map((item) => `    ${oneLine(item)}`),
-    ...(isCut ? [`    and ${count - shown.length} more`] : []),
-    ...obstacles.map((obstacle) => `  ${obstacleText(obstacle)}`),
-    ...(advice ? [`  ${advice}`] : []),
-  ]
+  for (const item of shown) lines.push(`    ${oneLine(item)}`)
+
+  const countsItems = finding.kind !== 'versions' && finding.kind !== 'records'
+  if (countsItems && shown.length > 0 && count > shown.length) lines.push(`    and ${count - shown.length} more`)
+
+  for (const obstacle of obstacles) lines.push(`  ${obstacleText(obstacle)}`)
+  if (advice) lines.push(`  ${advice}`)
+
+  return lines
 }
 
-function describe(
-  { kind, severity, count, bytes, obstacles, kits, paper, folder, unreadable }: RiskFinding,
-  isZone: boolean,
-): [what: string, advice?: string] {
+interface Description {
+  what: string
+  advice?: string
+}
+
+function describe(finding: RiskFinding, isZone: boolean): Description {
+  const { kind, severity, count, bytes, obstacles, unreadable } = finding
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
-  const addOne = isZone
+  const size = bytes > 0 ? ` (${formatSize(bytes)})` : ''
+  const copy = severity === 'loss' ? 'a copy' : 'a proven copy'
+  const exposed = (noun: string) => `${counted(count, noun)}${size} without ${copy} ${elsewhere}`
+
+  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
+  const advice = hasCandidate ? '' : addMachineAdvice(isZone)
+  const unreadableFiles = {
+    what: `${counted(count, 'file')} cannot be read even now`,
+    advice: hasCandidate ? '' : `'${commands.status()}' says what to do`,
+  }
+
+  const descriptions: Record<RiskFinding['kind'], Description> = {
+    files: unreadable ? unreadableFiles : { what: exposed('file'), advice },
+    versions: { what: exposed('earlier version'), advice },
+    pins: { what: exposed('pin'), advice },
+    names: { what: exposed('name'), advice },
+    blockstore: { what: exposed('unpinned block'), advice: contentAdvice.pinBlockstoreData },
+    encrypted: { what: `encrypted data of ${exposed('private folder')}`, advice },
+    changes: { what: `the latest changes have no proven copy ${elsewhere}`, advice: 'check again in a moment' },
+    staged: {
+      what: 'changes in a mount are not shared yet',
+      advice: `close the files in it, and run '${commands.wait()}'`,
+    },
+    unscanned: {
+      what: 'changes on the disk have not all been read yet',
+      advice: `check again once '${commands.folderStatus()}' shows that the scan has finished`,
+    },
+    paused: {
+      what: 'changes on the disk are not being read',
+      advice: `see '${commands.folderStatus()}'; '${commands.folderResume('NAME')}' ends a pause`,
+    },
+    unshareable: {
+      what: `${counted(count, 'file')} cannot be shared`,
+      advice: `'${commands.folderStatus()}' gives the reasons`,
+    },
+    localChanges: {
+      what: `${counted(count, 'local change')} in a receive-only folder`,
+      advice: 'copy them into a folder that sends',
+    },
+    records: {
+      what: `${counted(count, 'record')} of folders and pins without a current copy ${elsewhere}`,
+      advice: addMachineAdvice(isZone),
+    },
+    soleReader: { what: soleReaderText(finding, isZone), advice: soleReaderAdvice(finding) },
+    soleAdmin: {
+      what: soleAdminText(finding, isZone),
+      advice: `make another machine of your own an admin with '${commands.role('MACHINE', 'admin')}'`,
+    },
+    unchecked: { what: 'not everything could be checked' },
+    remote: describeRemote(finding, isZone),
+  }
+  return descriptions[kind]
+}
+
+function addMachineAdvice(isZone: boolean): string {
+  return isZone
     ? `add a machine in another house with '${commands.inviteToZone()}'; '${commands.status()}' then lists any content that is not copied there`
     : `add a machine with '${commands.invite()}', and keep '${commands.configCopies()}' at 2 or more`
-  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
-  const advice = hasCandidate ? '' : addOne
-  const exposed = (word: string): [string, string] => [
-    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a proven'} copy ${elsewhere}`,
-    advice,
-  ]
-  const texts: Record<RiskFinding['kind'], [string, string?]> = {
-    files: unreadable
-      ? [
-          `${counted(count, 'file')} cannot be read even now`,
-          hasCandidate ? '' : `'${commands.status()}' says what to do`,
-        ]
-      : exposed('file'),
-    versions: exposed('earlier version'),
-    pins: exposed('pin'),
-    names: exposed('name'),
-    blockstore: [exposed('unpinned block')[0], contentAdvice.pinBlockstoreData],
-    encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
-    changes: [`the latest changes have no proven copy ${elsewhere}`, 'check again in a moment'],
-    staged: ['changes in a mount are not shared yet', `close the files in it, and run '${commands.wait()}'`],
-    unscanned: [
-      'changes on the disk have not all been read yet',
-      `check again once '${commands.folderStatus()}' shows that the scan has finished`,
-    ],
-    paused: [
-      'changes on the disk are not being read',
-      `see '${commands.folderStatus()}'; '${commands.folderResume('NAME')}' ends a pause`,
-    ],
-    unshareable: [`${counted(count, 'file')} cannot be shared`, `'${commands.folderStatus()}' gives the reasons`],
-    localChanges: [`${counted(count, 'local change')} in a receive-only folder`, 'copy them into a folder that sends'],
-    records: [`${counted(count, 'record')} of folders and pins without a current copy ${elsewhere}`, addOne],
-    soleReader: [
-      severity === 'unknown'
-        ? 'no other reader of this private folder is online'
-        : `no ${isZone ? 'machine in another zone' : 'other machine'} can read ${folder === undefined && isZone ? 'one of the private folders' : 'this private folder'}, ${severity === 'loss' ? (paper === 'outdated' ? 'and no recovery kit has the current address of a copy that would survive' : 'and no recovery key of it was ever printed') : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way to restore it`}`,
-      kits
-        ? `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with '${commands.kitCheck()}'`
-        : paper === 'unrecorded'
-          ? `there is no record that its recovery key was printed: try the key that you keep with '${commands.folderRecover()}' on another machine, or print a kit with '${commands.kitCreate()}'`
-          : `keep the page of '${commands.kitCreate()}' or the output of '${commands.folderKey()}' elsewhere, or add a reader with '${commands.folderGrant()}'`,
-    ],
-    soleAdmin: [
-      severity === 'unknown'
-        ? 'no other admin is online'
-        : `${isZone ? 'all admins are in that zone' : 'that machine is the only admin'}: nobody could invite, forget or change roles any more`,
-      `make another machine of your own an admin with '${commands.role('MACHINE', 'admin')}'`,
-    ],
-    unchecked: ['not everything could be checked'],
-    remote: isZone
-      ? [
-          'the disks and private folders of other machines in that zone are not known to be safe',
-          obstacles.length > 0 ? '' : 'run this command on one of them',
-        ]
-      : ['the disks and private folders of that machine cannot be checked from here', `run '${commands.risk()}' there`],
+}
+
+function soleReaderText({ severity, folder, kits, paper }: RiskFinding, isZone: boolean): string {
+  if (severity === 'unknown') return 'no other reader of this private folder is online'
+
+  const reader = isZone ? 'machine in another zone' : 'other machine'
+  const which = folder === undefined && isZone ? 'one of the private folders' : 'this private folder'
+  const problem = `no ${reader} can read ${which}`
+
+  if (severity !== 'loss')
+    return `${problem}, so its recovery key ${kits ? 'or a kit ' : ''}is the only way to restore it`
+  if (paper === 'outdated')
+    return `${problem}, and no recovery kit has the current address of a copy that would survive`
+  return `${problem}, and no recovery key of it was ever printed`
+}
+
+function soleReaderAdvice({ kits, paper }: RiskFinding): string {
+  if (kits) return `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with '${commands.kitCheck()}'`
+  if (paper === 'unrecorded')
+    return `there is no record that its recovery key was printed: try the key that you keep with '${commands.folderRecover()}' on another machine, or print a kit with '${commands.kitCreate()}'`
+  return `keep the page of '${commands.kitCreate()}' or the output of '${commands.folderKey()}' elsewhere, or add a reader with '${commands.folderGrant()}'`
+}
+
+function soleAdminText({ severity }: RiskFinding, isZone: boolean): string {
+  if (severity === 'unknown') return 'no other admin is online'
+
+  const problem = isZone ? 'all admins are in that zone' : 'that machine is the only admin'
+  return `${problem}: nobody could invite, forget or change roles any more`
+}
+
+function describeRemote({ obstacles }: RiskFinding, isZone: boolean): Description {
+  if (isZone) {
+    return {
+      what: 'the disks and private folders of other machines in that zone are not known to be safe',
+      advice: obstacles.length > 0 ? '' : 'run this command on one of them',
+    }
   }
-  return texts[kind]
+
+  return {
+    what: 'the disks and private folders of that machine cannot be checked from here',
+    advice: `run '${commands.risk()}' there`,
+  }
 }
 
 function obstacleText({ reason, machine, peerId }: Obstacle): string {

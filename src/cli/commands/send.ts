@@ -40,9 +40,12 @@ export const registerSend: Register = (parent) => {
       'potluck send talk.mp4 --expires 2h --password',
       'potluck send party/ --to potluckticket1-…',
     ],
-    action: (context, [path = ''], flags) =>
-      (flags.to === undefined ? send : upload)(context, path && resolve(path), flags),
+    action(context, [path = ''], flags) {
+      const run = flags.to === undefined ? send : upload
+      return run(context, path && resolve(path), flags)
+    },
   })
+
   registerFollow(parent)
 }
 
@@ -69,6 +72,7 @@ async function send(context: Context, path: string, flags: Flags): Promise<void>
     signal,
     onProgress: output.progress,
   }
+
   countBuffersAsHeap()
   const sending = peer
     ? peer.send(path, options)
@@ -99,16 +103,16 @@ async function upload(context: Context, path: string, flags: Flags): Promise<voi
   const options = { password: await passwordFlag(flags, signal), signal, onProgress: output.progress }
   await using peer = await context.peerIfRunning()
   if (!peer) await context.requireOwner()
-  const uploaded = await (peer
-    ? peer.sendTo(path, ticket, options)
-    : (await standalone()).uploadAlone(context.home, path, ticket, options))
+  const uploaded = peer
+    ? await peer.sendTo(path, ticket, options)
+    : await (await standalone()).uploadAlone(context.home, path, ticket, options)
 
   const { files, size, refused } = uploaded
   await output.result(uploaded, `${counted(files, 'file')}, ${formatSize(size)}, sent into the link's directory`)
   if (files > 1) output.say('they arrive side by side, without their directories')
   sayIgnored(output, uploaded)
 
-  const listed = refused.slice(0, refusedListedMax).map((one) => `\n  ${oneLine(one)}`)
+  const listed = refused.slice(0, refusedListedMax).map((name) => `\n  ${oneLine(name)}`)
   if (listed.length > 0)
     output.warn(`${refused.length} not sent, since a link takes no hidden or special files:${listed.join('')}`)
 }
@@ -126,9 +130,10 @@ const registerFollow: Register = (parent) => {
     summary: "list the directories that 'get --follow' keeps current",
     examples: ['potluck follow ls'],
     action: onReadingPeer('follow ls', async ({ peer, output, signal }) => {
-      for await (const one of peer.follows.list({ signal })) await output.result(one, followLine(one))
+      for await (const info of peer.follows.list({ signal })) await output.result(info, followLine(info))
     }),
   })
+
   define(follow, {
     name: 'rm',
     args: '<path>',
@@ -143,5 +148,8 @@ const registerFollow: Register = (parent) => {
 
 function followLine({ path, state, checked, why, updated }: FollowInfo): string {
   const standing = checked ? `${state} at ${checked}` : state
-  return oneLine(`${path}  ${standing}${updated ? `, last changed ${updated}` : ''}${why ? `: ${why}` : ''}`)
+  const lastChange = updated ? `, last changed ${updated}` : ''
+  const reason = why ? `: ${why}` : ''
+
+  return oneLine(`${path}  ${standing}${lastChange}${reason}`)
 }

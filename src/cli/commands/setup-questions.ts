@@ -23,6 +23,7 @@ export async function askForAnswers(
   using input = createInterface({ input: process.stdin, terminal: false })
   const lines = input[Symbol.asyncIterator]()
   let answers = flags
+
   /** Repeats a question until the answer is valid, and adds that to `answers`. Returns false for an empty answer. */
   const ask = async (question: string, read: (text: string) => SetupOptions): Promise<boolean> => {
     for (;;) {
@@ -30,6 +31,7 @@ export async function askForAnswers(
       const { done, value } = await abortable(lines.next(), context.signal)
       if (done) throw new Interrupted('the end of input')
       if (value.trim() === '') return false
+
       try {
         const next = { ...answers, ...read(value.trim()) }
         await checkAnswers(next, { mayReceive: !isNew || next.invite !== undefined })
@@ -40,29 +42,40 @@ export async function askForAnswers(
       }
     }
   }
-  if (flags.invite === undefined)
-    await ask(
-      `Paste an invite, or press Enter ${isNew ? 'if this is your first machine' : 'to stay in this cluster'}:`,
-      (invite) => ({ invite }),
-    )
-  if (flags.name === undefined) await ask(`Name of this machine [${config.name}]:`, (name) => ({ name }))
-  if (flags.presence === undefined) {
-    const usual = config.presence || ((await hasBattery()) ? 'sometimes' : undefined)
-    const choices = usual ? { always: 'Y/n', sometimes: 'y/N' }[usual] : 'y/n'
-    if (!(await ask(`Is this machine always on, like a NAS? [${choices}]`, readPresence)))
-      answers = { ...answers, presence: usual }
+
+  if (flags.invite === undefined) {
+    const otherwise = isNew ? 'if this is your first machine' : 'to stay in this cluster'
+    await ask(`Paste an invite, or press Enter ${otherwise}:`, (invite) => ({ invite }))
   }
+
+  if (flags.name === undefined) await ask(`Name of this machine [${config.name}]:`, (name) => ({ name }))
+
+  if (flags.presence === undefined) {
+    let usual = config.presence || undefined
+    if (!usual && (await hasBattery())) usual = 'sometimes'
+
+    const choices = usual ? { always: 'Y/n', sometimes: 'y/N' }[usual] : 'y/n'
+    const isAnswered = await ask(`Is this machine always on, like a NAS? [${choices}]`, readPresence)
+    if (!isAnswered) answers = { ...answers, presence: usual }
+  }
+
   const isStorage = isStorageTicket(answers.invite)
   const addFolder = (text: string): SetupOptions => ({ share: [...(answers.share ?? []), pathOf(text)] })
-  for (let more = flags.share === undefined && !isStorage; more; )
-    more = await ask(`${answers.share ? 'Another' : 'A'} folder to share, such as ~/photos (Enter: none):`, addFolder)
-  if (flags.disk === undefined && (isStorage || answers.presence !== 'sometimes'))
+  let asksForFolder = flags.share === undefined && !isStorage
+  while (asksForFolder) {
+    const article = answers.share ? 'Another' : 'A'
+    asksForFolder = await ask(`${article} folder to share, such as ~/photos (Enter: none):`, addFolder)
+  }
+
+  const mayStoreCopies = isStorage || answers.presence !== 'sometimes'
+  if (flags.disk === undefined && mayStoreCopies)
     await ask('A data disk for the copies, such as /mnt/data (Enter: add none):', (text) => ({ disk: pathOf(text) }))
-  if (flags.alerts === undefined)
-    await ask(
-      `A URL for alerts, such as https://ntfy.sh/TOPIC (Enter: ${config['alerts.url'] ? 'keep it' : 'none'}):`,
-      (alerts) => ({ alerts }),
-    )
+
+  if (flags.alerts === undefined) {
+    const onEnter = config['alerts.url'] ? 'keep it' : 'none'
+    await ask(`A URL for alerts, such as https://ntfy.sh/TOPIC (Enter: ${onEnter}):`, (alerts) => ({ alerts }))
+  }
+
   return answers
 }
 
@@ -74,7 +87,9 @@ export function pathOf(text: string): string {
   const [, quote, inner = text] = /^(['"])(.+)\1$/.exec(text) ?? []
   const literal = resolve(expandPath(inner))
   if (sep === '\\' || existsSync(literal)) return literal
-  return resolve(expandPath(quote === "'" ? inner.replaceAll("'\\''", "'") : inner.replace(/\\(.)/gu, '$1')))
+
+  const unescaped = quote === "'" ? inner.replaceAll("'\\''", "'") : inner.replace(/\\(.)/gu, '$1')
+  return resolve(expandPath(unescaped))
 }
 
 function readPresence(text: string): SetupOptions {

@@ -38,22 +38,29 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
       'REQUEST_INVALID',
       `${context.home.path} is for ${owner.name}: run '${commands.setup()}' as that user, without sudo`,
     )
+
   const isNew = (await context.home.readSecret('cluster.key')) === undefined
   // An empty argument, such as an unset shell variable, must not resolve to the working directory.
   const absolute = (path: string): string => path && resolve(expandPath(path))
   const invite = flags.invite === undefined ? undefined : (await readInvite([flags.invite], context)).line
   const given = { ...flags, invite, share: flags.share?.map(absolute), disk: flags.disk && absolute(flags.disk) }
   await checkAnswers(given, { mayReceive: !isNew || invite !== undefined })
+
   if (isNew) await warnOfSystemService(context)
   const answers = hasTerminal() ? await askForAnswers(context, given, { isNew }) : given
+
   const applied = await apply(context, { ...answers, signal: context.signal }).catch((error: unknown) => {
     if (error instanceof CodedError || error instanceof RelayedError)
       context.output.say('the setup is not finished; run it again once the error below is fixed')
     throw error
   })
-  if (flags.service !== false) await ensureService(context, isStorageTicket(answers.invite))
-  const service = flags.service !== false && { service: await context.autostart.status() }
-  await showStatus(context, { ...(await settledStatus(context)), ...applied, ...service })
+
+  const wantsService = flags.service !== false
+  if (wantsService) await ensureService(context, isStorageTicket(answers.invite))
+  const service = wantsService && { service: await context.autostart.status() }
+
+  const status = await settledStatus(context)
+  await showStatus(context, { ...status, ...applied, ...service })
 }
 
 /**
@@ -70,23 +77,29 @@ async function warnOfSystemService({ autostart, home, output, signal }: Context)
     throw new NodeError('REQUEST_INVALID', 'nothing was changed')
 }
 
-async function apply(context: Context, answers: SetupOptions, second = false): Promise<Applied> {
+/** `second` is true once the context has switched to a second home directory, for a friend's copies. */
+async function apply(context: Context, answers: SetupOptions, { second = false } = {}): Promise<Applied> {
   const { home, output, signal } = context
-  if (!(await isTaken(home)) && !(await context.autostart.installed())) sayPorts(output, await chooseFreePorts(home))
+  const mayChoosePorts = !(await isTaken(home)) && !(await context.autostart.installed())
+  if (mayChoosePorts) sayPorts(output, await chooseFreePorts(home))
+
   const isNew = (await home.readSecret('cluster.key')) === undefined
   await using peer = await context.anyPeer('setup', { online: true })
+
   const other = second ? undefined : await secondHome(peer, home, answers, reachHome)
   if (other) {
     output.say(
       `your own cluster stays as it is. Your friend's copies are stored in a second home directory: '${commands.inHome(other.path, commands.status())}' shows it`,
     )
     context.home = other
-    return await apply(context, answers, true)
+    return await apply(context, answers, { second: true })
   }
+
   if (answers.invite !== undefined) await agreeToRendezvous({ peer, output, signal }, answers.invite)
   const questions = hasTerminal() ? folderQuestions({ peer, output, signal }) : undefined
   const applied = await applyAnswers(peer, answers, systemClock, questions)
   const { changed, joined, unconfirmed } = applied
+
   output.names = new Map(Object.entries(await peer.machines()))
   if (isNew && answers.invite === undefined) output.say('this is the first machine of a new cluster')
   if (unconfirmed)
@@ -95,15 +108,21 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
     )
   else if (answers.invite !== undefined)
     output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
-  if (joined) await sayJoined({ peer, output, signal }, joined, context.customHome)
-  if (joined) changed.push(...(await offerGranted({ peer, output, signal })))
+
+  if (joined) {
+    await sayJoined({ peer, output, signal }, joined, context.customHome)
+    changed.push(...(await offerGranted({ peer, output, signal })))
+  }
   for (const change of changed) output.say(oneLine(changeText(change)))
+
   return { home: home.path, second, ...applied }
 }
 
 function changeText({ what, value, why }: SetupChange): string {
   const tested =
     why === undefined ? 'and a test was sent' : `but the test FAILED: ${why}; '${commands.alertsTest()}' repeats it`
+  const warning = why === undefined ? '' : `; warning: ${why}`
+
   return {
     name: `this machine is called ${value}`,
     presence:
@@ -111,34 +130,48 @@ function changeText({ what, value, why }: SetupChange): string {
         ? 'this machine is always on: the other machines report a problem if it stays offline'
         : 'this machine is often off: the other machines do not wait for it while it is offline',
     disk: `copies are stored in ${value}`,
-    share: `${value} is shared${why === undefined ? '' : `; warning: ${why}`}`,
+    share: `${value} is shared${warning}`,
     open: `${value} receives the cluster's folder of that name`,
     alerts: value === 'off' ? 'alerts go to no URL' : `alerts go to ${value}, ${tested}`,
   }[what]
 }
 
 async function ensureService(context: Context, isStorage: boolean): Promise<void> {
-  const { autostart, home, output, signal } = context
+  const { autostart, home, output } = context
   const { available, enabled, starts } = await autostart.status()
   if (!available)
     return output.say(
       `warning: no service manager runs here; add '${commands.inHome(context.customHome, commands.start())}' to this machine's startup programs`,
     )
-  if (!enabled) output.say((await installService(context, { starts: false })).text)
-  // The service is installed already. Lingering may need rights that this user lacks.
-  else if (starts === 'session') await autostart.run([(await autostart.need()).linger!]).catch(() => {})
-  if (!(await isTaken(home))) await startService(context)
-  else if (!enabled)
-    await autostart.start().then(() => output.say('the service takes over as soon as you stop the peer that runs now'))
-  if ((await autostart.status()).starts !== 'session') return
+
+  if (!enabled) {
+    const { text } = await installService(context, { starts: false })
+    output.say(text)
+  } else if (starts === 'session') {
+    const { linger } = await autostart.need()
+    // The service is installed already. Lingering may need rights that this user lacks.
+    await autostart.run([linger!]).catch(() => {})
+  }
+
+  if (!(await isTaken(home))) {
+    await startService(context)
+  } else if (!enabled) {
+    await autostart.start()
+    output.say('the service takes over as soon as you stop the peer that runs now')
+  }
+
+  if ((await autostart.status()).starts === 'session') await offerLingering(context, isStorage)
+}
+
+/** Offers to let a service that stops at logout keep running. */
+async function offerLingering({ autostart, home, output, signal }: Context, isStorage: boolean): Promise<void> {
   const byDefault = (await readSettings(home)).presence === 'always' || isStorage
   if (await agrees('potluck would stop when you log out. Use sudo now to let it keep running?', signal, { byDefault }))
     spawnSync('sudo', ['loginctl', 'enable-linger', String(process.getuid?.())], { stdio: ['inherit', 2, 2] })
-  output.say(
-    (await autostart.status()).starts === 'session'
-      ? `warning: ${lingerWarning}`
-      : 'potluck now starts with this machine, and keeps running',
-  )
+
+  const { starts } = await autostart.status()
+  if (starts === 'session') output.say(`warning: ${lingerWarning}`)
+  else output.say('potluck now starts with this machine, and keeps running')
 }
 
 /**
@@ -148,9 +181,13 @@ async function ensureService(context: Context, isStorage: boolean): Promise<void
 async function settledStatus(context: Context): Promise<Status> {
   const { signal } = context
   await using peer = await context.anyPeer('setup')
-  for (const untilMs = systemClock.monotonicMs() + times.welcomeMs; ; await sleep(systemClock, 500, signal)) {
+  const untilMs = systemClock.monotonicMs() + times.welcomeMs
+
+  for (;;) {
     const status = await peer.status({ signal })
     const isSettled = !status.safety?.copying && !status.safety?.unknown && status.membersAlive === status.members
     if (isSettled || systemClock.monotonicMs() > untilMs) return status
+
+    await sleep(systemClock, 500, signal)
   }
 }

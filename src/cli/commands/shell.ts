@@ -15,16 +15,18 @@ export const registerShell: Register = (parent) => {
       'potluck completion fish > ~/.config/fish/completions/potluck.fish',
     ],
     async action({ output }, [given]) {
-      const shell = shells.find((one) => one === given)
+      const shell = shells.find((known) => known === given)
       if (!shell)
         throw new NodeError(
           'REQUEST_INVALID',
           `'${given}' is not a supported shell; choose one of ${shells.join(', ')}`,
         )
+
       const text = completionFor(shell, parent)
       await output.result({ shell, text }, text.trimEnd())
     },
   })
+
   define(parent, {
     name: 'man',
     summary: 'print the manual page',

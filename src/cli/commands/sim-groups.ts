@@ -19,10 +19,12 @@ const groupsMost = 500_000
 
 export async function simGroups(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { simulateGroups } = await import('../../lab/sim/scale/groups.ts')
+
   const number = (flag: string, fallback: string) => wholeNumber(flag)((flags[flag] as string | undefined) ?? fallback)
   const groups = number('groups', '100000')
   const members = number('members', '50')
   const seed = number('seed', '1')
+
   if (members < membersLeast || members > limits.membersMax)
     throw new NodeError('REQUEST_INVALID', `--members must be ${membersLeast} to ${limits.membersMax}, not ${members}`)
   if (groups < members || groups > groupsMost)
@@ -30,6 +32,7 @@ export async function simGroups(output: Output, signal: AbortSignal, flags: Reco
       'REQUEST_INVALID',
       `--groups must be ${members} (one per member) to ${groupsMost}, not ${groups}`,
     )
+
   const cost = await simulateGroups({ groups, members, seed, signal, gauge })
   await output.result(cost, linesOf(cost).join('\n'))
 }

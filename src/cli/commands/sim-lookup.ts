@@ -15,9 +15,11 @@ const defaultSizes = '200,10000,1000000,10000000'
 export async function simLookup(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { closingIn, simulateLookups } = await import('../../lab/sim/lookup/run.ts')
   const { lookupLines } = await import('../../lab/sim/lookup/report.ts')
+
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const sizes = text('nodes', defaultSizes).split(',').map(wholeNumber('nodes'))
   const seed = wholeNumber('seed')(text('seed', '1'))
+
   const rows = await simulateLookups({
     sizes,
     seed,
@@ -26,11 +28,13 @@ export async function simLookup(output: Output, signal: AbortSignal, flags: Reco
     signal,
     say: (sentence) => output.say(sentence),
   })
+
   if (flags.charts !== undefined) {
     const { lookupCharts } = await import('../../lab/sim/lookup/charts.ts')
     const paths = closingIn(rows, { nodes: Math.max(...sizes), seed })
     await writeCharts(output, flags.charts as string, lookupCharts(rows, paths))
   }
+
   await output.result({ seed, rows }, lookupLines(rows).join('\n'))
 }
 

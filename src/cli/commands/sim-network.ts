@@ -22,6 +22,7 @@ const minutesMax = 24 * 60
 export async function simNetwork(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { runSwarm } = await import('../../lab/bench/swarm.ts')
   const { swarmLines } = await import('../../lab/bench/swarm-report.ts')
+
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const nodes = within('nodes', text('nodes', '200'), { least: 4, most: nodesMax })
   const result = await runSwarm({
@@ -37,6 +38,7 @@ export async function simNetwork(output: Output, signal: AbortSignal, flags: Rec
     signal,
     say: (sentence) => output.say(sentence),
   })
+
   await output.result(result, swarmLines(result.phases, [result.simulated]).join('\n'))
 }
 
@@ -46,8 +48,9 @@ function within(
   { least, most, whole = true }: { least: number; most: number; whole?: boolean },
 ): number {
   const value = Number(text)
-  const isRight = text.trim() !== '' && value >= least && value <= most && (!whole || Number.isInteger(value))
-  if (!isRight)
+  const isInRange = value >= least && value <= most
+  const isValid = text.trim() !== '' && isInRange && (!whole || Number.isInteger(value))
+  if (!isValid)
     throw new NodeError('REQUEST_INVALID', `--${flag} takes a number from ${least} to ${most}, not '${text}'`)
   return value
 }

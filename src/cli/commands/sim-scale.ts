@@ -28,14 +28,17 @@ export async function simScale(output: Output, signal: AbortSignal, flags: Recor
   const { scaleCharts, scaleLines } = await import('../../lab/sim/scale/report.ts')
   const { startMember } = await import('../../lab/sim/records/peer.ts')
   const { simulateMembers } = await import('../../lab/sim/traffic.ts')
+
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   const sizes = text('members', '10,100,1000').split(',').map(wholeNumber('members'))
   checkSizes(sizes)
   const names = wholeNumber('names')(text('names', '1000000'))
   const seed = wholeNumber('seed')(text('seed', '1'))
   if (names === 0) throw new NodeError('REQUEST_INVALID', '--names must be at least 1')
+
   const perPartition = spreadNames(names)
   const balances = sizes.map((members) => balanceOf(members, { perPartition, seed }))
+
   const say = (sentence: string) => output.say(sentence)
   const traffic = await simulateMembers(startMember, {
     sizes,
@@ -44,6 +47,7 @@ export async function simScale(output: Output, signal: AbortSignal, flags: Recor
     say,
     gauge,
   })
+
   if (flags.charts !== undefined) {
     const tokens = tokenCounts.map((tokens) => ({ tokens, greatest: loadByTokens(tokens, seed) }))
     await writeCharts(output, flags.charts as string, scaleCharts(balances, { traffic, tokens, seed }))

@@ -21,20 +21,25 @@ const parts = [1_000, 100, 10]
 export async function simSweep(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { checkRoom } = await import('../../lab/sim/sweep/run.ts')
   const { sweepCharts, sweepLines } = await import('../../lab/sim/sweep/report.ts')
+
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
-  const [cids, servers] = [text('cids', '1000000'), text('servers', '10000')].map(wholeNumber('cids or --servers'))
+  const parseCount = wholeNumber('cids or --servers')
+  const cids = parseCount(text('cids', '1000000'))
+  const servers = parseCount(text('servers', '10000'))
   const replaced = shareOf('replaced', text('replaced', '50%'), 100)
+
   const { bavail, bsize } = await statfs(tmpdir())
-  checkRoom(
-    { cids: cids!, servers: servers! },
-    { freeMemoryBytes: process.availableMemory(), freeDiskBytes: bavail * bsize },
-  )
+  checkRoom({ cids, servers }, { freeMemoryBytes: process.availableMemory(), freeDiskBytes: bavail * bsize })
+
   const seed = wholeNumber('seed')(text('seed', '1'))
-  const base = { servers: servers!, replaced, seed, signal, say: (sentence: string) => output.say(sentence) }
+  const base = { servers, replaced, seed, signal, say: (sentence: string) => output.say(sentence) }
   const results: SweepResult[] = []
-  for (const part of parts)
-    if (cids! / part >= 1) results.push(await sweepOnDisk({ ...base, cids: Math.floor(cids! / part), cycles: 0 }))
-  results.push(await sweepOnDisk({ ...base, cids: cids!, cycles }))
+  for (const part of parts) {
+    const fewerCids = Math.floor(cids / part)
+    if (fewerCids >= 1) results.push(await sweepOnDisk({ ...base, cids: fewerCids, cycles: 0 }))
+  }
+  results.push(await sweepOnDisk({ ...base, cids, cycles }))
+
   if (flags.charts !== undefined) await writeCharts(output, flags.charts as string, sweepCharts(results))
   await output.result({ results }, sweepLines(results).join('\n'))
 }
@@ -43,6 +48,7 @@ async function sweepOnDisk(options: Omit<SweepOptions, 'table' | 'memoryBytes'>)
   const { simulateSweep } = await import('../../lab/sim/sweep/run.ts')
   const { Catalog } = await import('../../content/store/catalog.ts')
   const { CatalogTable } = await import('../../content/store/table.ts')
+
   const folder = await mkdtemp(join(tmpdir(), 'potluck-sweep-'))
   try {
     await using catalog = await Catalog.open(folder)

@@ -68,6 +68,7 @@ export const registerSim: Register = (parent) =>
     async action({ output, signal }, [name = ''], flags) {
       countBuffersAsHeap()
       const { presets } = await import('../../lab/sim/peer/presets.ts')
+
       if (name === 'records') await simRecords(output, signal, flags)
       else if (name === 'filesystems') await simFileSystems(output, signal, flags)
       else if (name === 'crowd') await simCrowd(output, signal, flags)
@@ -104,6 +105,7 @@ async function simRecords(output: Output, signal: AbortSignal, flags: Flags): Pr
   const { runRecords, recordsStoryOf: storyOf } = await import('../../lab/sim/records/run.ts')
   const run = ({ bug, ...options }: RunOptions & { bug: (typeof bugs)[number] | undefined }) =>
     runRecords((ports) => startPeer(ports, { copies: 3, bug }), { ...options, disksLie: bug === 'ack-before-fsync' })
+
   await printReport(output, await runSeeded({ name: 'records', bugs, run, storyOf }, output, signal, flags))
 }
 
@@ -125,14 +127,18 @@ async function simPeers(name: PresetName, output: Output, signal: AbortSignal, f
   const size: Preset = (await import('../../lab/sim/peer/presets.ts')).presets[name]
   const { peerStoryOf: storyOf, runSeed } = await import('../../lab/sim/peer/run.ts')
   const run = (options: Parameters<typeof runSeed>[1]) => runSeed(name, options)
+
   const moved = { bytes: 0, needed: 0, most: 0 }
-  const onResult = ({ moved: { bytes, needed } = { bytes: 0, needed: 0 } }: PeerResult): void => {
+  const onResult = (result: PeerResult): void => {
+    const { bytes, needed } = result.moved ?? { bytes: 0, needed: 0 }
     moved.bytes += bytes
     moved.needed += needed
-    moved.most = Math.max(moved.most, needed > 0 ? bytes / needed : 0)
+    if (needed > 0) moved.most = Math.max(moved.most, bytes / needed)
   }
+
   const report = await runSeeded({ name, size, bugs: size.bugs, run, storyOf, onResult }, output, signal, flags)
   if (name !== 'pins') return await printReport(output, report)
+
   const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
   const explained = `moved ${factor.toFixed(2)} times the minimum number of bytes, ${moved.most.toFixed(2)} times at most`
   await printReport(output, { ...report, moved }, explained)
@@ -146,19 +152,21 @@ async function runSeeded<Bug extends string, Result extends SeedOutcome>(
 ): Promise<SeedsReport> {
   const { runSeeds } = await import('../../lab/sim/seeds.ts')
   const bug = bugs.length > 0 ? bugOf(flags, bugs) : undefined
+
   const counted = (flag: string, fallback: number): number => count(flag, `${flags[flag] ?? fallback}`)
   const peers = counted('peers', size.peers)
   const steps = counted('steps', size.steps)
   if (peers < size.peersMin)
     throw new NodeError('REQUEST_INVALID', `the simulation '${name}' needs at least ${size.peersMin} peers`)
+
+  const bugFlag = bug ? ` --bug ${bug}` : ''
   return await runSeeds({
     ...simulation,
     signal,
     seed: counted('seed', 1),
     seeds: counted('seeds', flags.seed === undefined ? 100 : 1),
     run: (seed, { isVerbose }) => run({ seed, peers, steps, bug, isVerbose }),
-    replayOf: (seed) =>
-      `potluck sim ${name} --seed ${seed} --peers ${peers} --steps ${steps}${bug ? ` --bug ${bug}` : ''}`,
+    replayOf: (seed) => `potluck sim ${name} --seed ${seed} --peers ${peers} --steps ${steps}${bugFlag}`,
     say: (sentence) => output.say(sentence),
   })
 }
@@ -167,6 +175,7 @@ function bugOf<P extends string>(flags: Record<string, unknown>, bugs: readonly 
   const wanted = flags.bug ?? flags.plant
   if (flags.plant !== undefined && flags.plant !== wanted)
     throw new NodeError('REQUEST_INVALID', '--plant is another name for --bug: give only one of them')
+
   const bug = bugs.find((name) => name === wanted)
   if (wanted !== undefined && !bug)
     throw new NodeError('REQUEST_INVALID', `there is no bug '${wanted}' to inject; there are ${bugs.join(', ')}`)
@@ -175,27 +184,39 @@ function bugOf<P extends string>(flags: Record<string, unknown>, bugs: readonly 
 
 async function printReport(output: Output, report: SeedsReport & { moved?: unknown }, more?: string): Promise<void> {
   const { seeds, failures, operations, acknowledged, faults, simulatedHours, seconds } = report
+  sayCoverage(output, report)
+
   const ran = `${seeds} seeds, ${operations} operations (${acknowledged} acknowledged), ${faults} faults, ${simulatedHours.toFixed(1)} simulated hours in ${formatTime(seconds * 1000)}`
-  const held = failures.length === 0 ? 'every promise held' : `${failures.length} failed`
-  const { pairs = [], checkers = [] } = Object.groupBy(Object.entries(report.judged), ([name]) =>
+  const verdict = failures.length === 0 ? 'every promise held' : `${failures.length} failed`
+  const lines = [`${ran}: ${verdict}`]
+  if (more !== undefined) lines.push(more)
+  await output.result(report, lines.join('\n'))
+
+  if (failures.length > 0)
+    throw new NodeError(
+      'SIMULATION_FAILED',
+      `${failures.length} of ${seeds} seeds failed; run the first again with: ${failures[0]!.replay}`,
+    )
+}
+
+/** Says how many cases each checker has checked, and which pairs of features the runs have covered. */
+function sayCoverage(output: Output, { judged }: SeedsReport): void {
+  const { pairs = [], checkers = [] } = Object.groupBy(Object.entries(judged), ([name]) =>
     name.startsWith(pairPrefix) ? 'pairs' : 'checkers',
   )
+
   for (const [checker, cases] of checkers) output.say(`${cases} cases checked: ${checker}`)
-  for (const [isCovered, some] of Map.groupBy(pairs, ([, cases]) => cases > 0))
-    output.say(
-      `${some.length} pairs of features ${isCovered ? 'covered' : 'not covered'}: ${some.map(([name]) => name.slice(pairPrefix.length)).join(', ')}`,
-    )
-  await output.result(report, `${ran}: ${held}${more === undefined ? '' : `\n${more}`}`)
-  if (failures.length === 0) return
-  throw new NodeError(
-    'SIMULATION_FAILED',
-    `${failures.length} of ${seeds} seeds failed; run the first again with: ${failures[0]!.replay}`,
-  )
+
+  for (const [isCovered, group] of Map.groupBy(pairs, ([, cases]) => cases > 0)) {
+    const names = group.map(([name]) => name.slice(pairPrefix.length))
+    output.say(`${names.length} pairs of features ${isCovered ? 'covered' : 'not covered'}: ${names.join(', ')}`)
+  }
 }
 
 async function simMembers(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { startMember } = await import('../../lab/sim/records/peer.ts')
   const { simulateMembers } = await import('../../lab/sim/traffic.ts')
+
   const sizes = ((flags.members as string | undefined) ?? '5,20,50,100,200,500').split(',')
   const points = await simulateMembers(startMember, {
     sizes: sizes.map((size) => count('members', size)),
@@ -203,6 +224,7 @@ async function simMembers(output: Output, signal: AbortSignal, flags: Record<str
     signal,
     say: (sentence) => output.say(sentence),
   })
+
   const heads = [
     'members',
     'B/s each',
@@ -229,6 +251,7 @@ async function simMembers(output: Output, signal: AbortSignal, flags: Record<str
     point.noticedByAllSeconds.toFixed(1),
     point.falseAlarms,
   ])
+
   const lines = [heads, ...rows].map((row) => row.map((cell) => String(cell).padStart(15)).join(''))
   const explained =
     'members join 50 at a time; traffic per member is measured for an idle minute after the joins have propagated, headers included (pings: libp2p keep-alives); then one machine loses power, and the last times show when the others mark it dead'

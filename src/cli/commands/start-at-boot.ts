@@ -48,6 +48,7 @@ const serviceCommands: CommandDoc[] = [
       const { launch } = await autostart.need()
       const { name, file } = await autostart.remove({ stops })
       if (stops && launch && (await isTaken(context.home))) await stopPeer(context)
+
       const text = `${name} is ${stops ? 'stopped and ' : ''}removed; ${context.home.path} stays`
       await context.output.result({ name, file }, text)
     },
@@ -60,10 +61,13 @@ const serviceCommands: CommandDoc[] = [
       const { autostart, output, home } = context
       const { name, log } = await autostart.need()
       const { installed, enabled, running, starts } = await autostart.status()
+
       const idle = (await isTaken(home))
         ? `${name} is installed; the peer that runs now was started by hand`
         : `${name} is installed and does not run; ${log} says why`
-      const text = running ? `${name} runs` : installed ? idle : 'not installed'
+      const installedText = installed ? idle : 'not installed'
+      const text = running ? `${name} runs` : installedText
+
       if (installed && !enabled)
         output.say(
           `${name} is disabled and will not start by itself; '${commands.inHome(context.customHome, commands.serviceInstall())}' enables it`,
@@ -85,6 +89,7 @@ const serviceCommands: CommandDoc[] = [
           'ALREADY_RUNNING',
           `a peer that was started by hand is running; '${await context.serviceCommand('restart')}' replaces it`,
         )
+
       await context.output.result({ name, running: true }, `${name} runs`)
     },
   },
@@ -96,6 +101,7 @@ const serviceCommands: CommandDoc[] = [
       const { name, stop, launch } = await context.autostart.needInstalled()
       await context.autostart.run(stop)
       if (launch && (await isTaken(context.home))) await stopPeer(context)
+
       await context.output.result({ name, running: false }, `${name} is stopped`)
       if (await isTaken(context.home))
         context.output.say(
@@ -135,22 +141,34 @@ export async function installService(context: Context, { starts: startsNow }: { 
   const { launch, status } = await autostart.need()
   const isBesideAnother = status && !(await autostart.status()).running && (await isTaken(home))
   const isNew = await home.isMissing()
+
   const { name, file, log, starts, versionedPath, user, ports } = await autostart.install()
   if (isNew)
     output.say(`created a new home directory in ${home.path}; it starts a new, empty cluster unless it joins one`)
   output.say(`the service uses the home directory ${home.path}${user ? `, and runs as ${user}` : ''}`)
   sayPorts(output, ports ?? {})
+
   if (startsNow && launch && (await isTaken(home))) await stopPeer(context)
   const oldToken = (await home.readApi())?.token
-  if (startsNow) await (launch ? startService(context) : autostart.start())
+  if (startsNow && launch) await startService(context)
+  else if (startsNow) await autostart.start()
   const isUp = startsNow && !isBesideAnother && (await waitForNewPeer(context, oldToken, cliTimes.serviceStartMs))
+
   if (versionedPath)
     output.say(`the service uses ${versionedPath}; run '${commands.serviceInstall()}' again if an upgrade removes that`)
+
   const when = `, and starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`
-  const running = isBesideAnother
-    ? `${name} is installed, and takes over as soon as you stop the peer that runs now`
-    : `${name} ${isUp ? 'runs' : 'is installed but does not answer yet'}${starts === 'session' ? '' : when}`
-  const text = `${startsNow ? running : `${name} is installed${when}`}; its log: ${log}`
+  let state: string
+  if (!startsNow) {
+    state = `is installed${when}`
+  } else if (isBesideAnother) {
+    state = 'is installed, and takes over as soon as you stop the peer that runs now'
+  } else {
+    state = isUp ? 'runs' : 'is installed but does not answer yet'
+    if (starts !== 'session') state += when
+  }
+
+  const text = `${name} ${state}; its log: ${log}`
   return { name, file, log, home: home.path, lingers: starts === 'boot', isSession: starts === 'session', text }
 }
 
@@ -159,6 +177,7 @@ export async function startService(context: Context): Promise<void> {
   const oldToken = (await context.home.readApi())?.token
   const { name, log, launch } = await context.autostart.start()
   if (await waitForNewPeer(context, oldToken, times.apiAnswerMs)) return
+
   const scripts = launch ? `, and check that ${launch[0]} is allowed to run scripts` : ''
   throw new NodeError('SERVICE_FAILED', `${name} is installed, but the peer has not started; see ${log}${scripts}`)
 }
@@ -173,9 +192,12 @@ async function waitForNewPeer(
   waitMs: number,
 ): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + waitMs
-  while (((await home.readApi())?.token ?? oldToken) === oldToken) {
+
+  for (;;) {
+    const token = (await home.readApi())?.token ?? oldToken
+    if (token !== oldToken) return true
     if (systemClock.monotonicMs() > untilMs) return false
+
     await sleep(systemClock, 100, signal)
   }
-  return true
 }

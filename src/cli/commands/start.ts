@@ -76,35 +76,44 @@ export const registerStart: Register = (parent) =>
       const settings = flagsToConfig(flags, context.output)
       const form = logForm(flags.log)
       const opens = flags.open === true
+
       if (flags.create === false && (await context.home.isMissing()))
         throw new NodeError(
           'HOME_INVALID',
           `there is no potluck home directory at ${context.home.path}; is its disk mounted?`,
         )
       await context.requireOwner()
+
       if (opens && (await isTaken(context.home))) await openRunningPage(context)
       else await start(context, settings, { form, opens, secretFile: flags.secretFile as string | undefined })
     },
   })
 
+/** The flags that have the same name as their setting. */
+const plainFlags = 'listen api gateway s3 webdav insecure bootstrap network name zone capacity copies hub routing'
+
+/** The flags that give a setting its value. `property` is the flag's name among the parsed flags. */
+const settingFlags = [
+  ...plainFlags.split(' ').map((name) => ({ flag: `--${name}`, property: name, key: name })),
+  { flag: '--repair-grace', property: 'repairGrace', key: 'repair.grace' },
+]
+
 function flagsToConfig(flags: Record<string, unknown>, output: Output): Partial<Config> {
-  const named = 'listen api gateway s3 webdav insecure bootstrap network name zone capacity copies hub routing'.split(
-    ' ',
-  )
-  const keys = [...named.map((name) => [name, name, name]), ['repairGrace', 'repair.grace', 'repair-grace']]
-  const settings = keys.flatMap(([given = '', key = '', flag]) =>
-    flags[given] === undefined ? [] : [[key, parseSetting(key, flags[given], `--${flag}`)]],
-  )
-  for (const [given = '', key = ''] of keys) {
-    const warning = settingWarning(key, flags[given])
+  const settings: Record<string, unknown> = {}
+  for (const { flag, property, key } of settingFlags) {
+    if (flags[property] !== undefined) settings[key] = parseSetting(key, flags[property], flag)
+  }
+
+  for (const { property, key } of settingFlags) {
+    const warning = settingWarning(key, flags[property])
     if (warning) output.say(`warning: ${warning}`)
   }
-  const switches = {
-    ...(flags.mdns === false && { mdns: false }),
-    ...(flags.upnp === false && { upnp: false }),
-    ...(flags.apiPublished === true && { 'api.published': true }),
-  }
-  return { ...Object.fromEntries(settings), ...switches } as Partial<Config>
+
+  if (flags.mdns === false) settings.mdns = false
+  if (flags.upnp === false) settings.upnp = false
+  if (flags.apiPublished === true) settings['api.published'] = true
+
+  return settings as Partial<Config>
 }
 
 /** The settings of the environment that no flag overrides. Throws CONFIG_INVALID. */
@@ -121,7 +130,7 @@ function settingsOfEnvironment(flags: Partial<Config>, output: Output): Partial<
 
 /** Throws REQUEST_INVALID. */
 function logForm(given: unknown = 'plain'): LogForm {
-  const form = logForms.find((one) => one === given)
+  const form = logForms.find((known) => known === given)
   if (form) return form
   throw new NodeError('REQUEST_INVALID', `--log must be one of ${logForms.join(', ')}, not '${given}'`)
 }
@@ -155,10 +164,12 @@ async function start(
 
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
+
   const { openPeer } = await import('../../peer/operations/open.ts')
   const log = logTo(output, form)
   const isNew = await home.isMissing()
   const wasStarted = hasKeys(home)
+
   await using peer = await openPeer({
     home,
     online: true,
@@ -172,14 +183,17 @@ async function start(
   })
   if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings, secretFile))
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
+
   await using scope = new Scope()
   const deps = { peer, home, log, scope }
   // Open these listeners before saving the flags, so that an address that does not work is not saved.
   const protocols = await openProtocols(deps, peer.settings, given)
   await saveFlags(context, flags, peer)
+
   const routing = peer.settings.hub ? await openHubIndex(deps) : null
   const { api, gateway } = await openServers(deps, peer.settings)
   if (await home.exposesKeys()) log.warn(exposedText(home.path))
+
   const { peerId = '', addresses = [] } = peer.identity()
   const ready = {
     peerId,
@@ -192,26 +206,32 @@ async function start(
     home: home.path,
     created: isNew,
   }
+
   const readyLines = [
     `${peer.settings.name} is ready: peer ${peerId}`,
     ...addresses.map((address) => `  ${address}`),
     `API ${ready.api}, home ${home.path}`,
-    ...(gateway ? [gatewayText(gateway, peer.page.gateway)] : []),
-    ...protocols.lines,
-    isLogged(form)
-      ? `see it in a browser: '${commands.ui()}'`
-      : `see it in a browser: ${ready.page} (the link works once; '${commands.ui()}' makes a new one)`,
-    ...(routing ? [`this is a hub: it answers light clients at ${routing}/routing/v1`] : []),
   ]
+  if (gateway) readyLines.push(gatewayText(gateway, peer.page.gateway))
+  readyLines.push(...protocols.lines, pageText(form, ready.page))
+  if (routing) readyLines.push(`this is a hub: it answers light clients at ${routing}/routing/v1`)
+
   if (peer.settings.priority === 'low') scope.defer(lowerPriority(systemClock))
   scope.defer(returnFreeMemory(systemClock))
+
   await output.result(ready, readyLines.join('\n'))
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
     output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
   if (opens) await showPage(output, peer.page.link())
+
   scope.defer(followNames(output, peer))
   loaded()
   await runUntilStopped({ output, signal }, peer)
+}
+
+function pageText(form: LogForm, link: string): string {
+  if (isLogged(form)) return `see it in a browser: '${commands.ui()}'`
+  return `see it in a browser: ${link} (the link works once; '${commands.ui()}' makes a new one)`
 }
 
 function exposedText(path: string): string {
@@ -226,7 +246,9 @@ function hasKeys(home: Context['home']): boolean {
 function createdText(path: string, isNew: boolean, { network }: Config, secretFile: string | undefined): string {
   const cluster = secretFile ? `the cluster secret of ${secretFile}` : 'a new cluster'
   const what = network === 'private' ? `a new identity and ${cluster}` : 'a new identity'
-  return `created ${isNew ? `a new home directory in ${path}, with ${what}` : `${what} in ${path}`}; if you expected an existing one, stop this peer and check that its disk is mounted`
+  const created = isNew ? `a new home directory in ${path}, with ${what}` : `${what} in ${path}`
+
+  return `created ${created}; if you expected an existing one, stop this peer and check that its disk is mounted`
 }
 
 /**
@@ -235,10 +257,9 @@ function createdText(path: string, isNew: boolean, { network }: Config, secretFi
  */
 async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
   for (const key of await keepFlags(home, flags)) {
-    const kept = `'${commands.config(key, showSetting(key, peer.settings[key]))}' saves the new value`
-    output.say(
-      `for this start ${key} is ${showSetting(key, peer.settings[key])}, which differs from the saved setting; ${kept}`,
-    )
+    const value = showSetting(key, peer.settings[key])
+    const advice = `'${commands.config(key, value)}' saves the new value`
+    output.say(`for this start ${key} is ${value}, which differs from the saved setting; ${advice}`)
   }
 }
 
@@ -249,17 +270,21 @@ async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'sig
     signal.addEventListener('abort', () => resolve(), { once: true })
   })
   const failure = await Promise.race([aborted, peer.ended])
+
   output.say('stopping')
-  const late = !failure && !(signal.reason instanceof Interrupted)
+  const isTimedOut = !failure && !(signal.reason instanceof Interrupted)
+
   // Exit anyway if the shutdown takes too long. A supervisor would kill the process soon, and all acknowledged writes
   // are on disk already.
   systemClock.timer(times.stopMs - 500, () => {
     process.stderr.write(`${escapeControls('potluck: stopped without waiting for the last connections')}\n`)
-    exitProcess(failure ? exitCodes.failed : late ? exitCodes.timedOut : exitCodes.done)
+    if (failure) exitProcess(exitCodes.failed)
+    else exitProcess(isTimedOut ? exitCodes.timedOut : exitCodes.done)
   })
+
   if (failure) throw failure
   // A requested stop is a success. An expired `--timeout` is reported as an error, as in every other command.
-  if (late) throw signal.reason
+  if (isTimedOut) throw signal.reason
 }
 
 /**

@@ -37,15 +37,18 @@ export const registerStatus: Register = (parent) =>
     ],
     async action(context, [ref], { preview }) {
       const { output, signal } = context
+
       if (preview !== undefined) {
         if (ref !== undefined)
           throw new NodeError('REQUEST_INVALID', '--preview covers all pins, and cannot be used with a REF')
+
         await using peer = await context.runningPeer()
         const previewed = await peer.status({ preview: String(preview), signal })
         if (previewed.warning) output.say(`warning: ${previewed.warning}`)
         if (previewed.unpinned) output.say(unpinnedWarning(previewed.unpinned))
         return await output.result(previewed, previewText(previewed))
       }
+
       await using peer = await context.readingPeer('status')
       if (ref === undefined) {
         const status = await peer.status({ signal })
@@ -53,6 +56,7 @@ export const registerStatus: Register = (parent) =>
         if (!status.running) status.home = context.home.path
         return await showStatus(context, status)
       }
+
       const pin = await peer.status(ref, { signal })
       await output.result(pin, pinPage(pin, systemClock.nowMs()))
     },
@@ -69,44 +73,47 @@ export async function showStatus(context: Context, status: Status): Promise<void
  * this one stores, how it is reached, and which commands show more.
  */
 export function shortText(status: Status): string {
-  const { running, safety, members = 0, membersAlive = 0, replicas, reachability, troubles = [], store } = status
-  if (!running) {
-    const kept = `${formatSize(store.bytes)} are stored in ${status.home}`
-    return [
-      kept,
-      ...(status.mounts ?? []).map(mountLine),
-      `no peer is running: start one with '${commands.start()}'`,
-    ].join('\n')
-  }
-  const isUnmet = status.findings?.some(({ cause }) => cause === 'unmet')
-  const alone = isUnmet ? 'no other machine of its cluster has answered yet' : 'this is the only machine in its cluster'
-  const machines =
-    members === 1
-      ? alone
-      : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} online${awayText(status)}`
-  const given =
-    replicas &&
-    `keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it offers`
-  return [
-    ...(safety ? [`${verdictWord(safety)}: ${safety.message}`] : []),
-    ...(safety?.mend ? [`  ${safety.mend}`] : []),
-    ...(status.problems && troubles.length > 0 ? [troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:'] : []),
-    ...troubles,
-    ...offSiteLines(status, 5),
-    ...kitLines(status),
-    ...(status.notices ?? []).map((notice) => `note: ${notice}`),
-    ...(status.leaving ? [`this machine is leaving the cluster; '${commands.leave()}' finishes that`] : []),
-    ...(members > 0 ? [machines] : []),
-    `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,
-    ...backlogLines(status),
-    ...lockedLines(status.locked),
-    ...(status.mounts ?? []).map(mountLine),
-    ...(reachability ? [reachability.why] : []),
-    `more: '${commands.doctor()}', '${commands.statusVerbose()}'`,
-  ].join('\n')
+  const { running, safety, members = 0, reachability, troubles = [], store } = status
+  const mounts = (status.mounts ?? []).map(mountLine)
+  if (!running) return [`${formatSize(store.bytes)} are stored in ${status.home}`, ...mounts, notRunning].join('\n')
+
+  const lines: string[] = []
+  if (safety) lines.push(`${verdictWord(safety)}: ${safety.message}`)
+  if (safety?.mend) lines.push(`  ${safety.mend}`)
+
+  if (status.problems && troubles.length > 0) lines.push(troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:')
+  lines.push(...troubles, ...offSiteLines(status, offSiteShown), ...kitLines(status))
+  for (const notice of status.notices ?? []) lines.push(`note: ${notice}`)
+
+  if (status.leaving) lines.push(`this machine is leaving the cluster; '${commands.leave()}' finishes that`)
+  if (members > 0) lines.push(machinesLine(status))
+  lines.push(storageLine(status), ...backlogLines(status), ...lockedLines(status.locked), ...mounts)
+  if (reachability) lines.push(reachability.why)
+
+  lines.push(`more: '${commands.doctor()}', '${commands.statusVerbose()}'`)
+  return lines.join('\n')
 }
 
+function machinesLine(status: Status): string {
+  const { members = 0, membersAlive = 0 } = status
+  if (members !== 1) {
+    const verb = membersAlive === 1 ? 'is' : 'are'
+    return `${membersAlive} of ${members} machines ${verb} online${awayText(status)}`
+  }
+
+  const isUnmet = status.findings?.some(({ cause }) => cause === 'unmet')
+  return isUnmet ? 'no other machine of its cluster has answered yet' : 'this is the only machine in its cluster'
+}
+
+function storageLine({ name, replicas, store }: Status): string {
+  if (!replicas) return `${name} has stored ${formatSize(store.bytes)}`
+  return `${name} keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it offers`
+}
+
+const notRunning = `no peer is running: start one with '${commands.start()}'`
+const offSiteShown = 5
 const receiversShown = 5
+const awayShown = 3
 
 /** What is short of copies, and the progress of joins and of this machine's leave. */
 function backlogLines(status: Status): string[] {
@@ -135,8 +142,11 @@ function backlogLines(status: Status): string[] {
 }
 
 function awayText({ membersAway: away = [] }: Status): string {
-  const more = away.length > 3 ? ` and ${away.length - 3} more` : ''
-  return away.length > 0 ? `; ${away.slice(0, 3).join(', ')}${more} ${away.length === 1 ? 'is' : 'are'} offline` : ''
+  if (away.length === 0) return ''
+
+  const names = away.slice(0, awayShown).join(', ')
+  const more = away.length > awayShown ? ` and ${away.length - awayShown} more` : ''
+  return `; ${names}${more} ${away.length === 1 ? 'is' : 'are'} offline`
 }
 
 /** The advice to print a recovery kit, unless the verdict or a problem gives it already. */
@@ -150,18 +160,19 @@ function kitLines({ problems = [], findings = [] }: Status): string[] {
 function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'>, most: number): string[] {
   const isSaid = ['offSite', 'offSitePending'].includes(findings?.[0]?.cause ?? '')
   const missing = offSite?.missing.slice(isSaid ? 1 : 0) ?? []
-  return [
-    ...missing.slice(0, most).map(({ message }) => message),
-    ...(missing.length > most
-      ? [`more content has no up-to-date off-site copy: see '${commands.statusVerbose()}'`]
-      : []),
-    ...(offSite?.warnings.map(({ message, mend }) => `${message}; ${mend}`) ?? []),
-  ].map(oneLine)
+
+  const lines = missing.slice(0, most).map(({ message }) => message)
+  if (missing.length > most)
+    lines.push(`more content has no up-to-date off-site copy: see '${commands.statusVerbose()}'`)
+  for (const { message, mend } of offSite?.warnings ?? []) lines.push(`${message}; ${mend}`)
+
+  return lines.map(oneLine)
 }
 
 function verdictWord({ ok, copying, unknown }: CheckResult): string {
   if (!ok) return unknown ? 'NOT KNOWN' : 'NOT SAFE'
-  return unknown ? 'not known yet' : copying ? 'not yet safe' : 'safe'
+  if (unknown) return 'not known yet'
+  return copying ? 'not yet safe' : 'safe'
 }
 
 /** The output for `--verbose`. */
@@ -172,27 +183,42 @@ function longText(status: Status): string {
     `store: ${counted(store.blocks, 'block')}, ${formatSize(store.bytes)} (${formatSize(store.referencedBytes)} by reference), ${counted(store.pins, 'pin')}`,
     ...(status.mounts ?? []).map(mountLine),
   ]
-  if (!status.running) return [...lines, `no peer is running: start one with '${commands.start()}'`].join('\n')
+  if (!status.running) return [...lines, notRunning].join('\n')
+
   lines.push(
-    `peer ${status.peerId}, up ${formatTime((status.uptimeSeconds ?? 0) * 1000)}, ${status.network} network`,
-    ...(status.addresses ?? []).map((address) => `  reached at ${address}`),
-    ...(status.reachability ? [`reachability: ${status.reachability.why}`] : []),
-    `${counted(status.connections ?? 0, 'connection')} (${status.connectionsRelayed} through relays), ${counted(status.dhtServers ?? 0, 'DHT server')} known`,
-    ...(status.relaying?.serving ? [relayingLine(status.relaying)] : []),
+    ...networkLines(status),
     `cluster: ${status.membership}; ${counted(status.records ?? 0, 'record')} here, ${status.hints} kept for others, ${counted(status.partitionsToHandOver ?? 0, 'partition')} to hand over`,
     ...(status.troubles ?? []),
     ...offSiteLines({ offSite: status.offSite }, Number.POSITIVE_INFINITY),
     ...(status.notices ?? []),
     ...lockedLines(status.locked),
     ...backlogLines(status),
-    ...(status.replicas ? [replicasLine(status.replicas)] : []),
-    ...(status.waiting && status.waiting.pins > 0 ? [waitingText(status.waiting)] : []),
-    `sent ${formatSize(status.bytesSent ?? 0)}, received ${formatSize(status.bytesReceived ?? 0)}`,
-    ...(status.workers ?? []).map(
-      (worker) => `${worker.name}: ${worker.status}${worker.failuresInARow > 0 ? ` (fails: ${worker.lastError})` : ''}`,
-    ),
   )
+  if (status.replicas) lines.push(replicasLine(status.replicas))
+  if (status.waiting && status.waiting.pins > 0) lines.push(waitingText(status.waiting))
+  lines.push(`sent ${formatSize(status.bytesSent ?? 0)}, received ${formatSize(status.bytesReceived ?? 0)}`)
+
+  for (const worker of status.workers ?? []) {
+    const failure = worker.failuresInARow > 0 ? ` (fails: ${worker.lastError})` : ''
+    lines.push(`${worker.name}: ${worker.status}${failure}`)
+  }
+
   return lines.join('\n')
+}
+
+function networkLines(status: Status): string[] {
+  const { uptimeSeconds = 0, addresses = [], connections = 0, dhtServers = 0, reachability, relaying } = status
+
+  const lines = [`peer ${status.peerId}, up ${formatTime(uptimeSeconds * 1000)}, ${status.network} network`]
+  for (const address of addresses) lines.push(`  reached at ${address}`)
+  if (reachability) lines.push(`reachability: ${reachability.why}`)
+
+  lines.push(
+    `${counted(connections, 'connection')} (${status.connectionsRelayed} through relays), ${counted(dhtServers, 'DHT server')} known`,
+  )
+  if (relaying?.serving) lines.push(relayingLine(relaying))
+
+  return lines
 }
 
 function relayingLine({ reservations, circuits, relayedBytes }: NonNullable<Status['relaying']>): string {
@@ -201,9 +227,11 @@ function relayingLine({ reservations, circuits, relayedBytes }: NonNullable<Stat
 
 function replicasLine(replicas: NonNullable<Status['replicas']>): string {
   const { pins, heldBytes, reservedBytes, capacity, driven, underReplicated, bytesToHandOver } = replicas
+
   const parts = [`copies: ${counted(pins, 'pin')} here, ${formatSize(heldBytes)} of ${givenSize(capacity)}`]
   if (reservedBytes > 0) parts.push(`${formatSize(reservedBytes)} to come`)
   if (bytesToHandOver > 0) parts.push(`${formatSize(bytesToHandOver)} to hand over`)
   parts.push(`too few copies for ${underReplicated} of the ${driven} that this peer manages`)
+
   return parts.join(', ')
 }

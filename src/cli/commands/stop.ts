@@ -40,12 +40,14 @@ async function checkOnly(context: Context): Promise<void> {
  */
 export async function stopPeer(context: Context): Promise<number> {
   const pid = await requestStop(context)
+
   const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
   while ((await runningPeerProcess(context.home))?.pid === pid) {
     if (systemClock.monotonicMs() > untilMs)
       throw new BaseError('TIMED_OUT', `process ${pid} has not stopped after ${formatTime(times.apiAnswerMs)}`)
     await sleep(systemClock, pollMs, context.signal)
   }
+
   return pid
 }
 
@@ -59,6 +61,7 @@ async function requestStop(context: Context): Promise<number> {
       const why = `process ${running.pid} is using ${context.home.path} but has no API that this command can reach; stop that program`
       throw new NodeError('HOME_BUSY', why)
     }
+
     if (!running?.isLocal || codeOf(error) !== 'PEER_OUTDATED') throw error
     // The peer is too old to have `stop`. Such versions did not run on Windows, so a signal stops it cleanly.
     process.kill(running.pid, 'SIGTERM')

@@ -45,17 +45,18 @@ export const registerUi: Register = (parent) =>
       const { open, pair, folder: folders, readOnly, name, expires } = flags as Flags
       if (!pair && [folders, readOnly, name, expires].some((value) => value !== undefined))
         throw new NodeError('REQUEST_INVALID', '--folder, --read-only, --name and --expires need --pair')
+
       if (pair) {
         const validMs = expires === undefined ? undefined : parseTime(expires)
         const chosen = folders ?? (await foldersForDevice({ peer, output, signal }))
-        return await showPairing(
-          output,
-          (await peer.ui({ pair, folders: chosen, readOnly, name, validMs, signal })) as Pairing,
-        )
+        const pairing = await peer.ui({ pair, folders: chosen, readOnly, name, validMs, signal })
+        return await showPairing(output, pairing as Pairing)
       }
+
       const { url } = await peer.ui()
       const proxied = await proxiedLinks(peer)
       await output.result({ url, ...(proxied.length > 0 && { proxied }) }, [url, ...proxied].join('\n'))
+
       const isOpened = open !== false && (await openInBrowser(url))
       if (open !== false)
         output.say(
@@ -70,9 +71,11 @@ async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<strin
   const all = await Array.fromAsync(untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap))))
   const { offered = [], plain = [] } = Object.groupBy(all, (folder) => (folder.private ? 'offered' : 'plain'))
   await sayHidden({ peer, output, signal })
+
   const chosen = await choosePrivate(offered, 'the device', signal)
   if (chosen.length > 0) return [...plain.map(({ id, name }) => id ?? name), ...chosen]
   if (offered.length === 0) return undefined
+
   if (plain.length === 0 && isInteractive())
     throw new NodeError('REQUEST_INVALID', 'no device was paired, because all folders are private and none was chosen')
   const flags = offered.map(({ name }) => `--folder ${shellQuote(name)}`).join(' ')
@@ -86,7 +89,12 @@ async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<strin
  */
 async function proxiedLinks(peer: Peer): Promise<string[]> {
   const origins = ((await peer.config())['page.origins'] ?? []) as string[]
-  return await Promise.all(origins.map(async (origin) => `${origin}/${new URL((await peer.ui()).url).hash}`))
+  const linkAt = async (origin: string): Promise<string> => {
+    const { url } = await peer.ui()
+    return `${origin}/${new URL(url).hash}`
+  }
+
+  return await Promise.all(origins.map(linkAt))
 }
 
 function tunnelAdvice(url: string): string {
@@ -110,13 +118,18 @@ const reachNotes = {
     "this machine has a public address, so the listener may be reachable from the internet; the setting 'devices' limits it to one address",
 }
 
+/** The time for which a code works is shown as a multiple of this. */
+const shownStepMs = 10_000
+
 /** Prints the explanation before the QR code, so that the user reads it before scanning. */
 async function showPairing(output: Output, pairing: Pairing): Promise<void> {
   const { url, otherUrls, name, folders, readOnly, expires, opens, fingerprint, selfSigned } = pairing
   const scope = folders
     ? `these folders: ${folders.join(', ')}`
     : 'every folder that is not private, of which there is none yet'
-  const validSeconds = Math.max(0, Math.round((Date.parse(expires) - systemClock.nowMs()) / 10_000) * 10)
+  const leftMs = Date.parse(expires) - systemClock.nowMs()
+  const validMs = Math.max(0, Math.round(leftMs / shownStepMs) * shownStepMs)
+
   const lines = [
     `the device '${name}' will be able to ${readOnly ? 'read' : 'read and change'} ${scope}`,
     selfSigned &&
@@ -124,9 +137,12 @@ async function showPairing(output: Output, pairing: Pairing): Promise<void> {
     selfSigned &&
       `to be sure that it is this machine, compare the certificate's SHA-256 fingerprint:\n  ${fingerprint}`,
     reachNotes[opens],
-    `scan the code or open the link on the device; it works once, for ${formatTime(validSeconds * 1_000)}, and '${commands.keyRm(name)}' revokes the device`,
+    `scan the code or open the link on the device; it works once, for ${formatTime(validMs)}, and '${commands.keyRm(name)}' revokes the device`,
   ]
-  for (const line of lines) if (line) output.say(line)
+  for (const line of lines) {
+    if (line) output.say(line)
+  }
+
   await output.result(pairing, `\n${renderUnicodeCompact(url, { border: 2 })}\n\n${url}`, url)
   if (otherUrls.length > 0) output.say(`if the device cannot open that, try:\n  ${otherUrls.join('\n  ')}`)
 }

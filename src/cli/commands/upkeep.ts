@@ -20,10 +20,12 @@ export const registerUpkeep: Register = (parent) => {
       const collected = await peer.gc({ signal, onProgress: output.progress })
       const { blocks, bytes, kept, incomplete } = collected
       await output.result(collected, `freed ${formatSize(bytes)} in ${blocks} blocks; ${kept} blocks kept`)
+
       for (const cid of incomplete)
         output.say(`pinned ${cid} has missing blocks: '${commands.pinAdd(cid)}' fetches them`)
     }),
   })
+
   define(parent, {
     name: 'verify',
     summary: 'check every stored block against its hash',
@@ -31,14 +33,17 @@ export const registerUpkeep: Register = (parent) => {
     action: onReadingPeer('verify', async ({ peer, isHomeMissing, output, signal }) => {
       // Fail instead of verifying an empty store: the home directory may be missing because its disk is not mounted.
       if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store to verify')
+
       const verified = await peer.verify({ signal, onProgress: output.progress })
       const { blocks, bytes, problems } = verified
       await output.result(verified, `${blocks} blocks, ${formatSize(bytes)}: ${problems.length} problems`)
+
       for (const { cid, problem } of problems) output.say(`${cid}: ${problem}`)
       if (problems.length > 0)
         throw new NodeError('VERIFY_FAILED', `${counted(problems.length, 'block is', 'blocks are')} damaged or missing`)
     }),
   })
+
   define(parent, {
     name: 'doctor',
     summary: 'diagnose this peer and suggest fixes; exits with code 1 if it finds a problem',
@@ -46,16 +51,19 @@ export const registerUpkeep: Register = (parent) => {
     async action(context) {
       await using peer = await context.readingPeer('doctor')
       const { isHomeMissing, output, signal } = context
+      const results = isHomeMissing ? [noHome] : peer.doctor({ signal })
+
       let found = 0
-      for await (const result of isHomeMissing ? [noHome] : peer.doctor({ signal })) {
+      for await (const result of results) {
         const { check, ok, message, mend } = result
         if (!ok) found++
         const advice = mend === undefined ? '' : `\n    ${await context.adaptAdvice(mend)}`
         await output.result(result, `${ok ? 'ok  ' : 'MEND'} ${check}: ${message}${advice}`)
       }
+
       await context.warnOfOlderPeer()
       if (found > 0)
-        throw new NodeError('DOCTOR_FOUND', `${found} ${found === 1 ? 'problem needs' : 'problems need'} attention`)
+        throw new NodeError('DOCTOR_FOUND', `${counted(found, 'problem needs', 'problems need')} attention`)
     },
   })
 }

@@ -17,15 +17,20 @@ export const registerWait: Register = (parent) =>
     async action(context, [typed]) {
       const { output, signal } = context
       const timeoutMs = context.delegateTimeout()
+
       await using peer = await context.runningPeer()
-      const folder = typed !== undefined && /^\.\.?(\/|$)/.test(typed) ? resolve(typed) : typed
+      const isRelativePath = typed !== undefined && /^\.\.?(\/|$)/.test(typed)
+      const folder = isRelativePath ? resolve(typed) : typed
       const settled = await peer.wait({ folder, timeoutMs, signal, onProgress: output.progress })
-      const lines = settled.folders.map(
-        ({ name, path, files, copies }) =>
-          `${name}${path === null ? ' (no directory here)' : ''}: ${counted(files, 'file')}${files + copies > 0 ? `, ${counted(copies, 'proven copy', 'proven copies')}` : ''}`,
-      )
+
+      const lines = settled.folders.map(({ name, path, files, copies }) => {
+        const place = path === null ? ' (no directory here)' : ''
+        const proven = files + copies > 0 ? `, ${counted(copies, 'proven copy', 'proven copies')}` : ''
+        return `${name}${place}: ${counted(files, 'file')}${proven}`
+      })
       if (settled.pins > 0) lines.push(`${counted(settled.pins, 'pin')} with all possible copies`)
       await output.result(settled, ['done', ...lines].join('\n  '))
+
       const [unsafe] = settled.findings ?? []
       if (unsafe) output.say(oneLine(`NOT SAFE although the wait has ended: ${unsafe.message}; ${unsafe.mend}`))
     },
