@@ -18,10 +18,15 @@ export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 
   isBeside?: true | undefined
 }
 
-export const isReady = ({ changes, inode }: Place): boolean =>
-  changes > 0 && (!inode || (inode.closed !== undefined && !inode.failed))
-export const lacksContent = ({ now, stored, local }: BatchEntry): boolean =>
-  local ? local === 'due' : now !== undefined && now.type !== 'folder' && !stored
+export function isReady({ changes, inode }: Place): boolean {
+  const isComplete = !inode || (inode.closed !== undefined && !inode.failed)
+  return changes > 0 && isComplete
+}
+
+export function lacksContent({ now, stored, local }: BatchEntry): boolean {
+  if (local) return local === 'due'
+  return now !== undefined && now.type !== 'folder' && !stored
+}
 
 export function take(place: Place): BatchEntry {
   const { path, before, changes, inode } = place
@@ -35,37 +40,60 @@ export function take(place: Place): BatchEntry {
  * omitted too, so that the folder never lacks the file.
  */
 export function committable(batch: readonly BatchEntry[]): BatchEntry[] {
-  const kept = new Set(batch.filter(lacksContent).map(({ origin }) => origin?.path))
-  return batch.filter((one) => !lacksContent(one) && (one.now !== undefined || !kept.has(one.path)))
+  const keptPaths = new Set(batch.filter(lacksContent).map(({ origin }) => origin?.path))
+  const deletesKeptPath = ({ now, path }: BatchEntry): boolean => now === undefined && keptPaths.has(path)
+
+  return batch.filter((entry) => !lacksContent(entry) && !deletesKeptPath(entry))
+}
+
+/** The renames within one batch. */
+interface Renames {
+  byPath: ReadonlyMap<string, BatchEntry>
+  /** The new path of each moved directory, by its old path. */
+  targets: ReadonlyMap<string, string>
 }
 
 export function changesOf(batch: readonly BatchEntry[]): Change[] {
-  const byPath = new Map(batch.map((one) => [one.path, one]))
+  const byPath = new Map(batch.map((entry) => [entry.path, entry]))
   const renamed = batch.filter(
     ({ path, origin }) => origin && origin.path !== path && byPath.get(origin.path)?.before === origin.tag,
   )
-  /** The new path of each moved directory, by its old path. */
+
   const targets = new Map<string, string>()
-  for (const { path, now, origin } of renamed) if (now?.type === 'folder') targets.set(origin!.path, path)
-  /** True if the path's former entry has left with its directory, and another directory has replaced that one. */
-  const isVacated = ({ path, origin }: BatchEntry): boolean => {
-    const parent = parentOf(path)
-    const to = targets.get(parentOf(path))
-    if (to === undefined || isDiscarded(parent, to) || origin?.path === path) return false
-    return byPath.get(parent)?.now?.type === 'folder'
+  for (const { path, now, origin } of renamed) {
+    if (now?.type === 'folder') targets.set(origin!.path, path)
   }
-  const isMove = ({ path, before, now, origin, stored }: BatchEntry): boolean => {
-    if (now?.type === 'folder') return true
-    const source = byPath.get(origin!.path)!
-    if (source.now && !isVacated(source)) return false
-    // A file that is renamed by itself over another continues the history of the replaced file, so it is not a move.
-    return targets.get(parentOf(source.path)) === parentOf(path) || (before === null && origin!.cid === stored?.cid)
-  }
-  const moved = new Set(renamed.filter(isMove))
-  return batch.map((one) => {
-    const { path, before, now, stored, origin, isBeside } = one
-    const from = moved.has(one) ? origin : undefined
-    const isOther = now?.type === 'folder' ? moved.has(one) || targets.has(path) : isVacated(one) && !targets.has(path)
+
+  const renames = { byPath, targets }
+  const moved = new Set(renamed.filter((entry) => isMove(entry, renames)))
+
+  return batch.map((entry) => {
+    const { path, before, now, stored, origin, isBeside } = entry
+    const from = moved.has(entry) ? origin : undefined
+    const isOther =
+      now?.type === 'folder' ? moved.has(entry) || targets.has(path) : isVacated(entry, renames) && !targets.has(path)
+
     return { path, before, now: now && { ...now, stored }, from, isDistinct: before !== null && isOther, isBeside }
   })
+}
+
+/** True if the path's former entry has left with its directory, and another directory has replaced that one. */
+function isVacated({ path, origin }: BatchEntry, { byPath, targets }: Renames): boolean {
+  const parent = parentOf(path)
+  const to = targets.get(parent)
+  if (to === undefined || isDiscarded(parent, to) || origin?.path === path) return false
+
+  return byPath.get(parent)?.now?.type === 'folder'
+}
+
+/** True if a renamed entry takes its history with it. */
+function isMove({ path, before, now, origin, stored }: BatchEntry, renames: Renames): boolean {
+  if (now?.type === 'folder') return true
+
+  const source = renames.byPath.get(origin!.path)!
+  if (source.now && !isVacated(source, renames)) return false
+
+  const movesWithDirectory = renames.targets.get(parentOf(source.path)) === parentOf(path)
+  // A file that is renamed by itself over another continues the history of the replaced file, so it is not a move.
+  return movesWithDirectory || (before === null && origin!.cid === stored?.cid)
 }

@@ -30,9 +30,11 @@ export class Channel<Theirs extends object> {
   constructor(socket: Duplex, handlers: object) {
     this.#socket = socket
     this.#handlers = handlers as Handlers
+
     const get = (_: object, call: string): unknown =>
       call === 'then' ? undefined : (value: unknown) => this.#call(call, value)
     this.remote = new Proxy({}, { get }) as Theirs
+
     const end = (): void => {
       socket.destroy()
       for (const { reject } of this.#waiting.values()) reject(disconnected())
@@ -43,6 +45,7 @@ export class Channel<Theirs extends object> {
 
   async #call(call: string, value: unknown): Promise<unknown> {
     if (this.#socket.destroyed) throw disconnected()
+
     const id = ++this.#lastId
     const answer = Promise.withResolvers<unknown>()
     this.#send({ id, call, value })
@@ -60,12 +63,16 @@ export class Channel<Theirs extends object> {
       last = (await chunks.next()).value
       return last && [last]
     })
+
     const text = new TextDecoder()
     while (!(await reader.atEnd())) {
-      const message: Message = JSON.parse(text.decode(await reader.frame(mountLimits.messageBytesMax)))
+      const frame = await reader.frame(mountLimits.messageBytesMax)
+      const message: Message = JSON.parse(text.decode(frame))
+
       isInBytes = true
       if (message.bytes !== undefined) message.value = await reader.exact(message.bytes)
       isInBytes = false
+
       if (message.call) void this.#answer(message.call, message)
       else this.#settle(message)
     }
@@ -90,12 +97,18 @@ export class Channel<Theirs extends object> {
 
   #send(message: Message, bytes?: Uint8Array): void {
     if (this.#socket.destroyed) return
+
     const encoded = Buffer.from(JSON.stringify(message))
     if (encoded.byteLength > mountLimits.messageBytesMax)
       throw new RangeError('a message between the mount and its peer is too large')
+
     this.#socket.cork()
     this.#socket.write(frameOf([encoded]))
-    if (bytes) this.#socket.write(bytes, (error) => error || free(bytes))
+    if (bytes) {
+      this.#socket.write(bytes, (error) => {
+        if (!error) free(bytes)
+      })
+    }
     this.#socket.uncork()
   }
 }

@@ -56,8 +56,10 @@ export class MountCommitter {
 
   get pending(): Pending {
     const places = [...this.#deps.overlay.changed]
-    const open = places.filter(({ inode, isPinned }) => (isPinned ? inode?.writers : isBeingWritten(inode))).length
+    const isOpen = ({ inode, isPinned }: Place) => (isPinned ? inode?.writers : isBeingWritten(inode))
+    const open = places.filter(isOpen).length
     const local = this.#deps.rules.report
+
     return { paths: places.length, open, why: this.#why, ...(local && { local }) }
   }
 
@@ -78,6 +80,7 @@ export class MountCommitter {
   schedule(): void {
     const nowMs = this.#deps.clock.monotonicMs()
     if (this.#reportedPaths === 0) this.#report()
+
     if (this.#waiting) this.#waiting.lastMs = nowMs
     else {
       this.#waiting = { firstMs: nowMs, lastMs: nowMs }
@@ -106,30 +109,49 @@ export class MountCommitter {
 
   #runWhenDue(waiting: { firstMs: number; lastMs: number }): void {
     const { clock } = this.#deps
-    const leftMs = (): number =>
-      Math.min(waiting.lastMs + mountLimits.quietMs, waiting.firstMs + mountLimits.delayMaxMs) - clock.monotonicMs()
-    const check = async (): Promise<void> => {
-      if (waiting === this.#waiting) await (leftMs() > 0 ? this.#runWhenDue(waiting) : this.#run())
+    const leftMs = (): number => {
+      const dueMs = Math.min(waiting.lastMs + mountLimits.quietMs, waiting.firstMs + mountLimits.delayMaxMs)
+      return dueMs - clock.monotonicMs()
     }
+    const check = async (): Promise<void> => {
+      if (waiting !== this.#waiting) return
+
+      if (leftMs() > 0) this.#runWhenDue(waiting)
+      else await this.#run()
+    }
+
     clock.timer(Math.max(1, Math.ceil(leftMs())), () => void this.#turns.run(check))
   }
 
   async #run(): Promise<void> {
-    const { overlay, journal, local, removed, clock } = this.#deps
+    const { overlay, journal, local, removed } = this.#deps
     this.#waiting = undefined
     this.#hasReleased = false
+
     try {
-      const why = overlay.changed.size > 0 || local.mayExist || !removed.isEmpty ? await this.#share() : undefined
+      const hasWork = overlay.changed.size > 0 || local.mayExist || !removed.isEmpty
+      const why = hasWork ? await this.#share() : undefined
       await journal.compact()
       this.#why = why
     } catch (error) {
       this.#why = sentenceOf(error)
     }
+
     this.#report()
-    if (!this.#hasRetry) this.#retryMs = 0
-    if (!this.#hasRetry || this.#cancelRetry) return
-    this.#retryMs = Math.min(2 * this.#retryMs || mountLimits.delayMaxMs, mountLimits.retryMaxMs)
-    this.#cancelRetry = clock.timer(this.#retryMs, () => {
+    this.#scheduleRetry()
+  }
+
+  /** Retries with exponential backoff while something is left to share. */
+  #scheduleRetry(): void {
+    if (!this.#hasRetry) {
+      this.#retryMs = 0
+      return
+    }
+    if (this.#cancelRetry) return
+
+    const backoffMs = this.#retryMs === 0 ? mountLimits.delayMaxMs : 2 * this.#retryMs
+    this.#retryMs = Math.min(backoffMs, mountLimits.retryMaxMs)
+    this.#cancelRetry = this.#deps.clock.timer(this.#retryMs, () => {
       this.#cancelRetry = undefined
       if (this.#hasRetry) void this.flush()
     })
@@ -144,25 +166,31 @@ export class MountCommitter {
     const { overlay, databases, rules, local, moves } = this.#deps
     await setFragmentsAside(this.#deps, this.#record)
     await dropRepeated(this.#deps, rules.stranded, this.#record)
-    const ofDatabases = await databases.settle(this.#record).catch(sentenceOf)
+    const databaseFailure = await databases.settle(this.#record).catch(sentenceOf)
+
     // Take the batch before reading the rules, so that no file is checked against rules older than itself.
-    let batch = [...overlay.changed].filter((one) => isReady(one) && !databases.isHeldBack(one)).map(take)
-    const ofRules = await rules.read()
-    if (ofRules) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
+    let batch = [...overlay.changed].filter((place) => isReady(place) && !databases.isHeldBack(place)).map(take)
+    const rulesFailure = await rules.read()
+    if (rulesFailure) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
     else await this.#release()
-    for (const one of batch) {
-      if (await rules.isLocal(one)) one.local = 'due'
-      else if (one.now && local.entryAt(one.path)?.local) one.isBeside = true
+
+    for (const entry of batch) {
+      if (await rules.isLocal(entry)) entry.local = 'due'
+      else if (entry.now && local.entryAt(entry.path)?.local) entry.isBeside = true
     }
     await moves.noteBatch(batch)
-    const ofLocal = await this.#keepLocal(batch.filter(({ local }) => local))
-    const ofShared = await this.#store(batch.filter((one) => !one.local && lacksContent(one)))
+
+    const localFailure = await this.#keepLocal(batch.filter((entry) => entry.local))
+    const storeFailure = await this.#store(batch.filter((entry) => !entry.local && lacksContent(entry)))
+
     batch = committable(batch)
     await rules.keepDeletions(batch)
     await this.#commit(batch)
+
     // Record the tags of directories with new local files, and move the files that were waiting for this commit.
-    if (!ofRules && batch.length > 0) await moves.follow()
-    return ofRules ?? ofShared ?? ofLocal ?? ofDatabases
+    if (!rulesFailure && batch.length > 0) await moves.follow()
+
+    return rulesFailure ?? storeFailure ?? localFailure ?? databaseFailure
   }
 
   /**
@@ -172,6 +200,7 @@ export class MountCommitter {
   async #release(): Promise<void> {
     const { overlay, rules, moves } = this.#deps
     await moves.follow()
+
     for (const path of await rules.released()) {
       using holds = new DisposableStack()
       const place = await overlay.hold(path, holds)
@@ -181,22 +210,26 @@ export class MountCommitter {
   }
 
   /** Writes the entries as local files. Returns the reason for the first failure, if any. */
-  async #keepLocal(all: readonly BatchEntry[]): Promise<string | undefined> {
+  async #keepLocal(entries: readonly BatchEntry[]): Promise<string | undefined> {
     const { local, rules } = this.#deps
     let why: string | undefined
-    await eachOf(all, mountLimits.localWritesAtOnce, async (one) => {
+
+    await eachOf(entries, mountLimits.localWritesAtOnce, async (entry) => {
+      const { path } = entry
       try {
-        await local.write(one.path, one.now!, one.content!)
-        one.local = 'written'
+        await local.write(path, entry.now!, entry.content!)
+        entry.local = 'written'
+
         const hasCommits =
-          isLogWithPages(one.path, one.content!) &&
-          !rules.ignores(one.path, false) &&
-          !rules.ignores(databaseOf(one.path)!, false)
-        if (isFragment(one.path) || hasCommits) rules.stranded.add(one.path)
+          isLogWithPages(path, entry.content!) &&
+          !rules.ignores(path, false) &&
+          !rules.ignores(databaseOf(path)!, false)
+        if (isFragment(path) || hasCommits) rules.stranded.add(path)
       } catch (error) {
-        why ??= `'${one.path}': ${sentenceOf(error)}`
+        why ??= `'${path}': ${sentenceOf(error)}`
       }
     })
+
     await local.sync()
     return why
   }
@@ -204,44 +237,56 @@ export class MountCommitter {
   /** Removes the local files at paths that the batch has deleted or shared. */
   async #removeLocal(batch: readonly BatchEntry[]): Promise<void> {
     const { local, rules, journal } = this.#deps
-    const gone = batch.filter((one) => !one.local && local.entryAt(one.path)).map(({ path }) => path)
+    const gone = batch.filter((entry) => !entry.local && local.entryAt(entry.path)).map(({ path }) => path)
     if (gone.length === 0) return
+
     // Sync the journal first: once a renamed local file is removed, its bytes may exist only in a staged file.
     await journal.sync().catch(loggedByPeer(this.#deps.peer, 'write the journal of a mount'))
+
     for (const path of gone.sort().reverse()) await local.remove(path, (above) => rules.ignores(above, true))
     await local.sync()
   }
 
   /** Has the peer store the content of the entries. Returns the reason for the first failure, if any. */
-  async #store(all: readonly BatchEntry[]): Promise<string | undefined> {
+  async #store(entries: readonly BatchEntry[]): Promise<string | undefined> {
     const failures = this.#failures
-    const tried = all.filter(({ content }) => !failures.has(content!))
+    const tried = entries.filter(({ content }) => !failures.has(content!))
     const contents = tried.map(({ content }): Unstored => (content!.target ? { target: content!.target } : content!))
-    for (const [at, result] of (tried.length > 0 ? await this.#deps.peer.store(contents) : []).entries())
-      if ('why' in result) failures.set(tried[at]!.content!, result.why)
-      else tried[at]!.stored = result
-    const failed = all.find(lacksContent)
+
+    const results = tried.length > 0 ? await this.#deps.peer.store(contents) : []
+    for (const [at, result] of results.entries()) {
+      const entry = tried[at]!
+      if ('why' in result) failures.set(entry.content!, result.why)
+      else entry.stored = result
+    }
+
+    const failed = entries.find(lacksContent)
     return failed && `'${failed.path}': ${failures.get(failed.content!)}`
   }
 
   async #commit(batch: readonly BatchEntry[]): Promise<void> {
     const { peer, overlay, journal, clock } = this.#deps
-    const real = batch.filter(({ before, now, local }) => !local && (before !== null || now))
-    if (real.length > 0) {
-      for (const { place, stored } of real) place.sent = stored?.cid
-      journal.append(real.filter(({ stored }) => stored).map(({ place }) => place))
+    const shared = batch.filter(({ before, now, local }) => !local && (before !== null || now))
+
+    if (shared.length > 0) {
+      for (const { place, stored } of shared) place.sent = stored?.cid
+      journal.append(shared.filter(({ stored }) => stored).map(({ place }) => place))
       // Commit even if this sync fails. At worst, a power cut then loses `sent` and causes a needless conflict copy.
       await journal.sync({ ifDurable: true }).catch(loggedByPeer(peer, 'write the journal of a mount'))
+
       overlay.ownUntilMs = Number.POSITIVE_INFINITY
-      const tags = await peer.commit(changesOf(real)).finally(() => {
+      const tags = await peer.commit(changesOf(shared)).finally(() => {
         overlay.ownUntilMs = Math.ceil(clock.nowMs())
       })
+
       overlay.noteCommit()
-      for (const [at, one] of real.entries()) adopt(one, tags[at] ?? null)
+      for (const [at, entry] of shared.entries()) adopt(entry, tags[at] ?? null)
     }
+
     await this.#removeLocal(batch)
     for (const { inode } of batch.filter(({ local }) => local)) inode!.origin = undefined
-    if (real.length < batch.length) overlay.noteCommit()
+    if (shared.length < batch.length) overlay.noteCommit()
+
     for (const { place, changes } of batch) {
       place.changes -= changes
       overlay.settle(place)
@@ -260,8 +305,10 @@ export class MountCommitter {
 function adopt({ place, path, inode, content, stored }: BatchEntry, tag: string | null): void {
   place.before = tag
   place.sent = undefined
+
   if (!inode || tag === null) return
   inode.origin = { path, tag, cid: stored?.cid }
+
   if (!content || !stored) return
   const sources = sourcesOf([content])
   for (const later of new Set([inode.content, inode.saved!, inode.closed!]))

@@ -25,12 +25,18 @@ export class ContentReader {
     const parts = within(extents, offset, offset + length)
     const partOf = (start: number, end: number): Uint8Array => into.subarray(start - offset, end - offset)
     if (!stored) into.fill(0)
+
     // Read the staged parts first, because their files may be removed during any `await`.
-    for (const [start, end, source] of parts)
+    for (const [start, end, source] of parts) {
       if (isStaged(source)) this.#deps.staging.read(source, partOf(start, end), start)
-    for (const [start, end, cid] of parts)
-      if (!isStaged(cid))
-        await this.#deps.reader.read(handle, { cid, offset: start, end: stored ? sizeBytes : end }, partOf(start, end))
+    }
+
+    for (const [start, end, cid] of parts) {
+      if (isStaged(cid)) continue
+      const range = { cid, offset: start, end: stored ? sizeBytes : end }
+      await this.#deps.reader.read(handle, range, partOf(start, end))
+    }
+
     return length
   }
 

@@ -67,9 +67,11 @@ export class MountDatabases {
     const { overlay, entries } = this.#deps
     for (const { path, inode, before } of [...overlay.changed]) {
       if (inode?.type !== 'file' || !isLogWithPages(path, inode.content)) continue
+
       using holds = new DisposableStack()
       const database = await overlay.hold(databaseOf(path)!, holds)
       if (database.inode?.type !== 'file' || !hasDatabaseSize(database.inode.content)) continue
+
       const isUntouched = ((await entries.lookup(path))?.tag ?? null) === before
       if (isUntouched && database.inode.mtimeMs <= inode.mtimeMs) this.#pin(database, true)
     }
@@ -83,12 +85,11 @@ export class MountDatabases {
   async isJournal(path: string, content: Content): Promise<boolean> {
     const database = databaseOf(path)
     if (database === undefined) return false
+
     using holds = new DisposableStack()
     const { inode } = await this.#deps.overlay.hold(database, holds)
-    return await isJournalOf(
-      this.#examined(content),
-      inode?.type === 'file' ? this.#examined(inode.content) : undefined,
-    )
+    const examinedDatabase = inode?.type === 'file' ? this.#examined(inode.content) : undefined
+    return await isJournalOf(this.#examined(content), examinedDatabase)
   }
 
   /**
@@ -96,21 +97,37 @@ export class MountDatabases {
    * `onChanged`. Returns a message if an unfinished transaction blocks a database.
    */
   async settle(onChanged: (places: Place[]) => void): Promise<string | undefined> {
-    const { overlay, local, clock } = this.#deps
+    let why: string | undefined
+    for (const path of this.#dueDatabases()) {
+      const isBlocked = await this.#settle(path, onChanged)
+      if (isBlocked) why ??= `'${path}': ${inTransactionText}`
+    }
+
+    return why
+  }
+
+  /** The paths of the databases that may have journals to merge. Also updates `#written`. */
+  #dueDatabases(): Set<string> {
+    const { overlay, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const paths = new Set<string>()
+
     for (const { path, inode, isPinned } of overlay.changed) {
       const isWritten = inode?.type === 'file' && !inode.content.stored && hasDatabaseSize(inode.content)
       if (isWritten) this.#written.set(path, nowMs)
-      const hasJournal = (): boolean =>
-        journalPaths(path).some((one) => overlay.placeAt(one)?.inode ?? local.entryAt(one))
-      if (isPinned || (isWritten && hasJournal())) paths.add(path)
-      const writtenMs = inode && this.#written.get(databaseOf(path) ?? '')
-      if (writtenMs !== undefined && nowMs - writtenMs < mountLimits.databaseCopyMs) paths.add(databaseOf(path)!)
+      if (isPinned || (isWritten && this.#hasJournal(path))) paths.add(path)
+
+      const databaseWrittenMs = inode && this.#written.get(databaseOf(path) ?? '')
+      const followsDatabase = databaseWrittenMs !== undefined && nowMs - databaseWrittenMs < mountLimits.databaseCopyMs
+      if (followsDatabase) paths.add(databaseOf(path)!)
     }
-    let why: string | undefined
-    for (const path of paths) if (await this.#settle(path, onChanged)) why ??= `'${path}': ${inTransactionText}`
-    return why
+
+    return paths
+  }
+
+  #hasJournal(database: string): boolean {
+    const { overlay, local } = this.#deps
+    return journalPaths(database).some((path) => overlay.placeAt(path)?.inode ?? local.entryAt(path))
   }
 
   /**
@@ -120,55 +137,75 @@ export class MountDatabases {
   async #settle(path: string, onChanged: (places: Place[]) => void): Promise<boolean> {
     const { overlay } = this.#deps
     using holds = new DisposableStack()
-    const all: Place[] = []
-    for (const one of [path, ...journalPaths(path)]) all.push(await overlay.hold(one, holds))
-    const [database, ...beside] = all as [Place, Place, Place, Place]
-    const before = all.map(({ inode }) => inode?.content)
+    const places: Place[] = []
+    for (const held of [path, ...journalPaths(path)]) places.push(await overlay.hold(held, holds))
+    const [database, ...journals] = places as [Place, Place, Place, Place]
+    const [wal] = journals
+
+    const initialContents = places.map(({ inode }) => inode?.content)
     const isInUse = (): boolean =>
       Boolean(database.inode?.writers) ||
-      beside.some(({ inode }) => inode?.handles) ||
-      all.some(({ inode }, at) => inode?.content !== before[at])
+      journals.some(({ inode }) => inode?.handles) ||
+      places.some(({ inode }, at) => inode?.content !== initialContents[at])
     if (isInUse()) return false
+
     const headers = new Map<Place, Uint8Array>()
-    for (const place of database.inode?.type === 'file' ? beside : []) {
-      const content = place.inode?.type === 'file' && place.inode.content
-      if (content && (await this.isJournal(place.path, content)))
-        headers.set(place, await this.#examined(content).header())
+    if (database.inode?.type === 'file') {
+      for (const place of journals) {
+        if (place.inode?.type !== 'file') continue
+        const { content } = place.inode
+        if (await this.isJournal(place.path, content)) headers.set(place, await this.#examined(content).header())
+      }
     }
+
     const isHot = headers.values().some(isHotJournal)
-    const log = !isHot && headers.has(beside[0]) ? beside[0].inode : undefined
-    const content = log && (await this.#withLog(database.inode!.content, log.content))
+    const log = !isHot && headers.has(wal) ? wal.inode : undefined
+    const merged = log && (await this.#withLog(database.inode!.content, log.content))
     if (isInUse()) return false
+
     this.#pin(database, isHot)
     if (isHot) return true
-    if (content) replaceContent(database.inode!, content, log.mtimeMs)
+    if (merged) replaceContent(database.inode!, merged, log.mtimeMs)
+
     // The database now has every commit, so its journals can be removed.
-    const spent = [...headers].flatMap(([place, header]) => (hasJournalMagic(header) || isCleared(header) ? place : []))
+    const spent: Place[] = []
+    for (const [place, header] of headers) {
+      if (hasJournalMagic(header) || isCleared(header)) spent.push(place)
+    }
     for (const place of spent) setInode(place, undefined)
-    if (spent.length > 0) onChanged([...(content ? [database] : []), ...spent])
+    if (spent.length > 0) onChanged(merged ? [database, ...spent] : spent)
+
     return false
   }
 
   /** The database's content with the log's committed pages applied; undefined if the log has no commit. */
   async #withLog(database: Content, log: Content): Promise<Content | undefined> {
     const { contents, staging } = this.#deps
+
     const read = (offset: number, length: number): Promise<Uint8Array> => contents.bytes(log, offset, length)
     const index = await indexWal({ read }, await read(0, walHeaderBytes))
     if (!index) return undefined
+
     const { pageBytes, pages, offsets } = index
     const content = { sizeBytes: pages * pageBytes, extents: within(database.extents, 0, pages * pageBytes) }
+
     const file = staging.create()
     using _ = { [Symbol.dispose]: () => staging.close(file) }
-    for (const [page, offset] of [...offsets].filter(([page]) => page <= pages)) {
+    for (const [page, offset] of offsets) {
+      if (page > pages) continue
+
       const start = (page - 1) * pageBytes
-      if (staging.write(file, await read(offset, pageBytes), start) < pageBytes) throw new Error('the disk is full')
+      const written = staging.write(file, await read(offset, pageBytes), start)
+      if (written < pageBytes) throw new Error('the disk is full')
       overwrite(content.extents, [start, start + pageBytes, file.name])
     }
+
     return content
   }
 
   #pin(place: Place, isPinned: boolean): void {
     if (isPinned === (place.isPinned ?? false)) return
+
     place.isPinned = isPinned || undefined
     this.#deps.overlay.settle(place)
     if (isPinned) this.#deps.journal.append([place])

@@ -39,9 +39,12 @@ export class EntryCache {
   async lookup(path: string): Promise<Entry | undefined> {
     const { listings, entries } = this.#cache
     const name = nameOf(path)
+
     const listing = listings.get(parentOf(path))
     const known = listing?.get(name) ?? entries.get(path)
-    if (known !== undefined || (listing && !mayBeUnlisted(path))) return known ?? undefined
+    if (known !== undefined) return known ?? undefined
+    if (listing && !mayBeUnlisted(path)) return undefined
+
     const answer = await this.#ask(this.#peer.lookup(path))
     const found = new Map(answer.entries)
     if (answer.isAll) listings.set(parentOf(path), found)
@@ -53,6 +56,7 @@ export class EntryCache {
     const { listings } = this.#cache
     const known = listings.get(path)
     if (known) return known
+
     const listing = new Map<string, Entry>()
     let cursor: number | undefined
     do {
@@ -60,6 +64,7 @@ export class EntryCache {
       for (const [name, entry] of page.entries) listing.set(name, entry)
       cursor = page.cursor
     } while (cursor !== undefined)
+
     listings.set(path, listing)
     return listing
   }

@@ -11,10 +11,14 @@ export const isStaged = (source: string): boolean => source.startsWith(stagedPre
 /** Returns the extents that overlap a range, clipped to it. */
 export function within(extents: readonly Extent[], from: number, to: number): Extent[] {
   const found: Extent[] = []
-  for (let at = firstEndingAfter(extents, from); from < to && at < extents.length && extents[at]![0] < to; at++) {
+  if (from >= to) return found
+
+  for (let at = firstEndingAfter(extents, from); at < extents.length; at++) {
     const [start, end, source] = extents[at]!
+    if (start >= to) break
     found.push([Math.max(start, from), Math.min(end, to), source])
   }
+
   return found
 }
 
@@ -23,6 +27,7 @@ export function overwrite(extents: Extent[], added: Extent): void {
   const [start, end] = added
   const first = firstEndingAfter(extents, start - 1)
   const touched = extents.slice(first, firstEndingAfter(extents, end) + 1)
+
   const replacing = [...within(touched, 0, start), added, ...within(touched, end, Number.POSITIVE_INFINITY)]
   extents.splice(first, touched.length, ...joined(replacing))
 }
@@ -35,10 +40,13 @@ export function rebased(extents: readonly Extent[], sources: ReadonlySet<string>
 function joined(extents: readonly Extent[]): Extent[] {
   const result: Extent[] = []
   for (const extent of extents) {
+    const [start, end, source] = extent
     const last = result.at(-1)
-    if (last?.[1] === extent[0] && last[2] === extent[2]) result[result.length - 1] = [last[0], extent[1], last[2]]
+    const continuesLast = last?.[1] === start && last[2] === source
+    if (continuesLast) result[result.length - 1] = [last[0], end, source]
     else result.push(extent)
   }
+
   return result
 }
 

@@ -25,6 +25,7 @@ export async function setFragmentsAside(
   onChanged: (places: Place[]) => void,
 ): Promise<void> {
   const isDue = ({ inode }: Place): boolean => inode?.failed !== undefined && inode.handles === 0
+
   for (const place of [...overlay.changed].filter(isDue)) {
     using holds = new DisposableStack()
     let aside: Place | undefined
@@ -33,14 +34,19 @@ export async function setFragmentsAside(
       aside = await overlay.hold(childOf(parentOf(place.path), name), holds)
     }
     if (!isDue(place) || place.holds > 0) continue
+
     const inode = place.inode!
     const { content, closed, closedMtimeMs: mtimeMs = inode.mtimeMs } = inode
     if (content.sizeBytes > 0) setInode(aside, newInode(inode, content))
+
     const hasEarlier = closed !== undefined && place.changes > 0
     if (hasEarlier)
       Object.assign(inode, { content: closed, saved: closed, mtimeMs, failed: undefined, isTouched: false })
     else overlay.revert(place)
-    onChanged([...(aside.inode ? [aside] : []), ...(hasEarlier ? [place] : [])])
+
+    const changed = aside.inode ? [aside] : []
+    if (hasEarlier) changed.push(place)
+    onChanged(changed)
   }
 }
 
@@ -57,11 +63,16 @@ export async function dropRepeated(
     const whole = overlay.placeAt(path.replace(suffix, '$1'))
     const content = whole?.changes ? whole.inode?.closed : undefined
     if (!content || content.stored) continue
+
     using holds = new DisposableStack()
     const place = await overlay.hold(path, holds)
     const part = place.inode?.content
-    if (!part || !(await startsWith(contents, content, part).catch(() => false))) continue
+    if (!part) continue
+
+    const isRepeated = await startsWith(contents, content, part).catch(() => false)
+    if (!isRepeated) continue
     if (place.inode?.content !== part || place.inode.handles > 0) continue
+
     setInode(place, undefined)
     onChanged([place])
   }

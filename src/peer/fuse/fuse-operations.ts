@@ -39,8 +39,6 @@ async function answer<T>(done: Callback<T>, work: () => T | Promise<T>): Promise
 }
 
 export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATIONS {
-  const directories = new Map<number, { path: string; entries: [string, Pick<Attributes, 'type'>][] }>()
-  let lastDirectory = 0
   const { names, files } = fs
   const shortNames = new ShortNames(fs.overlay)
   const { inner } = shortNames
@@ -48,13 +46,15 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
     path: string | null,
     handle: Fuse.FileHandle,
     changes: Parameters<typeof names.setAttributes>[1],
-  ) =>
-    path === null
-      ? names.setAttributes(files.inodeOf(Number(handle)), changes)
-      : names.use(await inner(path), (inode) => names.setAttributes(inode, changes))
+  ) => {
+    if (path === null) return names.setAttributes(files.inodeOf(Number(handle)), changes)
+    return names.use(await inner(path), (inode) => names.setAttributes(inode, changes))
+  }
+
   return {
     ...pathOperations(fs, shortNames),
     ...handleOperations(fs),
+    ...directoryOperations(shortNames),
     // Turn asynchronous reads off. They share a short kernel queue, so a few reads that wait for a sleeping machine
     // would block all others.
     initWithConfig: (_, done) => done(0, { asyncRead: false }),
@@ -75,25 +75,42 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
     chownWithHandle: (path, handle, _owner, _group, done) => answer(done, () => change(path, handle, {})),
     utimensWithHandle: (path, handle, atime, mtime, done) =>
       answer(done, () => change(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs()))),
+  }
+}
+
+const dots = ['.', '..'].map((name): [string, { type: 'folder' }] => [name, { type: 'folder' }])
+
+/** An open directory is listed once, when its first page is read. Later pages come from that listing. */
+function directoryOperations(shortNames: ShortNames): Pick<Fuse.OPERATIONS, 'opendir' | 'readdirPaged' | 'releasedir'> {
+  const directories = new Map<number, { path: string; entries: [string, Pick<Attributes, 'type'>][] }>()
+  let lastHandle = 0
+
+  return {
     opendir: (path, _, done) => {
-      directories.set(++lastDirectory, { path, entries: [] })
-      done(0, lastDirectory)
+      const handle = ++lastHandle
+      directories.set(handle, { path, entries: [] })
+      done(0, handle)
     },
     readdirPaged: async (_, handle, offset, done) => {
       const open = directories.get(Number(handle))!
       const from = Number(offset)
-      if (from === 0) open.entries = [...dots, ...(await shortNames.list(await inner(open.path)))]
+      if (from === 0) {
+        const listing = await shortNames.list(await shortNames.inner(open.path))
+        open.entries = [...dots, ...listing]
+      }
+
       const page = open.entries.slice(from, from + mountLimits.namesPerRequest)
       const listed = page.map(([name]) => name)
       const types = page.map(([, { type }]) => ({ mode: typeBits[type] }))
       const offsets = page.map((_, at) => from + at + 1)
       done(0, listed, types, offsets)
     },
-    releasedir: (_, handle, done) => answer(done, () => void directories.delete(Number(handle))),
+    releasedir: (_, handle, done) =>
+      answer(done, () => {
+        directories.delete(Number(handle))
+      }),
   }
 }
-
-const dots = ['.', '..'].map((name): [string, { type: 'folder' }] => [name, { type: 'folder' }])
 
 function pathOperations({ names, files, room }: FileSystem, { inner }: ShortNames): Operations {
   return {
@@ -101,7 +118,11 @@ function pathOperations({ names, files, room }: FileSystem, { inner }: ShortName
       inner(path!)
         .then((found) => names.stat(found))
         .then(
-          (inode) => (inode ? done(0, statOf(inode, !files.unnamed.has(nameOf(path!)))) : done(-system.errno.ENOENT)),
+          (inode) => {
+            if (!inode) return done(-system.errno.ENOENT)
+            const hasName = !files.unnamed.has(nameOf(path!))
+            return done(0, statOf(inode, hasName))
+          },
           (error: unknown) => done(numberOf(error)),
         ),
     readlink: (path, done) => answer(done, async () => names.readLink(await inner(path))),
@@ -163,6 +184,7 @@ function timesOf(times: Record<string, Fuse.Timespec>, marks: TimeMarks, nowMs: 
     if (!Number.isSafeInteger(ms)) throw errno('EINVAL')
     return ms
   }
+
   const given = Object.entries(times).filter(([, { nanoseconds }]) => nanoseconds !== marks.UTIME_OMIT)
   return Object.fromEntries(given.map(([name, time]) => [name, msOf(time)]))
 }

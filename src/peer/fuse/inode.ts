@@ -77,8 +77,10 @@ export function newInode({ type, mode, mtimeMs }: Attributes, content: Content):
 export function inodeOf(path: string, entry: Entry): Inode {
   const { stored, tag, changedMs, isFrozen, isImplied, copyOfMs, local } = entry
   const origin = local || tag === '' ? undefined : { path, tag, cid: stored?.cid }
-  const more = { origin, changedMs, ctimeMs: changedMs, isFrozen, isImplied, copyOfMs }
-  return Object.assign(newInode(entry, local ? { ...local, extents: [] } : contentOf(stored)), more)
+  const content = local ? { ...local, extents: [] } : contentOf(stored)
+
+  const fromEntry = { origin, changedMs, ctimeMs: changedMs, isFrozen, isImplied, copyOfMs }
+  return Object.assign(newInode(entry, content), fromEntry)
 }
 
 /** True if the inode has content that was written after its last successful close. */
@@ -92,11 +94,14 @@ export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.cont
 export function isUnfinished(inode: Inode): boolean {
   const { content, saved, closed, place } = inode
   if (!place || place.isPinned || inode.isSynced || content === closed) return false
-  if (content === saved && content.sizeBytes > 0 && !inode.outlastsFlush) return false
+
+  const isEndedByFlush = content === saved && content.sizeBytes > 0 && !inode.outlastsFlush
+  if (isEndedByFlush) return false
   if (!closed) return place.before !== null
-  return (
-    content.sizeBytes < closed.sizeBytes || `${within(content.extents, 0, closed.sizeBytes)}` !== `${closed.extents}`
-  )
+
+  const isOnlyAppended =
+    content.sizeBytes >= closed.sizeBytes && `${within(content.extents, 0, closed.sizeBytes)}` === `${closed.extents}`
+  return !isOnlyAppended
 }
 
 /** The value of `Inode.failed` for an interrupted writer: an unbounded range, which no later write can cover. */

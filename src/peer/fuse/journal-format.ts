@@ -25,13 +25,18 @@ export function encodeLine(line: Line): string {
 
 /** The journal records for these paths. A new file is recorded as absent until it is flushed. */
 export function recordsOf(places: Iterable<Place>): PathRecord[] {
-  return [...places].map(({ path, before, sent, isPinned, inode, changes }): PathRecord => {
-    if (!inode?.saved) return { path, before, sent }
-    const isFragment = inode.saved !== inode.closed && !isPinned && (inode.failed || isUnfinished(inode))
-    const fragment = isFragment ? { whole: changes > 0 ? inode.closed : undefined } : undefined
-    const { type, mode, mtimeMs, origin, copyOfMs, saved: content } = inode
-    return { path, before, sent, isPinned, fragment, now: { type, mode, mtimeMs, origin, copyOfMs, content } }
-  })
+  return [...places].map(recordOf)
+}
+
+function recordOf({ path, before, sent, isPinned, inode, changes }: Place): PathRecord {
+  if (!inode?.saved) return { path, before, sent }
+
+  const isFragment = inode.saved !== inode.closed && !isPinned && (inode.failed || isUnfinished(inode))
+  const whole = changes > 0 ? inode.closed : undefined
+  const fragment = isFragment ? { whole } : undefined
+
+  const { type, mode, mtimeMs, origin, copyOfMs, saved: content } = inode
+  return { path, before, sent, isPinned, fragment, now: { type, mode, mtimeMs, origin, copyOfMs, content } }
 }
 
 /**
@@ -43,10 +48,22 @@ export function replay(text: string, boot: string | undefined): { records: PathR
   const head = lines[0] && 'version' in lines[0] ? lines[0] : undefined
   if (head && head.version > journalVersion)
     throw new Error("the mount's staged changes were written by a newer potluck")
-  const synced = lines.reduce((most, line) => (line && 'synced' in line ? line.synced : most), 0)
-  const valid = lines.slice(0, boot !== undefined && head?.boot === boot ? -1 : synced)
-  const all = valid.flatMap((line) => (line && 'records' in line ? line.records : []))
-  return { records: [...new Map(all.map((one) => [one.path, one])).values()], isDamaged: valid.includes(undefined) }
+
+  const isSameBoot = boot !== undefined && head?.boot === boot
+  // The last element never counts: it is empty, or a line that was cut off.
+  const valid = lines.slice(0, isSameBoot ? -1 : syncedCount(lines))
+
+  const latest = new Map<string, PathRecord>()
+  for (const line of valid) {
+    if (!line || !('records' in line)) continue
+    for (const record of line.records) latest.set(record.path, record)
+  }
+
+  return { records: [...latest.values()], isDamaged: valid.includes(undefined) }
+}
+
+function syncedCount(lines: readonly (Line | undefined)[]): number {
+  return lines.findLast((line) => line !== undefined && 'synced' in line)?.synced ?? 0
 }
 
 function decodeLine(text: string): Line | undefined {

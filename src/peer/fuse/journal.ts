@@ -65,13 +65,18 @@ export class MountJournal {
   sync({ ifDurable = false } = {}): Promise<void> {
     return this.#turns.run(async () => {
       const lines = this.#lines
-      if ((ifDurable && !this.#isDurable) || (this.#fd !== undefined && this.#syncedLines === lines)) return
+      if (ifDurable && !this.#isDurable) return
+      const isSynced = this.#fd !== undefined && this.#syncedLines === lines
+      if (isSynced) return
+
       if (this.#isDurable) {
         await this.#deps.staging.sync(this.#savedSources())
         this.#append({ synced: lines })
       }
       if (!this.#isDurable || this.#fd === undefined) return await this.#rewrite(true)
-      const syncedLines = this.#lines === lines + 1 ? this.#lines : lines
+
+      const hasOnlyMarkerAdded = this.#lines === lines + 1
+      const syncedLines = hasOnlyMarkerAdded ? this.#lines : lines
       await syncPath(this.#path)
       this.#syncedLines = syncedLines
     })
@@ -86,13 +91,16 @@ export class MountJournal {
     const { staging, changed, inodes } = this.#deps
     if (isDurable) await staging.sync(this.#savedSources())
     this.#replace(recordsOf(changed), isDurable)
-    await staging.removeExcept(sourcesOf([...inodes()].flatMap((one) => [one.content, one.saved, one.closed])))
+
+    const contents = [...inodes()].flatMap(({ content, saved, closed }) => [content, saved, closed])
+    await staging.removeExcept(sourcesOf(contents))
   }
 
   #replace(records: PathRecord[], isDurable: boolean): void {
     const { staging, boot } = this.#deps
     const lines: Line[] = [{ version: journalVersion, boot }, ...records.map((record) => ({ records: [record] }))]
     if (isDurable) lines.push({ synced: lines.length })
+
     this.#close()
     try {
       if (isDurable) staging.syncNow(this.#savedSources())
@@ -105,6 +113,7 @@ export class MountJournal {
       this.#close()
       throw error
     }
+
     this.#lines = lines.length
     this.#syncedLines = isDurable ? lines.length : 0
     this.#grownBytes = 0
@@ -113,6 +122,7 @@ export class MountJournal {
 
   #append(line: Line): void {
     if (this.#fd === undefined) return
+
     const text = encodeLine(line)
     try {
       appendFileSync(this.#fd, text)

@@ -29,28 +29,35 @@ export class Layers {
 
   listed(path: string): Entry | undefined {
     const { entries, local, removed } = this.#deps
-    const shared = databaseOf(path) === undefined && !removed.has(path) ? entries.listed(path) : undefined
+    if (databaseOf(path) !== undefined || removed.has(path)) return undefined
+
+    const shared = entries.listed(path)
     return shared && upperOf(local.entryAt(path), shared)
   }
 
   async lookup(path: string): Promise<Entry | undefined> {
     const { entries, local, removed } = this.#deps
     const shared = await entries.lookup(path)
+
     const database = databaseOf(path)
-    const isHidden = shared && database !== undefined && isForeignJournal(shared, await entries.lookup(database))
-    return upperOf(local.entryAt(path), isHidden || removed.has(path) ? undefined : shared)
+    const isForeign = shared && database !== undefined && isForeignJournal(shared, await entries.lookup(database))
+    const isHidden = isForeign || removed.has(path)
+    return upperOf(local.entryAt(path), isHidden ? undefined : shared)
   }
 
   async list(path: string): Promise<Map<string, Entry>> {
     const { entries, local, removed } = this.#deps
     const listing = new Map(await entries.list(path))
-    for (const [name, entry] of listing)
-      if (removed.has(childOf(path, name)) || isForeignJournal(entry, listing.get(databaseOf(name) ?? '')))
-        listing.delete(name)
+    for (const [name, entry] of listing) {
+      const database = listing.get(databaseOf(name) ?? '')
+      if (removed.has(childOf(path, name)) || isForeignJournal(entry, database)) listing.delete(name)
+    }
+
     for (const name of local.namesIn(path)) {
       const entry = upperOf(local.entryAt(childOf(path, name)), listing.get(name))
       if (entry) listing.set(name, entry)
     }
+
     return listing
   }
 
@@ -66,7 +73,10 @@ export class Layers {
  * has no tag, so changing it never affects the shared entry that it hides.
  */
 function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | undefined {
-  return !local || shared?.isFrozen || (local.type === 'folder' && shared?.type === 'folder') ? shared : local
+  if (!local || shared?.isFrozen) return shared
+
+  const areDirectories = local.type === 'folder' && shared?.type === 'folder'
+  return areDirectories ? shared : local
 }
 
 /**
@@ -76,8 +86,10 @@ function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | u
  */
 function isForeignJournal(own: Entry, database: Entry | undefined): boolean {
   if (own.type !== 'file' || database?.type !== 'file') return false
+
   // A journal's size is a multiple of eight bytes, because its headers, frames and pages all are.
-  if (own.stored!.sizeBytes % 8 !== 0 || database.stored!.sizeBytes === 0 || !hasDatabaseSize(database.stored!))
-    return false
+  if (own.stored!.sizeBytes % 8 !== 0) return false
+  if (database.stored!.sizeBytes === 0 || !hasDatabaseSize(database.stored!)) return false
+
   return own.writer !== database.writer || own.changedMs < database.changedMs
 }

@@ -37,13 +37,14 @@ export class LocalFiles {
   }
 
   entryAt(path: string): Entry | undefined {
-    const stats =
-      this.mayExist && path !== ''
-        ? unlessAbsent(() => lstatSync(this.diskPathOf(path), { throwIfNoEntry: false }))
-        : undefined
+    if (!this.mayExist || path === '') return undefined
+
+    const stats = unlessAbsent(() => lstatSync(this.diskPathOf(path), { throwIfNoEntry: false }))
     if (!stats) return undefined
+
     const mtimeMs = Math.round(stats.mtimeMs)
     const common = { mode: stats.mode & 0o777, mtimeMs, changedMs: mtimeMs, tag: '' }
+
     if (stats.isDirectory()) return { ...common, type: 'folder', isImplied: true }
     if (stats.isFile()) return { ...common, type: 'file', local: { sizeBytes: stats.size } }
     if (!stats.isSymbolicLink()) return undefined
@@ -51,13 +52,16 @@ export class LocalFiles {
   }
 
   namesIn(path: string): string[] {
-    return (this.mayExist && unlessAbsent(() => readdirSync(this.diskPathOf(path)))) || []
+    if (!this.mayExist) return []
+    return unlessAbsent(() => readdirSync(this.diskPathOf(path))) ?? []
   }
 
   /** The paths of the subdirectories. */
   directoriesIn(path: string): string[] {
-    const all = (this.mayExist && unlessAbsent(() => readdirSync(this.diskPathOf(path), { withFileTypes: true }))) || []
-    return all.filter((one) => one.isDirectory()).map(({ name }) => childOf(path, name))
+    if (!this.mayExist) return []
+
+    const entries = unlessAbsent(() => readdirSync(this.diskPathOf(path), { withFileTypes: true })) ?? []
+    return entries.filter((entry) => entry.isDirectory()).map(({ name }) => childOf(path, name))
   }
 
   /**
@@ -68,14 +72,20 @@ export class LocalFiles {
     const parents = [...withAncestors([parentOf(to)])]
     // No parent may be a file or a symbolic link. A link could lead outside the directory of local files.
     if (this.entryAt(to) || parents.some((path) => this.entryAt(path)?.local)) return false
+
     const isMoved = unlessAbsent(() => {
       mkdirSync(dirname(this.diskPathOf(to)), { recursive: true, mode: 0o755 })
       renameSync(this.diskPathOf(from), this.diskPathOf(to))
       return true
     })
-    let left = parentOf(from)
-    for (; left !== '' && this.namesIn(left).length === 0; left = parentOf(left)) rmdirSync(this.diskPathOf(left))
-    for (const path of ['', left, ...parents]) this.#unsynced.add(this.diskPathOf(path))
+
+    let remaining = parentOf(from)
+    while (remaining !== '' && this.namesIn(remaining).length === 0) {
+      rmdirSync(this.diskPathOf(remaining))
+      remaining = parentOf(remaining)
+    }
+
+    for (const path of ['', remaining, ...parents]) this.#unsynced.add(this.diskPathOf(path))
     return isMoved === true
   }
 
@@ -85,13 +95,16 @@ export class LocalFiles {
     this.mayExist = true
     await this.#makeDirectory(type === 'folder' ? path : parentOf(path))
     if (type === 'folder') return await chmod(place, mode | 0o700)
+
     const draft = join(this.#deps.staging.directory, `draft-${++this.#drafts}`)
     try {
       await rm(draft, { force: true })
       if (type === 'link') await symlink(await this.#deps.contents.target(content), draft)
       else await this.#fill(draft, content).then(() => chmod(draft, mode | 0o400))
+
       await lutimes(draft, new Date(mtimeMs), new Date(mtimeMs))
       if (type === 'file') await syncPath(draft)
+
       if (this.entryAt(path)?.type === 'folder') await rm(place, { recursive: true })
       await rename(draft, place)
       this.#unsynced.add(dirname(place))
@@ -104,17 +117,15 @@ export class LocalFiles {
   async remove(path: string, stays: (directory: string) => boolean): Promise<void> {
     const isFolder = this.entryAt(path)?.type === 'folder'
     if (!isFolder) await rm(this.diskPathOf(path), { force: true })
+
+    const mayRemove = (directory: string): boolean => directory === path || directory === '' || !stays(directory)
     let at = isFolder ? path : parentOf(path)
-    while (
-      (at === path || at === '' || !stays(at)) &&
-      (await rmdir(this.diskPathOf(at)).then(
-        () => true,
-        () => false,
-      ))
-    ) {
-      if (at === '') break
+    while (mayRemove(at)) {
+      const isRemoved = await succeeds(rmdir(this.diskPathOf(at)))
+      if (!isRemoved || at === '') break
       at = parentOf(at)
     }
+
     this.mayExist = existsSync(this.#directory)
     this.#unsynced.add(this.mayExist ? this.diskPathOf(at) : dirname(this.#directory))
   }
@@ -129,9 +140,11 @@ export class LocalFiles {
     const place = this.diskPathOf(path)
     const type = this.entryAt(path)?.type
     if (type === 'folder') return
+
     if (path !== '') await this.#makeDirectory(parentOf(path))
     // The mount shows a directory here, so a local file at this path is obsolete.
     if (type && this.entryAt(path)?.type !== 'folder') await rm(place).catch(() => {})
+
     await mkdir(place, { mode: path === '' ? 0o700 : 0o755 }).then(
       () => this.#unsynced.add(dirname(place)),
       (error: unknown) => (codeOf(error) === 'EEXIST' ? undefined : Promise.reject(error)),
@@ -141,29 +154,38 @@ export class LocalFiles {
   async #fill(draft: string, content: Content): Promise<void> {
     const { staging, contents } = this.#deps
     const { extents, sizeBytes } = content
+
+    // If the content is exactly one staged file, a hard link saves the copy.
     const [start, end, source = ''] = extents[0] ?? []
-    const whole =
-      isStaged(source) && start === 0 && end === sizeBytes && (await realpath(join(staging.directory, source)))
-    if (
-      whole &&
-      lstatSync(whole).size === sizeBytes &&
-      (await link(whole, draft).then(
-        () => true,
-        () => false,
-      ))
-    )
-      return
+    if (isStaged(source) && start === 0 && end === sizeBytes) {
+      const stagedPath = await realpath(join(staging.directory, source))
+      const isLinked = lstatSync(stagedPath).size === sizeBytes && (await succeeds(link(stagedPath, draft)))
+      if (isLinked) return
+    }
+
     if (staging.space(staging.directory).freeBytes < sizeBytes / 2)
       throw new Error("the disk with potluck's home directory has too little space for the file")
+
     await using file = await open(draft, 'wx', 0o600)
-    for (const [from, to] of extents)
+    for (const [from, to] of extents) {
       for (let at = from; at < to; at += readLimits.chunkBytes) {
         const bytes = await contents.bytes(content, at, Math.min(readLimits.chunkBytes, to - at))
-        for (let done = 0; done < bytes.length; )
-          done += (await file.write(bytes, done, bytes.length - done, at + done)).bytesWritten
+        let done = 0
+        while (done < bytes.length) {
+          const { bytesWritten } = await file.write(bytes, done, bytes.length - done, at + done)
+          done += bytesWritten
+        }
       }
+    }
     await file.truncate(sizeBytes)
   }
+}
+
+function succeeds(operation: Promise<void>): Promise<boolean> {
+  return operation.then(
+    () => true,
+    () => false,
+  )
 }
 
 function unlessAbsent<T>(look: () => T): T | undefined {

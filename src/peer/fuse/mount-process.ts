@@ -1,4 +1,5 @@
-// The process of one mount. Its peer starts it with a socket as descriptor 3, logs its standard error, and unmounts its directory.
+// The process of one mount. Its peer starts it with a socket as descriptor 3, logs its standard error, and unmounts its
+// directory.
 import { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { systemClock } from '../../base/clock.ts'
@@ -18,14 +19,23 @@ setFlagsFromString('--heap-growing-percent=25')
 /** A peer that has unmounted the directory calls `finish` within this time. */
 const finishWithinMs = 2_000
 const socket = new Socket({ fd: 3 })
-const warn = (sentence: string): void => void process.stderr.write(`${sentence}\n`)
 let fs: FileSystem | undefined
 let isFinished = false
 
+function warn(sentence: string): void {
+  process.stderr.write(`${sentence}\n`)
+}
+
 /** Logs FUSE errors. If another program unmounted the directory, it ends this process, which the peer notices. */
 function onError(error: unknown, operation: string): void {
-  if (codeOf(error) === 'EFUSELOOPEXIT') systemClock.timer(finishWithinMs, () => isFinished || socket.destroy())
-  else warn(`${operation}: ${sentenceOf(error)}`)
+  if (codeOf(error) !== 'EFUSELOOPEXIT') {
+    warn(`${operation}: ${sentenceOf(error)}`)
+    return
+  }
+
+  systemClock.timer(finishWithinMs, () => {
+    if (!isFinished) socket.destroy()
+  })
 }
 
 const calls: MountCalls = {
@@ -48,10 +58,12 @@ const calls: MountCalls = {
       // Requests to the peer have their own deadlines.
       timeout: { default: false, init: mountLimits.answerMs },
     })
+
     // fuse-napi has no read-only option, so append `ro` to its private option string. Without that kernel flag,
     // `statvfs` would report the mount as writable.
     const { _fuseOptions: options } = fuse as unknown as { _fuseOptions(): string }
     if (isReadOnly) Object.assign(fuse, { _fuseOptions: () => `${options.call(fuse)},ro` })
+
     await new Promise<void>((resolve, reject) => fuse.mount((error) => (error ? reject(error) : resolve())))
   },
   changed: async () => await fs?.changed(),
@@ -65,10 +77,12 @@ const calls: MountCalls = {
 }
 
 const channel = new Channel<PeerCalls>(socket, calls)
+
 // Writing a warning fails once the peer has died. Ignore that, or this process would crash before closing its files.
 process.stderr.on('error', () => {})
 // Ignore these signals. The peer receives them too, and ends this process once the staged changes are safe.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})
+
 void channel.closed.then(() => {
   try {
     fs?.files.finish()

@@ -65,11 +65,16 @@ export class OpenFiles {
 
   open(inode: Inode, isWriter: boolean): number {
     if (isWriter) this.requireWritable(inode)
+
     inode.handles++
-    if (isWriter) inode.writers++
-    if (isWriter && inode.place) this.#deps.databases.opened(inode.place.path)
-    this.#handles.set(++this.#lastHandle, { inode, isWriter })
-    return this.#lastHandle
+    if (isWriter) {
+      inode.writers++
+      if (inode.place) this.#deps.databases.opened(inode.place.path)
+    }
+
+    const handle = ++this.#lastHandle
+    this.#handles.set(handle, { inode, isWriter })
+    return handle
   }
 
   /** Returns the number of bytes read, which is less than asked for only at the end of the file. */
@@ -80,14 +85,17 @@ export class OpenFiles {
   async write(handle: number, bytes: Uint8Array, offset: number): Promise<number> {
     const inode = this.inodeOf(handle)
     const { staging, room } = this.#deps
+
     try {
       if (offset + bytes.byteLength > mountLimits.fileBytesMax) throw errno('EFBIG')
       if (!staging.take(bytes.byteLength)) await room.wait(bytes.byteLength)
       this.requireWritable(inode)
+
       if (inode.file && !staging.takesWrites(inode.file)) this.#closeFile(inode)
       inode.file ??= staging.create()
       const written = staging.write(inode.file, bytes, offset)
       if (written === 0) return 0
+
       const content = this.#changing(inode)
       overwrite(content.extents, [offset, offset + written, inode.file.name])
       content.sizeBytes = Math.max(content.sizeBytes, offset + written)
@@ -103,6 +111,7 @@ export class OpenFiles {
     const { place, saved, closed } = inode
     // Ignore a failed write to a deleted file, or to a database, which SQLite recovers from its own journal.
     if (!place || this.#deps.databases.isHeldBack(place)) return
+
     inode.failed ??= []
     overwrite(inode.failed, [start, end, ''])
     if (saved !== closed) this.#deps.journal.append([place])
@@ -111,16 +120,20 @@ export class OpenFiles {
   truncate(inode: Inode, sizeBytes: number): void {
     this.requireWritable(inode)
     if (sizeBytes > mountLimits.fileBytesMax) throw errno('EFBIG')
+
     const content = this.#changing(inode)
     content.extents = within(content.extents, 0, sizeBytes)
     content.sizeBytes = sizeBytes
+
     // Use a new staged file for later writes, because the journal may still refer to the bytes of the current one.
     if (sizeBytes === 0) this.#closeFile(inode)
+
     // A truncation can cancel a failed write. After a truncation to 0, the failure is cleared once the program writes
     // the first byte again. A truncation to the size at the last close clears any failed append.
     if (inode.failed && sizeBytes === 0) inode.failed = [[0, 1, '']]
     if (inode.failed && sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes)
       noteRepeated(inode, sizeBytes, Number.POSITIVE_INFINITY)
+
     if (inode.writers === 0) this.#endWriting(inode)
   }
 
@@ -128,9 +141,11 @@ export class OpenFiles {
   async flush(handle: number): Promise<void> {
     const open = this.#handles.get(handle)
     if (!open?.isWriter) return
-    const replaces = isUnfinished(open.inode) && !open.inode.outlastsFlush
+
+    const expectsRelease = isUnfinished(open.inode) && !open.inode.outlastsFlush
     if (!this.#save(open.inode)) return
-    if (replaces) this.#expectRelease(open.inode)
+
+    if (expectsRelease) this.#expectRelease(open.inode)
     await this.#deps.journal.requireWritten()
   }
 
@@ -141,7 +156,9 @@ export class OpenFiles {
   #expectRelease(inode: Inode): void {
     const { content, closed } = inode
     this.#deps.clock.timer(mountLimits.quietMs, () => {
-      if (inode.closed !== closed || inode.writers === 0 || content.sizeBytes === 0 || this.#isFinished) return
+      const hasEnded = inode.closed !== closed || inode.writers === 0
+      if (hasEnded || content.sizeBytes === 0 || this.#isFinished) return
+
       inode.outlastsFlush = true
       if (inode.place) this.#deps.journal.append([inode.place])
     })
@@ -149,25 +166,41 @@ export class OpenFiles {
 
   /** Makes the file, and all earlier creations, renames and deletions, survive a power cut. */
   async sync(handle?: number): Promise<void> {
-    const inode = handle === undefined ? undefined : this.inodeOf(handle)
-    const wasUnfinished = inode !== undefined && isUnfinished(inode)
-    if (inode) inode.isSynced = isBeingWritten(inode)
-    if (inode && this.#save(inode, wasUnfinished)) await this.#deps.journal.requireWritten()
+    if (handle !== undefined) {
+      const inode = this.inodeOf(handle)
+      const wasUnfinished = isUnfinished(inode)
+      inode.isSynced = isBeingWritten(inode)
+      if (this.#save(inode, { isForced: wasUnfinished })) await this.#deps.journal.requireWritten()
+    }
+
     await this.#deps.journal.sync()
   }
 
   release(handle: number): void {
     const inode = this.inodeOf(handle)
-    if (this.#handles.get(handle)!.isWriter && --inode.writers === 0) this.#endWriting(inode)
+    if (this.#handles.get(handle)!.isWriter) {
+      inode.writers--
+      if (inode.writers === 0) this.#endWriting(inode)
+    }
+
     this.#handles.delete(handle)
     this.#deps.reader.release(handle)
-    if (--inode.handles > 0) return
+    inode.handles--
+    if (inode.handles > 0) return
+
     // Schedule the committer, which may now be able to delete unused staged files, merge a database's journals, or
     // rename an incomplete file.
     if (!inode.content.stored || (inode.place && this.#deps.databases.isHeldBack(inode.place)))
       this.#deps.committer.schedule()
+
     if (inode.place) this.#deps.overlay.settle(inode.place)
-    else for (const [name, other] of this.unnamed) if (other === inode) this.unnamed.delete(name)
+    else this.#forgetUnnamed(inode)
+  }
+
+  #forgetUnnamed(inode: Inode): void {
+    for (const [name, other] of this.unnamed) {
+      if (other === inode) this.unnamed.delete(name)
+    }
   }
 
   /** Treats all files as closed and refuses further changes, so that later writes fail with EROFS. */
@@ -185,25 +218,30 @@ export class OpenFiles {
     return { ...inode.content, extents: [...inode.content.extents] }
   }
 
+  /** Prepares a change of the file, and returns the content to modify. */
   #changing(inode: Inode): Content {
     const { content, place } = inode
     if (content === inode.closed) inode.closedMtimeMs = inode.mtimeMs
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
+
     if (content === inode.saved) {
       inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
       // If the file was flushed with data but not closed, this further change shows that the save was not finished.
       inode.outlastsFlush ||= content !== inode.closed && content.sizeBytes > 0
       if (place && content !== inode.closed && isUnfinished(inode)) this.#deps.journal.append([place])
     }
+
     if (place && (content === inode.closed || content.sizeBytes === 0)) {
       this.#deps.overlay.settle(place)
       this.#deps.committer.schedule()
     }
+
     return inode.content
   }
 
-  #save(inode: Inode, isForced = false): boolean {
+  #save(inode: Inode, { isForced = false } = {}): boolean {
     if (!inode.place || (inode.saved === inode.content && !isForced)) return false
+
     inode.saved = inode.content
     this.#deps.journal.append([inode.place])
     return true
@@ -211,14 +249,20 @@ export class OpenFiles {
 
   #endWriting(inode: Inode): void {
     this.#closeFile(inode)
-    Object.assign(inode, { isSynced: false, outlastsFlush: false })
-    if (!isBeingWritten(inode)) inode.failed = undefined
-    if (!isBeingWritten(inode)) return
+    inode.isSynced = false
+    inode.outlastsFlush = false
+
+    if (!isBeingWritten(inode)) {
+      inode.failed = undefined
+      return
+    }
+
     if (inode.failed) {
-      this.#save(inode, true)
+      this.#save(inode, { isForced: true })
       this.#deps.committer.schedule()
       return
     }
+
     inode.saved = inode.content
     inode.closed = inode.content
     if (inode.place) this.#deps.committer.add([inode.place])

@@ -47,10 +47,14 @@ export class Overlay {
   /** Runs `move`, which moves local files to `targets`. Lookups wait meanwhile, so that none sees half a swap. */
   async whileMoving(targets: ReadonlySet<string>, move: () => Promise<void>): Promise<void> {
     const moved = move().finally(() => {
-      for (const [path] of this.#local) if (!withAncestors([path]).isDisjointFrom(targets)) this.#local.delete(path)
+      for (const [path] of this.#local) {
+        const isAffected = !withAncestors([path]).isDisjointFrom(targets)
+        if (isAffected) this.#local.delete(path)
+      }
       this.#moving = undefined
       this.noteCommit()
     })
+
     this.#moving = moved.catch(handledElsewhere)
     await moved
   }
@@ -82,6 +86,7 @@ export class Overlay {
       const inode = known ? undefined : this.#inodeOf(path, entry)
       if (inode?.type === 'file' && entry?.local)
         inode.content.extents = this.#entries.extentsOf(path, entry.local.sizeBytes)
+
       const place = known ?? this.add(path, entry?.tag || null, inode)
       place.holds++
       return holds.adopt(place, () => {
@@ -96,6 +101,7 @@ export class Overlay {
     const listing = new Map<string, Attributes>(await this.#entries.list(path))
     if (this.#moving) await this.#moving
     if (commits !== this.#commits) return await this.list(path)
+
     for (const child of this.#below.get(path) ?? []) {
       const place = this.#places.get(child)
       const name = nameOf(child)
@@ -104,6 +110,7 @@ export class Overlay {
       if (shown) listing.set(name, shown)
       else listing.delete(name)
     }
+
     return listing
   }
 
@@ -111,17 +118,24 @@ export class Overlay {
     const place: Place = { path, before, inode: undefined, changes: 0, holds: 0 }
     setInode(place, inode)
     this.#places.set(path, place)
-    for (let at = path; at !== '' && !this.#below.get(parentOf(at))?.has(at); at = parentOf(at))
-      this.#below.set(parentOf(at), (this.#below.get(parentOf(at)) ?? new Set<string>()).add(at))
+
+    for (let at = path; at !== ''; at = parentOf(at)) {
+      const siblings = this.#below.get(parentOf(at)) ?? new Set<string>()
+      if (siblings.has(at)) break
+      this.#below.set(parentOf(at), siblings.add(at))
+    }
+
     return place
   }
 
   /** Updates `changed`, and drops the place if nothing needs it. Call it after any change of a place. */
   settle(place: Place): void {
     const { path, inode } = place
-    if (place.changes > 0 || place.isPinned || isBeingWritten(inode)) this.changed.add(place)
+    const isChanged = place.changes > 0 || place.isPinned || isBeingWritten(inode)
+    if (isChanged) this.changed.add(place)
     else this.changed.delete(place)
-    if (this.changed.has(place) || place.holds > 0 || inode?.handles) return
+    if (isChanged || place.holds > 0 || inode?.handles) return
+
     if (inode?.isTouched) {
       const { mode, atimeMs, mtimeMs, ctimeMs, changedMs } = inode
       this.#local.set(path, { tag: place.before, changedMs, attributes: { mode, atimeMs, mtimeMs, ctimeMs } })
@@ -139,37 +153,47 @@ export class Overlay {
 
   drop(place: Place): void {
     if (this.#places.get(place.path) !== place) return
+
     setInode(place, undefined)
     this.#places.delete(place.path)
-    for (let at = place.path; at !== '' && !this.#places.has(at) && !this.#below.has(at); at = parentOf(at)) {
+
+    for (let at = place.path; at !== '' && !this.isInUse(at); at = parentOf(at)) {
       const siblings = this.#below.get(parentOf(at))!
-      if (siblings.delete(at) && siblings.size === 0) this.#below.delete(parentOf(at))
+      const wasListed = siblings.delete(at)
+      if (wasListed && siblings.size === 0) this.#below.delete(parentOf(at))
     }
   }
 
   /** Yields `path` and all its descendants, parents first. */
   async *walk(path: string): AsyncGenerator<string> {
     yield path
-    for (const [name, { type }] of await this.list(path))
+    for (const [name, { type }] of await this.list(path)) {
       if (type === 'folder') yield* this.walk(childOf(path, name))
       else yield childOf(path, name)
+    }
   }
 
   async #withEntry<T>(path: string, use: (place: Place | undefined, entry: Entry | undefined) => T): Promise<T> {
     const commits = this.#commits
     const entry = this.#places.has(path) ? undefined : await this.#entries.lookup(path)
     if (this.#moving) await this.#moving
-    return commits === this.#commits ? use(this.#places.get(path), entry) : await this.#withEntry(path, use)
+
+    if (commits !== this.#commits) return await this.#withEntry(path, use)
+    return use(this.#places.get(path), entry)
   }
 
   #inodeOf(path: string, entry?: Entry): Inode | undefined {
     // Keep showing a directory that another machine has deleted while it contains files that are changed here.
     if (!entry) return this.#hasChangesBelow(path) ? newInode(plainDirectory, contentOf(undefined)) : undefined
+
     const inode = inodeOf(path, entry)
     const local = this.#local.get(path)
-    if (local && (local.tag ?? '') === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs))
-      return Object.assign(inode, local.attributes)
-    if (local) this.#local.delete(path)
+    if (!local) return inode
+
+    const isCurrent = (local.tag ?? '') === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs)
+    if (isCurrent) return Object.assign(inode, local.attributes)
+
+    this.#local.delete(path)
     return inode
   }
 

@@ -54,17 +54,25 @@ export class PathOperations {
   /** Holds the inode at a path while `work` runs, which may modify it. */
   async use<T>(path: string, work: (inode: Inode) => T): Promise<T> {
     using holds = new DisposableStack()
-    return work(this.#files.unnamed.get(nameOf(path)) ?? existing((await this.#deps.overlay.hold(path, holds)).inode))
+    const inode = this.#files.unnamed.get(nameOf(path)) ?? (await this.#deps.overlay.hold(path, holds)).inode
+    return work(existing(inode))
   }
 
   async open(path: string, flags: OpenFlags): Promise<number> {
     if (flags.truncates) await this.#files.requireRoom()
+
     // The kernel may have cached a deleted name. On ESTALE it repeats the lookup, and creates the file if requested.
     if (!this.#files.unnamed.has(nameOf(path)) && !(await this.#deps.overlay.find(path))) throw errno('ESTALE')
+
     return await this.use(path, (inode) => {
       // With a stale size, the kernel would cut reads short and append in the middle. ESTALE makes it refresh the size.
       const isStale = (this.#reported.get(path) ?? inode.content.sizeBytes) !== inode.content.sizeBytes
-      if (isStale && !inode.isTouched && inode.handles === 0 && this.#reported.delete(path)) throw errno('ESTALE')
+      const canRefresh = !inode.isTouched && inode.handles === 0
+      if (isStale && canRefresh) {
+        this.#reported.delete(path)
+        throw errno('ESTALE')
+      }
+
       return this.#open(inode, flags)
     })
   }
@@ -77,10 +85,12 @@ export class PathOperations {
 
   async create(path: string, mode: number, flags: OpenFlags): Promise<number> {
     await this.#files.requireRoom()
+
     using holds = new DisposableStack()
     const { place, parent } = await this.#holdNew(path, holds)
     if (place.inode && flags.isExclusive) throw errno('EEXIST')
     if (place.inode) return this.#open(place.inode, flags)
+
     const inode = this.#make({ place, parent }, { type: 'file', mode })
     if (flags.isWriter) Object.assign(inode, { saved: undefined, closed: undefined })
     else this.#deps.committer.add([place])
@@ -91,9 +101,11 @@ export class PathOperations {
   async make(path: string, what: Omit<Attributes, 'mtimeMs'> & { target?: string }): Promise<void> {
     const { target } = what
     requireUnicode(target ?? '')
+
     using holds = new DisposableStack()
     const held = await this.#holdNew(path, holds)
     if (held.place.inode) throw errno('EEXIST')
+
     const { content } = this.#make(held, what)
     if (target) Object.assign(content, { target, sizeBytes: Buffer.byteLength(target) })
     this.#deps.committer.add([held.place])
@@ -104,9 +116,11 @@ export class PathOperations {
     using holds = new DisposableStack()
     const source = this.#files.unnamed.get(nameOf(from)) ?? (await this.#deps.overlay.hold(from, holds)).inode
     const { place, parent } = await this.#holdNew(to, holds)
+
     const inode = existing(source)
     if (place.inode) throw errno('EEXIST')
     if (inode.type === 'folder' || inode.failed || gitObject.test(to)) throw errno('EPERM')
+
     setInode(place, newInode(inode, this.#files.copyOf(inode)))
     touch(parent.inode!, this.#deps.clock.nowMs(), { isModified: true })
     this.#deps.committer.add([place])
@@ -116,6 +130,7 @@ export class PathOperations {
     using holds = new DisposableStack()
     const { place, parent } = await this.#hold(path, holds)
     await this.#requireRemovable(place, isDirectory)
+
     setInode(place, undefined)
     this.#deps.committer.add([place, ...this.#leave(parent)])
   }
@@ -124,16 +139,20 @@ export class PathOperations {
     using holds = new DisposableStack()
     const source = await this.#hold(from, holds)
     const target = await this.#holdNew(to, holds)
+
     const inode = existing(source.place.inode)
     this.#files.requireWritable(inode)
     if (from === to) return
+
     if (inode.handles > 0 && hiddenName.test(nameOf(to))) {
       this.#files.unnamed.set(nameOf(to), inode)
       return await this.remove(from)
     }
+
     if (to.startsWith(`${from}/`)) throw errno('EINVAL')
     if (target.place.inode && !replaces) throw errno('EEXIST')
     if (target.place.inode) await this.#requireRemovable(target.place, inode.type === 'folder')
+
     const moves: [Place, Place][] =
       inode.type === 'folder' ? await this.#holdTrees(from, to, holds) : [[source.place, target.place]]
     for (const [old, next] of moves) {
@@ -143,6 +162,7 @@ export class PathOperations {
       setInode(old, undefined)
       setInode(next, moved)
     }
+
     if (nameOf(from) !== nameOf(to)) inode.copyOfMs = undefined
     this.#reported.set(to, inode.content.sizeBytes)
     touch(inode, this.#deps.clock.nowMs())
@@ -153,7 +173,9 @@ export class PathOperations {
   setAttributes(inode: Inode, changes: Partial<Pick<Inode, 'mode' | 'atimeMs' | 'mtimeMs'>>): void {
     this.#files.requireWritable(inode)
     const { mode, mtimeMs, place } = inode
-    touch(Object.assign(inode, changes), this.#deps.clock.nowMs())
+    Object.assign(inode, changes)
+    touch(inode, this.#deps.clock.nowMs())
+
     const isShared = inode.mode !== mode || (inode.type === 'file' && inode.mtimeMs !== mtimeMs)
     if (!isShared || !place || place.path === '') return
     if (isBeingWritten(inode)) this.#deps.journal.append([place])
@@ -162,6 +184,7 @@ export class PathOperations {
 
   #open(inode: Inode, { isWriter, truncates }: OpenFlags): number {
     if (inode.type !== 'file') throw errno('ESTALE')
+
     if (truncates) this.#files.requireWritable(inode)
     const handle = this.#files.open(inode, isWriter)
     if (truncates) this.#files.truncate(inode, 0)
@@ -171,7 +194,9 @@ export class PathOperations {
   #make({ place, parent }: Held, what: Omit<Attributes, 'mtimeMs'>): Inode {
     const mtimeMs = Math.floor(this.#deps.clock.nowMs())
     const inode = newInode({ ...what, mtimeMs }, contentOf(undefined))
-    for (const one of [inode, parent.inode!]) touch(one, mtimeMs, { isModified: true })
+
+    touch(inode, mtimeMs, { isModified: true })
+    touch(parent.inode!, mtimeMs, { isModified: true })
     setInode(place, inode)
     return inode
   }
@@ -204,8 +229,10 @@ export class PathOperations {
   async #hold(path: string, holds: DisposableStack): Promise<Held> {
     const { overlay, committer } = this.#deps
     await committer.admit()
+
     const parent = await overlay.hold(parentOf(path), holds)
     const place = await overlay.hold(path, holds)
+
     if (existing(parent.inode).type !== 'folder') throw errno('ENOTDIR')
     this.#files.requireWritable(parent.inode!)
     return { place, parent }
@@ -214,12 +241,14 @@ export class PathOperations {
   async #holdTrees(from: string, to: string, holds: DisposableStack): Promise<[Place, Place][]> {
     const { overlay } = this.#deps
     const moves: [Place, Place][] = []
+
     for await (const path of overlay.walk(from)) {
       const next = to + path.slice(from.length)
       requireDepth(next)
       if (moves.length >= mountLimits.movedPathsMax) throw errno('EXDEV')
       moves.push([await overlay.hold(path, holds), await overlay.hold(next, holds)])
     }
+
     await this.#rules.keepIgnored(moves.filter(([{ path, inode }]) => inode && path !== from))
     return moves.filter(([{ inode }]) => inode)
   }

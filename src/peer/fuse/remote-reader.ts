@@ -52,8 +52,9 @@ export class RemoteReader {
   /** Fills `into` from `cid` at `offset`. Read-ahead is tracked per open file (`handle`), and stops at `end`. */
   async read(handle: number, range: ReadRange, into: Uint8Array): Promise<void> {
     const { offset } = range
-    const coming = [] as Promise<void>[]
+    const coming: Promise<void>[] = []
     let isOver = false
+
     for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
       const start = index * chunkBytes - offset
       // Copy each chunk as soon as it is available, because the cache may free it later. Skip the copy if the read has
@@ -61,10 +62,12 @@ export class RemoteReader {
       const copy = (chunk: Uint8Array): void => {
         if (!isOver) into.set(chunk.subarray(Math.max(0, -start), into.byteLength - start), Math.max(0, start))
       }
+
       const chunk = this.#chunk(range, index)
       if (chunk instanceof Uint8Array) copy(chunk)
       else coming.push(chunk.then(copy))
     }
+
     this.#readAhead(handle, range, into.byteLength)
     try {
       if (coming.length > 0) await this.#wait(Promise.all(coming))
@@ -92,26 +95,41 @@ export class RemoteReader {
     const { cid, offset, end } = range
     const nowMs = this.#clock.monotonicMs()
     let run = this.#runs.get(handle)
+
     // A read within one chunk of the expected offset still counts as sequential, because the kernel's own read-ahead
     // arrives slightly out of order.
     if (run?.cid !== cid || Math.abs(offset - run.next) > chunkBytes)
       run = { cid, next: offset, bytes: 0, startMs: nowMs, asked: 0 }
     this.#runs.set(handle, run)
+
     run.next = Math.max(run.next, offset + length)
     run.bytes += length
     if (run.bytes < chunkBytes) return
+
     this.#streams.set(handle, nowMs)
-    for (const [other, atMs] of this.#streams) if (nowMs - atMs > readLimits.idleMs) this.#streams.delete(other)
-    const paced = run.bytes * Math.min(1, readLimits.aheadMs / (nowMs - run.startMs))
-    const ahead = Math.min(Math.ceil(paced / chunkBytes), Math.floor(readLimits.aheadChunks / this.#streams.size))
+    for (const [other, atMs] of this.#streams) {
+      if (nowMs - atMs > readLimits.idleMs) this.#streams.delete(other)
+    }
+
+    const pacedBytes = run.bytes * Math.min(1, readLimits.aheadMs / (nowMs - run.startMs))
+    const fairChunks = Math.floor(readLimits.aheadChunks / this.#streams.size)
+    const aheadChunks = Math.min(Math.ceil(pacedBytes / chunkBytes), fairChunks)
+
     const current = indexOf(run.next - 1)
+    const lastWanted = Math.min(current + aheadChunks, indexOf(end - 1))
     run.asked = Math.max(run.asked, current)
-    while (run.asked < Math.min(current + ahead, indexOf(end - 1)) && this.#requests.size < readLimits.waitingMax)
-      void this.#chunk(range, ++run.asked)
+    while (run.asked < lastWanted && this.#requests.size < readLimits.waitingMax) {
+      run.asked++
+      void this.#chunk(range, run.asked)
+    }
+
     // Free a chunk that the reader has passed, since the kernel has cached it.
     const key = keyOf(range, current - 2)
     const passed = this.#chunks.get(key)
-    if (passed && this.#chunks.delete(key)) free(passed)
+    if (passed) {
+      this.#chunks.delete(key)
+      free(passed)
+    }
   }
 
   #chunk(range: ReadRange, index: number): Uint8Array | Promise<Uint8Array> {
@@ -124,12 +142,16 @@ export class RemoteReader {
   #cached(key: string, call: () => Promise<Uint8Array>): Uint8Array | Promise<Uint8Array> {
     const known = this.#chunks.get(key) ?? this.#requests.get(key)
     if (known) return known
+
     const request = this.#ask(call)
-    const forget = (): void => void this.#requests.delete(key)
+    const forget = (): void => {
+      this.#requests.delete(key)
+    }
     const keep = (bytes: Uint8Array): void => {
       for (const [, evicted] of this.#chunks.set(key, bytes)) free(evicted)
       forget()
     }
+
     this.#requests.set(key, request)
     request.then(keep, () => this.#clock.timer(readLimits.failureMs, forget))
     return request

@@ -11,7 +11,8 @@ export class RemovedPaths {
 
   constructor(directory: string) {
     this.#file = join(directory, 'removed')
-    this.#paths = new Set(existsSync(this.#file) ? readFileSync(this.#file, 'utf8').split('\0').slice(0, -1) : [])
+    const text = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : ''
+    this.#paths = new Set(text.split('\0').slice(0, -1))
   }
 
   get isEmpty(): boolean {
@@ -28,6 +29,7 @@ export class RemovedPaths {
     const all = new Set([...this.#paths, ...added].filter(stays))
     const next = new Set([...all].filter((path) => !all.has(parentOf(path))))
     if (next.symmetricDifference(this.#paths).size === 0) return false
+
     await replaceFile(this.#file, Array.from(next, (path) => `${path}\0`).join(''))
     this.#paths = next
     return true

@@ -35,8 +35,9 @@ export class ReplacedFiles {
   check(): Promise<void> {
     this.#next ??= this.#turns.run(async () => {
       this.#next = undefined
-      for (const { place } of this.#files.inodes())
+      for (const { place } of this.#files.inodes()) {
         if (place) await this.#check(place).catch(loggedByPeer(this.#deps.peer, 'replace an open file in a mount'))
+      }
     })
     return this.#next
   }
@@ -45,6 +46,7 @@ export class ReplacedFiles {
     const asked = this.#asked
     if (asked?.from !== from || asked.to !== to) throw errno('EINVAL')
     if (!isOnlyRead(asked.place) || asked.place.holds > 0) throw errno('EBUSY')
+
     this.#files.unnamed.set(nameOf(to), asked.place.inode!)
     // Make the old version read-only. It no longer has a path, so writes to it would be lost.
     asked.place.inode!.isFrozen = true
@@ -53,8 +55,12 @@ export class ReplacedFiles {
 
   async #check(place: Place): Promise<void> {
     const { path: from, before } = place
-    const entry = isOnlyRead(place) && (await this.#deps.layers.lookup(from))
-    if (entry === false || entry?.local || entry?.tag === before || place.before !== before) return
+    if (!isOnlyRead(place)) return
+
+    const entry = await this.#deps.layers.lookup(from)
+    const isOutdated = !entry?.local && entry?.tag !== before
+    if (!isOutdated || place.before !== before) return
+
     const to = childOf(parentOf(from), prefix + ++this.#count)
     this.#asked = { from, to, place }
     await this.#deps.peer.rename({ from, to })

@@ -28,36 +28,47 @@ export class StagingRoom {
   /** What `df` shows. */
   async space(): Promise<{ totalBytes: number; freeBytes: number }> {
     const { peer, clock, staging } = this.#deps
-    const { disk } = await withDeadline(clock, mountLimits.delayMaxMs, 'asking the peer', () => peer.room()).catch(
-      () => ({ disk: undefined }),
-    )
+    const asked = withDeadline(clock, mountLimits.delayMaxMs, 'asking the peer', () => peer.room())
+    const { disk } = await asked.catch(() => ({ disk: undefined }))
+
     const own = staging.space()
-    return disk && disk.freeBytes / 2 > own.freeBytes ? { ...disk, freeBytes: disk.freeBytes / 2 } : own
+    const isDiskLarger = disk && disk.freeBytes / 2 > own.freeBytes
+    return isDiskLarger ? { ...disk, freeBytes: disk.freeBytes / 2 } : own
   }
 
   /** Waits until `bytes` can be reserved, or throws ENOSPC. Call it when `StagedFiles.take` has returned false. */
   async wait(bytes: number): Promise<void> {
     const { clock, committer, peer, staging } = this.#deps
     if (clock.monotonicMs() < this.#fullUntilMs) throw errno('ENOSPC')
+
     const ask = <T>(call: Promise<T>): Promise<T | undefined> =>
       // If no room is made, the write fails with ENOSPC.
       withDeadline(clock, mountLimits.roomCopyingMs, 'making room', () => call).catch(() => undefined)
-    let last = { atMs: clock.monotonicMs(), freeBytes: staging.space().freeBytes, sentBytes: 0 }
+
+    let lastProgress = { atMs: clock.monotonicMs(), freeBytes: staging.space().freeBytes, sentBytes: 0 }
     for (let round = 0; ; round++) {
       const { disk, sentBytes } = (await ask(peer.room())) ?? {}
       staging.spillTo(disk?.directory)
       if (staging.take(bytes)) return
-      await ask<unknown>(round === 0 ? committer.flush() : sleep(clock, mountLimits.quietMs))
+
+      const pause: Promise<unknown> = round === 0 ? committer.flush() : sleep(clock, mountLimits.quietMs)
+      await ask(pause)
       await ask(peer.makeRoom())
       if (staging.take(bytes)) return
-      const now = {
+
+      const current = {
         atMs: clock.monotonicMs(),
         freeBytes: staging.space().freeBytes,
-        sentBytes: sentBytes ?? last.sentBytes,
+        sentBytes: sentBytes ?? lastProgress.sentBytes,
       }
-      if (now.freeBytes > last.freeBytes || now.sentBytes - last.sentBytes >= mountLimits.movingBytes) last = now
-      if (now.atMs - last.atMs >= (sentBytes === undefined ? mountLimits.roomMs : mountLimits.roomCopyingMs)) break
+      const hasFreed = current.freeBytes > lastProgress.freeBytes
+      const hasSent = current.sentBytes - lastProgress.sentBytes >= mountLimits.movingBytes
+      if (hasFreed || hasSent) lastProgress = current
+
+      const patienceMs = sentBytes === undefined ? mountLimits.roomMs : mountLimits.roomCopyingMs
+      if (current.atMs - lastProgress.atMs >= patienceMs) break
     }
+
     this.#fullUntilMs = clock.monotonicMs() + mountLimits.roomMs
     throw errno('ENOSPC')
   }

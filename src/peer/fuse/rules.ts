@@ -89,16 +89,18 @@ export class Rules {
    */
   async read(): Promise<string | undefined> {
     const { peer, overlay, local } = this.#deps
+
     const own: string[] = []
     for (const name of ruleFileNames) {
       const isHere = overlay.changed.has(overlay.placeAt(name)!) || local.entryAt(name)
       if (isHere && (await overlay.find(name)))
         own.push(await this.#parse(name, async () => parseRules(await this.#bytesOf(name))))
     }
-    const syncthing =
-      (await overlay.find(syncthingRulesName))?.type === 'file'
-        ? await this.#parse(syncthingRulesName, () => readSyncthingRules((name) => this.#bytesOf(name), platform.name))
-        : undefined
+
+    const hasSyncthingRules = (await overlay.find(syncthingRulesName))?.type === 'file'
+    const readSyncthing = () => readSyncthingRules((name) => this.#bytesOf(name), platform.name)
+    const syncthing = hasSyncthingRules ? await this.#parse(syncthingRulesName, readSyncthing) : undefined
+
     const shared = await peer.rules().catch(sentenceOf)
     if (typeof shared === 'string') return shared
     const text = rulesText([...own, ...shared], syncthing)
@@ -109,16 +111,25 @@ export class Rules {
     await this.#keeper.save().catch(loggedByPeer(peer, 'store the ignore rules of a mount'))
 
     this.#isRead = true
-    if (text !== this.#text)
-      [this.#text, this.#ignores, this.#systemFiles] = [text, ignoring(text), new SystemFiles(text)]
+    if (text !== this.#text) this.#apply(text)
     return undefined
+  }
+
+  #apply(text: string): void {
+    const ignores = ignoring(text)
+    const systemFiles = new SystemFiles(text)
+
+    this.#text = text
+    this.#ignores = ignores
+    this.#systemFiles = systemFiles
   }
 
   /** The local files, and those that are staged now. */
   #localTree(): LocalTree {
     const { local, overlay } = this.#deps
-    const written = [...overlay.changed].flatMap(({ path, inode }) => (inode ? path : []))
+    const written = [...overlay.changed].filter(({ inode }) => inode).map(({ path }) => path)
     const staged = Map.groupBy(withAncestors(written), parentOf)
+
     const list: LocalTree['list'] = async (directory) => {
       const paths = new Set(staged.get(directory))
       for (const name of local.namesIn(directory)) paths.add(childOf(directory, name))
@@ -140,7 +151,8 @@ export class Rules {
       const isFolder = local.entryAt(path)?.type === 'folder'
       if (this.#systemFiles.has(path, isFolder) || isFragment(path)) return false
 
-      return isFolder ? !rules.skips(path) && this.#hasEscaped(rules, path) : rules.targetsOf(path, false).length > 0
+      if (isFolder) return !rules.skips(path) && this.#hasEscaped(rules, path)
+      return rules.targetsOf(path, false).length > 0
     })
   }
 
@@ -169,12 +181,16 @@ export class Rules {
       await this.read().catch(loggedByPeer(this.#deps.peer, 'read the ignore rules of a mount'))
     if (!this.#isRead && this.#deps.local.mayExist) await this.#keeper.searchLater([''])
     if (!this.#moved.mayApply) return
-    const { shared = [], local = [] } = Object.groupBy(moves, ([{ path, before }]) =>
-      before !== null && !this.#deps.local.entryAt(path) ? 'shared' : 'local',
-    )
-    const found = local.flatMap(([{ path, inode }, next]) =>
-      this.ignores(parentOf(path), true) ? [] : (this.#moved.after(path, next.path, inode!.type === 'folder') ?? []),
-    )
+
+    const { shared = [], local = [] } = Object.groupBy(moves, ([{ path, before }]) => {
+      const isShared = before !== null && !this.#deps.local.entryAt(path)
+      return isShared ? 'shared' : 'local'
+    })
+    const found = local.flatMap(([{ path, inode }, next]) => {
+      if (this.ignores(parentOf(path), true)) return []
+      return this.#moved.after(path, next.path, inode!.type === 'folder') ?? []
+    })
+
     const taken = new Set(shared.map(([, next]) => next.path))
     await this.#moved.update(found, ({ path }) => !taken.has(path))
   }
@@ -184,7 +200,7 @@ export class Rules {
     const added = [...targets]
       .map(([path, origin]) => ({ path, origin, isFolder: this.#deps.local.entryAt(path)?.type === 'folder' }))
       .filter(({ path, origin, isFolder }) => this.ignores(path, isFolder) || this.matches(origin, isFolder))
-    await this.#moved.update(added.filter((one) => !this.#moved.includes(one)))
+    await this.#moved.update(added.filter((entry) => !this.#moved.includes(entry)))
   }
 
   /** Undoes `keepLeftBehind` for paths whose entries are gone, so that shared files can use them. */
@@ -194,16 +210,20 @@ export class Rules {
 
   async isLocal({ path, now, origin, content, stored }: BatchEntry): Promise<boolean> {
     if (!now) return false
-    const isFolder = now.type === 'folder'
     if (isNeverShared(path)) return true
+
+    const isFolder = now.type === 'folder'
     if (!origin) await this.#keeper.screen([{ path, isFolder }], { isShared: this.#isShared })
 
     // An ignored entry that is already in the folder stays shared if it only moves with its directory.
     const isCarried =
       origin && (isFolder || stored) && origin.cid === stored?.cid && nameOf(origin.path) === nameOf(path)
     if (this.ignores(path, isFolder)) return !(isCarried && this.ignores(origin.path, isFolder))
-    if (this.#systemFiles.has(path, isFolder) && !(isCarried && this.#systemFiles.has(origin.path, isFolder)))
-      return !(await this.#deps.entries.lookup(path))
+
+    const isOwnSystemFile =
+      this.#systemFiles.has(path, isFolder) && !(isCarried && this.#systemFiles.has(origin.path, isFolder))
+    if (isOwnSystemFile) return !(await this.#deps.entries.lookup(path))
+
     if (now.type !== 'file' || isCarried) return false
     return isFragment(path) || (await this.#deps.databases.isJournal(path, content!))
   }
@@ -214,14 +234,23 @@ export class Rules {
    */
   async keepDeletions(batch: readonly BatchEntry[]): Promise<void> {
     const { entries, removed } = this.#deps
-    const moved = new Set(batch.flatMap(({ origin, local }) => (origin && !local ? origin.path : [])))
-    const kept: BatchEntry[] = []
-    for (const one of batch.filter(({ path, now }) => !now && !moved.has(path) && this.#mayIgnore(path))) {
-      const shared = await entries.lookup(one.path)
-      if (shared && this.ignores(one.path, shared.type === 'folder')) kept.push(one)
+    const renamedFrom = new Set<string>()
+    for (const { origin, local } of batch) {
+      if (origin && !local) renamedFrom.add(origin.path)
     }
+
+    const deletions = batch.filter(({ path, now }) => !now && !renamedFrom.has(path) && this.#mayIgnore(path))
+    const kept: BatchEntry[] = []
+    for (const deletion of deletions) {
+      const shared = await entries.lookup(deletion.path)
+      if (shared && this.ignores(deletion.path, shared.type === 'folder')) kept.push(deletion)
+    }
+
     if (kept.length > 0) await removed.update(kept.map(({ path }) => path))
-    for (const one of kept) one.before = one.place.before = null
+    for (const deletion of kept) {
+      deletion.place.before = null
+      deletion.before = null
+    }
   }
 
   readonly #mayIgnore = (path: string): boolean => this.ignores(path, true) || this.ignores(path, false)
@@ -235,18 +264,25 @@ export class Rules {
   async released(): Promise<string[]> {
     const { local, removed, overlay } = this.#deps
     if (this.#walkedText === this.#text) return []
+
     if (await removed.update([], this.#mayIgnore)) overlay.noteCommit()
     const isFrozen = local.mayExist && (await overlay.find(''))?.isFrozen
-    const [found, waiting]: [string[], string[]] = [[], ['']]
+
+    const found: string[] = []
+    const directories = ['']
     this.stranded.clear()
-    for (const directory of waiting)
-      for (const path of local.namesIn(directory).map((name) => childOf(directory, name))) {
+    for (const directory of directories) {
+      for (const name of local.namesIn(directory)) {
+        const path = childOf(directory, name)
         const isFolder = local.entryAt(path)?.type === 'folder'
         if (this.ignores(path, isFolder) || this.#systemFiles.has(path, isFolder)) continue
-        if (isFolder && local.namesIn(path).length > 0) waiting.push(path)
+
+        if (isFolder && local.namesIn(path).length > 0) directories.push(path)
         else if (isFragment(path) || isFrozen || (await overlay.find(path))?.isFrozen) this.stranded.add(path)
         else found.push(path)
       }
+    }
+
     this.#walkedText = this.#text
     return found
   }
@@ -254,7 +290,9 @@ export class Rules {
   /** The value of `Pending.local`. */
   get report(): Pending['local'] {
     const { local } = this.#deps
-    for (const path of this.stranded) if (!local.entryAt(path)) this.stranded.delete(path)
+    for (const path of this.stranded) {
+      if (!local.entryAt(path)) this.stranded.delete(path)
+    }
     if (!local.mayExist) return undefined
 
     const stranded = this.stranded.values().take(mountLimits.pathsNamed).toArray()
@@ -275,10 +313,12 @@ export class Rules {
   async #bytesOf(name: string): Promise<Uint8Array> {
     const path = posix.normalize(name)
     if (/^(\.\.)?\//.test(path)) throw new Error(`'${name}' is outside the mount`)
+
     using holds = new DisposableStack()
     const { inode } = await this.#deps.overlay.hold(path, holds)
     if (inode?.type !== 'file') throw new Error(`'${name}' is not a file`)
     if (inode.content.sizeBytes > limits.folderRulesBytesMax) throw new Error(`'${name}' is too large`)
+
     return await this.#deps.contents.bytes(inode.content)
   }
 }

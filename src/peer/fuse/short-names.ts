@@ -22,16 +22,20 @@ export class ShortNames {
   /** Lists a directory with long names shortened. If a real name equals a shortened one, the real one wins. */
   async list(directory: string): Promise<[string, Pick<Attributes, 'type'>][]> {
     const entries = await this.#overlay.list(directory)
-    return [...entries].flatMap(([name, entry]) => {
-      if (!isLongName(name)) return [[name, entry]]
-      const short = this.#shorten(name)
-      return entries.has(short) ? [] : [[short, entry]]
-    })
+
+    const listed: [string, Attributes][] = []
+    for (const [name, entry] of entries) {
+      const shown = isLongName(name) ? this.#shorten(name) : name
+      if (shown === name || !entries.has(shown)) listed.push([shown, entry])
+    }
+
+    return listed
   }
 
   /** Converts a path from the kernel to a path in the folder, expanding shortened names. */
   readonly inner = async (given: string): Promise<string> => {
     if (!mark.test(given)) return given.slice(1)
+
     let path = ''
     for (const name of given.slice(1).split('/')) path = childOf(path, await this.#resolve(path, name))
     return path
@@ -39,10 +43,16 @@ export class ShortNames {
 
   async #resolve(directory: string, name: string): Promise<string> {
     if (!mark.test(name) || (await this.#overlay.find(childOf(directory, name)))) return name
-    const long =
-      this.#longNames.get(name) ??
-      (await this.#overlay.list(directory)).keys().find((other) => isLongName(other) && this.#shorten(other) === name)
-    return long !== undefined && (await this.#overlay.find(childOf(directory, long))) ? long : name
+
+    let long = this.#longNames.get(name)
+    if (long === undefined) {
+      const entries = await this.#overlay.list(directory)
+      long = entries.keys().find((other) => isLongName(other) && this.#shorten(other) === name)
+    }
+    if (long === undefined) return name
+
+    const inode = await this.#overlay.find(childOf(directory, long))
+    return inode ? long : name
   }
 
   #shorten(name: string): string {

@@ -51,6 +51,7 @@ export class StagedFiles {
   constructor(directory: string) {
     this.directory = directory
     if (!existsSync(directory)) mkdirSync(directory, { mode: 0o700 })
+
     for (const name of readdirSync(directory).filter(isStaged)) {
       const { blocks = 0, size = 0 } = statSync(join(directory, name), { throwIfNoEntry: false }) ?? {}
       this.#files.set(name, { name, fd: undefined, bytes: 512 * blocks, endBytes: size, unsyncedWrites: 1 })
@@ -61,10 +62,12 @@ export class StagedFiles {
   create(): StagedFile {
     const name = stagedPrefix + ++this.#lastNumber
     const place = join(this.directory, name)
+
     const spill = this.#spill
     const target = spill && join(spill, `${basename(this.directory)}-${name}`)
     const fd = openSync(target ?? place, target ? 'w+' : 'wx+', 0o600)
     if (target) symlinkSync(target, place)
+
     const file = { name, fd, bytes: 0, endBytes: 0, unsyncedWrites: 0, spill }
     this.#files.set(name, file)
     this.#unsyncedNames++
@@ -84,6 +87,7 @@ export class StagedFiles {
     } catch {
       copyFileSync(path, join(this.directory, name))
     }
+
     this.#files.set(name, { name, fd: undefined, bytes: 0, endBytes: 0, unsyncedWrites: 1 })
     this.#unsyncedNames++
     return name
@@ -104,6 +108,7 @@ export class StagedFiles {
   /** Returns how many bytes were written. */
   write(file: StagedFile, bytes: Uint8Array, offset: number): number {
     const written = writeSync(file.fd!, bytes, 0, bytes.byteLength, offset)
+
     file.unsyncedWrites++
     file.endBytes = Math.max(file.endBytes, offset + written)
     file.bytes = Math.min(file.bytes + written, file.endBytes)
@@ -135,13 +140,15 @@ export class StagedFiles {
       if (file.spill) await syncPath(file.spill)
       file.unsyncedWrites -= writes
     })
+
     if (unsyncedNames > 0) await syncPath(this.directory)
     this.#unsyncedNames -= unsyncedNames
   }
 
   /** A synchronous variant of `sync`, so that no write can interleave. */
   syncNow(names: Iterable<string>): void {
-    for (const name of [...this.#unsynced(names).map((file) => file.name), '.']) {
+    const unsynced = this.#unsynced(names).map((file) => file.name)
+    for (const name of [...unsynced, '.']) {
       const fd = openSync(join(this.directory, name), 'r')
       try {
         fsyncSync(fd)
@@ -164,22 +171,27 @@ export class StagedFiles {
   }
 
   /** The disk's size and the space left for writes. Each byte counts twice, since sharing copies it into the store. */
-  space(directory = this.#spill && existsSync(this.#spill) ? this.#spill : this.directory): {
-    totalBytes: number
-    freeBytes: number
-  } {
+  space(directory = this.#currentDirectory()): { totalBytes: number; freeBytes: number } {
     const { blocks, bavail, bsize } = statfsSync(directory)
     const reserveBytes = reservedOf(blocks * bsize, reserves.mount)
     const promised = this.#files.values().reduce((sum, { bytes }) => sum + bytes, reserveBytes)
-    return { totalBytes: blocks * bsize, freeBytes: Math.max(0, Math.floor((bavail * bsize - promised) / 2)) }
+
+    const unpromisedBytes = bavail * bsize - promised
+    return { totalBytes: blocks * bsize, freeBytes: Math.max(0, Math.floor(unpromisedBytes / 2)) }
+  }
+
+  #currentDirectory(): string {
+    return this.#spill && existsSync(this.#spill) ? this.#spill : this.directory
   }
 
   /** Reserves space for a write. Returns false if the disk has too little. */
   take(bytes: number): boolean {
-    if (this.#spill && this.#uncheckedBytes < bytes && !existsSync(this.#spill)) this.#spill = undefined
-    if (this.#uncheckedBytes < bytes)
+    if (this.#uncheckedBytes < bytes) {
+      if (this.#spill && !existsSync(this.#spill)) this.#spill = undefined
       this.#uncheckedBytes = Math.min(this.space().freeBytes, bytes + mountLimits.uncheckedBytesMax)
+    }
     if (this.#uncheckedBytes < bytes) return false
+
     this.#uncheckedBytes -= bytes
     return true
   }
