@@ -10,10 +10,10 @@ const movable = {
   isTargetOccupied: false,
   isImmovable: false,
   isInUse: false,
-  hasJournal: false,
+  hasCompanion: false,
 }
-const paths = ['a/key', 'b/key', 'c/key', 'd/key', 'e/key', 'a/db-wal']
-const otherTargets = ['free/key', 'other/key', 'resident/key', 'a/key/inside', 'free/db-wal']
+const paths = ['a/key', 'b/key', 'c/key', 'd/key', 'e/key']
+const otherTargets = ['free/key', 'other/key', 'resident/key', 'a/key/inside']
 const rarely = fc.nat(11).map((value) => value === 0)
 
 /** Followers with few paths, so that chains, cycles and collisions are common. */
@@ -26,7 +26,7 @@ const situations = fc
       isTargetIgnored: rarely.map((isShared) => !isShared),
       isImmovable: rarely,
       isInUse: rarely,
-      hasJournal: rarely,
+      hasCompanion: rarely,
     }),
     { selector: ({ path }) => path, maxLength: paths.length },
   )
@@ -78,8 +78,8 @@ property('nothing moves to a path that would be shared, or into another follower
 property('nothing moves that is in use or immovable, and no database is parted from its journal', (followers) => {
   const disk = carryOut(followers)
 
-  for (const { path, isFile, isInUse, isImmovable, hasJournal } of followers) {
-    const isOfDatabase = isFile && (hasJournal || path.endsWith('-wal'))
+  for (const { path, isFile, isInUse, isImmovable, hasCompanion } of followers) {
+    const isOfDatabase = isFile && hasCompanion
     if (isInUse || isImmovable || isOfDatabase) assert.equal(disk.get(path), path)
   }
 })
@@ -97,7 +97,7 @@ property('a follower stays only for a reason that holds', (followers) => {
       unignored: !follower.isTargetIgnored,
       immovable: follower.isImmovable,
       'in use': follower.isInUse,
-      database: follower.isFile && (follower.hasJournal || path.endsWith('-wal')),
+      database: follower.isFile && follower.hasCompanion,
     }
 
     const obstacle = staying.get(path)

@@ -24,15 +24,15 @@ export interface Follower extends FollowerMove {
   isImmovable: boolean
   /** A program may be using the entry, or something inside it. */
   isInUse: boolean
-  /** One of `journalsBeside` exists. */
-  hasJournal: boolean
+  /** One of `companionsOf` exists. */
+  hasCompanion: boolean
 }
 
 /**
  * Why a follower stays.
  * - `taken`: an entry that is not going to leave has the target, or the target is inside a follower.
  * - `behind`: the target belongs to a follower that cannot leave yet, or that moves there first.
- * - `database`: it is a SQLite journal, or a database that the move would part from its journal or give another one.
+ * - `database`: the move would part a SQLite database from its journal, or put one beside another's.
  */
 export type Obstacle = 'taken' | 'behind' | 'unignored' | 'immovable' | 'in use' | 'database'
 
@@ -75,15 +75,17 @@ export function obstacleOf(follower: Follower): Obstacle | undefined {
   if (follower.isInUse) return 'in use'
 
   // Two files cannot be renamed in one step, and SQLite applies any journal that it finds beside a database.
-  const isJournal = databaseOf(follower.path) !== undefined
-  if (follower.isFile && (isJournal || follower.hasJournal)) return 'database'
+  if (follower.isFile && follower.hasCompanion) return 'database'
 
   return undefined
 }
 
-/** The paths at which a journal may hold transactions of a database, before or after its move. */
-export function journalsBeside({ path, target }: FollowerMove): string[] {
-  return [`${path}-wal`, `${path}-journal`, `${target}-wal`, `${target}-journal`]
+/** The paths that SQLite would pair with a file, before or after its move: its journals, or a journal's database. */
+export function companionsOf({ path, target }: FollowerMove): string[] {
+  const journals = [`${path}-wal`, `${path}-journal`, `${target}-wal`, `${target}-journal`]
+  const databases = [databaseOf(path), databaseOf(target)].filter((database) => database !== undefined)
+
+  return [...journals, ...databases]
 }
 
 /** Orders moves so that none overwrites an entry that has yet to leave. No two may have the same target. */

@@ -5,9 +5,9 @@ import type { Clock } from '../../base/clock.ts'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { withAncestors } from '../../folders/map/moved-directories.ts'
 import {
+  companionsOf,
   type Follower,
   type FollowerMove,
-  journalsBeside,
   type MoveOrder,
   orderMoves,
   planMoves,
@@ -101,7 +101,7 @@ export class LocalMoves {
   #observe({ path, target }: FollowerMove): Follower {
     const { local, overlay, rules } = this.#deps
     const type = local.entryAt(path)?.type
-    const journals = journalsBeside({ path, target })
+    const companions = companionsOf({ path, target })
 
     return {
       path,
@@ -110,8 +110,8 @@ export class LocalMoves {
       isTargetIgnored: rules.matches(target, type === 'folder'),
       isTargetOccupied: local.entryAt(target) !== undefined,
       isImmovable: false,
-      isInUse: this.#isBusy(path) || this.#isBusy(target) || journals.some((journal) => overlay.isInUse(journal)),
-      hasJournal: journals.some((journal) => local.entryAt(journal)),
+      isInUse: this.#isBusy(path) || this.#isBusy(target) || companions.some((other) => overlay.isInUse(other)),
+      hasCompanion: companions.some((other) => local.entryAt(other)),
     }
   }
 

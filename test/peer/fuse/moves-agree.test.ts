@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { databaseOf } from '../../../src/folders/disk/sqlite/journals.ts'
 import { pair } from '../../folders/disk/pair.ts'
 import { MapWorld } from './map-world.ts'
 
@@ -79,7 +80,10 @@ test('both keep every ignored file, share none, and move the same ones', { skip 
   const paths = ['a/key', 'b/key', 'c/key', 'a/db', 'a/db-wal', 'b/db', 'b/db-journal']
   const chain = { moves: { a: 'b', b: 'o' } }
   const situations = fc.record({
-    ignored: fc.subarray(paths, { minLength: 2 }),
+    // A journal without its database can leave, and only a mount then tries again to move another database there.
+    ignored: fc
+      .subarray(paths, { minLength: 2 })
+      .filter((chosen) => chosen.every((path) => chosen.includes(databaseOf(path) ?? path))),
     inUse: fc.subarray(paths, { maxLength: 1 }),
     rules: fc.constantFrom('key\ndb*', '/[abc]/key\n/[abc]/db*', '/[abco]/key\n/[abc]/db\n/*/db-*'),
     change: fc.constantFrom<Change>(rename, reuse, swap, chain),
@@ -108,6 +112,11 @@ for (const [way, change] of Object.entries({ rename, reuse })) {
     `a database and its journal stay together after a ${way}`,
     { rules: 'db*\nkey', ignored: ['a/db', 'a/db-wal', 'a/key'], changes: [change] },
     { 'a/key': 'o/key' },
+  )
+  both(
+    `a file that is only named like a journal follows a ${way}`,
+    { rules: 'travel*', ignored: ['a/travel-journal'], changes: [change] },
+    { 'a/travel-journal': 'o/travel-journal' },
   )
   both(
     `a database stays after a ${way} if its journal would be shared`,

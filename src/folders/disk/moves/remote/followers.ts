@@ -3,7 +3,7 @@
 import { sep } from 'node:path'
 import { useFallback } from '../../../../base/failures.ts'
 import { isTemporary } from '../../../../content/files/write/temporary.ts'
-import { type Follower, type FollowerMove, journalsBeside, obstacleOf, planMoves } from '../../../moves/plan.ts'
+import { companionsOf, type Follower, type FollowerMove, obstacleOf, planMoves } from '../../../moves/plan.ts'
 import { isAsidePath } from '../../apply/aside-places.ts'
 import { type Inspector, isInaccessible, pathIn } from '../../fs/inspector.ts'
 import type { Root } from '../../fs/root.ts'
@@ -147,7 +147,7 @@ export class DiskFollowers {
   }
 
   async #observe(entries: readonly FoundEntry[]): Promise<Follower[]> {
-    const { files, root, exclusions } = this.#deps
+    const { files, index, root, exclusions } = this.#deps
     const isTargetIgnored = ({ target, kind }: FoundEntry): boolean =>
       exclusions.ignoresWithoutMoves(target, kind === 'folder')
 
@@ -157,8 +157,10 @@ export class DiskFollowers {
     const followers: Follower[] = []
     for (const entry of entries) {
       const { path, target, kind } = entry
-      const places = [target, ...journalsBeside(entry)].map((place) => root.at(place))
-      const [occupant, ...journals] = await files.statAll(places)
+      const companions = companionsOf(entry)
+      const places = [target, ...companions].map((place) => root.at(place))
+      const [occupant, ...companionStats] = await files.statAll(places)
+      const awaitsCompanion = companions.some((other) => index.wanted(other)?.item)
 
       followers.push({
         path,
@@ -168,7 +170,7 @@ export class DiskFollowers {
         isTargetOccupied: occupant !== undefined,
         isImmovable: this.#isImmovable(entry),
         isInUse: used.has(path),
-        hasJournal: journals.some(Boolean),
+        hasCompanion: companionStats.some(Boolean) || awaitsCompanion,
       })
     }
     return followers
