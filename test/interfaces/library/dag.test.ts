@@ -7,7 +7,7 @@ import { blockOfValue } from '../../../src/content/files/unixfs/values.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { invited, link, temporary } from './peers.ts'
 
-test('a record is replicated with what it links to, and paths lead through it', async () => {
+test('a node is replicated with what it links to, and paths lead through it', async () => {
   await using first = await temporary()
   await using second = await invited(first)
   const file = await second.add(Buffer.from('only on the second'), { pin: false })
@@ -27,7 +27,7 @@ test('a record is replicated with what it links to, and paths lead through it', 
   await assert.rejects(second.dag.get(file.cid), { code: 'CODEC_UNSUPPORTED' })
 })
 
-test('a chain of records may be deeper than a directory', async () => {
+test('a chain of nodes may be deeper than a directory', async () => {
   await using first = await temporary()
   await using second = await invited(first)
   const chain = [blockOfValue(null)]

@@ -46,10 +46,7 @@ function requirePlain(value: unknown): void {
 
 export function valueTooLarge(): CoreError {
   const most = formatSize(limits.blockBytesMax)
-  return new CoreError(
-    'BLOCK_TOO_LARGE',
-    `a record can have at most ${most}; add large parts as files and link to them`,
-  )
+  return new CoreError('BLOCK_TOO_LARGE', `a node can have at most ${most}; add large parts as files and link to them`)
 }
 
 /** Throws CODEC_UNSUPPORTED and DAG_INVALID. */
@@ -58,7 +55,10 @@ export function valueOfBlock(block: Block): unknown {
   if (cid.code === codecs.dagCbor) return decodedAs(block, (bytes) => dagCbor.decode(new Uint8Array(bytes)))
   if (cid.code === codecs.dagJson) return decodedAs(block, dagJson.decode)
   if (cid.code === codecs.json) return decodedAs(block, (bytes) => JSON.parse(new TextDecoder().decode(bytes)))
-  throw new FilesError('CODEC_UNSUPPORTED', `${cid} is not a record; read a file with cat and a directory with ls`)
+  throw new FilesError(
+    'CODEC_UNSUPPORTED',
+    `${cid} is not a DAG-CBOR or JSON node; read a file with cat and a directory with ls`,
+  )
 }
 
 /** Accepts a byte order mark and surrounding white space, which editors add. Throws VALUE_INVALID. */
