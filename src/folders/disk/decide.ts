@@ -29,10 +29,10 @@ export function isRacy({ kind, mtimeMs, journal }: FileStat, { timeStepMs }: Cap
 
   // With fine-grained timestamps there is no race, since the scanner waits for more than one tick before it reads a
   // file. That wait does not cover a database's write-ahead log, so such a database is still checked.
-  const hasFineTimes = timeStepMs < diskLimits.quietMs
+  const hasFineTimes = timeStepMs < diskLimits.racyMarginMs
   if (hasFineTimes && journal === undefined) return false
 
-  return Math.abs(statAtMs - mtimeMs) < timeStepMs + diskLimits.quietMs
+  return Math.abs(statAtMs - mtimeMs) < timeStepMs + diskLimits.racyMarginMs
 }
 
 /** Like `isUntouched`, but allows a rename or `chmod`, which change the ctime. */

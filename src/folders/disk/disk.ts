@@ -28,7 +28,7 @@ import { Origins } from './scan/origins.ts'
 import { Rehash } from './scan/rehash.ts'
 import { Scanner } from './scan/scanner.ts'
 import { ScanScheduler } from './scan/scheduler.ts'
-import { WatchQueue } from './scan/watch-queue.ts'
+import { WatchQueue, wakeDelayMs } from './scan/watch-queue.ts'
 import { Deselection, recordSelection } from './selection/deselection.ts'
 import { Selection } from './selection/selection.ts'
 import { isLean } from './storage.ts'
@@ -71,12 +71,16 @@ export class Disk implements FolderDisk {
   static async open(deps: PartsDeps, options: DiskOptions): Promise<Disk> {
     const index = new FileIndex(deps.table, options.id)
     await index.migrate()
-    const now = index.opening ? undefined : await deps.files.stat(options.path)
-    if (now || !new Selection(index.selection.tracked).includes(new Selection(options.only)))
-      await Baseline.request(deps, options)
+
+    const isFirstOpening = !index.opening
+    const rootStat = isFirstOpening ? await deps.files.stat(options.path) : undefined
+    const needsBaseline = rootStat || !new Selection(index.selection.tracked).includes(new Selection(options.only))
+    if (needsBaseline) await Baseline.request(deps, options)
+
     if (isLean(options)) await index.setLean(true)
     await recordSelection(index, options.only)
-    if (now) await index.write([{ opening: { device: now.device, fingerprint: now.fingerprint } }])
+    if (rootStat) await index.write([{ opening: { device: rootStat.device, fingerprint: rootStat.fingerprint } }])
+
     return new Disk(deps, options, index)
   }
 
@@ -87,11 +91,13 @@ export class Disk implements FolderDisk {
     this.#index = index
     this.#mode = options.mode
     this.#activity = options.activity
+
     const onChanged = (path: string): void => this.#watchQueue.suspect(path)
     const onDamaged = (path: string): void => {
       deps.log.warn(`'${root.at(path)}' did not reach the disk intact, and is written again`)
       this.#wakePuller()
     }
+
     this.#scanner = new Scanner({
       ...common,
       origins: new Origins(common),
@@ -100,6 +106,7 @@ export class Disk implements FolderDisk {
     })
     this.#asides = new Asides(common, options)
     this.#rehash = new Rehash({ ...common, onChanged })
+
     const applyDeps = { ...common, onUnrecorded: () => this.#startOver() }
     this.#puller = new Puller({
       ...applyDeps,
@@ -109,18 +116,25 @@ export class Disk implements FolderDisk {
       isScanned: () => this.#scheduler.isScanned,
       onFree: () => this.#wakePuller(),
     })
+
     this.#deselection = new Deselection({
       ...common,
-      hasReported: (isRelevant) =>
-        this.#scheduler.isScanned && ![...this.#scanner.again.keys(), ...common.deletions.delayed].some(isRelevant),
+      hasReported: (isRelevant) => {
+        if (!this.#scheduler.isScanned) return false
+
+        const unreported = [...this.#scanner.again.keys(), ...common.deletions.delayed]
+        return !unreported.some(isRelevant)
+      },
       onProgress: () => {
         this.#wakePuller()
         this.#wakeScanner()
       },
     })
+
     this.#baseline = new Baseline(common, options)
     this.#root = root
     this.#exclusions = exclusions
+
     this.#watchQueue = new WatchQueue(deps, root.path, () => this.#scheduleCheck())
     this.#scheduler = new ScanScheduler({
       ...common,
@@ -134,30 +148,35 @@ export class Disk implements FolderDisk {
         if (!paths || this.#puller.retryScanned(paths)) this.#wakePuller()
       },
     })
+
     this.#unsubscribe = this.#subscribe()
     this.workers = this.#workers(options)
   }
 
   #subscribe(): () => void {
     const { state, store, storage } = this.#deps
+
     const stopLosses = store.onLost((cid) => {
       storage.noteLoss()
       this.#activity?.note()
-      if (cid)
-        this.#rehash
-          .checkFilesAt(store.references.pathsOf(cid))
-          .catch(logged(this.#deps.log, 'schedule a check of damaged files'))
+      if (!cid) return
+
+      const paths = store.references.pathsOf(cid)
+      this.#rehash.checkFilesAt(paths).catch(logged(this.#deps.log, 'schedule a check of damaged files'))
     })
+
     const stopChanges = state.onChange(() => {
       this.#wakePuller()
       // Also wake the scanner, since the ignore rules may have changed.
       this.#scheduleCheck()
     })
+
     const stopPulses = this.#activity?.onPulse(() => {
       this.#scheduler
         .checkUnwatched(this.#closing.signal)
         .catch((error: unknown) => this.#deps.log.debug(`checking ${this.#root.path}: ${sentenceOf(error)}`))
     })
+
     return () => {
       stopPulses?.()
       stopLosses()
@@ -174,6 +193,7 @@ export class Disk implements FolderDisk {
       },
       step: (signal) => this.#pausing(() => this.#runPass(signal)),
     }
+
     const pullWorker: Worker = {
       name: `writing to ${options.path}`,
       status: () => this.#paused ?? `${counted(this.#puller.missing.files, 'file')} still to be written`,
@@ -182,21 +202,25 @@ export class Disk implements FolderDisk {
       },
       step: (signal) => this.#pausing(() => this.#write(signal)),
     }
+
     const rehasher: Worker = {
       name: `rehashing ${options.path}`,
       status: () => this.#paused ?? 'compares files with their hashes from time to time',
       step: (signal) => this.#pausing(() => this.#rehashSlice(signal)),
     }
+
     const deselector: Worker = {
       name: `deselecting in ${options.path}`,
       status: () => this.#paused ?? `waiting for ${this.#deselection.status?.waitingFor ?? 'nothing'}`,
       step: (signal) => this.#pausing(() => this.#deselection.step(signal)),
     }
+
     const storer: Worker = {
       name: `storing ${options.path}`,
       status: () => this.#paused ?? 'records where the blocks of files are, and copies those that the store lacks',
       step: (signal) => this.#pausing(() => this.#repairStorage(signal)),
     }
+
     const all = options.mode === 'send' ? [scanWorker, rehasher, storer] : [scanWorker, pullWorker, rehasher, storer]
     return this.#exclusions.isDeselecting ? [...all, deselector] : all
   }
@@ -216,21 +240,24 @@ export class Disk implements FolderDisk {
     const { reports, localChanges, volumes } = this.#deps
     const missing = this.#puller.missing
     const altered = localChanges.missing
+    const isOnlyAltered = missing.files === 0 && altered.files > 0
     const why = this.#root.silence ?? this.#paused
-    const state = this.#scheduler.isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
+    const deselectedAsides = this.#mode === 'send' ? undefined : this.#asides.deselecting
+
     return {
-      state: why === undefined ? state : 'paused',
+      state: why === undefined ? this.#runningState(missing.files) : 'paused',
       why,
       failure: this.#failure,
       isWriting: this.#hasWrites,
       writeError: this.#writeError,
-      missing: missing.files === 0 && altered.files > 0 ? { ...altered, why: alteredReason } : missing,
+      missing: isOnlyAltered ? { ...altered, why: alteredReason } : missing,
       extraBytes: this.#asides.bytes,
       referencedBytes: this.#index.leanBytes,
       ...reports.shown,
       warnings: [
         ...this.#exclusions.warnings,
         ...this.#deps.leftovers.warnings,
+        ...this.#deps.pendingFollowers.warnings,
         ...this.#deps.stubs.warnings,
         ...reports.shown.warnings,
       ],
@@ -243,29 +270,40 @@ export class Disk implements FolderDisk {
       scannedAtMs: this.#scheduler.last?.atMs,
       rehashedAtMs: this.#rehash.doneAtMs,
       volumes: volumes.all,
-      deselecting: this.#deselection.status ?? (this.#mode === 'send' ? undefined : this.#asides.deselecting),
+      deselecting: this.#deselection.status ?? deselectedAsides,
     }
+  }
+
+  #runningState(missingFiles: number): DiskStatus['state'] {
+    if (!this.#scheduler.isScanned) return 'scanning'
+    return missingFiles > 0 ? 'writing' : 'watching'
   }
 
   async prepare(options: Abortable = {}): Promise<void> {
     await this.#exclusions.read(options)
     await this.#baseline.establish(options)
+
     // Scan changed ignore files first, so that other machines get the new rules before any other change.
-    if (this.#exclusions.needsScan && this.#mode !== 'receive')
-      await this.#scanner.checkPaths(new Set(ruleFileNames).difference(this.#exclusions.shortenedFiles), options)
+    if (this.#exclusions.needsScan && this.#mode !== 'receive') {
+      const ignoreFiles = new Set(ruleFileNames).difference(this.#exclusions.shortenedFiles)
+      await this.#scanner.checkPaths(ignoreFiles, options)
+    }
   }
 
   async scan({ rehash = false, ...options }: Abortable & { rehash?: boolean } = {}): Promise<void> {
     const signal = this.#untilClosed(options)
     if (rehash) await this.#rehash.all({ signal })
+
     this.#watchQueue.suspect(undefined)
     await this.#runPass(signal)
     await this.shareDeletions({ signal })
+
     // Wait for files that were written a moment ago, but only briefly: some never stop changing.
     for (let ms = 0; this.#scanner.pending > 0 && ms <= diskLimits.scanMs; ms += times.folderBusyMs) {
       await sleep(this.#deps.clock, times.folderBusyMs, signal)
       await this.#runPass(signal)
     }
+
     this.#puller.retryAll()
     this.#wakePuller()
   }
@@ -273,11 +311,14 @@ export class Disk implements FolderDisk {
   async shareDeletions(options: Abortable = {}): Promise<void> {
     const { deletions, clock } = this.#deps
     const signal = this.#untilClosed(options)
-    const { runs } = deletions
-    while (deletions.isSettling && deletions.runs === runs) {
-      await sleep(clock, Math.max(1, Math.ceil(deletions.settlesAtMs - clock.monotonicMs())), signal)
+
+    const { roundId } = deletions
+    while (deletions.isSettling && deletions.roundId === roundId) {
+      const remainingMs = Math.ceil(deletions.settlesAtMs - clock.monotonicMs())
+      await sleep(clock, Math.max(1, remainingMs), signal)
       await this.#runPass(signal)
     }
+
     deletions.confirm()
   }
 
@@ -285,9 +326,11 @@ export class Disk implements FolderDisk {
     const { held } = this.#deps
     const signal = this.#untilClosed(options)
     await this.scan({ signal })
+
     const accepted = pathsWithin(held.paths, paths)
     await this.#passes.run(() => held.accept(accepted))
     await this.scan({ signal })
+
     return accepted.length
   }
 
@@ -295,8 +338,10 @@ export class Disk implements FolderDisk {
     const { localChanges, clock } = this.#deps
     const signal = this.#untilClosed(options)
     await this.scan({ signal })
+
     const reverted = await this.#passes.run(() => localChanges.revert(revertedName(this.#deps), paths))
     this.#wakePuller()
+
     while (this.#puller.isBusy && this.#paused === undefined) await sleep(clock, times.folderDiskPollMs, signal)
     return reverted
   }
@@ -305,7 +350,9 @@ export class Disk implements FolderDisk {
     const { state, clock } = this.#deps
     const signal = this.#untilClosed(options)
     const isBusy = (): boolean => !this.#scheduler.isScanned || (state.done ?? '') !== state.root || this.#puller.isBusy
-    while (isBusy() && (this.#paused ?? this.#failure) === undefined) await sleep(clock, times.folderDiskPollMs, signal)
+    const isStuck = (): boolean => this.#paused !== undefined || this.#failure !== undefined
+
+    while (isBusy() && !isStuck()) await sleep(clock, times.folderDiskPollMs, signal)
   }
 
   async hasRoot(): Promise<boolean> {
@@ -329,10 +376,12 @@ export class Disk implements FolderDisk {
     this.#unsubscribe()
     this.#watchQueue.stop()
     this.#cancelCheck?.()
+
     this.#closing.abort(new DOMException('the folder is being closed', 'AbortError'))
     await this.#passes.run(async () => this.#watchQueue.stop())
     await this.#puller[Symbol.asyncDispose]()
     await this.#rehash.close().catch(logged(this.#deps.log, 'store the progress of file checks'))
+
     if (this.#scheduler.isScanned)
       await this.#deps.damage.close().catch(logged(this.#deps.log, 'record that a folder was closed cleanly'))
   }
@@ -345,14 +394,16 @@ export class Disk implements FolderDisk {
   }
 
   #untilClosed({ signal }: Abortable): AbortSignal {
-    return AbortSignal.any([this.#closing.signal, ...(signal ? [signal] : [])])
+    const signals = [this.#closing.signal]
+    if (signal) signals.push(signal)
+    return AbortSignal.any(signals)
   }
 
-  /** Wakes the scanner. While several files are being pulled it waits first, to check those writes' events together. */
+  /** Wakes the scanner after the debounce. */
   #scheduleCheck(): void {
     this.#activity?.note()
-    const afterMs = this.#puller.underWay <= 1 ? 0 : diskLimits.eventDelayMs
-    this.#cancelCheck ??= this.#deps.clock.timer(afterMs, () => {
+
+    this.#cancelCheck ??= this.#deps.clock.timer(wakeDelayMs(this.#puller.underWay), () => {
       this.#cancelCheck = undefined
       this.#wakeScanner()
     })
@@ -376,8 +427,10 @@ export class Disk implements FolderDisk {
     const { volumes, damage, rollbackDetector, turns } = this.#deps
     const top = await this.#root.require()
     const { fingerprint } = top
+
     if (!this.#isRecovered) await turns.run(() => this.#puller.directoryMoves.finish())
     if (!this.#isRecovered) await turns.run(() => rollbackDetector.beforeWriting(top).then(() => damage.suspect(top)))
+
     await volumes.at('', top)
     if (fingerprint !== this.#fingerprint && this.#fingerprint !== undefined) {
       // The root is now a different directory, but the watcher is still attached to the previous one.
@@ -385,19 +438,24 @@ export class Disk implements FolderDisk {
       this.#scheduler.requestScan()
     }
     this.#fingerprint = fingerprint
+
     if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
     this.#isRecovered = true
+
     await this.prepare({ signal })
     this.#paused = undefined
+
     const delayMs = await this.#scheduler.pass(signal)
     if (this.#deps.stubs.isUnsaved) await this.#deps.stubs.save()
     if (this.#mode === 'send') await this.#exclusions.settled()
+
     return whileActive(delayMs, { unless: !this.#scheduler.mayPause })
   }
 
   async #write(signal: AbortSignal): Promise<StepResult> {
     // The delay can be long, because the scanner wakes this worker once it may write.
     if (!this.#scheduler.mayWrite) return { next: 'later', delayMs: folderLimits.retryMostMs }
+
     this.#isWriting = true
     this.#writeError = undefined
     const delayMs = await this.#puller
@@ -410,19 +468,23 @@ export class Disk implements FolderDisk {
       .finally(() => {
         this.#isWriting = false
       })
+
     if (await this.#puller.tidy({ signal })) return { next: 'now' }
+
     const { tidyInMs } = this.#asides
-    return whileActive(Math.min(delayMs ?? folderLimits.retryMostMs, tidyInMs), {
-      unless: delayMs !== undefined || Number.isFinite(tidyInMs) || this.#asides.bytes > 0,
-    })
+    const nextMs = Math.min(delayMs ?? folderLimits.retryMostMs, tidyInMs)
+    const hasWorkLeft = delayMs !== undefined || Number.isFinite(tidyInMs) || this.#asides.bytes > 0
+    return whileActive(nextMs, { unless: hasWorkLeft })
   }
 
   async #rehashSlice(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const beganMs = clock.monotonicMs()
+
     // A user's saves keep this worker active, but must not cause more rehashing than an idle peer does.
     const isDone = this.#scheduler.reliesOnWatcher && this.#rehash.isDoneForBatch
     if (this.#scheduler.isScanned && !isDone) await this.#rehash.slice({ signal })
+
     return whileActive(rehashPauseMs(clock.monotonicMs() - beganMs), { unless: this.#rehash.isOverdue })
   }
 
@@ -439,20 +501,25 @@ export class Disk implements FolderDisk {
       return await work()
     } catch (error) {
       this.#activity?.note()
+
       // Request a full scan, since the failed step may have taken paths from the watch queue without scanning them.
       this.#scheduler.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED') throw error
+
       if (this.#paused === undefined) this.#deps.log.warn(sentenceOf(error))
       this.#paused = sentenceOf(error)
       // Stop the watcher, since another disk may be at this path when the folder resumes.
       this.#watchQueue.stop()
+
       // The error only says that the root is unavailable, and the pause is already logged.
-      if (!(await this.#root.require().catch(() => undefined))) {
+      const rootStat = await this.#root.require().catch(() => undefined)
+      if (!rootStat) {
         this.#isRecovered = false
         this.#scheduler.restart()
         this.#deps.volumes.forget('')
         await this.#deps.turns.run(() => this.#deps.deletions.takeBack())
       }
+
       return { next: 'later', delayMs: diskLimits.scanMs }
     }
   }

@@ -1,5 +1,5 @@
 // Limits and intervals for scanning a folder's directory and writing files to it. The limits of the folder format are
-// in src/folders/map/limits.ts.
+// in src/folders/map/limits.ts, and the delay after a file event is `debounce` in scan/watch-queue.ts.
 
 import { MiB } from '../../base/quantities.ts'
 
@@ -153,13 +153,16 @@ export const diskLimits = {
    */
   watchAgainMs: 600_000,
   /**
-   * A file is added to the folder once it has been unchanged for this long, which exceeds a tick of most disks' clocks.
+   * The margin around a tick of the disk's clock within which a write may leave a file's time unchanged (`isRacy`). A
+   * disk whose tick is shorter needs no margin, since the scanner's debounce outlasts the tick.
    */
-  quietMs: 50,
+  racyMarginMs: 50,
+  /** How long a directory that was prepared for incoming files is used without being inspected again. */
+  parentReadyMs: 50,
+  /** The pause before an ignore file is read again, in case a program is in the middle of saving it. */
+  ignoreRereadMs: 50,
   /** While downloads are running, finished files wait this long, so that they are moved into place as a batch. */
   gatherMs: 20,
-  /** While several files are incoming, the watcher's events are handled after this delay. */
-  eventDelayMs: 1_000,
   /**
    * A file that grows again within this time counts as being written, until it has not grown for as long. People do not
    * save that fast.

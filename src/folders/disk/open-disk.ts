@@ -16,7 +16,7 @@ import { Root, silentText } from './fs/root.ts'
 import { finishCopy } from './fs/tree-copy.ts'
 import { userFiles } from './fs/user-files.ts'
 import { type Relocation, relocationOf, saveIndex, setRelocation } from './index/closed-index.ts'
-import { closedIndex, FileIndex } from './index/file-index.ts'
+import { closedIndex, FileIndex, type IndexEntry } from './index/file-index.ts'
 import { diskLimits } from './limits.ts'
 import type { DiskDeps } from './parts.ts'
 
@@ -24,11 +24,13 @@ import type { DiskDeps } from './parts.ts'
 export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
   if (options.isTriedAgain && !(await answers(deps, options.path)))
     throw new FoldersError('FOLDER_PAUSED', silentText(options.path), { retryable: true })
+
   await finishRelocation(deps, options)
   // Create the directory only the first time. Later, a missing directory must not appear as an empty one.
   if (!new FileIndex(deps.table, options.id).opening) await makeFolders(options.path)
   const asides = join(deps.home, 'replaced', options.id)
   await makeFolders(asides)
+
   const path = await realPath(options.path).catch(() => resolve(options.path))
   const parts = { files: userFiles(deps), asides, home: await realPath(deps.home) }
   return await Disk.open({ ...deps, ...parts }, { ...options, path })
@@ -41,20 +43,26 @@ export async function requireDirectory(
 ): Promise<void> {
   const index = new FileIndex(deps.table, writer)
   if (path === undefined || !index.opening || relocationOf(deps.table, writer)) return
+
   if (!(await answers(deps, path))) throw new FoldersError('FOLDER_PAUSED', silentText(path), { retryable: true })
-  await new Root({ files: userFiles(deps), index }, await realPath(path).catch(() => resolve(path))).require()
+
+  const rootPath = await realPath(path).catch(() => resolve(path))
+  await new Root({ files: userFiles(deps), index }, rootPath).require()
 }
 
 /** True if the disk responds in time. It counts timer ticks, so that a busy process is not mistaken for a hung disk. */
 async function answers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Promise<boolean> {
   await readMounts()
   if (silentMs(path) >= diskLimits.openMs) return false
+
   const answered = describe(path).then(
     () => true,
     () => true,
   )
-  for (let ms = 0; ms < diskLimits.openMs; ms += times.folderBusyMs)
-    if (await withDeadline(clock, times.folderBusyMs, 'looking', () => answered).catch(() => false)) return true
+  for (let ms = 0; ms < diskLimits.openMs; ms += times.folderBusyMs) {
+    const hasAnswered = await withDeadline(clock, times.folderBusyMs, 'looking', () => answered).catch(() => false)
+    if (hasAnswered) return true
+  }
   return false
 }
 
@@ -66,14 +74,18 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
   const { table } = deps
   const relocation = relocationOf(table, id)
   if (!relocation || !shared) return
+
   const index = new FileIndex(table, id)
   const isAt = (step: Relocation['step']): boolean => relocationOf(table, id)?.step === step
   const goTo = (step: Relocation['step']): Promise<void> => table.write([setRelocation(id, { ...relocation, step })])
+
   if (isAt('save')) await saveIndex({ table, index }, id, shared.folderId).then(() => goTo('clear'))
   if (isAt('clear')) await index.clear().then(() => goTo('move'))
+
   // If the folder is opened at a path other than the target, the move has failed, so delete its record.
   if (relocation.to !== path) return await table.write([setRelocation(id, undefined)])
   if (!isAt('move')) return
+
   const { from, to, way } = relocation
   if (way === 'copy') await finishCopy(from, to)
   if (way === 'rename' && (await describe(from))) {
@@ -81,6 +93,7 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
     await rename(from, to)
     await syncPath(dirname(to))
   }
+
   await moveLocations(deps, closedIndex(table, shared.folderId), relocation)
   await goTo('compare')
 }
@@ -91,11 +104,10 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
  */
 async function moveLocations({ store, log }: DiskDeps, index: FileIndex, { from, to }: Relocation): Promise<void> {
   const located = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))
-  for (const some of chunksOf(located, folderLimits.editsAtOnce))
-    await Promise.all(
-      some.map(async ({ path, stat }) => {
-        const now = await describe(join(to, path)).catch(logged(log, 'examine a moved file'))
-        if (now?.size === stat.sizeBytes) await store.references.move(join(from, path), join(to, path))
-      }),
-    )
+  const moveLocation = async ({ path, stat }: IndexEntry): Promise<void> => {
+    const diskStat = await describe(join(to, path)).catch(logged(log, 'examine a moved file'))
+    if (diskStat?.size === stat.sizeBytes) await store.references.move(join(from, path), join(to, path))
+  }
+
+  for (const group of chunksOf(located, folderLimits.editsAtOnce)) await Promise.all(group.map(moveLocation))
 }

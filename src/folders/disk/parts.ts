@@ -20,6 +20,7 @@ import type { FileIndex } from './index/file-index.ts'
 import { Destinations } from './moves/remote/destinations.ts'
 import { DiskFollowers } from './moves/remote/followers.ts'
 import { Leftovers } from './moves/remote/leftovers.ts'
+import { PendingFollowers } from './moves/remote/pending-followers.ts'
 import { SelectionMoves } from './moves/selection-moves.ts'
 import { Reports } from './reports.ts'
 import { Deletions } from './scan/deletions.ts'
@@ -74,6 +75,7 @@ export interface DiskParts extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared
   deletions: Deletions
   destinations: Destinations
   followers: DiskFollowers
+  pendingFollowers: PendingFollowers
   leftovers: Leftovers
   stubs: Stubs
 }
@@ -84,6 +86,7 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
   const volumes = new Volumes({ ...deps, root, mode })
   const spellings = new Spellings({ index, volumes })
   const twins = new Twins({ ...deps, index, spellings })
+
   const base = { ...deps, mode, writer: id, index, root, state: twins.view(), turns: new Turns() }
   const places = new AsidePlaces(base)
   const expectDeletions = (): (() => boolean) => deletions.expectMore()
@@ -107,12 +110,14 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
     reports: new Reports(index),
     held: new HeldFiles(base),
   }
+
   const inspector = new Inspector(parts)
-  const deletions = new Deletions({ ...parts, inspector })
+  const deletions = new Deletions({ index, inspector, root, state: parts.state, clock: deps.clock })
   const selectionMoves = new SelectionMoves({ ...parts, inspector }, options.keeper)
   const { files, home, state, turns, exclusions } = parts
   const destinations = new Destinations({ index, spellings, state })
   const followers = new DiskFollowers({ files, index, root, home, inspector, exclusions })
+
   return {
     ...parts,
     shared,
@@ -120,6 +125,7 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
     selectionMoves,
     destinations,
     followers,
+    pendingFollowers: new PendingFollowers({ files, index, root, inspector, followers }),
     leftovers: new Leftovers({ files, index, root, inspector, exclusions, destinations, followers, state, turns }),
     deletions,
     stubs: new Stubs(parts),

@@ -82,6 +82,7 @@ export class Storage {
       put: async (block, options) => {
         const isContent = block.cid.code === codecs.raw && block.bytes.byteLength > 0
         if (isContent && this.isLean) return
+
         const needsRoom = isContent && (!store.has(block.cid) || store.isReference?.(block.cid))
         using _room = needsRoom ? await this.#room?.claim(block.bytes.byteLength) : undefined
         await writer.put(block, options)
@@ -105,9 +106,11 @@ export class Storage {
     const { store } = this.#deps
     return await this.#room?.claim(sizeBytes, async () => {
       if (cid.code === codecs.raw) return store.has(cid) ? 0 : sizeBytes
+
       let bytes = 0
-      for await (const leaf of leavesOf(reader, cid, { ...options, skipRaw: true }))
-        bytes += store.has(leaf.cid) ? 0 : leaf.length
+      for await (const leaf of leavesOf(reader, cid, { ...options, skipRaw: true })) {
+        if (!store.has(leaf.cid)) bytes += leaf.length
+      }
       return bytes
     })
   }
@@ -130,12 +133,14 @@ export class Storage {
   async record(all: readonly Stored[]): Promise<void> {
     const { references } = this.#deps.store
     await references.forget(all.map(({ place }) => place))
+
     const found: ReferencedFile[] = []
     for (const stored of all.filter((each) => this.#isWorthLocating(each))) {
       const blocks = await this.#leavesOf(stored)
       if (blocks) found.push({ path: stored.place, blocks })
       else this.#needsRepair = true
     }
+
     await references.add(found)
   }
 
@@ -156,20 +161,27 @@ export class Storage {
   async repair({ signal }: Abortable): Promise<void> {
     const { index, root, clock } = this.#deps
     this.#needsRepair = false
+
     try {
-      const copies = this.mayLackCopies && !this.isLean
+      const isLeavingLean = this.mayLackCopies && !this.isLean
       const breaks = new Breaks(clock)
+
       let batch: Stored[] = []
       for await (const stored of this.#all()) {
         await breaks.due({ signal })
-        if (!stored.cid || (!copies && this.#isRecorded(stored))) continue
-        if (batch.push(stored) < folderLimits.editsAtOnce) continue
-        await this.#repairSome(batch, { signal })
-        batch = []
+        if (!stored.cid) continue
+        if (!isLeavingLean && this.#isRecorded(stored)) continue
+
+        batch.push(stored)
+        if (batch.length >= folderLimits.editsAtOnce) {
+          await this.#repairSome(batch, { signal })
+          batch = []
+        }
       }
       await this.#repairSome(batch, { signal })
+
       await root.require()
-      if (copies) await index.setLean(false)
+      if (isLeavingLean) await index.setLean(false)
     } catch (error) {
       this.#needsRepair = true
       throw error
@@ -192,16 +204,24 @@ export class Storage {
     await using writer = store.writer(lease)
     await using lanes = new Lanes(diskLimits.repairsAtOnce, { signal })
     const run = new AddRun(this.writerFor(writer), { profile: defaultProfile, signal: lanes.signal })
+
+    const hasCopy = ({ cid }: { cid: CID }): boolean => store.has(cid) && !store.isReference?.(cid)
     for (const stored of all) {
       const leaves = await this.#leavesOf(stored)
-      if (leaves && (this.isLean || leaves.every(({ cid }) => store.has(cid) && !store.isReference?.(cid)))) continue
-      await lanes.start(async () => void (await files.add(run, stored.place).catch(unlessUnreadable)))
+      const isComplete = leaves && (this.isLean || leaves.every(hasCopy))
+      if (isComplete) continue
+
+      await lanes.start(async () => {
+        await files.add(run, stored.place).catch(unlessUnreadable)
+      })
     }
     await lanes.idle()
     await writer.flush({ signal })
+
     const found: ReferencedFile[] = []
     for (const stored of all.filter((each) => this.#isWorthLocating(each)))
       found.push({ path: stored.place, blocks: (await this.#leavesOf(stored)) ?? [] })
+
     // Unlike `record`, forget nothing: a file may have been replaced meanwhile, and its new locations must stay.
     await store.references.add(found)
   }
@@ -211,7 +231,8 @@ export class Storage {
    * much as a copy of such a file.
    */
   #isWorthLocating({ cid, sizeBytes }: Stored): boolean {
-    return cid !== undefined && sizeBytes > (this.isLean ? 0 : limits.inlineBytesMax)
+    const thresholdBytes = this.isLean ? 0 : limits.inlineBytesMax
+    return cid !== undefined && sizeBytes > thresholdBytes
   }
 
   #isRecorded(stored: Stored): boolean {

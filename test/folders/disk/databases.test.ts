@@ -72,7 +72,7 @@ for (const [pragmas, afterCommit] of [
   test(`the lock shows a transaction with ${pragmas}`, { skip: process.platform !== 'linux' }, async (context) => {
     const { databases, at } = await parentOf(context)
     const isLocked = async () =>
-      (await databases.inTransaction([{ path: 'db', now: await files.stat(at('db')) }])).has('db')
+      (await databases.inTransaction([{ path: 'db', diskStat: await files.stat(at('db')) }])).has('db')
     using database = new DatabaseSync(at('db'), { defensive: false })
     database.exec(`pragma synchronous=off; pragma ${pragmas}; pragma cache_size=1; create table t(a)`)
     if (existsSync(at('db-journal'))) utimesSync(at('db-journal'), 1, 1)
@@ -88,7 +88,7 @@ for (const mode of ['wal', 'delete', 'truncate', 'persist'])
     using database = new DatabaseSync(at('db'))
     database.exec(`pragma synchronous=off; pragma locking_mode=exclusive; pragma journal_mode=${mode}`)
     database.exec('create table t(a); insert into t values (1)')
-    assert.equal((await databases.inTransaction([{ path: 'db', now: await files.stat(at('db')) }])).size, 0)
+    assert.equal((await databases.inTransaction([{ path: 'db', diskStat: await files.stat(at('db')) }])).size, 0)
   })
 
 test('journals are recognized by content, and an open transaction by its journal', async (context) => {

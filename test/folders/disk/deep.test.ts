@@ -62,7 +62,7 @@ test('a link above a deep path is not followed', async (context) => {
     databases: { journalsOf: async () => new Map() },
     readOnly: { shown: (_, stat) => stat },
   })
-  const isSeen = async () => (await inspector.at([path]))[0].now !== undefined
+  const isSeen = async () => (await inspector.at([path]))[0].diskStat !== undefined
   const linkTo = (tree) => {
     rmSync(join(top, 'folder/d'), { force: true })
     symlinkSync(join(top, tree), join(top, 'folder/d'))
@@ -90,7 +90,7 @@ test('a link that appears in a chain of new directories is not followed', async 
   const parents = new Parents({
     leftovers: { making: new Set() },
     files: { stat: async (path) => stat(path), makeFolder: async (path) => !stat(path) && Boolean(made.add(path)) },
-    inspector: { at: async ([path]) => [{ path, now: stat(path), volume: {} }] },
+    inspector: { at: async ([path]) => [{ path, diskStat: stat(path), volume: {} }] },
     index: { get: () => undefined, write: async () => {} },
     root: { at: (path) => path },
     clock: new VirtualClock(),

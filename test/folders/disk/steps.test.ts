@@ -70,12 +70,12 @@ test('a missing path equals only a missing path', () => {
 })
 
 test('a fresh file is read again if the disk has coarse times, or it is a database with a log', () => {
-  const { quietMs } = diskLimits
+  const { racyMarginMs } = diskLimits
   const isRacyAt = (ageMs, timeStepMs, stat = {}) => isRacy(statWith(stat), { timeStepMs }, timeMs + ageMs)
 
-  assert.ok(isRacyAt(2 * quietMs - 1, quietMs))
-  assert.ok(!isRacyAt(2 * quietMs, quietMs))
-  assert.ok(!isRacyAt(0, quietMs, { kind: 'folder' }))
+  assert.ok(isRacyAt(2 * racyMarginMs - 1, racyMarginMs))
+  assert.ok(!isRacyAt(2 * racyMarginMs, racyMarginMs))
+  assert.ok(!isRacyAt(0, racyMarginMs, { kind: 'folder' }))
   assert.ok(!isRacyAt(0, 1))
   assert.ok(isRacyAt(0, 1, { journal: 'log' }))
 })

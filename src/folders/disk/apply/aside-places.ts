@@ -24,6 +24,13 @@ export interface AsidePlacesDeps {
   asides: string
 }
 
+/** A set-aside file as found on disk. */
+export interface FoundAside {
+  /** Its absolute path. */
+  place: string
+  diskStat: FileStat
+}
+
 export class AsidePlaces {
   readonly #deps: AsidePlacesDeps
 
@@ -47,6 +54,7 @@ export class AsidePlaces {
   async moveFrom(from: string, { path, file }: Aside): Promise<string | undefined> {
     const { files, asides } = this.#deps
     if (await files.rename(from, `${asides}/${file}`)) return `${asides}/${file}`
+
     const place = `${await this.#makeHidden(path)}/${file}`
     return (await files.rename(from, place)) ? place : undefined
   }
@@ -60,14 +68,19 @@ export class AsidePlaces {
   async save(path: string, name: string): Promise<string> {
     const { files, root, asides } = this.#deps
     const moveTo = async (top: string): Promise<boolean> => {
-      const names = [name, ...path.split('/')]
-      const folders = names.slice(1).map((_, at) => [top, ...names.slice(0, at + 1)].join('/'))
+      // The directories from `top/name` down to the file's parent.
+      const names = [name, ...path.split('/')].slice(0, -1)
+      const folders = names.map((_, at) => [top, ...names.slice(0, at + 1)].join('/'))
       for (const folder of folders) await files.makeFolder(folder)
+
       if (await files.rename(root.at(path), `${top}/${name}/${path}`)) return true
+
       for (const folder of folders.reverse()) await files.removeFolder(folder)
       return false
     }
+
     if (await moveTo(asides)) return `${asides}/${name}`
+
     const hidden = await this.#makeHidden(path)
     if (await moveTo(hidden)) return `${hidden}/${name}`
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
@@ -81,40 +94,45 @@ export class AsidePlaces {
     const { files, root } = this.#deps
     const place = `${this.#hiddenIn(this.#topOf(path))}-${file}`
     if (!(await files.rename(root.at(path), place))) return undefined
+
     // No private directory protects the file here, so restrict its mode. Skip hard links, whose names share one mode.
-    const now = await files.stat(place)
-    if (parentOf(path) !== this.#topOf(path) && now?.kind === 'file' && !now.unsent?.includes('hard links'))
-      // Not every disk supports modes.
-      await files.setAttributes(place, { mode: now.mode & 0o700 }).catch(() => {})
+    const diskStat = await files.stat(place)
+    const hasLeftDirectory = parentOf(path) !== this.#topOf(path)
+    if (hasLeftDirectory && diskStat?.kind === 'file' && !diskStat.unsent?.includes('hard links'))
+      await files.setAttributes(place, { mode: diskStat.mode & 0o700 }).catch(ignoreUnsupportedMode)
+
     return place
   }
 
   async #makeHidden(path: string): Promise<string> {
     const { files } = this.#deps
     const folder = this.#hiddenIn(this.#topOf(path))
-    // Make the directory accessible only to its owner, since the file may come from one that others cannot read. Ignore
-    // errors, as not every disk supports modes.
-    if (await files.makeFolder(folder)) await files.setAttributes(folder, { mode: 0o700 }).catch(() => {})
+    // Make the directory accessible only to its owner, since the file may come from one that others cannot read.
+    const isNew = await files.makeFolder(folder)
+    if (isNew) await files.setAttributes(folder, { mode: 0o700 }).catch(ignoreUnsupportedMode)
     return folder
   }
 
   /** Undefined if the file does not exist. Throws FOLDER_PAUSED if the folder's disk is unavailable. */
-  async find({ path, file }: Aside): Promise<{ place: string; now: FileStat } | undefined> {
+  async find({ path, file }: Aside): Promise<FoundAside | undefined> {
     const { files, root, asides } = this.#deps
     const atHome = await files.stat(`${asides}/${file}`)
-    if (atHome) return { place: `${asides}/${file}`, now: atHome }
+    if (atHome) return { place: `${asides}/${file}`, diskStat: atHome }
+
     await root.require()
-    for (let folder = path; folder !== ''; ) {
+    let folder = path
+    while (folder !== '') {
       folder = parentOf(folder)
       for (const separator of ['/', '-']) {
         const place = this.#hiddenIn(folder) + separator + file
         // A directory in this path may have been replaced by a file.
-        const now = await files
+        const diskStat = await files
           .stat(place)
           .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
-        if (now) return { place, now }
+        if (diskStat) return { place, diskStat }
       }
     }
+
     return undefined
   }
 
@@ -141,3 +159,6 @@ export class AsidePlaces {
     return folder
   }
 }
+
+/** Not every disk supports modes. */
+function ignoreUnsupportedMode(): void {}

@@ -18,11 +18,15 @@ import type { Deselecting, DiskOptions, Wanted } from '../../types.ts'
 import { hasSameBytes, isUntouched, itemOf } from '../decide.ts'
 import { pathIn } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
-import { type Aside, type IndexChange, nameOf, parentOf } from '../index/file-index.ts'
+import { type Aside, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
 import { contentOf } from '../scan/read-items.ts'
 import { storedAside, storedNothing } from '../storage.ts'
+import type { FoundAside } from './aside-places.ts'
+
+/** The coarsest step of a disk's modification times, that of FAT. */
+const coarsestTimeStepMs = 2_000
 
 export class Asides {
   readonly #deps: DiskParts
@@ -45,6 +49,7 @@ export class Asides {
     this.#deps = deps
     this.#mode = mode
     this.#passed = passed
+
     for (const aside of deps.index.asides()) this.#add(aside)
     deps.index.onWrite((change) => {
       if ('aside' in change) this.#add(change.aside)
@@ -74,39 +79,56 @@ export class Asides {
   async recover(): Promise<void> {
     const { files, index, root, places, storage } = this.#deps
     this.#doubted = new Set(this.#kept.keys())
+
     for (const aside of index.asides()) {
-      const { path, tag, cid, stat, mtimeMs = 0 } = aside
       const found = await places.find(aside)
       const isStaged = found !== undefined && (await this.#isStaged(aside, found))
       if (isStaged) await places.remove(found.place)
-      const isThere = found !== undefined && !isStaged
-      if (isThere) storage.check(storedAside(aside, found.place))
-      const entry = index.get(path)
-      if (isThere && entry?.tag !== tag) continue
+
+      const isSetAside = found !== undefined && !isStaged
+      if (isSetAside) storage.check(storedAside(aside, found.place))
+
+      const entry = index.get(aside.path)
+      const hasIndexMovedOn = entry?.tag !== aside.tag
+      if (isSetAside && hasIndexMovedOn) continue
+
       // A path that cannot be examined is dropped from the index, so it cannot count as deleted.
-      const now = await files.stat(root.at(path)).catch(() => undefined)
-      const changes: IndexChange[] = !isThere ? [{ dropped: aside.file }] : now ? [] : [{ forget: path }]
-      // The index may also have recorded a replacement that the disk lost in the crash, so the old file is back at its
-      // path. Index it and queue the change again, or a scan would take it for a user's edit.
-      if (cid && entry?.tag !== tag && now?.kind === 'file' && isUntouched(stat, now)) {
-        const item = { type: 'file', cid, sizeBytes: now.sizeBytes, dagBytes: 0, mode: now.mode, mtimeMs } as const
-        const wanted = index.wanted(path) ?? { path, item: entry?.item, tag: entry?.tag }
-        changes.push({ entry: { path, tag, item, stat: now, isMount: false } }, { wanted })
-      }
+      const diskStat = await files.stat(root.at(aside.path)).catch(() => undefined)
+      const changes: IndexChange[] = []
+      if (!isSetAside) changes.push({ dropped: aside.file })
+      else if (!diskStat) changes.push({ forget: aside.path })
+      if (hasIndexMovedOn) changes.push(...this.#redoLostReplacement(aside, entry, diskStat))
+
       if (changes.length > 0) await index.write(changes)
     }
+  }
+
+  /**
+   * The index may have recorded a replacement that the disk lost in a crash, so that the old file is back at its path.
+   * If so, returns the changes that index it and queue the replacement again, or a scan would take it for a user's edit.
+   */
+  #redoLostReplacement(aside: Aside, entry: IndexEntry | undefined, diskStat: FileStat | undefined): IndexChange[] {
+    const { path, tag, cid, stat, mtimeMs = 0 } = aside
+    if (!cid || diskStat?.kind !== 'file' || !isUntouched(stat, diskStat)) return []
+
+    const { sizeBytes, mode } = diskStat
+    const item = { type: 'file', cid, sizeBytes, dagBytes: 0, mode, mtimeMs } as const
+    const wanted = this.#deps.index.wanted(path) ?? { path, item: entry?.item, tag: entry?.tag }
+    return [{ entry: { path, tag, item, stat: diskStat, isMount: false } }, { wanted }]
   }
 
   /**
    * True if the file in the set-aside location is really the incoming version, whole or damaged. That happens if a
    * crash came before it was swapped with the old file.
    */
-  async #isStaged({ path, stat }: Aside, { place, now }: { place: string; now: FileStat }): Promise<boolean> {
+  async #isStaged({ path, stat }: Aside, { place, diskStat }: FoundAside): Promise<boolean> {
     const { index, damage } = this.#deps
     const { item } = index.wanted(path) ?? index.get(path) ?? {}
-    if (hasSameBytes(stat, now) || item?.type !== now.kind) return false
+    if (hasSameBytes(stat, diskStat) || item?.type !== diskStat.kind) return false
     if (item.type !== 'file') return item.type === 'link'
-    const isAlike = Math.abs(now.mtimeMs - item.mtimeMs) < 2_000 && now.sizeBytes <= item.sizeBytes
+
+    const isAlike =
+      Math.abs(diskStat.mtimeMs - item.mtimeMs) < coarsestTimeStepMs && diskStat.sizeBytes <= item.sizeBytes
     return isAlike && (await damage.isRemnant(place, item.cid, true).catch(() => false))
   }
 
@@ -124,12 +146,18 @@ export class Asides {
     const file = this.sourceOf(wanted)
     const aside = file && !this.#claimed.has(file) ? index.aside(file) : undefined
     if (!aside) return false
+
     this.#unlist(aside.file)
     this.#claimed.add(aside.file)
+
     try {
       const found = await places.find(aside)
-      if (!found || !hasSameBytes(aside.stat, found.now) || (await this.#isUnrecorded(aside))) return false
-      if (this.#doubted.has(aside.file) && !(await this.#isIntact(aside, found.place, {}))) return false
+      if (!found || !hasSameBytes(aside.stat, found.diskStat)) return false
+      if (await this.#isUnrecorded(aside)) return false
+
+      const isDamaged = this.#doubted.has(aside.file) && !(await this.#isIntact(aside, found.place, {}))
+      if (isDamaged) return false
+
       return await place(found.place, aside.file)
     } finally {
       this.#claimed.delete(aside.file)
@@ -143,32 +171,44 @@ export class Asides {
   async tidy({ signal, needsSpace = false }: Abortable & { needsSpace?: boolean } = {}): Promise<boolean> {
     const { index, places, files, clock, turns, storage } = this.#deps
     if (!needsSpace && clock.monotonicMs() < this.#tidyAtMs) return false
+
     const beganMs = clock.monotonicMs()
-    const count = this.#kept.size
+    const countBefore = this.#kept.size
     this.#tidyAtMs = Number.POSITIVE_INFINITY
     using _ = { [Symbol.dispose]: () => this.#scheduleTidy(beganMs) }
+
     const due = this.#kept
       .entries()
       .filter(([, { dueAtMs }]) => needsSpace || clock.nowMs() >= dueAtMs)
       .map(([file]) => index.aside(file))
       .filter((aside) => aside !== undefined)
+
     for (const group of chunksOf(due, folderLimits.editsAtOnce)) {
       // Take the lock: the placer records a file before it moves it, and in between the file would seem to be gone.
-      const found = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
-      const open = await files.inUse(found.flatMap((each) => each?.place ?? []))
-      const [changes, removed]: [IndexChange[], string[]] = [[], []]
+      const locations = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
+      const inUse = await files.inUse(locations.flatMap((found) => found?.place ?? []))
+
+      const changes: IndexChange[] = []
+      const removed: string[] = []
       for (const [at, aside] of group.entries()) {
         signal?.throwIfAborted()
-        const there = found[at]
-        if (this.#claimed.has(aside.file) || (there && open.has(there.place))) continue
-        if (there && !(await this.#discard(aside, there, { signal, needsSpace }))) continue
+        if (this.#claimed.has(aside.file)) continue
+
+        const found = locations[at]
+        if (found) {
+          if (inUse.has(found.place)) continue
+          const isDeleted = await this.#discard(aside, found, { signal, needsSpace })
+          if (!isDeleted) continue
+          removed.push(found.place)
+        }
         changes.push({ dropped: aside.file })
-        if (there) removed.push(there.place)
       }
+
       await storage.record(removed.map(storedNothing))
       if (changes.length > 0) await index.write(changes)
     }
-    return this.#kept.size < count
+
+    return this.#kept.size < countBefore
   }
 
   /**
@@ -187,26 +227,32 @@ export class Asides {
   /** Deletes a set-aside file. False if it must be kept. */
   async #discard(
     aside: Aside,
-    { place, now }: { place: string; now: FileStat },
+    { place, diskStat }: FoundAside,
     { signal, needsSpace }: Abortable & { needsSpace: boolean },
   ): Promise<boolean> {
     const { places, index, state, store, storage, turns } = this.#deps
-    const isOld = aside.atMs <= this.#passed.expiredBeforeMs(diskLimits.replacedMs)
-    const isUnneeded = isOld || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
+
+    const isExpired = aside.atMs <= this.#passed.expiredBeforeMs(diskLimits.replacedMs)
+    const isUnneeded = isExpired || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
     const mayDelete = (isUnneeded && !storage.mayLackCopies) || (await state.isSafe(aside.root))
-    if ((!mayDelete && hasSameBytes(aside.stat, now)) || (await this.#isUnrecorded(aside))) return false
+
+    // A file that must stay is examined only if its stat suggests a late write.
+    if (!mayDelete && hasSameBytes(aside.stat, diskStat)) return false
+    if (await this.#isUnrecorded(aside)) return false
+
     this.#unlist(aside.file)
     try {
-      if (await this.#hasLateWrite(aside, place, now, { signal })) {
+      if (await this.#hasLateWrite(aside, place, diskStat, { signal })) {
         this.#deselected.delete(aside.file)
         if (this.#mode !== 'both') return false
-        await this.#shareLateWrite(aside, place, now, { signal })
+        await this.#shareLateWrite(aside, place, diskStat, { signal })
       } else if (!mayDelete) {
         // The content is unchanged and only the stat differs, as after the home directory was moved or restored from a
         // backup. Record the new stat and keep the file.
-        await index.write([{ aside: { ...aside, stat: { ...now, journal: aside.stat.journal } } }])
+        await index.write([{ aside: { ...aside, stat: { ...diskStat, journal: aside.stat.journal } } }])
         return false
       }
+
       await turns.run(() => places.remove(place))
       return true
     } catch (error) {
@@ -223,20 +269,28 @@ export class Asides {
   async #isUnrecorded({ path, tag }: Aside): Promise<boolean> {
     const { index, files, root } = this.#deps
     const entry = index.get(path)
+    if (entry === undefined || entry.tag !== tag) return false
+
     // If the path cannot be examined, the set-aside file is kept.
-    return entry !== undefined && entry.tag === tag && !(await files.stat(root.at(path)).catch(() => undefined))
+    const diskStat = await files.stat(root.at(path)).catch(() => undefined)
+    return !diskStat
   }
 
   /** True if the file was written after it was set aside. Compares hashes, since a write need not show in `stat`. */
-  async #hasLateWrite(aside: Aside, place: string, now: FileStat, options: Abortable): Promise<boolean> {
+  async #hasLateWrite(aside: Aside, place: string, diskStat: FileStat, options: Abortable): Promise<boolean> {
     const { cid, stat } = aside
+
     // Ignore a file with hard links, since anything written to it survives under its other names.
-    if (now.kind !== 'file' || now.unsent?.includes('hard links')) return false
-    if (!cid || stat.journal !== undefined || now.isPlaceholder) return !hasSameBytes(stat, now)
+    if (diskStat.kind !== 'file' || diskStat.unsent?.includes('hard links')) return false
+    if (!cid || stat.journal !== undefined || diskStat.isPlaceholder) return !hasSameBytes(stat, diskStat)
     if (await this.#isIntact(aside, place, options)) return false
+
     // A file that was only damaged by a power cut contains no new data, so it does not count as a late write.
-    const mayBeRemnant = this.#doubted.has(aside.file) && now.sizeBytes <= stat.sizeBytes
-    return !(mayBeRemnant && (await this.#deps.damage.isRemnant(place, cid, true).catch(() => false)))
+    const mayBeRemnant = this.#doubted.has(aside.file) && diskStat.sizeBytes <= stat.sizeBytes
+    if (!mayBeRemnant) return true
+
+    const isRemnant = await this.#deps.damage.isRemnant(place, cid, true).catch(() => false)
+    return !isRemnant
   }
 
   async #isIntact({ cid }: Aside, place: string, { signal }: Abortable): Promise<boolean> {
@@ -245,15 +299,17 @@ export class Asides {
   }
 
   /** Shares a late write as a conflict copy. It never gets its original name, because the files around it have changed since. */
-  async #shareLateWrite(aside: Aside, place: string, now: FileStat, { signal }: Abortable): Promise<void> {
+  async #shareLateWrite(aside: Aside, place: string, diskStat: FileStat, { signal }: Abortable): Promise<void> {
     const { store, state, files, volumes } = this.#deps
     using lease = store.lease('a late change in a folder')
     await using writer = store.writer(lease)
+
     const part = await files.add(new AddRun(writer, { profile: defaultProfile, signal }), place)
     await writer.flush({ signal })
+
     const folder = parentOf(aside.path)
     const name = conflictName(nameOf(aside.path), machineOf(this.#deps), aside.atMs)
-    const item = itemOf(undefined, now, contentOf(part), volumes.containing(folder)!)
+    const item = itemOf(undefined, diskStat, contentOf(part), volumes.containing(folder)!)
     await state.edit([{ path: pathIn(folder, name), before: undefined, now: item, copyOfMs: aside.atMs }], { signal })
   }
 
@@ -261,24 +317,34 @@ export class Asides {
     const { file, stat } = aside
     const isNew = !this.#kept.has(file)
     this.#drop(file)
+
     // A database that had a write-ahead log cannot be reused: without the log, it differs from the shared content.
-    const keys = aside.mtimeMs === undefined || stat.journal !== undefined ? [] : keysOf(aside)
-    for (const key of keys) this.#movable.set(key, (this.#movable.get(key) ?? new Set<string>()).add(file))
+    const isReusable = aside.mtimeMs !== undefined && stat.journal === undefined
+    const keys = isReusable ? keysOf(aside) : []
+    for (const key of keys) {
+      const sameContent = this.#movable.get(key) ?? new Set<string>()
+      this.#movable.set(key, sameContent.add(file))
+    }
+
     // A deselected file is due at once: the user wants its space, and its copies were proven before it was set aside.
     const isDeselected = !this.#deps.exclusions.selected.has(aside.path)
     if (isDeselected) {
       this.#deselected.set(file, stat.sizeBytes)
       if (isNew) this.#tidyAtMs = Number.NEGATIVE_INFINITY
     }
+
     const dueAtMs = isDeselected ? 0 : aside.atMs + diskLimits.lateWriteMs
     this.#kept.set(file, { sizeBytes: stat.sizeBytes, dueAtMs, keys })
     this.#bytes += stat.sizeBytes
   }
 
+  /** Keeps `reuse` from choosing a file. */
   #unlist(file: string): void {
-    for (const key of this.#kept.get(file)?.keys.splice(0) ?? []) {
-      this.#movable.get(key)?.delete(file)
-      if (this.#movable.get(key)?.size === 0) this.#movable.delete(key)
+    const keys = this.#kept.get(file)?.keys.splice(0) ?? []
+    for (const key of keys) {
+      const sameContent = this.#movable.get(key)
+      sameContent?.delete(file)
+      if (sameContent?.size === 0) this.#movable.delete(key)
     }
   }
 

@@ -22,11 +22,14 @@ export async function placeAndClone(
   place: () => Promise<boolean>,
 ): Promise<boolean> {
   if (sizeBytes <= limits.inlineBytesMax) return await place()
+
   using lease = store.lease('a file of a folder')
   await using writer = store.writer(lease)
+
   // Clone first: once the file is placed, the user may change it.
   const clone = await writer.clone?.(path)
   const isPlaced = await place()
+
   // After a failure, the store still has the fetched blocks.
   if (clone && isPlaced)
     await storeAsClone(clone, { store, writer, cid }).catch(logged(log, 'replace blocks with a clone'))
@@ -39,8 +42,12 @@ async function storeAsClone(
 ): Promise<void> {
   // Use the stored size, since the sender may have reported a wrong one.
   const whole = [{ cid, offset: 0, length: store.sizeOf(cid) ?? 0 }]
+
   // Only raw leaves consist of the file's bytes alone.
-  for await (const leaf of cid.code === codecs.raw ? whole : leavesOf(store, cid, { skipRaw: true }))
+  const leaves = cid.code === codecs.raw ? whole : leavesOf(store, cid, { skipRaw: true })
+  for await (const leaf of leaves) {
     if (leaf.cid.code === codecs.raw) await writer.putCloned!(leaf.cid, { clone, ...leaf })
+  }
+
   await writer.flush()
 }

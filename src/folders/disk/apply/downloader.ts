@@ -42,6 +42,7 @@ export class Downloader {
     const { files, root, state, store, storage, placer } = this.#deps
     const { signal, isRetry, onWritten } = options
     const isSmall = item.sizeBytes <= defaultProfile.chunkBytes
+
     const write = (reader: BlockReader, finish: (path: string, place: () => Promise<boolean>) => Promise<boolean>) => {
       const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced: !isSmall }
       return files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, async (path) => {
@@ -53,27 +54,31 @@ export class Downloader {
         if (!isPlaced) await files.remove(path).catch(logged(this.#deps.log, 'delete a temporary file'))
       })
     }
+
     if (storage.isLean) {
       using lease = store.lease('a file of a folder')
       await using writer = store.writer(lease)
       const reader = new LeanReader(this.#deps, writer)
+
       // A failed attempt keeps none of the leaves that it fetched. So before downloading the file again, check that the
       // leaf at which the last attempt failed is available.
       const lacking = this.#lacking.get(`${item.cid}`)
       if (lacking) await reader.use(lacking, async () => {}, { signal })
       this.#lacking.delete(`${item.cid}`)
+
       try {
         return await write(reader, (_, place) => writer.flush({ signal }).then(place))
       } finally {
         if (reader.lacking && !isSmall) this.#lacking.set(`${item.cid}`, reader.lacking)
       }
     }
+
     using _room = await storage.roomFor(item, state.reader, { signal })
     // A large file is written as it downloads. A retry fetches all blocks first, because one may be unavailable for a long time.
-    const isHere = isSmall || isRetry
-    if (isHere) await state.fetchDag(item.cid, { signal })
-    await write(isHere ? store : state.reader, async (path, place) => {
-      if (!isHere) await state.fetchDag(item.cid, { signal })
+    const fetchesFirst = isSmall || isRetry
+    if (fetchesFirst) await state.fetchDag(item.cid, { signal })
+    await write(fetchesFirst ? store : state.reader, async (path, place) => {
+      if (!fetchesFirst) await state.fetchDag(item.cid, { signal })
       return await placeAndClone(this.#deps, { ...item, path }, place)
     })
   }
@@ -97,6 +102,7 @@ export class LeanReader implements BlockReader {
       await this.#writer?.put(node, { signal })
       return node
     }
+
     let leaf: Block | undefined
     const keep = async (block: Block): Promise<void> => {
       leaf = block.lasting()
@@ -109,11 +115,13 @@ export class LeanReader implements BlockReader {
     const { state, store } = this.#deps
     const local = await readLocal(store, cid, { signal })
     if (local) return await work(local)
+
     let hasCome = false
     const onBlock = (block: Block): Promise<void> => {
       hasCome = true
       return work(block)
     }
+
     try {
       if (state.reader.use) await state.reader.use(cid, onBlock, { signal, isKept: false })
       else await onBlock(await state.reader.get(cid, { signal }))
@@ -126,5 +134,10 @@ export class LeanReader implements BlockReader {
 
 /** Reads a block from the store or a user's file; undefined if neither has it now. */
 export async function readLocal({ readable }: DiskStore, cid: CID, { signal }: Abortable): Promise<Block | undefined> {
-  return readable.has(cid) ? await readable.get(cid, { signal }).catch(() => void signal?.throwIfAborted()) : undefined
+  if (!readable.has(cid)) return undefined
+
+  return await readable.get(cid, { signal }).catch(() => {
+    signal?.throwIfAborted()
+    return undefined
+  })
 }

@@ -55,12 +55,14 @@ export class Parents {
   /** Creates a directory and its parents, and makes it writable. Refuses symbolic links, which could lead out of the folder. */
   need(folder: string): Promise<void> {
     const { clock, leftovers } = this.#deps
-    if (clock.monotonicMs() - this.#readySinceMs > diskLimits.quietMs) {
+    if (clock.monotonicMs() - this.#readySinceMs > diskLimits.parentReadyMs) {
       this.#ready.clear()
       this.#readySinceMs = clock.monotonicMs()
     }
+
     const pending = this.#ready.get(folder) ?? this.#making.get(folder)
     if (pending) return pending
+
     // If the parent is being created, wait for it. Otherwise each directory in a new chain would inspect all its
     // missing ancestors.
     const above = this.#making.get(parentOf(folder))
@@ -68,12 +70,16 @@ export class Parents {
       this.#below.delete(parentOf(folder))
       if (!this.#madeAhead.delete(folder)) await this.#make(folder)
     }
-    const made = (above ? above.then(make, make) : make()).finally(() => {
-      for (const all of [this.#making, leftovers.making]) all.delete(folder)
+    const attempt = above ? above.then(make, make) : make()
+    const made = attempt.finally(() => {
+      this.#making.delete(folder)
+      leftovers.making.delete(folder)
     })
+
     leftovers.making.add(folder)
     if (above && isDeep(folder)) this.#below.set(parentOf(folder), folder)
-    for (const all of [this.#ready, this.#making]) all.set(folder, made)
+    this.#ready.set(folder, made)
+    this.#making.set(folder, made)
     return made
   }
 
@@ -84,16 +90,21 @@ export class Parents {
   async listLeftBehind(removed: readonly { path: string }[]): Promise<boolean> {
     const { index, turns, state } = this.#deps
     const isLeft = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
+
     const gone = removed.filter(({ path }) => !index.get(path))
-    const unversioned = [...new Set(gone.map(({ path }) => parentOf(path)))].filter(isLeft)
+    const parents = new Set(gone.map(({ path }) => parentOf(path)))
+    const unversioned = [...parents].filter(isLeft)
+
     // Keep the directories that the folder's state still has. Such a directory lacks a version tag if it was deleted
     // here and created again before a scan saw the deletion.
     const places = unversioned.length > 0 ? await state.locateDirectories?.(unversioned) : undefined
     const left = unversioned.filter((path) => places?.get(path) !== path)
     if (left.length === 0) return false
-    await turns.run(() =>
-      index.write(left.filter(isLeft).map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))),
-    )
+
+    await turns.run(() => {
+      const removals = left.filter(isLeft).map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))
+      return index.write(removals)
+    })
     return true
   }
 
@@ -101,23 +112,28 @@ export class Parents {
   async release(): Promise<void> {
     const { readOnly, inspector, turns } = this.#deps
     if (readOnly.paths.length === 0) return
+
     this.#ready.clear()
     await turns.run(async () => {
       const inspected = await inspector.at(readOnly.paths)
       await Promise.all(
-        inspected.map((each) => (isInaccessible(each) ? undefined : readOnly.lock(each.path, each.now))),
+        inspected.map((each) => (isInaccessible(each) ? undefined : readOnly.lock(each.path, each.diskStat))),
       )
     })
   }
 
   async #make(folder: string, isRetry = false): Promise<void> {
     const { files, root, inspector, index, readOnly } = this.#deps
-    const [inspected] = folder === '' ? [] : await inspector.at([folder])
+    if (folder === '') return
+
+    const [inspected] = await inspector.at([folder])
     if (!inspected) return
     if (isInaccessible(inspected)) throw new FoldersError('FOLDER_PAUSED', inspected.why)
-    if (inspected.now?.kind === 'folder') return await readOnly.unlock(folder, inspected.now)
-    if (inspected.now)
+
+    if (inspected.diskStat?.kind === 'folder') return await readOnly.unlock(folder, inspected.diskStat)
+    if (inspected.diskStat)
       throw new FilesError('TARGET_EXISTS', `'${folder}' should be a directory, but is not one on this machine`)
+
     await this.need(parentOf(folder))
     if (inspected.isTaken) await this.#respell(folder)
     else if (!(await files.makeFolder(root.at(folder)))) {
@@ -125,8 +141,10 @@ export class Parents {
       if (isRetry) throw nameTaken(folder)
       return await this.#make(folder, true)
     }
+
     const stat = await files.stat(root.at(folder))
     if (!stat || index.get(folder)?.stat.fingerprint === stat.fingerprint) return
+
     const chain = stat.kind === 'folder' && !inspected.isTaken ? await this.#makeChainIn(folder) : []
     // Index it now, in case its removal arrives before its own queue entry is applied.
     await index.write([{ path: folder, stat }, ...chain].map((made) => this.#rowOf(made, inspected.volume)))
@@ -163,13 +181,19 @@ export class Parents {
   async #respell(folder: string): Promise<void> {
     const { files, root, index, inspector } = this.#deps
     const fold = (name: string): string => foldedName(name.toUpperCase())
+
     // Require exactly one similar name. Disks differ in which names they treat as equal, so with several it is unclear
     // which one is in the way.
     const { names } = await inspector.list(parentOf(folder))
-    const [name, second] = names.filter((one) => fold(one) === fold(nameOf(folder)))
-    const old = name && !second ? index.get(pathIn(parentOf(folder), name)) : undefined
-    const isLeft = old && isUnversioned(old) && !index.wanted(old.path)
-    if (!isLeft || (await files.stat(root.at(old.path)))?.kind !== 'folder') throw nameTaken(folder)
+    const foldedTarget = fold(nameOf(folder))
+    const similar = names.filter((name) => fold(name) === foldedTarget)
+    const old = similar.length === 1 ? index.get(pathIn(parentOf(folder), similar[0]!)) : undefined
+
+    const isLeftover = old && isUnversioned(old) && !index.wanted(old.path)
+    if (!isLeftover) throw nameTaken(folder)
+    const diskStat = await files.stat(root.at(old.path))
+    if (diskStat?.kind !== 'folder') throw nameTaken(folder)
+
     await files.rename(root.at(old.path), root.at(folder))
     await index.write([{ forget: old.path }])
   }

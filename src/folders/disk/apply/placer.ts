@@ -36,10 +36,11 @@ interface Waiting {
   settled: PromiseWithResolvers<boolean>
 }
 
-type Placed = Waiting & Placement
+type Admitted = Waiting & Placement
 
+/** The outcome of a request: its index changes, or the error that prevented it. */
 interface Result {
-  one: Placed
+  request: Admitted
   changes?: IndexChange[]
   error?: unknown
 }
@@ -70,9 +71,11 @@ export class Placer {
     this.#isRunning = true
     // Calls made in the same tick join the batch.
     await Promise.resolve()
+
     while (this.#waiting.length > 0) {
       // Wait briefly for running downloads: a batch inspects each parent and writes the index only once.
       if (this.#deps.underWay() > this.#waiting.length) await sleep(this.#deps.clock, diskLimits.gatherMs)
+
       const batch = this.#waiting.splice(0, folderLimits.editsAtOnce)
       const unsynced = batch.flatMap(({ temporary }) => (temporary?.isSynced === false ? [temporary.path] : []))
       await this.#deps.files
@@ -82,121 +85,161 @@ export class Placer {
           for (const { settled } of batch) settled.reject(error)
         })
     }
+
     this.#isRunning = false
   }
 
   /** Returns the requests that can be applied now, and settles the others. */
-  async #admit(batch: Waiting[]): Promise<Placed[]> {
+  async #admit(batch: Waiting[]): Promise<Admitted[]> {
     const { index, root, inspector, databases, mode } = this.#deps
     await root.require()
     const inspected = await inspector.at(batch.map(({ wanted }) => wanted.path))
-    const placed: Placed[] = []
-    for (const [at, one] of batch.entries()) {
+
+    const admitted: Admitted[] = []
+    for (const [at, request] of batch.entries()) {
+      const { wanted, settled } = request
       const current = inspected[at]!
-      const latest = index.wanted(one.wanted.path)
-      if (!latest || latest.tag !== one.wanted.tag) one.settled.resolve(false)
-      else if (isInaccessible(current)) one.settled.reject(new FoldersError('FOLDER_PAUSED', current.why))
-      else if (this.#deps.held.has(current.path)) one.settled.reject(heldHere(current.path))
-      else if (!current.parent && one.wanted.item) one.settled.reject(changedHere(current.path))
-      else if (current.isTaken && one.wanted.item) one.settled.reject(nameTaken(current.path))
-      else if (one.wanted.item?.type === 'link' && current.volume.probed && !current.volume.symlinks)
-        one.settled.reject(
-          new FilesError('SPECIAL_FILE', `'${current.path}' is a symbolic link, which this disk cannot store`),
-        )
-      else placed.push({ ...one, ...current, aside: this.#asideOf(one.wanted, current), isMoved: false })
+
+      const latest = index.wanted(wanted.path)
+      if (!latest || latest.tag !== wanted.tag) {
+        settled.resolve(false)
+        continue
+      }
+      if (isInaccessible(current)) {
+        settled.reject(new FoldersError('FOLDER_PAUSED', current.why))
+        continue
+      }
+
+      const refusal = this.#refusalOf(wanted, current)
+      if (refusal) settled.reject(refusal)
+      else admitted.push({ ...request, ...current, aside: this.#asideOf(wanted, current), isMoved: false })
     }
-    const vacant = placed.filter(({ now, wanted: { item } }) => !now && item?.type === 'file' && hasDatabaseSize(item))
-    const orphans = await databases.journalsOf(vacant.map(({ path }) => path))
-    for (const one of placed) {
-      one.journals = orphans.get(one.path) ?? one.journals
-      if (one.temporary && databaseOf(one.path) !== undefined)
-        one.isJournal ||= await databases.isJournal(one.path, one.temporary.path)
-      if (one.isJournal) one.aside = undefined
+
+    // A deleted database may have left journals beside the path of an incoming one.
+    const newDatabases = admitted.filter(mayBeNewDatabase)
+    const orphans = await databases.journalsOf(newDatabases.map(({ path }) => path))
+    for (const request of admitted) {
+      const { path, temporary } = request
+      request.journals = orphans.get(path) ?? request.journals
+      if (temporary && databaseOf(path) !== undefined)
+        request.isJournal ||= await databases.isJournal(path, temporary.path)
+      if (request.isJournal) request.aside = undefined
     }
-    const isDisplaced = ({ aside, isJournal, wanted, entry, now }: Placed): boolean =>
-      aside !== undefined || (mode === 'receive' && !isJournal && stepTo(wanted, entry, now) === 'scan')
-    const used = await inspector.inUse(placed.filter(isDisplaced))
-    for (const { path, settled } of placed) if (used.has(path)) settled.reject(inUse(path))
-    return placed.filter(({ path }) => !used.has(path))
+
+    const displacesFile = ({ aside, isJournal, wanted, entry, diskStat }: Admitted): boolean => {
+      if (aside !== undefined) return true
+      return mode === 'receive' && !isJournal && stepTo(wanted, entry, diskStat) === 'scan'
+    }
+    const used = await inspector.inUse(admitted.filter(displacesFile))
+    for (const { path, settled } of admitted) {
+      if (used.has(path)) settled.reject(inUse(path))
+    }
+
+    return admitted.filter(({ path }) => !used.has(path))
+  }
+
+  /** The reason why a change cannot be applied to a path in its current state, if there is one. */
+  #refusalOf({ item }: Wanted, { path, parent, isTaken, volume }: Inspected): Error | undefined {
+    if (this.#deps.held.has(path)) return heldHere(path)
+    if (!item) return undefined
+
+    if (!parent) return changedHere(path)
+    if (isTaken) return nameTaken(path)
+    if (item.type === 'link' && volume.probed && !volume.symlinks)
+      return new FilesError('SPECIAL_FILE', `'${path}' is a symbolic link, which this disk cannot store`)
+    return undefined
   }
 
   async #placeAll(batch: Waiting[]): Promise<void> {
-    const { index, root, files, readOnly, places, damage, storage } = this.#deps
-    const placed = await this.#admit(batch)
-    for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [parentOf(path), parent]))) {
+    const { index, root, files, readOnly, places, damage, storage, log } = this.#deps
+    const admitted = await this.#admit(batch)
+
+    const parents = new Map(admitted.map(({ path, parent }) => [parentOf(path), parent]))
+    for (const [folder, stat] of parents) {
       // If the directory stays read-only, each write into it reports that.
-      await readOnly.unlock(folder, parent).catch(() => {})
+      await readOnly.unlock(folder, stat).catch(() => {})
     }
-    const asides = placed.flatMap(({ aside }) => (aside ? [{ aside }] : []))
+
+    const asides = admitted.flatMap(({ aside }) => (aside ? [{ aside }] : []))
     if (asides.length > 0) await index.write(asides)
+
+    const { newFiles = [], others = [] } = Object.groupBy(admitted, (each) => (isNewFile(each) ? 'newFiles' : 'others'))
     const results: Result[] = []
-    const areNew = Map.groupBy(placed, isNewFile)
     // Sequential, because a directory's contents must be removed before it.
-    for (const one of areNew.get(false) ?? [])
+    for (const request of others) {
       try {
-        results.push({ one, changes: await this.#steps.carryOut(one) })
+        results.push({ request, changes: await this.#steps.carryOut(request) })
       } catch (error) {
-        results.push({ one, error })
+        results.push({ request, error })
       }
-    results.push(...(await this.#putAll(areNew.get(true) ?? [])))
-    const changed = results.filter(({ changes }) => changes !== undefined)
+    }
+    results.push(...(await this.#putAll(newFiles)))
+    const applied = results.filter(({ changes }) => changes !== undefined)
+
     await using lanes = new Lanes(limits.filesInFlightMax, {})
-    const directories = new Set(changed.map(({ one }) => parentOf(one.wanted.path)))
-    for (const folder of directories)
-      await lanes.start(() =>
-        files.sync(root.at(folder)).catch(logged(this.#deps.log, 'flush a directory to its disk')),
-      )
+    const directories = new Set(applied.map(({ request }) => parentOf(request.wanted.path)))
+    for (const folder of directories) {
+      await lanes.start(() => files.sync(root.at(folder)).catch(logged(log, 'flush a directory to its disk')))
+    }
     await lanes.idle()
+
     // FUSE may ignore the sync of a directory. Syncing the file itself makes its new name durable too.
-    const unsure = changed.filter(({ one }) => one.isMoved && one.volume.remote)
-    await files
-      .syncAll(unsure.map(({ one }) => root.at(one.path)))
-      .catch(logged(this.#deps.log, 'flush files to their disk'))
+    const onRemoteDisks = applied.filter(({ request }) => request.isMoved && request.volume.remote)
+    const unsynced = onRemoteDisks.map(({ request }) => root.at(request.path))
+    await files.syncAll(unsynced).catch(logged(log, 'flush files to their disk'))
+
     try {
-      await storage.record(changed.flatMap((result) => this.#storedOf(result)))
-      if (changed.length > 0)
-        await index.write([...changed.flatMap(({ changes }) => changes!), damage.written(directories)])
+      await storage.record(applied.flatMap(({ request }) => this.#storedOf(request)))
+      if (applied.length > 0)
+        await index.write([...applied.flatMap(({ changes }) => changes!), damage.written(directories)])
     } catch (error) {
       this.#deps.onUnrecorded()
       throw error
     }
-    const reused = changed.findLast(({ one }) => one.temporary?.aside !== undefined)
-    if (reused) await places.vacated(reused.one.temporary!.path)
-    for (const { one, error } of results) {
-      if (error === undefined) one.settled.resolve(one.isMoved)
-      else one.settled.reject(error)
+
+    const reused = applied.findLast(({ request }) => request.temporary?.aside !== undefined)
+    if (reused) await places.vacated(reused.request.temporary!.path)
+
+    for (const { request, error } of results) {
+      if (error === undefined) request.settled.resolve(request.isMoved)
+      else request.settled.reject(error)
     }
   }
 
   /** The files that a step has moved, with their content at their new places. */
-  #storedOf({ one: { path, wanted, aside, asidePlace, temporary, isMoved } }: Result): Stored[] {
-    const { storage } = this.#deps
-    const stored = isMoved || asidePlace !== undefined ? [storage.at(path, wanted.item)] : []
+  #storedOf({ path, wanted, aside, asidePlace, temporary, isMoved }: Admitted): Stored[] {
+    const stored: Stored[] = []
+    if (isMoved || asidePlace !== undefined) stored.push(this.#deps.storage.at(path, wanted.item))
     if (aside && asidePlace !== undefined) stored.push(storedAside(aside, asidePlace))
     if (isMoved && temporary?.aside !== undefined) stored.push(storedNothing(temporary.path))
     return stored
   }
 
   /** Moves new files into place in one call, since their order does not matter. */
-  async #putAll(all: Placed[]): Promise<Result[]> {
+  async #putAll(requests: Admitted[]): Promise<Result[]> {
     const { files, root } = this.#deps
-    if (all.length === 0) return []
-    const moved = await files.moveAll(
-      all.map(({ temporary, wanted }) => ({ from: temporary!.path, to: root.at(wanted.path) })),
-    )
-    return all.map((one, at) => {
-      const now = moved[at]
-      if (now === undefined || now instanceof Error) return { one, error: now ?? changedHere(one.path) }
-      one.isMoved = true
-      return { one, changes: this.#steps.placed(one, now ?? statOfGone(one)) }
+    if (requests.length === 0) return []
+
+    const moves = requests.map(({ temporary, wanted }) => ({ from: temporary!.path, to: root.at(wanted.path) }))
+    const outcomes = await files.moveAll(moves)
+
+    return requests.map((request, at) => {
+      const outcome = outcomes[at]
+      if (outcome === undefined) return { request, error: changedHere(request.path) }
+      if (outcome instanceof Error) return { request, error: outcome }
+
+      request.isMoved = true
+      return { request, changes: this.#steps.placed(request, outcome ?? statOfGone(request)) }
     })
   }
 
-  /** The record for the file that must be set aside, if any. */
-  #asideOf(wanted: Wanted, { entry, now }: Inspected): Aside | undefined {
+  /** Describes the file that must be set aside, if any. */
+  #asideOf(wanted: Wanted, { entry, diskStat }: Inspected): Aside | undefined {
     const { random, clock, state } = this.#deps
-    const step = stepTo(wanted, entry, now)
-    if (!entry || !now || now.kind === 'folder' || (step !== 'replace' && step !== 'remove')) return undefined
+    const step = stepTo(wanted, entry, diskStat)
+    if (step !== 'replace' && step !== 'remove') return undefined
+    if (!entry || !diskStat || diskStat.kind === 'folder') return undefined
+
     const file = Buffer.from(random.bytes(12)).toString('hex')
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     const cid = entry.item.type === 'folder' ? undefined : entry.item.cid
@@ -205,9 +248,13 @@ export class Placer {
   }
 }
 
-function isNewFile({ wanted, entry, now, temporary, isJournal, journals }: Placed): boolean {
+function mayBeNewDatabase({ diskStat, wanted: { item } }: Admitted): boolean {
+  return !diskStat && item?.type === 'file' && hasDatabaseSize(item)
+}
+
+function isNewFile({ wanted, entry, diskStat, temporary, isJournal, journals }: Admitted): boolean {
   if (isJournal || journals.paths.length > 0) return false
-  return wanted.item?.type === 'file' && temporary !== undefined && stepTo(wanted, entry, now) === 'put'
+  return wanted.item?.type === 'file' && temporary !== undefined && stepTo(wanted, entry, diskStat) === 'put'
 }
 
 export function nameTaken(path: string): FilesError {

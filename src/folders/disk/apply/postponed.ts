@@ -20,9 +20,13 @@ interface Failure {
  * Explains a failed write. FAT, NTFS and SMB refuse bad names with an unhelpful "no such file" or "invalid argument".
  */
 function reasonOf(path: string, error: unknown): string {
-  if (error instanceof Error && codeOf(error.cause) === 'ENAMETOOLONG' && longNamesIn(path).length > 0)
+  if (!(error instanceof Error)) return sentenceOf(error)
+  const code = codeOf(error.cause) ?? ''
+
+  if (code === 'ENAMETOOLONG' && longNamesIn(path).length > 0)
     return `cannot write '${path}': the name is too long for this disk; ${syncAdvice.shortenName}`
-  const isRefusal = error instanceof Error && ['ENOENT', 'EINVAL', 'EILSEQ'].includes(codeOf(error.cause) ?? '')
+
+  const isRefusal = ['ENOENT', 'EINVAL', 'EILSEQ'].includes(code)
   const character = isRefusal ? /[\\:*?"<>|\p{Cc}]/u.exec(path)?.[0] : undefined
   if (character === undefined) return sentenceOf(error)
   return `cannot write '${path}': this disk does not allow ${JSON.stringify(character)} in a name; rename it on another machine`
@@ -39,8 +43,9 @@ export class Postponed extends Map<string, Failure> {
   }
 
   get commonestReason(): string | undefined {
-    const whys = Map.groupBy(this.values(), ({ why }) => why)
-    return [...whys].sort(([, a], [, b]) => b.length - a.length)[0]?.[0]
+    const byReason = Map.groupBy(this.values(), ({ why }) => why)
+    const commonestFirst = [...byReason.values()].sort((a, b) => b.length - a.length)
+    return commonestFirst[0]?.[0]?.why
   }
 
   /** `full` if any postponed write found its disk full; undefined if no write is postponed. */
@@ -52,11 +57,14 @@ export class Postponed extends Map<string, Failure> {
   fail(path: string, error: unknown): void {
     // Ignore a path that left the queue during its write. It is never retried, so its failure would never be cleared.
     if (!this.#isWanted(path)) return
+
     const code = codeOf(error)
     const failures = (this.get(path)?.failures ?? 0) + 1
+
     // Retry a file in use more often, because no event reports that it has been closed.
     const mostMs = code === 'FILE_IN_USE' ? diskLimits.inUseMs : folderLimits.retryMostMs
     const untilMs = this.#clock.monotonicMs() + backOffMs(failures, { firstMs: diskLimits.retryFirstMs, mostMs })
+
     this.set(path, { code, why: reasonOf(path, error), untilMs, failures })
   }
 

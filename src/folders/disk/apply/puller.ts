@@ -15,7 +15,7 @@ import { folderLimits } from '../../limits.ts'
 import { longNamesIn } from '../../map/names.ts'
 import type { Changes, DiskStatus, Wanted } from '../../types.ts'
 import { ownersMode, stepTo } from '../decide.ts'
-import { inUse, isInaccessible } from '../fs/inspector.ts'
+import { type Inspected, inUse, isInaccessible } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { PathSet } from '../holds/path-set.ts'
 import { type IndexChange, parentOf, versionOf } from '../index/file-index.ts'
@@ -68,6 +68,7 @@ export class Puller implements AsyncDisposable {
     this.#downloader = new Downloader(deps)
     this.#reusedPaths = new ReusedPaths({ ...deps, parents: this.#parents })
     this.directoryMoves = new DirectoryMoves(deps)
+
     deps.index.onWrite((change) => {
       if ('done' in change) this.#postponed.delete(change.done)
       else if ('released' in change && this.#postponed.delete(change.released)) deps.onFree()
@@ -96,6 +97,7 @@ export class Puller implements AsyncDisposable {
     const path = index.wanted(stored) ? stored : spellings.local(stored)
     if (!exclusions.selected.has(path)) return undefined
     if (exclusions.matchesRule(path, false)) return 'an ignore rule excludes it'
+
     const entry = index.get(path)
     if (!entry || index.wanted(path)) return this.#postponed.get(path)?.why ?? 'it is not written yet'
     return entry.losses?.includes('journal') ? 'the journal of a database is never written to a directory' : undefined
@@ -116,38 +118,74 @@ export class Puller implements AsyncDisposable {
   async #enqueue({ signal }: Abortable): Promise<void> {
     const { state, index, exclusions } = this.#deps
     const enters = (directory: string): boolean => exclusions.selected.has(directory)
+
+    // List again whenever the selection has followed a moved directory.
     let listed: Changes
-    do listed = state.changes({ signal, isAll: exclusions.areNew, enters })
-    while (await this.#deps.selectionMoves.followFolder())
+    do {
+      listed = state.changes({ signal, isAll: exclusions.areNew, enters })
+    } while (await this.#deps.selectionMoves.followFolder())
+
     const { root, isAll, wanted: all } = listed
     if (root === '' || (root === state.done && !isAll)) return await exclusions.settled()
+
     // Check once whether the queue is empty. It usually is, and then no lookup is needed for each path.
     const hasWanted = index.hasWanted
+    const incoming = isAll ? withRemovals(this.#deps, all, { signal }) : all
     let changes: IndexChange[] = []
-    for await (const wanted of isAll ? withRemovals(this.#deps, all, { signal }) : all) {
-      const { path, item, tag } = wanted
-      const old = hasWanted ? index.wanted(path) : undefined
-      // The removal of a deselected file stays queued.
-      if (old && !old.item && !exclusions.selected.has(path) && index.get(path)) continue
-      const isSettled = !exclusions.selected.has(path) || exclusions.matchesRule(path, item?.type === 'folder')
-      const entry = isSettled ? undefined : index.get(path)
-      const isThere = isSettled || (item ? entry?.tag === tag : !entry)
-      // Index the shared mode, so that a later edit does not spread the mode that this disk happens to show.
-      if (isThere && entry && item && versionOf(entry) !== versionOf(wanted))
-        changes.push({ entry: { ...entry, item } })
-      if (isThere && !old) continue
-      changes.push(isThere ? { done: wanted.path } : { wanted })
-      this.#postponed.delete(wanted.path)
-      const underWay = this.#underWay.get(wanted.path)
-      if (underWay?.isBatched) underWay.isOutdated = true
-      else underWay?.stop.abort(new Error('there is a newer version'))
-      if (changes.length < folderLimits.editsAtOnce) continue
-      await index.write(changes)
-      changes = []
+    for await (const wanted of incoming) {
+      const queued = hasWanted ? index.wanted(wanted.path) : undefined
+      if (!this.#updateQueue(wanted, queued, changes)) continue
+
+      this.#supersede(wanted.path)
+      if (changes.length >= folderLimits.editsAtOnce) {
+        await index.write(changes)
+        changes = []
+      }
     }
-    if (changes.length > 0) await index.write(changes, { isDeferred: changes.every((one) => this.#replaces(one)) })
+
+    if (changes.length > 0) {
+      const isDeferred = changes.every((change) => this.#replaces(change))
+      await index.write(changes, { isDeferred })
+    }
     await state.written(root)
     await exclusions.settled()
+  }
+
+  /** Adds the index changes for one remote change to `changes`. True if they change the path's queue entry. */
+  #updateQueue(wanted: Wanted, queued: Wanted | undefined, changes: IndexChange[]): boolean {
+    const { index, exclusions } = this.#deps
+    const { path, item, tag } = wanted
+    const isSelected = exclusions.selected.has(path)
+
+    // The removal of a deselected file stays queued.
+    const isRemovalQueued = queued !== undefined && !queued.item
+    if (isRemovalQueued && !isSelected && index.get(path)) return false
+
+    const isExcluded = !isSelected || exclusions.matchesRule(path, item?.type === 'folder')
+    if (!isExcluded) {
+      const entry = index.get(path)
+      const isUpToDate = item ? entry?.tag === tag : !entry
+      if (!isUpToDate) {
+        changes.push({ wanted })
+        return true
+      }
+
+      // Index the shared mode, so that a later edit does not spread the mode that this disk happens to show.
+      if (entry && item && versionOf(entry) !== versionOf(wanted)) changes.push({ entry: { ...entry, item } })
+    }
+
+    if (!queued) return false
+    changes.push({ done: path })
+    return true
+  }
+
+  /** Abandons the attempts to write an older version of a path. */
+  #supersede(path: string): void {
+    this.#postponed.delete(path)
+
+    const underWay = this.#underWay.get(path)
+    if (underWay?.isBatched) underWay.isOutdated = true
+    else underWay?.stop.abort(new Error('there is a newer version'))
   }
 
   /**
@@ -163,22 +201,27 @@ export class Puller implements AsyncDisposable {
 
   /** Starts the work that is due. Returns the delay until the next retry, or undefined if there is none. */
   async work({ signal }: Abortable = {}): Promise<number | undefined> {
-    const { index, clock } = this.#deps
+    const { index, clock, pendingFollowers } = this.#deps
     let nextMs = this.#departed.isWaiting ? clock.monotonicMs() + diskLimits.scanMs : undefined
+
     const isBusy = (path: string): boolean => this.#underWay.has(path) || this.#departed.blocks(path)
     const isDue = (wanted: Wanted) => {
       const { path } = wanted
       signal?.throwIfAborted()
       if (isBusy(path) || this.#deps.deletions.blocks(wanted)) return false
+
       const untilMs = this.#postponed.get(path)?.untilMs ?? 0
       if (untilMs <= clock.monotonicMs()) return true
       nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, untilMs)
       return false
     }
+
     await this.#checkInUse()
     await this.#deps.stubs.follow()
+    if (pendingFollowers.isInterrupted) await pendingFollowers.resume((path) => this.#parents.need(path))
     await this.directoryMoves.follow(this.#parents, isBusy)
     await this.#reusedPaths.follow({ signal })
+
     // Removals come first, because they free space and names.
     let hasRemoved = false
     for (const removals of chunksOf(index.queuedRemovals().filter(isDue), folderLimits.smallEditsAtOnce)) {
@@ -187,6 +230,7 @@ export class Puller implements AsyncDisposable {
       hasRemoved ||= removals.some(({ path }) => !this.#postponed.has(path))
     }
     if (hasRemoved) this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
+
     let small: SmallWanted[] = []
     let smallBytes = 0
     const beginSmall = async () => {
@@ -196,11 +240,13 @@ export class Puller implements AsyncDisposable {
       small = []
       smallBytes = 0
     }
+
     const breaks = new Breaks(clock)
     for (const wanted of index.queuedWrites()) {
       await breaks.due({ signal })
       const { item } = wanted
       if (!item || !isDue(wanted)) continue
+
       try {
         requirePath(wanted.path, platform.name)
         if (!this.#deps.twins.admit(wanted)) throw nameTaken(wanted.path)
@@ -210,24 +256,40 @@ export class Puller implements AsyncDisposable {
         this.#postpone(wanted.path, error)
         continue
       }
+
       if (isSmall(wanted) && this.#isBatchable(wanted)) {
         small.push(wanted)
         smallBytes += wanted.item.sizeBytes
         if (small.length >= diskLimits.smallTogether || smallBytes >= diskLimits.smallTogetherBytes) await beginSmall()
         continue
       }
-      const isLarge =
-        item.type !== 'folder' && item.sizeBytes > diskLimits.largeFileBytes && !this.#deps.setAside.sourceOf(wanted)
+
+      const isLarge = this.#isLargeDownload(wanted)
       if (isLarge && this.#running.large >= diskLimits.largeFilesAtOnce) continue
+
       while (this.#running.small >= diskLimits.filesAtOnce || this.#underWay.size >= diskLimits.filesUnderWay)
         await abortable(this.#nextDone.promise, signal)
-      const ended = this.#begin(wanted, isLarge)
+      const ended = this.#begin(wanted, { isLarge })
+
       // If this directory replaces a file or link, wait for that, since nothing can be written into it until then.
-      if (item.type === 'folder' && (index.get(wanted.path)?.item.type ?? 'folder') !== 'folder')
-        await abortable(ended, signal)
+      if (this.#changesToDirectory(wanted)) await abortable(ended, signal)
     }
     if (small.length > 0) await beginSmall()
+
     return nextMs === undefined ? undefined : Math.max(0, nextMs - clock.monotonicMs())
+  }
+
+  #isLargeDownload(wanted: Wanted): boolean {
+    const { item } = wanted
+    if (!item || item.type === 'folder') return false
+    return item.sizeBytes > diskLimits.largeFileBytes && !this.#deps.setAside.sourceOf(wanted)
+  }
+
+  #changesToDirectory({ path, item }: Wanted): boolean {
+    if (item?.type !== 'folder') return false
+
+    const entry = this.#deps.index.get(path)
+    return entry !== undefined && entry.item.type !== 'folder'
   }
 
   /**
@@ -235,10 +297,14 @@ export class Puller implements AsyncDisposable {
    * `work`, which reuses set-aside files for renames.
    */
   async tidy(options: Abortable): Promise<boolean> {
-    const { leftovers } = this.#deps
-    if (this.#underWay.size === 0 && ((await leftovers.tidy((path) => this.#parents.need(path))) || leftovers.isDue))
-      return true
+    const { leftovers, pendingFollowers } = this.#deps
+    if (this.#underWay.size === 0) {
+      if (pendingFollowers.hasStaying) await pendingFollowers.dropSettled()
+      const hasTidied = await leftovers.tidy((path) => this.#parents.need(path))
+      if (hasTidied || leftovers.isDue) return true
+    }
     if (this.#underWay.size === 0) await this.#parents.release()
+
     const needsSpace = this.#needsSpace
     this.#needsSpace = false
     const hasFreed = await this.#deps.setAside.tidy({ ...options, needsSpace })
@@ -251,18 +317,23 @@ export class Puller implements AsyncDisposable {
     const { inspector } = this.#deps
     const paths = this.#postponed.failedWith('FILE_IN_USE')
     if (!paths.some((path) => this.#postponed.isDue(path))) return
-    const used = await inspector.inUse(
-      (await inspector.at(paths)).flatMap((each) => (isInaccessible(each) ? [] : [each])),
-    )
+
+    const inspected = await inspector.at(paths)
+    const accessible = inspected.filter((each): each is Inspected => !isInaccessible(each))
+    const used = await inspector.inUse(accessible)
     for (const path of used) this.#postponed.fail(path, inUse(path))
   }
 
   /** Removes the deepest paths first, because only an empty directory can be removed. */
   async #remove(gone: readonly Wanted[]): Promise<void> {
-    const byDepth = [...Map.groupBy(gone, ({ path }) => path.split('/').length)].sort(([a], [b]) => b - a)
-    for (const [, level] of byDepth)
-      for (let at = 0; at < level.length; at += folderLimits.editsAtOnce)
-        await Promise.all(level.slice(at, at + folderLimits.editsAtOnce).map((wanted) => this.#begin(wanted, false)))
+    const byDepth = Map.groupBy(gone, ({ path }) => path.split('/').length)
+    const deepestFirst = [...byDepth].sort(([a], [b]) => b - a)
+
+    for (const [, level] of deepestFirst) {
+      for (const group of chunksOf(level, folderLimits.editsAtOnce)) {
+        await Promise.all(group.map((wanted) => this.#begin(wanted, { isLarge: false })))
+      }
+    }
   }
 
   /** Retries the postponed writes to paths that have just been scanned. False if there were none. */
@@ -281,16 +352,19 @@ export class Puller implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     const all = [...this.#underWay.values()]
+
     for (const { stop } of all) stop.abort(new DOMException('the folder is being closed', 'AbortError'))
     await Promise.all(all.map(({ ended }) => ended))
     await this.#parents.release().catch(logged(this.#deps.log, 'restore the modes of directories'))
   }
 
-  #isDone(): void {
+  #signalProgress(): void {
     this.#nextDone.resolve()
     this.#nextDone = Promise.withResolvers()
-    if (this.#underWay.size === 0 && (this.#deps.readOnly.paths.length > 0 || this.#deps.leftovers.isDue))
-      this.#deps.onFree()
+
+    const { readOnly, leftovers } = this.#deps
+    const shouldTidy = this.#underWay.size === 0 && (readOnly.paths.length > 0 || leftovers.isDue)
+    if (shouldTidy) this.#deps.onFree()
   }
 
   #isBatchable(wanted: Wanted): boolean {
@@ -302,35 +376,43 @@ export class Puller implements AsyncDisposable {
   #beginBatch(all: SmallWanted[]): void {
     const stop = new AbortController()
     const deps = { ...this.#deps, needFolder: (folder: string) => this.#parents.need(folder) }
-    const end = (failed: ReadonlyMap<string, unknown>) => {
-      for (const { path } of all) if (!failed.has(path)) this.#postponed.delete(path)
+
+    const onPulled = (failed: ReadonlyMap<string, unknown>) => {
+      for (const { path } of all) {
+        if (!failed.has(path)) this.#postponed.delete(path)
+      }
       for (const [path, error] of failed) this.#postpone(path, error)
     }
+    const onBatchFailed = () => {
+      for (const { path } of all) this.#unbatched.add(path)
+      underWay.isOutdated = true
+    }
+
     const ended = pullSmallFiles(deps, all, { signal: stop.signal })
-      .then(end, () => {
-        for (const { path } of all) this.#unbatched.add(path)
-        underWay.isOutdated = true
-      })
+      .then(onPulled, onBatchFailed)
       .finally(() => {
         for (const { path } of all) this.#underWay.delete(path)
-        this.#isDone()
+        this.#signalProgress()
         if (underWay.isOutdated || all.some(({ path }) => this.#postponed.has(path))) this.#deps.onFree()
       })
+
     const underWay: UnderWay = { stop, ended, isBatched: true, isOutdated: false }
     for (const { path } of all) this.#underWay.set(path, underWay)
   }
 
-  #begin(wanted: Wanted, isLarge: boolean): Promise<void> {
+  #begin(wanted: Wanted, { isLarge }: { isLarge: boolean }): Promise<void> {
     const { path } = wanted
     const stop = new AbortController()
     const kind = isLarge ? 'large' : 'small'
+
     let isWritten = false
     const onWritten = () => {
       if (!isWritten) this.#running[kind]--
       isWritten = true
-      this.#isDone()
+      this.#signalProgress()
     }
     this.#running[kind]++
+
     const ended = this.#pull(wanted, stop.signal, onWritten)
       .then(
         () => {
@@ -346,6 +428,7 @@ export class Puller implements AsyncDisposable {
         onWritten()
         if (isLarge || stop.signal.aborted || this.#postponed.has(path)) this.#deps.onFree()
       })
+
     this.#underWay.set(path, { stop, ended, isBatched: false, isOutdated: false })
     return ended
   }
@@ -354,35 +437,45 @@ export class Puller implements AsyncDisposable {
     const { files, root, index, state, mode, held, onChanged } = this.#deps
     const { path, item } = wanted
     if (held.has(path)) await held.admit(wanted).then(() => onChanged(path))
+
     const entry = index.get(path)
     // Skip the `stat` for an unindexed path, except in receive mode. Such a path is nearly always vacant, and the
     // placer checks it anyway.
-    const now = entry || mode === 'receive' ? await files.stat(root.at(path)) : undefined
+    const diskStat = entry || mode === 'receive' ? await files.stat(root.at(path)) : undefined
     // Assume here that a database's write-ahead log is unchanged. The placer checks it later.
-    const step = item && stepTo(wanted, entry, now && { ...now, journal: entry?.stat.journal })
+    const stat = diskStat && { ...diskStat, journal: entry?.stat.journal }
+    const step = item && stepTo(wanted, entry, stat)
     const needsBytes = step === 'put' || step === 'replace'
-    if (item?.type === 'file' && needsBytes && (await this.#move(wanted, { mode: ownersMode(item) }, onWritten))) return
+
+    if (item?.type === 'file' && needsBytes) {
+      const isReused = await this.#move(wanted, { mode: ownersMode(item) }, onWritten)
+      if (isReused) return
+    }
+
     // In receive mode, no scan will share a locally changed file. Unless it already has the wanted content, download
     // the wanted version anyway; the placer renames the local file out of the way.
-    const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#isThere(wanted, now))
+    const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#isThere(wanted, diskStat))
     if (item && (needsBytes || isInTheWay)) {
       await this.#parents.need(parentOf(path))
       if (item.type === 'link') await state.fetchDag(item.cid, { signal })
       if (item.type === 'file')
         return await this.#downloader.receive(wanted, item, { signal, onWritten, isRetry: this.#postponed.has(path) })
     }
+
     await this.#deps.placer.place(wanted)
   }
 
   /** If a local file already has the wanted content, indexes it and returns true. */
-  async #isThere({ path, item, tag }: Wanted, now: FileStat | undefined): Promise<boolean> {
+  async #isThere({ path, item, tag }: Wanted, diskStat: FileStat | undefined): Promise<boolean> {
     const { files, root, index, turns, storage } = this.#deps
-    if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes !== item.sizeBytes) return false
+    if (item?.type !== 'file' || diskStat?.kind !== 'file' || diskStat.sizeBytes !== item.sizeBytes) return false
+
     const run = new AddRun(discardingWriter, { profile: defaultProfile })
     const { cid } = await files.add(run, root.at(path))
     if (!cid.equals(item.cid)) return false
+
     await storage.record([storage.at(path, item)])
-    await turns.run(() => index.write([{ entry: { path, tag, item, stat: now, isMount: false } }]))
+    await turns.run(() => index.write([{ entry: { path, tag, item, stat: diskStat, isMount: false } }]))
     return true
   }
 
@@ -407,6 +500,7 @@ export class Puller implements AsyncDisposable {
     const { log, onChanged } = this.#deps
     this.#postponed.fail(path, error)
     if (codeOf(error) === 'DISK_FULL') this.#needsSpace = true
+
     log.debug(`writing '${path}' is postponed: ${sentenceOf(error)}`)
     if (codeOf(error) === 'FILE_CHANGED') onChanged(path)
   }

@@ -46,17 +46,19 @@ export async function pullSmallFiles(
   { signal }: Abortable,
 ): Promise<Map<string, unknown>> {
   const failed = new Map<string, unknown>()
-  await Promise.all(Array.from(new Set(all.map(({ path }) => parentOf(path))), needFolder))
-  const contents = await contentsOf(
-    { state, store, storage },
-    all.map(({ item }) => item.cid),
-    { signal },
-  )
+
+  const parents = new Set(all.map(({ path }) => parentOf(path)))
+  await Promise.all(Array.from(parents, needFolder))
+
+  const cids = all.map(({ item }) => item.cid)
+  const contents = await contentsOf({ state, store, storage }, cids, { signal })
   const written = all.map(({ path, item }, at) => {
     return { path: root.at(path), bytes: contents[at]!, mode: ownersMode(item), mtimeMs: item.mtimeMs }
   })
+
   const placeOne = async (wanted: SmallWanted, temporary: string | Error) => {
     if (temporary instanceof Error) throw temporary
+
     let isMoved = false
     try {
       isMoved = await placer.place(wanted, { path: temporary, isSynced: false })
@@ -65,12 +67,16 @@ export async function pullSmallFiles(
       if (!isMoved) await files.remove(temporary).catch(logged(log, 'delete a temporary file'))
     }
   }
+
   await files.writeAll(written, async (temporaries) => {
     const placed = all.map((wanted, at) =>
-      placeOne(wanted, temporaries[at]!).catch((error) => void failed.set(wanted.path, error)),
+      placeOne(wanted, temporaries[at]!).catch((error) => {
+        failed.set(wanted.path, error)
+      }),
     )
     await Promise.all(placed)
   })
+
   return failed
 }
 
@@ -86,16 +92,23 @@ async function contentsOf(
   const received = new Map<string, Uint8Array | undefined>()
   const keyOf = (cid: CID): string => textOf(cid.bytes)
   const onLeaf = (cid: CID, block: Block) => {
-    received.set(keyOf(cid), block.bytes.byteLength <= limits.inlineBytesMax ? block.lasting().bytes : undefined)
+    const isOversized = block.bytes.byteLength > limits.inlineBytesMax
+    received.set(keyOf(cid), isOversized ? undefined : block.lasting().bytes)
   }
+
   if (storage.isLean) {
     for (const cid of cids.filter((cid) => store.readable.has(cid))) {
-      const block = received.has(keyOf(cid)) ? undefined : await readLocal(store, cid, { signal })
+      if (received.has(keyOf(cid))) continue
+      const block = await readLocal(store, cid, { signal })
       if (block) onLeaf(cid, block)
     }
+
     const remote = cids.filter((cid) => !received.has(keyOf(cid)))
     await state.fetchAll(remote, { signal, onLeaf, isKept: false })
-  } else await state.fetchAll(cids, { signal, onLeaf })
+  } else {
+    await state.fetchAll(cids, { signal, onLeaf })
+  }
+
   const reader = storage.isLean ? new LeanReader({ state, store }) : store
   const contents: Uint8Array[] = []
   for (const cid of cids) {
@@ -104,5 +117,6 @@ async function contentsOf(
     if (!bytes) throw new FilesError('DAG_INVALID', 'a file is larger than another machine reported')
     contents.push(bytes)
   }
+
   return contents
 }

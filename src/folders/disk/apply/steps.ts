@@ -47,52 +47,57 @@ export class Steps {
 
   async carryOut(one: Placement): Promise<IndexChange[]> {
     const { files, root } = this.#deps
-    const { wanted, entry, now, aside } = one
+    const { wanted, entry, diskStat, aside } = one
     const { path, item, tag } = wanted
     const done = { done: path, was: wanted }
     const place = root.at(path)
+
     if (one.isJournal) return [skippedJournal(one), done]
     let lost: readonly Loss[] = []
-    switch (stepTo(wanted, entry, now)) {
+    switch (stepTo(wanted, entry, diskStat)) {
       case 'none':
         return entry && !item ? [{ forget: path }, done] : [done]
+
       case 'scan':
         if (this.#deps.mode !== 'receive') throw changedHere(path)
         // Wait for a scan to confirm the local change, since the stat may differ although the content is the same.
         if (entry?.tag !== undefined && !this.#deps.localChanges.confirms(one)) throw changedHere(path)
         // If a locally changed file was deleted remotely, keep it on disk and only remove its index entry.
         if (!item) return [{ forget: path }, done]
-        if (now) await this.#putBeside(path, [path, ...one.journals.paths])
+        if (diskStat) await this.#putBeside(path, [path, ...one.journals.paths])
         break
+
       case 'adjust':
         return [{ entry: await this.#adjust(item!, tag!, one) }, done]
+
       case 'remove':
         if (aside) one.asidePlace = await this.#setAside(one, aside)
         else if (!(await this.#removeDirectory(path))) {
-          if (await this.#isEmptySoon(path))
-            throw new FilesError('TARGET_EXISTS', `cannot remove '${path}' yet: its contents are still being removed`, {
-              retryable: true,
-            })
+          if (await this.#isEmptySoon(path)) throw notEmptyYet(path)
+
           // The directory was deleted remotely, but still contains ignored or unscanned files.
           return [{ entry: { ...entry!, tag: undefined } }, done]
         }
         return [{ forget: path }, done]
+
       case 'replace':
         if (item!.type === 'file' && !one.temporary) throw changedHere(path)
-        if (now!.kind === 'file' && one.temporary) lost = await files.inherit(place, one.temporary.path)
-        if (aside && (await this.#exchange(one, aside)))
-          return this.placed(one, (await files.stat(place)) ?? statOfGone(one), lost)
+        if (diskStat!.kind === 'file' && one.temporary) lost = await files.inherit(place, one.temporary.path)
+
+        if (aside && (await this.#exchange(one, aside))) {
+          const stat = (await files.stat(place)) ?? statOfGone(one)
+          return this.placed(one, stat, lost)
+        }
+
         if (aside) one.asidePlace = await this.#setAside(one, aside)
-        else if (!(await this.#removeDirectory(path)))
-          throw new FilesError(
-            'TARGET_EXISTS',
-            `'${path}' cannot be written, because a directory with other files is in its place`,
-          )
+        else if (!(await this.#removeDirectory(path))) throw directoryInTheWay(path)
         break
+
       case 'put':
         // Rename the journals of a deleted database out of the way, or SQLite would apply them to the new one.
         if (one.journals.paths.length > 0) await this.#putBeside(path, one.journals.paths)
     }
+
     try {
       return this.placed(one, await this.#put(one), lost)
     } catch (error) {
@@ -102,16 +107,19 @@ export class Steps {
   }
 
   /** The index changes for an item that has just been placed. */
-  placed({ wanted, temporary, volume }: Placement, now: FileStat, lost: readonly Loss[] = []): IndexChange[] {
+  placed({ wanted, temporary, volume }: Placement, diskStat: FileStat, lost: readonly Loss[] = []): IndexChange[] {
     const { path, tag } = wanted
     const item = wanted.item!
     const atMs = this.#deps.clock.nowMs()
-    const losses = [...unappliedOf(item, now, volume), ...lost]
+    const losses = [...unappliedOf(item, diskStat, volume), ...lost]
+
     // A program may already have changed the file. If its stat is not as written, the next scan reads it.
-    const isSame =
+    const isAsWritten =
       item.type !== 'file' ||
-      (now.sizeBytes === item.sizeBytes && Math.abs(now.mtimeMs - item.mtimeMs) < volume.timeStepMs)
-    const stat = isSame && !isRacy(now, volume, atMs) ? now : { ...now, changedMs: 0 }
+      (diskStat.sizeBytes === item.sizeBytes && Math.abs(diskStat.mtimeMs - item.mtimeMs) < volume.timeStepMs)
+    const isTrusted = isAsWritten && !isRacy(diskStat, volume, atMs)
+    const stat = isTrusted ? diskStat : { ...diskStat, changedMs: 0 }
+
     const entry = {
       path,
       tag,
@@ -121,23 +129,29 @@ export class Steps {
       receivedAtMs: atMs,
       losses: losses.length > 0 ? losses : undefined,
     }
-    return [{ entry }, { done: path, was: wanted }, ...(temporary?.aside ? [{ dropped: temporary.aside }] : [])]
+    const changes: IndexChange[] = [{ entry }, { done: path, was: wanted }]
+    if (temporary?.aside) changes.push({ dropped: temporary.aside })
+    return changes
   }
 
   /** Renames a local file and its journals to a name that is unused on this disk. */
   async #putBeside(path: string, [first, ...rest]: readonly string[]): Promise<void> {
     const { files, root, clock, random } = this.#deps
-    for (
-      let tail = `changed here, ${timeInName(clock.nowMs())}`;
-      ;
-      tail = `${tail} ${Buffer.from(random.bytes(2)).toString('hex')}`
-    ) {
-      const beside = pathIn(parentOf(path), nameBeside(nameOf(path), tail))
-      const move = (from: string): Promise<boolean> =>
-        files.move(root.at(from), root.at(beside + from.slice(path.length)))
-      if (!(await move(first!))) continue
-      for (const journal of rest) await move(journal)
-      return
+
+    let suffix = `changed here, ${timeInName(clock.nowMs())}`
+    while (true) {
+      const beside = pathIn(parentOf(path), nameBeside(nameOf(path), suffix))
+      const move = (from: string): Promise<boolean> => {
+        const journalSuffix = from.slice(path.length)
+        return files.move(root.at(from), root.at(beside + journalSuffix))
+      }
+
+      if (await move(first!)) {
+        for (const journal of rest) await move(journal)
+        return
+      }
+
+      suffix += ` ${Buffer.from(random.bytes(2)).toString('hex')}`
     }
   }
 
@@ -148,12 +162,14 @@ export class Steps {
   async #removeDirectory(path: string): Promise<boolean> {
     const { files, root } = this.#deps
     if (await files.removeFolder(root.at(path))) return true
+
     const { names } = await files.list(root.at(path)).catch(() => ({ names: [] }))
     if (names.length === 0 || !(await this.#areDisposable(path, names))) return false
-    for (const name of names)
-      await files
-        .remove(root.at(pathIn(path, name)))
-        .catch(logged(this.#deps.log, 'delete the view settings of a directory'))
+
+    for (const name of names) {
+      const place = root.at(pathIn(path, name))
+      await files.remove(place).catch(logged(this.#deps.log, 'delete the view settings of a directory'))
+    }
     return await files.removeFolder(root.at(path))
   }
 
@@ -163,20 +179,28 @@ export class Steps {
     const isLeftOut = (path: string): boolean =>
       exclusions.isSystemFile(path, false) && !exclusions.matchesRule(path, false)
     if (!names.every((name) => isLeftOut(pathIn(directory, name)))) return false
+
     const others = names.filter((name) => !isViewFile(name))
     for (const name of others) {
+      if (!name.startsWith('._')) return false
+
       const place = root.at(pathIn(directory, name))
-      if (!name.startsWith('._') || !(await files.read(place, attributeFileBytes).then(isAttributeFile, () => false)))
-        return false
+      const hasOnlyAttributes = await files.read(place, attributeFileBytes).then(isAttributeFile, () => false)
+      if (!hasOnlyAttributes) return false
     }
+
+    if (others.length === 0) return true
+
     // Keep the attribute files if the directory was moved, since they will follow it.
-    return others.length === 0 || !(await state.locateDirectories?.([directory]))?.has(directory)
+    const located = await state.locateDirectories?.([directory])
+    return !located?.has(directory)
   }
 
   /** True if a directory contains only temporary files and paths that are queued for removal. */
   async #isEmptySoon(path: string): Promise<boolean> {
     const { inspector, index } = this.#deps
     const { names } = await inspector.list(path).catch(() => ({ names: [] }))
+
     const isRemoval = (wanted: Wanted | undefined) => wanted !== undefined && wanted.item === undefined
     const staying = names.filter((name) => !isTemporary(name) && !isRemoval(index.wanted(pathIn(path, name))))
     return staying.length === 0 || (await this.#areDisposable(path, staying))
@@ -186,20 +210,25 @@ export class Steps {
     const { path, item } = one.wanted
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
+
     let isFree = true
-    if (item!.type === 'file')
-      one.isMoved = isFree = one.temporary !== undefined && (await files.move(one.temporary.path, place))
-    else if (item!.type === 'folder') {
+    if (item!.type === 'file') {
+      isFree = one.temporary !== undefined && (await files.move(one.temporary.path, place))
+      one.isMoved = isFree
+    } else if (item!.type === 'folder') {
       // The directory may have just been created, for example as the parent of an incoming file, and perhaps in another case.
       if (!(await files.makeFolder(place))) {
-        const [there] = await this.#deps.inspector.at([path])
-        isFree = !isInaccessible(there!) && there!.now?.kind === 'folder'
+        const [existing] = await this.#deps.inspector.at([path])
+        isFree = !isInaccessible(existing!) && existing!.diskStat?.kind === 'folder'
       }
       if (isFree) await readOnly.setMode(path, ownersMode(item!))
-    } else await this.#makeLink(item!.cid, path, place)
-    const now = await files.stat(place)
+    } else {
+      await this.#makeLink(item!.cid, path, place)
+    }
+
+    const diskStat = await files.stat(place)
     if (!isFree) throw changedHere(path)
-    return now ? readOnly.shown(path, now) : statOfGone(one)
+    return diskStat ? readOnly.shown(path, diskStat) : statOfGone(one)
   }
 
   async #makeLink(cid: CID, path: string, place: string): Promise<void> {
@@ -220,13 +249,17 @@ export class Steps {
     const { files, places } = this.#deps
     const { path, wanted, temporary, journals, volume } = one
     const item = wanted.item!
+
     // Never exchange a database that has journals. SQLite would apply them to the new database, so the path must stay
     // vacant until they are removed.
-    if (item.type === 'folder' || journals.paths.length > 0 || volume.remote || !volume.stableInodes) return false
+    if (item.type === 'folder' || journals.paths.length > 0) return false
+    if (volume.remote || !volume.stableInodes) return false
+
     const source = temporary?.path ?? places.beside(aside)
     if (item.type === 'link') await this.#makeLink(item.cid, path, source)
     const staged = await places.moveFrom(source, aside).catch(useFallback)
     const fresh = await files.stat(staged ?? source)
+
     try {
       if (staged === undefined || !(await this.#swapIn(one, aside, staged))) return false
       one.asidePlace = staged
@@ -235,8 +268,8 @@ export class Steps {
     } finally {
       // If the exchange did not happen, take the new file back out of the set-aside location. If a program has written
       // to it meanwhile, leave it there, and it becomes a conflict copy.
-      const now = one.asidePlace === undefined ? await files.stat(staged ?? source) : undefined
-      if (now && fresh && hasSameBytes(fresh, now)) {
+      const diskStat = one.asidePlace === undefined ? await files.stat(staged ?? source) : undefined
+      if (diskStat && fresh && hasSameBytes(fresh, diskStat)) {
         if (staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
         if (!temporary) await files.remove(source)
       }
@@ -251,30 +284,39 @@ export class Steps {
     const { files, root } = this.#deps
     const place = root.at(one.path)
     await this.#requireSameJournals(one, aside)
+
     if (!(await files.exchange(staged, place))) return false
     const old = await files.stat(staged)
     if (old && hasSameBytes(aside.stat, old)) return true
+
     if (!(await files.exchange(staged, place))) await files.move(staged, place)
     throw changedHere(one.path)
   }
 
   /** Throws FILE_CHANGED if a database's journals have changed since its inspection, as when a program opened it. */
   async #requireSameJournals({ path, journals }: Placement, { stat }: Aside): Promise<void> {
-    const latest = (hasDatabaseSize(stat) && (await this.#deps.databases.journalsOf([path])).get(path)) || noJournals
+    const found = hasDatabaseSize(stat) ? await this.#deps.databases.journalsOf([path]) : undefined
+    const latest = found?.get(path) ?? noJournals
+
     const { journal } = withJournal({ ...stat, journal: undefined }, latest)
     if (latest.paths.length !== journals.paths.length || journal !== stat.journal) throw changedHere(path)
   }
 
-  async #adjust(item: Item, tag: string, { path, entry, now, isMount, volume }: Placement): Promise<IndexEntry> {
+  async #adjust(item: Item, tag: string, { path, entry, diskStat, isMount, volume }: Placement): Promise<IndexEntry> {
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
+
     // Saves system calls in a new deep tree, whose directories were usually created with the right mode.
-    const isRight = item.type === 'folder' && isDeep(path) && readOnly.hasMode(path, now!, ownersMode(item))
-    if (item.type === 'folder' && !isRight) await readOnly.setMode(path, ownersMode(item))
+    const isModeRight = item.type === 'folder' && isDeep(path) && readOnly.hasMode(path, diskStat!, ownersMode(item))
+    if (item.type === 'folder' && !isModeRight) await readOnly.setMode(path, ownersMode(item))
     if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
-    const after = isRight ? now! : ((await files.stat(place)) ?? now!)
+
+    const latest = isModeRight ? undefined : await files.stat(place)
+    const after = latest ?? diskStat!
     // Setting the time could hide a write made just before, so the next scan reads the file.
-    const stat = item.type === 'file' ? { ...unverified(after), journal: now!.journal } : readOnly.shown(path, after)
+    const stat =
+      item.type === 'file' ? { ...unverified(after), journal: diskStat!.journal } : readOnly.shown(path, after)
+
     return {
       path,
       tag,
@@ -293,13 +335,15 @@ export class Steps {
     const { path, journals } = one
     const place = root.at(path)
     await this.#requireSameJournals(one, aside)
+
     const to = await places.move(aside)
-    const now = await files.stat(to)
-    if (now && hasSameBytes(aside.stat, now)) {
+    const diskStat = await files.stat(to)
+    if (diskStat && hasSameBytes(aside.stat, diskStat)) {
       // Delete the database's journals. Their commits are in the version that is being replaced.
       for (const each of journals.paths) await files.remove(root.at(each))
       return to
     }
+
     // The file has changed since its inspection, so move it back. If its path is occupied again, it stays aside and
     // later becomes a conflict copy.
     await files.move(to, place)
@@ -320,8 +364,22 @@ export function statOfGone({ wanted, parent }: Placement): FileStat {
 /** Indexes a shared SQLite journal, such as potluck 0.1 produced, without changing the disk. */
 function skippedJournal({ wanted: { path, item, tag }, entry, parent }: Placement): IndexChange {
   if (!item) return { forget: path }
+
   const stat = entry?.stat ?? { ...parent!, kind: 'other' }
   return { entry: { path, tag, item, stat, isMount: false, losses: ['journal'] } }
+}
+
+function notEmptyYet(path: string): FilesError {
+  return new FilesError('TARGET_EXISTS', `cannot remove '${path}' yet: its contents are still being removed`, {
+    retryable: true,
+  })
+}
+
+function directoryInTheWay(path: string): FilesError {
+  return new FilesError(
+    'TARGET_EXISTS',
+    `'${path}' cannot be written, because a directory with other files is in its place`,
+  )
 }
 
 export function changedHere(path: string): FilesError {

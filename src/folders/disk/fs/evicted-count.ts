@@ -33,6 +33,11 @@ export interface EvictedCount {
  */
 const searchMs = { deciding: 60_000, advisory: 3_000, stubsOnly: 200 }
 
+function searchLimitMs(needsStats: boolean): number {
+  if (platform.hasPlaceholders) return searchMs.deciding
+  return needsStats ? searchMs.advisory : searchMs.stubsOnly
+}
+
 export async function countEvicted(clock: Clock, top: string, { signal }: Abortable): Promise<EvictedCount> {
   const count = { files: 0, bytes: 0, stubs: 0, isPartial: false }
   const [ignores, needsStats, stats] = await Promise.all([
@@ -42,32 +47,39 @@ export async function countEvicted(clock: Clock, top: string, { signal }: Aborta
     describe(top).catch(() => undefined),
   ])
   if (stats) lacksBlocks(stats)
-  const untilMs =
-    clock.monotonicMs() +
-    (platform.hasPlaceholders ? searchMs.deciding : needsStats ? searchMs.advisory : searchMs.stubsOnly)
+
+  const untilMs = clock.monotonicMs() + searchLimitMs(needsStats)
   const directories = ['']
   for (const directory of directories) {
     if (clock.monotonicMs() > untilMs) return { ...count, isPartial: true }
     const { entries } = await readFolder(join(top, directory)).catch(() => ({ entries: [] }))
-    for (const some of chunksOf(entries, statsAtOnce)) {
+
+    for (const group of chunksOf(entries, statsAtOnce)) {
       signal?.throwIfAborted()
       const places: string[] = []
-      for (const entry of some) {
+      for (const entry of group) {
         const path = pathIn(directory, entry.name)
         if (ignores(evictedBy(path) ?? path, entry.isDirectory())) continue
+
         if (entry.isDirectory()) directories.push(path)
         else if (evictedBy(path)) count.stubs++
         else if (needsStats) places.push(join(top, path))
       }
+
       if (places.length > 0) await addPlaceholders(count, places)
     }
   }
+
   return count
 }
 
 async function addPlaceholders(count: EvictedCount, places: string[]): Promise<void> {
-  for (const [at, stats] of (await describeAll(places)).entries()) {
-    if (!stats || stats instanceof Error || !lacksBlocks(stats) || !(await isPlaceholder(places[at]!, stats))) continue
+  const allStats = await describeAll(places)
+  for (const [at, stats] of allStats.entries()) {
+    if (!stats || stats instanceof Error) continue
+    const isEvicted = lacksBlocks(stats) && (await isPlaceholder(places[at]!, stats))
+    if (!isEvicted) continue
+
     count.files++
     count.bytes += stats.size
   }
@@ -79,5 +91,7 @@ async function rulesIn(top: string): Promise<Ignores> {
     readSmall(join(top, name), limits.folderRulesBytesMax)
       .then(parseRules)
       .catch(() => '')
-  return ignoring(rulesText(await Promise.all(ruleFileNames.map(read)), undefined))
+
+  const rules = await Promise.all(ruleFileNames.map(read))
+  return ignoring(rulesText(rules, undefined))
 }

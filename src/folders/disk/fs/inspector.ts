@@ -22,7 +22,7 @@ import type { Volumes } from './volumes.ts'
 export interface Inspected {
   path: string
   entry: IndexEntry | undefined
-  now: FileStat | undefined
+  diskStat: FileStat | undefined
   /** True for a mount point. */
   isMount: boolean
   /** The path is occupied by a different name that this file system treats as equal. */
@@ -44,6 +44,7 @@ export interface Inaccessible {
   isEvicted?: true
 }
 
+/** The outcome of inspecting a path's parent directory. */
 type Above = Pick<Inspected, 'parent' | 'volume'> | Inaccessible
 
 /** Caches for the duration of one call. */
@@ -88,25 +89,30 @@ export class Inspector {
   async at(paths: readonly string[], earlier?: ReadonlyMap<string, Inspected>): Promise<(Inspected | Inaccessible)[]> {
     const { files, root, databases } = this.#deps
     const call = { ...(await this.#call()), earlier }
+
     const found: (Inspected | Inaccessible)[] = []
-    for (let at = 0; at < paths.length; at += statsAtOnce) {
-      const some = paths.slice(at, at + statsAtOnce)
-      await this.#statDeep(new Set(some.map(parentOf)), call)
-      const aboves = await Promise.all(some.map((path) => this.#above(parentOf(path), call)))
+    for (const group of chunksOf(paths, statsAtOnce)) {
+      await this.#statDeep(new Set(group.map(parentOf)), call)
+      const aboves = await Promise.all(group.map((path) => this.#above(parentOf(path), call)))
+
       const hasParent = aboves.some((above) => !isInaccessible(above) && above.parent)
-      const stats = hasParent ? await files.statAll(some.map((path) => root.at(path))) : []
-      for (const [at, path] of some.entries()) found.push(await this.#inspected(path, aboves[at]!, stats[at], call))
+      const stats = hasParent ? await files.statAll(group.map((path) => root.at(path))) : []
+      for (const [at, path] of group.entries()) found.push(await this.#inspected(path, aboves[at]!, stats[at], call))
     }
+
     await this.#markEvicted(found)
     await this.#confirmMissing(found, call)
-    const sized = found.filter(
-      (each): each is Inspected => !isInaccessible(each) && each.now?.kind === 'file' && hasDatabaseSize(each.now),
+
+    const possibleDatabases = found.filter(
+      (each): each is Inspected =>
+        !isInaccessible(each) && each.diskStat?.kind === 'file' && hasDatabaseSize(each.diskStat),
     )
-    const journals = await databases.journalsOf(sized.map(({ path }) => path))
-    for (const each of sized) {
-      each.journals = journals.get(each.path) ?? noJournals
-      each.now = withJournal(each.now!, each.journals)
+    const journals = await databases.journalsOf(possibleDatabases.map(({ path }) => path))
+    for (const inspected of possibleDatabases) {
+      inspected.journals = journals.get(inspected.path) ?? noJournals
+      inspected.diskStat = withJournal(inspected.diskStat!, inspected.journals)
     }
+
     return found
   }
 
@@ -114,6 +120,7 @@ export class Inspector {
     const { files, clock } = this.#deps
     if (clock.monotonicMs() - this.#deep.sinceMs > diskLimits.deepCheckedMs)
       this.#deep = { sinceMs: clock.monotonicMs(), checked: new Map() }
+
     return {
       aboves: new Map(),
       names: new Map(),
@@ -129,12 +136,15 @@ export class Inspector {
   async #statDeep(folders: Iterable<string>, call: Call): Promise<void> {
     const { files, root } = this.#deps
     const needed = new Set<string>()
-    for (let folder of folders)
-      for (; !needed.has(folder) && !call.aboves.has(folder) && isDeep(folder); folder = parentOf(folder)) {
+    for (const start of folders) {
+      for (let folder = start; isDeep(folder); folder = parentOf(folder)) {
+        if (needed.has(folder) || call.aboves.has(folder)) break
         needed.add(folder)
         if (call.deep.has(folder)) break
       }
+    }
     if (needed.size === 0) return
+
     const paths = [...needed].sort()
     const stats = await files.statAll(paths.map((path) => root.at(path)))
     for (const [at, path] of paths.entries()) call.stats.set(path, stats[at])
@@ -142,7 +152,10 @@ export class Inspector {
 
   async #statDirectory(folder: string, { stats }: Call): Promise<FileStat | undefined | Error> {
     const { files, root } = this.#deps
-    return stats.has(folder) ? stats.get(folder) : (await files.statAll([root.at(folder)]))[0]
+    if (stats.has(folder)) return stats.get(folder)
+
+    const [stat] = await files.statAll([root.at(folder)])
+    return stat
   }
 
   /**
@@ -151,14 +164,17 @@ export class Inspector {
    */
   async #markEvicted(found: (Inspected | Inaccessible)[]): Promise<void> {
     const { files, root, index } = this.#deps
-    const vacant = found.flatMap((each, at) => (!isInaccessible(each) && !each.now && each.parent ? at : []))
+    const vacant = positionsOf(found, ({ diskStat, parent }) => !diskStat && parent !== undefined)
+
     while (vacant.length > 0) {
-      const some = vacant.splice(-statsAtOnce)
-      const stubs = await files.statAll(some.map((at) => root.at(stubOf(found[at]!.path))))
-      for (const [position, at] of some.entries()) {
+      const group = vacant.splice(-statsAtOnce)
+      const stubs = await files.statAll(group.map((at) => root.at(stubOf(found[at]!.path))))
+
+      for (const [position, at] of group.entries()) {
         const stub = stubs[position]
         const { path } = found[at]!
         if (stub instanceof Error || stub?.kind !== 'file') continue
+
         // Except on a Mac, ignore a stub that was received from another machine: potluck 0.4 shared stubs as ordinary
         // files. On a Mac, such a stub could also be iCloud's own.
         if (platform.name !== 'darwin' && index.get(stubOf(path))?.receivedAtMs !== undefined) continue
@@ -173,13 +189,13 @@ export class Inspector {
    */
   async #confirmMissing(found: (Inspected | Inaccessible)[], { earlier }: Call): Promise<void> {
     const { files, root } = this.#deps
-    const missing = found.flatMap((each, at) => (!isInaccessible(each) && each.entry && !each.now ? at : []))
+    const missing = positionsOf(found, ({ entry, diskStat }) => entry !== undefined && !diskStat)
     if (missing.length === 0) return
 
     const call = { ...(await this.#call()), earlier }
-    for (const some of chunksOf(missing, statsAtOnce)) {
+    for (const group of chunksOf(missing, statsAtOnce)) {
       const reachable: { at: number; path: string; above: Above }[] = []
-      for (const at of some) {
+      for (const at of group) {
         const { path } = found[at]!
         const above = await this.#above(parentOf(path), call)
         if (isInaccessible(above)) found[at] = above
@@ -198,6 +214,7 @@ export class Inspector {
     const { files, root, spellings } = this.#deps
     const listed = await files.list(root.at(folder))
     if (!spellings.foldsIn(folder)) return listed
+
     const all = new Set(listed.names)
     // Keep a name as listed if its other form is listed too. A disk whose Unicode tables are older than ours can have
     // both forms of some names.
@@ -212,14 +229,20 @@ export class Inspector {
   async inUse(inspected: readonly Inspected[]): Promise<Set<string>> {
     const { files, root } = this.#deps
     const placesOf = ({ path, journals }: Inspected): string[] => [path, ...journals.paths].map((each) => root.at(each))
-    const present = inspected.filter(({ now }) => now?.kind === 'file')
+    const present = inspected.filter(({ diskStat }) => diskStat?.kind === 'file')
     const open = await files.inUse(present.flatMap(placesOf))
-    // On remote and unknown file systems, open files cannot be detected. There, a database counts as in use if its
-    // write-ahead log has commits.
-    const isUsed = (each: Inspected): boolean =>
-      each.journals.isHot ||
-      (each.journals.wal !== undefined && (each.volume.remote || each.volume.type === 'unknown')) ||
-      placesOf(each).some((place) => open.has(place))
+
+    const isUsed = (file: Inspected): boolean => {
+      const { journals, volume } = file
+      if (journals.isHot) return true
+
+      // On remote and unknown file systems, open files cannot be detected. There, a database counts as in use if its
+      // write-ahead log has commits.
+      const isUndetectable = volume.remote || volume.type === 'unknown'
+      if (isUndetectable && journals.wal !== undefined) return true
+
+      return placesOf(file).some((place) => open.has(place))
+    }
     return new Set(present.filter(isUsed).map(({ path }) => path))
   }
 
@@ -228,17 +251,21 @@ export class Inspector {
     const { root, volumes } = this.#deps
     const cached = call.aboves.get(folder)
     if (cached) return cached
+
     const inspect = async (): Promise<Above> => {
       if (folder === '') {
         const parent = await root.require()
         return { parent, volume: await volumes.at('', parent) }
       }
+
       const recalled = call.deep.has(folder) && (await this.#recall(folder, call))
       if (recalled) return recalled
+
       const above = await this.#above(parentOf(folder), call)
       if (isInaccessible(above) || !above.parent) return await this.#aboveOf(folder, above, undefined, call)
       return await this.#aboveOf(folder, above, await this.#statDirectory(folder, call), call)
     }
+
     const pending = inspect()
     call.aboves.set(folder, pending)
     return pending
@@ -249,10 +276,11 @@ export class Inspector {
     if (!stat) await this.#markEvicted(found)
     const inspected = found[0]!
     if (isInaccessible(inspected)) return inspected
-    const { now, volume } = inspected
-    if (now?.kind !== 'folder') return { parent: undefined, volume }
-    if (now.fingerprint !== '' && isDeep(folder)) call.deep.set(folder, { parent: now, volume })
-    return { parent: now, volume }
+
+    const { diskStat, volume } = inspected
+    if (diskStat?.kind !== 'folder') return { parent: undefined, volume }
+    if (diskStat.fingerprint !== '' && isDeep(folder)) call.deep.set(folder, { parent: diskStat, volume })
+    return { parent: diskStat, volume }
   }
 
   /**
@@ -275,31 +303,40 @@ export class Inspector {
     call: Call,
   ): Promise<Inspected | Inaccessible> {
     if (isInaccessible(above)) return above
+
     const { index, root, volumes, databases, readOnly } = this.#deps
     const { parent } = above
     const { entry } = call.earlier?.get(path) ?? { entry: index.get(path) }
-    let now: FileStat | undefined
+
+    let diskStat: FileStat | undefined
     let isTaken = false
     if (parent && stat) {
       if (stat instanceof Error) return { path, why: stat.message }
       isTaken = !(await this.#hasExactName(path, above.volume, call))
-      if (!isTaken) now = readOnly.shown(path, stat)
+      if (!isTaken) diskStat = readOnly.shown(path, stat)
     }
+
     const isMount =
-      now !== undefined && (call.mounts.has(root.at(path)) || (now.kind === 'folder' && now.device !== parent?.device))
+      diskStat !== undefined &&
+      (call.mounts.has(root.at(path)) || (diskStat.kind === 'folder' && diskStat.device !== parent?.device))
     if (entry?.isMount && !isMount) {
       root.isAway(path)
       volumes.forget(path)
       return { path, why: `the disk that was mounted at '${path}' is not there` }
     }
-    const mounted = isMount && now?.kind === 'folder' ? now : undefined
+
+    const mounted = isMount && diskStat?.kind === 'folder' ? diskStat : undefined
     if (mounted && entry && !(await root.isSame(path, entry.stat, mounted)))
       return { path, why: `another disk is mounted at '${path}', and has none of the files that were there` }
     const volume = mounted ? await volumes.at(path, mounted) : above.volume
-    const isJournal =
-      databaseOf(path) !== undefined &&
-      ((!now && entry?.losses?.includes('journal')) || (parent !== undefined && (await databases.isJournal(path))))
-    return { path, entry, now, isMount, isTaken, parent, volume, journals: noJournals, isJournal }
+
+    let isJournal = false
+    if (databaseOf(path) !== undefined) {
+      const isSkippedJournal = !diskStat && entry?.losses?.includes('journal')
+      isJournal = isSkippedJournal || (parent !== undefined && (await databases.isJournal(path)))
+    }
+
+    return { path, entry, diskStat, isMount, isTaken, parent, volume, journals: noJournals, isJournal }
   }
 
   /**
@@ -308,6 +345,7 @@ export class Inspector {
    */
   async #hasExactName(path: string, { foldsCase, unicode }: Capabilities, { names }: Call): Promise<boolean> {
     if (!foldsCase && unicode === 'distinct') return true
+
     const { files, root, spellings } = this.#deps
     const folder = parentOf(path)
     const name = nameOf(path)
@@ -319,10 +357,26 @@ export class Inspector {
         (error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? new Map<string, string[]>() : undefined),
       )
     names.set(folder, listed)
-    const all = await listed
-    const forms = all?.get(name.normalize()) ?? []
-    return !all || (forms.length === 1 ? spellings.listed(folder, forms[0]!) === name : forms.includes(name))
+
+    const formsByName = await listed
+    if (!formsByName) return true
+
+    const forms = formsByName.get(name.normalize()) ?? []
+    if (forms.length === 1) return spellings.listed(folder, forms[0]!) === name
+    return forms.includes(name)
   }
+}
+
+/** The positions of the accessible paths that match. */
+function positionsOf(
+  found: readonly (Inspected | Inaccessible)[],
+  matches: (inspected: Inspected) => boolean,
+): number[] {
+  const positions: number[] = []
+  for (const [at, inspected] of found.entries()) {
+    if (!isInaccessible(inspected) && matches(inspected)) positions.push(at)
+  }
+  return positions
 }
 
 export function isDeep(path: string): boolean {

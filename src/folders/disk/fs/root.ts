@@ -37,7 +37,8 @@ export class Root {
 
   /** A status message while the root's disk hangs; otherwise undefined. */
   get silence(): string | undefined {
-    return (this.#files.silentMs?.(this.path) ?? 0) >= diskLimits.silentMs ? silentText(this.path) : undefined
+    const silentMs = this.#files.silentMs?.(this.path) ?? 0
+    return silentMs >= diskLimits.silentMs ? silentText(this.path) : undefined
   }
 
   /** True if the path exists or cannot be checked. */
@@ -47,26 +48,28 @@ export class Root {
 
   /** Throws FOLDER_PAUSED, with the reason, if the root is missing or is a different directory. */
   async require(): Promise<FileStat> {
-    const now = await this.#files.stat(this.path).catch((error: unknown) => {
+    const diskStat = await this.#files.stat(this.path).catch((error: unknown) => {
       this.isAway('')
       throw new FoldersError('FOLDER_PAUSED', `${sentenceOf(error)}; is its disk connected?`)
     })
-    if (now?.kind !== 'folder') {
+    if (diskStat?.kind !== 'folder') {
       this.isAway('')
       throw new FoldersError(
         'FOLDER_PAUSED',
         `'${this.path}' is not there; is its disk connected? ${syncAdvice.relocateOrRestore}`,
       )
     }
+
     const { opening } = this.#index
-    if (!(await this.isSame('', opening, now)))
+    if (!(await this.isSame('', opening, diskStat)))
       throw new FoldersError(
         'FOLDER_PAUSED',
         `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${syncAdvice.relocateOrRestore}`,
       )
-    if (opening?.device !== now.device || opening.fingerprint !== now.fingerprint)
-      await this.#index.write([{ opening: { device: now.device, fingerprint: now.fingerprint } }])
-    return now
+
+    if (opening?.device !== diskStat.device || opening.fingerprint !== diskStat.fingerprint)
+      await this.#index.write([{ opening: { device: diskStat.device, fingerprint: diskStat.fingerprint } }])
+    return diskStat
   }
 
   /**
@@ -76,15 +79,20 @@ export class Root {
   async isSame(
     path: string,
     before: Pick<FileStat, 'fingerprint' | 'device'> | undefined,
-    now: FileStat,
+    diskStat: FileStat,
   ): Promise<boolean> {
-    const isWeak = now.fingerprint !== '' && now.isFingerprintWeak === true
-    if (before?.fingerprint === now.fingerprint && ((now.fingerprint !== '' && !isWeak) || this.#verified.has(path)))
-      return true
+    const hasSameFingerprint = before?.fingerprint === diskStat.fingerprint
+    const hasFingerprint = diskStat.fingerprint !== ''
+    const isWeak = hasFingerprint && diskStat.isFingerprintWeak === true
+    const isConclusive = hasFingerprint && !isWeak
+    if (hasSameFingerprint && (isConclusive || this.#verified.has(path))) return true
+
     this.#verified.delete(path)
-    const looksSame = before?.fingerprint === now.fingerprint && before.device === now.device
+    const looksSame = hasSameFingerprint && before.device === diskStat.device
     const hasIndexed = await this.#hasIndexed(path, { byName: isWeak, looksSame })
-    if (!hasIndexed && !(now.isFingerprintWeak && (await this.#hasRenamed(path)))) return false
+    const isRecognized = hasIndexed || (diskStat.isFingerprintWeak && (await this.#hasRenamed(path)))
+    if (!isRecognized) return false
+
     this.#verified.add(path)
     return true
   }
@@ -92,11 +100,18 @@ export class Root {
   /** True if the root was deleted or replaced by an empty directory, while its disk is still mounted. */
   async wasRemoved(): Promise<boolean> {
     const { opening } = this.#index
-    const now = await this.#files.stat(this.path)
-    if (now && (now.kind !== 'folder' || (await this.isSame('', opening, now)))) return false
+    const diskStat = await this.#files.stat(this.path)
+    if (diskStat && diskStat.kind !== 'folder') return false
+    if (diskStat && (await this.isSame('', opening, diskStat))) return false
+
     const above = await this.#files.stat(dirname(this.path))
-    if (!above || above.device !== opening?.device) return false
-    return !now || (now.device === above.device && (await this.#files.list(this.path)).names.length === 0)
+    const isDiskMounted = above !== undefined && above.device === opening?.device
+    if (!isDiskMounted) return false
+    if (!diskStat) return true
+    if (diskStat.device !== above.device) return false
+
+    const { names } = await this.#files.list(this.path)
+    return names.length === 0
   }
 
   /** Records that a directory is missing, so that it is verified again when it returns. */
@@ -113,59 +128,85 @@ export class Root {
     const folders = [top]
     let examined = 0
     let missing = 0
-    for (let folder = folders.pop(); folder !== undefined; folder = folders.pop())
-      for (const { path, stat, isMount } of this.#index.in(folder)) {
-        if (++examined > examinedMax) return false
+
+    while (folders.length > 0) {
+      for (const { path, stat, isMount } of this.#index.in(folders.pop()!)) {
+        examined++
+        if (examined > examinedMax) return false
+
         // A path that cannot be examined is no evidence that this is the right directory.
-        const now = await this.#files.stat(this.at(path)).catch(() => undefined)
+        const diskStat = await this.#files.stat(this.at(path)).catch(() => undefined)
+        if (!diskStat) {
+          missing++
+          continue
+        }
+
         // A mount point is verified separately.
-        if (isMount && now && byName) continue
-        if (now?.kind === 'folder' && stat.kind === 'folder') folders.push(path)
-        else if (now && stat.kind !== 'folder' && isAlike(stat, now)) return true
-        else if (!(byName && now)) missing++
+        if (isMount && byName) continue
+
+        if (diskStat.kind === 'folder' && stat.kind === 'folder') folders.push(path)
+        else if (stat.kind !== 'folder' && isAlike(stat, diskStat)) return true
+        else if (!byName) missing++
       }
+    }
+
     return missing === 0 || (looksSame && this.#hadOnlyFolders(top))
   }
 
   #hadOnlyFolders(top: string): boolean {
     const folders = [top]
-    for (const folder of folders)
-      for (const { path, stat, isMount } of this.#index.in(folder))
-        if (stat.kind !== 'folder' || isMount || folders.push(path) > examinedMax) return false
+    for (const folder of folders) {
+      for (const { path, stat, isMount } of this.#index.in(folder)) {
+        if (stat.kind !== 'folder' || isMount) return false
+        folders.push(path)
+        if (folders.length > examinedMax) return false
+      }
+    }
     return true
   }
 
   /** True if an indexed file is present after it, or a directory above it, was renamed in place. */
   async #hasRenamed(top: string): Promise<boolean> {
+    // Each pairs an indexed directory with a directory on disk that it may have become.
     const pairs = [{ folder: top, place: this.at(top) }]
     let examined = 0
-    for (let pair = pairs.pop(); pair && examined < examinedMax; pair = pairs.pop()) {
-      const { folder, place } = pair
+
+    while (pairs.length > 0 && examined < examinedMax) {
+      const { folder, place } = pairs.pop()!
       const entries = this.#index.in(folder).take(examinedMax).toArray()
-      const names = (await this.#files.list(place).catch(() => ({ names: [] }))).names.slice(0, examinedMax)
+      const listing = await this.#files.list(place).catch(() => ({ names: [] }))
+      const names = listing.names.slice(0, examinedMax)
       const found = await this.#files.statAll(names.map((name) => join(place, name)))
       examined += 1 + names.length
+
       for (const [at, name] of names.entries()) {
-        const now = found[at]
-        if (!now || now instanceof Error) continue
+        const diskStat = found[at]
+        if (!diskStat || diskStat instanceof Error) continue
+
         const namesake = entries.find(({ path }) => nameOf(path) === name)
-        for (const { path, stat } of namesake ? [namesake] : entries) {
-          if (stat.kind === 'folder' && now.kind === 'folder' && pairs.length < examinedMax)
-            pairs.push({ folder: path, place: join(place, name) })
-          // Unlike `isAlike`, allow no time zone shift. Among many raw photos of one size, some would match by chance.
-          else if (now.sizeBytes > 0 && now.sizeBytes === stat.sizeBytes && now.mtimeMs === stat.mtimeMs) return true
+        const candidates = namesake ? [namesake] : entries
+        for (const { path, stat } of candidates) {
+          const areDirectories = stat.kind === 'folder' && diskStat.kind === 'folder'
+          if (areDirectories && pairs.length < examinedMax) pairs.push({ folder: path, place: join(place, name) })
+          else if (hasSameSizeAndTime(stat, diskStat)) return true
         }
       }
     }
+
     return false
   }
 }
 
+/** Unlike `isAlike`, allows no time zone shift. Among many raw photos of one size, some would match by chance. */
+function hasSameSizeAndTime(before: FileStat, diskStat: FileStat): boolean {
+  return diskStat.sizeBytes > 0 && diskStat.sizeBytes === before.sizeBytes && diskStat.mtimeMs === before.mtimeMs
+}
+
 /** Compares kind, size and time, but not inodes, which differ in a copy and after each mount of a memory card. */
-function isAlike(before: FileStat, now: FileStat): boolean {
+function isAlike(before: FileStat, diskStat: FileStat): boolean {
   return (
-    before.kind === now.kind &&
-    before.sizeBytes === now.sizeBytes &&
-    (before.mtimeMs === now.mtimeMs || isShifted(before.mtimeMs, now.mtimeMs))
+    before.kind === diskStat.kind &&
+    before.sizeBytes === diskStat.sizeBytes &&
+    (before.mtimeMs === diskStat.mtimeMs || isShifted(before.mtimeMs, diskStat.mtimeMs))
   )
 }

@@ -34,8 +34,7 @@ export class TreeCopy {
   async begin(options: Abortable): Promise<void> {
     await this.discard()
     await makeFolders(this.#staging)
-    // Not every disk supports modes.
-    await fs.chmod(this.#staging, 0o700).catch(() => {})
+    await fs.chmod(this.#staging, 0o700).catch(ignoreUnsupported)
     await this.#update(this.#from, this.#staging, options)
   }
 
@@ -48,8 +47,13 @@ export class TreeCopy {
       changed = await this.#update(this.#from, this.#staging, options)
       if (changed === undefined) break
     }
-    for (const some of chunksOf(this.#copied.keys(), diskLimits.originsKept))
-      changed ??= (await filesInUse(some)).values().next().value
+
+    for (const group of chunksOf(this.#copied.keys(), diskLimits.originsKept)) {
+      if (changed !== undefined) break
+      const inUse = await filesInUse(group)
+      changed = inUse.values().next().value
+    }
+
     if (changed !== undefined)
       throw new FilesError('FILE_IN_USE', `a program is writing to '${changed}'; close it, and move the folder again`)
   }
@@ -63,26 +67,33 @@ export class TreeCopy {
     const { entries, misnamed } = await readFolder(from)
     if (misnamed[0] !== undefined)
       throw new FilesError('SPECIAL_FILE', `the name of '${join(from, misnamed[0])}' is not UTF-8; rename it first`)
+
     const names = new Set(entries.map(({ name }) => name).filter((name) => name !== stagingName))
     const spellings = new Set(names.values().map((name) => name.normalize()))
+
     let changed: string | undefined
-    for (const name of (await namesIn(to)).filter((name) => !spellings.has(name.normalize()))) {
+    const obsolete = (await namesIn(to)).filter((name) => !spellings.has(name.normalize()))
+    for (const name of obsolete) {
       await removeTree(join(to, name))
       changed = join(from, name)
     }
+
     const written: string[] = []
     for (const name of names) {
       signal?.throwIfAborted()
       const source = join(from, name)
       const target = join(to, name)
       const stats = await describe(source)
-      if (!stats || !(stats.isFile() || stats.isDirectory() || stats.isSymbolicLink())) continue
+      const isCopyable = stats && (stats.isFile() || stats.isDirectory() || stats.isSymbolicLink())
+      if (!isCopyable) continue
+
       if (await this.#copy(source, target, stats)) {
         changed = source
         if (stats.isFile()) written.push(target)
       }
       if (stats.isDirectory()) changed = (await this.#update(source, target, { signal })) ?? changed
     }
+
     await syncTogether(written.map((path) => ({ at: path, path })))
     if (changed !== undefined) await syncPath(to)
     return changed
@@ -93,19 +104,21 @@ export class TreeCopy {
     const signature = stats.isDirectory() ? 'directory' : `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`
     const before = this.#copied.get(source)
     if (before === signature && (await describe(target))) return false
+
     try {
       if (before !== undefined) await removeTree(target)
       if (stats.isDirectory()) await fs.mkdir(target)
       else if (stats.isSymbolicLink()) await fs.symlink(await fs.readlink(source, 'buffer'), target)
       else await fs.copyFile(source, target, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE)
-      // The new disk may support neither owners nor extended attributes.
-      if (!stats.isSymbolicLink()) await inheritAttributes(source, target).catch(() => {})
+
+      if (!stats.isSymbolicLink()) await inheritAttributes(source, target).catch(ignoreUnsupported)
       if (stats.isFile()) await fs.utimes(target, stats.atimeMs / 1_000, stats.mtimeMs / 1_000)
     } catch (error) {
       // The source was deleted meanwhile, which the next pass sees.
       if (!(await describe(source))) return true
       throw diskError(error, 'copy', source)
     }
+
     this.#copied.set(source, signature)
     this.#onCopied(stats.isFile() ? stats.size : 0)
     return true
@@ -116,12 +129,16 @@ export class TreeCopy {
 export async function finishCopy(from: string, to: string): Promise<void> {
   const staging = join(to, stagingName)
   if (await describe(staging)) {
-    for (const name of await namesIn(staging))
-      if (!(await describe(join(to, name)))) await fs.rename(join(staging, name), join(to, name))
+    for (const name of await namesIn(staging)) {
+      const isTaken = await describe(join(to, name))
+      if (!isTaken) await fs.rename(join(staging, name), join(to, name))
+    }
+
     // It stays if some of its names were taken at the target.
     await fs.rmdir(staging).catch(() => {})
     await syncPath(to)
   }
+
   await removeCopied(from, to)
 }
 
@@ -132,19 +149,29 @@ export async function finishCopy(from: string, to: string): Promise<void> {
 async function removeCopied(from: string, to: string): Promise<void> {
   // An original stays unless both it and its copy can be examined.
   const [original, copy] = await Promise.all([from, to].map((path) => describe(path).catch(() => undefined)))
-  if (!original || !copy || (original.mode & constants.S_IFMT) !== (copy.mode & constants.S_IFMT)) return
+  if (!original || !copy) return
+  const isSameKind = (original.mode & constants.S_IFMT) === (copy.mode & constants.S_IFMT)
+  if (!isSameKind) return
+
   if (!original.isDirectory()) {
+    // A time that is a multiple of 10 ms may have been rounded by FAT or exFAT.
     const stepMs = copy.mtimeMs % 10 === 0 ? 2_000 : 1
     const isSame = original.size === copy.size && Math.abs(original.mtimeMs - copy.mtimeMs) <= stepMs
     if (isSame || original.isSymbolicLink()) await fs.unlink(from).catch(originalStays)
     return
   }
-  // Not every disk supports modes.
-  await fs.chmod(to, original.mode & 0o7777).catch(() => {})
-  if (!(original.mode & 0o200)) await fs.chmod(from, original.mode | 0o200).catch(originalStays)
-  for (const name of await namesIn(from).catch(() => [])) await removeCopied(join(from, name), join(to, name))
+
+  await fs.chmod(to, original.mode & 0o7777).catch(ignoreUnsupported)
+
+  const isWritable = (original.mode & 0o200) !== 0
+  if (!isWritable) await fs.chmod(from, original.mode | 0o200).catch(originalStays)
+  const names = await namesIn(from).catch(() => [])
+  for (const name of names) await removeCopied(join(from, name), join(to, name))
   await fs.rmdir(from).catch(originalStays)
 }
+
+/** Not every disk supports modes, owners and extended attributes. */
+function ignoreUnsupported(): void {}
 
 /** The result of the move tells the user that files are left in the old directory. */
 function originalStays(): void {}

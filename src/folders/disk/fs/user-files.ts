@@ -192,28 +192,38 @@ function statOf(stats: Described, hasStableInode: boolean): FileStat {
     sizeBytes: kind === 'folder' ? 0 : size,
     mode: mode & 0o777,
     mtimeMs: fileTimeOf(mtimeMs),
-    fingerprint: kind === 'folder' ? directoryFingerprint(stats) : `${hasStableInode ? Number(ino) : '-'} ${mtimeMs}`,
+    fingerprint: kind === 'folder' ? directoryFingerprint(stats) : fileFingerprint(stats, hasStableInode),
     changedMs: kind === 'folder' ? 0 : ctimeMs,
     device: dev,
     inode: ino,
     bornMs: kind === 'file' && hasBirthTime(stats) ? stats.birthtimeMs : undefined,
     directoryChangedMs: kind === 'folder' ? ctimeMs : undefined,
     isFingerprintWeak: kind === 'folder' && !hasBirthTime(stats),
-    unsent: kind === 'file' ? unsentOf(stats) : kind === 'folder' && mode & 0o7000 ? ['special mode'] : undefined,
+    unsent: unsentOf(kind, stats),
   }
 }
 
-function unsentOf({ mode, nlink }: Described): Loss[] {
+function unsentOf(kind: FileStat['kind'], { mode, nlink }: Described): Loss[] | undefined {
+  const hasSpecialMode = (mode & 0o7000) !== 0
+  if (kind === 'folder' && hasSpecialMode) return ['special mode']
+  if (kind !== 'file') return undefined
+
   const unsent: Loss[] = []
-  if (mode & 0o7000) unsent.push('special mode')
+  if (hasSpecialMode) unsent.push('special mode')
   if (nlink > 1) unsent.push('hard links')
   return unsent
+}
+
+function fileFingerprint({ ino, mtimeMs }: Described, hasStableInode: boolean): string {
+  const inode = hasStableInode ? Number(ino) : '-'
+  return `${inode} ${mtimeMs}`
 }
 
 function directoryFingerprint(stats: Described): string {
   const { birthtimeMs, dev } = stats
   const ino = Number(stats.ino)
   if (hasBirthTime(stats)) return `${ino} ${birthtimeMs}`
+
   // The root of every memory card has inode 1, so that inode identifies nothing and gives an empty fingerprint.
   return ino === 1 ? '' : `${ino} on ${dev}`
 }
@@ -234,13 +244,16 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
   const unstableDevices = new Set<number>()
   const stat = (stats: Described): FileStat => statOf(stats, !unstableDevices.has(stats.dev))
   const statOrError = (found: Described | undefined | Error) => (found && 'ino' in found ? stat(found) : found)
+
   return {
     async capabilities(folder, { mayWrite }) {
       const [capabilities, stats] = await Promise.all([
         readMounts().then(() => probeCapabilities(folder, { random, mayWrite })),
         describe(folder),
       ])
-      if (stats) unstableDevices[capabilities.stableInodes ? 'delete' : 'add'](stats.dev)
+
+      if (stats && capabilities.stableInodes) unstableDevices.delete(stats.dev)
+      else if (stats) unstableDevices.add(stats.dev)
       return capabilities
     },
     mountPoints: readMounts,
@@ -256,7 +269,8 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     setNote: writeNote,
     async stat(path) {
       const stats = await describe(path)
-      return stats && (lacksBlocks(stats) ? await withPlaceholder(path, stats, stat(stats)) : stat(stats))
+      if (!stats) return undefined
+      return lacksBlocks(stats) ? await withPlaceholder(path, stats, stat(stats)) : stat(stats)
     },
     async statAll(paths) {
       if (paths.length < manyPaths) return await Promise.all(paths.map((path) => this.stat(path).catch(errorOf)))
@@ -279,12 +293,12 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     move: moveNew,
     async moveAll(moves) {
       const moved = (await moveAll(moves)).map((found) => found && statOrError(found))
+
       // Retry failed moves one by one, because the batch uses hard links, which this disk may not support.
-      for (const [at, { from, to }] of moves.entries())
-        if (moved[at] instanceof Error)
-          moved[at] = await this.move(from, to)
-            .then(async (isMoved) => (isMoved ? ((await this.stat(to)) ?? null) : undefined))
-            .catch(errorOf)
+      for (const [at, { from, to }] of moves.entries()) {
+        if (moved[at] instanceof Error) moved[at] = await moveAndStat(this, from, to).catch(errorOf)
+      }
+
       return moved
     },
     rename: renameOnOneDisk,
@@ -293,9 +307,18 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     setAttributes: setKeepingBits,
     sync: syncPath,
     syncAll: (paths) => syncTogether(paths.map((path) => ({ at: path, path }))),
-    removeLeftovers: async (folder) => void (await removeLeftovers(folder, begun?.())),
+    async removeLeftovers(folder) {
+      await removeLeftovers(folder, begun?.())
+    },
     watch: watchTree,
   }
+}
+
+/** `moveAll` for one file. */
+async function moveAndStat(files: UserFiles, from: string, to: string): Promise<FileStat | null | undefined> {
+  const isMoved = await files.move(from, to)
+  if (!isMoved) return undefined
+  return (await files.stat(to)) ?? null
 }
 
 async function withPlaceholder(path: string, stats: Described, stat: FileStat): Promise<FileStat> {
@@ -306,7 +329,8 @@ async function statMany(paths: string[], stat: (stats: Described) => FileStat): 
   const all: (FileStat | undefined | Error)[] = []
   for (const [at, found] of (await describeAll(paths)).entries()) {
     if (!found || found instanceof Error) all.push(found)
-    else all.push(lacksBlocks(found) ? await withPlaceholder(paths[at]!, found, stat(found)) : stat(found))
+    else if (lacksBlocks(found)) all.push(await withPlaceholder(paths[at]!, found, stat(found)))
+    else all.push(stat(found))
   }
   return all
 }
@@ -338,8 +362,11 @@ async function openFile(path: string): Promise<OpenFile> {
     async read(offset, length) {
       const whole = await readAt(descriptor, path, offset, length)
       if (whole) return whole
-      const rest = Math.min(length, Math.max(0, (await describeOpen(descriptor, path)).size - offset))
-      return (await readAt(descriptor, path, offset, rest)) ?? new Uint8Array(0)
+
+      const { size } = await describeOpen(descriptor, path)
+      const remainingBytes = Math.max(0, size - offset)
+      const rest = await readAt(descriptor, path, offset, Math.min(length, remainingBytes))
+      return rest ?? new Uint8Array(0)
     },
     [Symbol.asyncDispose]: () => closeFile(descriptor, path),
   }

@@ -33,8 +33,11 @@ export class Volumes {
     const { files, root, mode, clock } = this.#deps
     const cached = this.#mounted.get(path)
     const atMs = clock.monotonicMs()
-    if (cached?.device === device && (cached.capabilities.probed || atMs - cached.atMs < diskLimits.watchAgainMs))
-      return cached.capabilities
+    if (cached?.device === device) {
+      const isRetryDue = !cached.capabilities.probed && atMs - cached.atMs >= diskLimits.watchAgainMs
+      if (!isRetryDue) return cached.capabilities
+    }
+
     const capabilities = await files.capabilities(root.at(path), { mayWrite: mode !== 'send' })
     this.#mounted.set(path, { device, atMs, capabilities })
     return capabilities
@@ -42,7 +45,9 @@ export class Volumes {
 
   /** The capabilities of a directory's file system, if it has been probed. */
   containing(folder: string): Capabilities | undefined {
-    return this.#mounted.get(folder)?.capabilities ?? (folder === '' ? undefined : this.containing(parentOf(folder)))
+    const mounted = this.#mounted.get(folder)
+    if (mounted) return mounted.capabilities
+    return folder === '' ? undefined : this.containing(parentOf(folder))
   }
 
   /**

@@ -25,6 +25,7 @@ export interface Watcher {
  */
 export function watchTree(root: string, onChange: ChangeListener, fail: (error: Error) => void): Watcher {
   if (platform.hasLinuxCalls) return new WatchedTree(root, onChange, fail)
+
   const watcher = watch(root, { recursive: true }, (_, name) => onChange(name?.replaceAll('\\', '/')))
   watcher.on('error', fail)
   return { isStarting: false, close: () => watcher.close() }
@@ -36,6 +37,12 @@ interface Watched {
   below: Map<string, Watched>
   identity: string | undefined
   isClosed: boolean
+}
+
+/** A watched directory whose subdirectories are not watched yet. */
+interface Unlisted {
+  watched: Watched
+  path: string
 }
 
 /** Directories that are listed at the same time while watching starts. */
@@ -59,6 +66,7 @@ class WatchedTree implements Watcher {
     this.#onChange = onChange
     this.#fail = (error) => fail(explained(error))
     this.#top = this.#watch('')
+
     this.#stopListening = diskEvents.onOverflow((events) => {
       this.#hasOverflowed ||= events >= overflowEvents
       void this.#recover()
@@ -71,7 +79,7 @@ class WatchedTree implements Watcher {
    * would otherwise have no watcher.
    */
   async #recover(): Promise<void> {
-    while (this.#hasOverflowed && !this.isStarting && !this.#previous && !this.#top.isClosed) {
+    while (this.#hasOverflowed && this.#mayRestart) {
       this.#hasOverflowed = false
       this.#previous = this.#top
       try {
@@ -79,6 +87,7 @@ class WatchedTree implements Watcher {
       } catch (error) {
         return this.#fail(error as Error)
       }
+
       await this.#start()
       close(this.#previous)
       this.#previous = undefined
@@ -86,33 +95,48 @@ class WatchedTree implements Watcher {
     }
   }
 
+  get #mayRestart(): boolean {
+    const isRecovering = this.#previous !== undefined
+    return !this.isStarting && !isRecovering && !this.#top.isClosed
+  }
+
   /** Watches all existing subdirectories. It is asynchronous, since listing a million files would block for seconds. */
   async #start(): Promise<void> {
-    const unlisted: [Watched, string][] = [[this.#top, '']]
+    const unlisted: Unlisted[] = [{ watched: this.#top, path: '' }]
     const device = await deviceCountingLinks(this.#root).catch(useFallback)
-    const list = async ([watched, path]: [Watched, string]): Promise<void> => {
+
+    const list = async ({ watched, path }: Unlisted): Promise<void> => {
       const listing = onDisk(this.#root, () => readdir(join(this.#root, path), { withFileTypes: true }))
       const entries = await listing.catch(unlessUnwatchable)
+
       for (const entry of entries ?? []) {
         if (!entry.isDirectory() || watched.isClosed || watched.below.has(entry.name)) continue
+
         const place = path === '' ? entry.name : `${path}/${entry.name}`
         try {
           const added = this.#watch(place)
           watched.below.set(entry.name, added)
+
           // A synchronous call is acceptable here: adding the watcher has just cached the inode.
           const stats = device === undefined ? undefined : lstatSync(join(this.#root, place))
-          if (stats?.nlink !== 2 || stats.dev !== device) unlisted.push([added, place])
+          const hasNoSubdirectories = stats?.nlink === 2 && stats.dev === device
+          if (!hasNoSubdirectories) unlisted.push({ watched: added, path: place })
         } catch (error) {
           unlessUnwatchable(error)
         }
       }
     }
+
     try {
-      while (unlisted.length > 0 && !this.#top.isClosed) await Promise.all(unlisted.splice(-listingsAtOnce).map(list))
+      while (unlisted.length > 0 && !this.#top.isClosed) {
+        const group = unlisted.splice(-listingsAtOnce)
+        await Promise.all(group.map(list))
+      }
     } catch (error) {
       if (!this.#top.isClosed) this.#fail(error as Error)
       this.close()
     }
+
     this.isStarting = false
   }
 
@@ -126,10 +150,12 @@ class WatchedTree implements Watcher {
     const below = new Map<string, Watched>()
     // Read the identity before watching, so that a directory that is replaced in between does not count as watched.
     const identity = identityOf(join(this.#root, path))
+
     const watcher = watch(join(this.#root, path), (event, name) => {
       countEvent()
       if (name === null) return this.#onChange(undefined)
       if (isTemporary(name)) return
+
       const place = path === '' ? name : `${path}/${name}`
       try {
         // 'rename' also covers creations, deletions and changes of a directory's attributes.
@@ -140,6 +166,7 @@ class WatchedTree implements Watcher {
       this.#onChange(place)
     })
     watcher.on('error', this.#fail)
+
     const self = { watcher, below, identity, isClosed: false }
     return self
   }
@@ -148,11 +175,16 @@ class WatchedTree implements Watcher {
   #refresh(above: Watched, path: string, name: string): void {
     const existing = above.below.get(name)
     if (existing) {
-      if (existing.identity !== undefined && existing.identity === identityOf(join(this.#root, path))) return
+      const isSameDirectory =
+        existing.identity !== undefined && existing.identity === identityOf(join(this.#root, path))
+      if (isSameDirectory) return
+
       close(existing)
       above.below.delete(name)
     }
-    if (lstatSync(join(this.#root, path), { throwIfNoEntry: false })?.isDirectory()) this.#add(above, path, name)
+
+    const stats = lstatSync(join(this.#root, path), { throwIfNoEntry: false })
+    if (stats?.isDirectory()) this.#add(above, path, name)
   }
 
   /** Watches a new directory and reports its entries, which may predate the watcher. */
@@ -160,6 +192,7 @@ class WatchedTree implements Watcher {
     try {
       const watched = this.#watch(path)
       above.below.set(name, watched)
+
       for (const entry of readdirSync(join(this.#root, path), { withFileTypes: true })) {
         const place = `${path}/${entry.name}`
         if (!isTemporary(entry.name)) this.#onChange(place)
@@ -185,7 +218,11 @@ function identityOf(path: string): string | undefined {
 const typesCountingLinks = [0xef53, 0x58465342, 0x01021994]
 
 async function deviceCountingLinks(path: string): Promise<number | undefined> {
-  return typesCountingLinks.includes((await statfs(path)).type) ? (await lstat(path)).dev : undefined
+  const { type } = await statfs(path)
+  if (!typesCountingLinks.includes(type)) return undefined
+
+  const { dev } = await lstat(path)
+  return dev
 }
 
 /** Rethrows unless the directory is missing or unreadable, in which case nothing in it is shared. */

@@ -45,6 +45,9 @@ interface Walk extends Abortable {
 /** `cid` is undefined if it was not needed, or the file cannot be read. */
 type Found = Inspected & Existing & { cid: CID | undefined }
 
+/** The stored byte that marks a baseline as pending. It says what the directory contained when it was opened. */
+const pendingMarks = { hasFiles: 1, wasEmpty: 2 } as const
+
 export class Baseline {
   readonly #deps: DiskParts
   readonly #options: DiskOptions
@@ -60,13 +63,15 @@ export class Baseline {
   /** Records durably that a newly opened disk needs a baseline. */
   static async request({ table, files }: Pick<DiskParts, 'table' | 'files'>, options: DiskOptions): Promise<void> {
     if (!options.shared) return
+
     // A directory that cannot be listed gets the full comparison.
-    const isEmpty = (await files.list(options.path).catch(() => undefined))?.names.length === 0
-    await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(isEmpty ? 2 : 1) }])
+    const listing = await files.list(options.path).catch(() => undefined)
+    const mark = listing?.names.length === 0 ? pendingMarks.wasEmpty : pendingMarks.hasFiles
+    await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(mark) }])
   }
 
   get status(): Comparison {
-    return { isPending: this.#pending?.[0] === 1, conflictCopies: this.#conflictCopies }
+    return { isPending: this.#pending?.[0] === pendingMarks.hasFiles, conflictCopies: this.#conflictCopies }
   }
 
   /** Runs the comparison if it is pending. It must finish before anything is scanned. */
@@ -75,15 +80,18 @@ export class Baseline {
     const { id, shared } = this.#options
     if (!shared || !this.#pending) return
     if (this.status.isPending) await shared.untilListed({ signal })
+
     await turns.run(async () => {
       if (!this.#pending) return
       await this.#deps.root.require()
+
       const closed = closedIndex(table, shared.folderId)
       const relocation = relocationOf(table, id)
       const hasSameFingerprint =
         Boolean(closed.opening?.fingerprint) && closed.opening?.fingerprint === index.opening?.fingerprint
       const isSameRoot = hasSameFingerprint || relocation?.way === 'copy' || relocation?.way === 'rename'
       await this.#walk('', { shared, closed, isSameRoot, relocation, signal })
+
       if (closed.hasIgnoreRecords) await index.write([{ hasIgnoreRecords: true }])
       await table.write(baselineOver(id))
       await closed.clear()
@@ -103,33 +111,43 @@ export class Baseline {
 
   /** Compares a directory recursively. Returns true if everything in it is held, excluded or a leftover. */
   async #walk(directory: string, walk: Walk): Promise<boolean> {
-    const { files, root, inspector, exclusions, index, held } = this.#deps
+    const { files, root, inspector, exclusions, index, held, twins } = this.#deps
     // The scan reports directories that cannot be read.
     const { names } = await inspector.list(directory).catch(() => ({ names: [] as string[] }))
-    for (const some of chunksOf(names, statsAtOnce)) {
-      const versions = await this.#deps.twins.versionsIn(walk.shared, directory, some)
+
+    for (const group of chunksOf(names, statsAtOnce)) {
+      const versions = await twins.versionsIn(walk.shared, directory, group)
       const isFamiliar = (path: string): boolean =>
         Boolean(versions.get(nameOf(path))?.length || walk.closed.get(path) || walk.closed.hold(path))
+      const familiar = group.map((name) => pathIn(directory, name)).filter(isFamiliar)
+
       const changes: IndexChange[] = []
-      for (const inspected of await inspector.at(some.map((name) => pathIn(directory, name)).filter(isFamiliar))) {
+      for (const inspected of await inspector.at(familiar)) {
         walk.signal?.throwIfAborted()
-        if (
-          isInaccessible(inspected) ||
-          !inspected.now ||
-          exclusions.has(inspected.path, inspected.now.kind === 'folder')
-        )
-          continue
-        const isAllHeld = inspected.now.kind !== 'folder' || (await this.#walk(inspected.path, walk))
-        if (inspected.entry || held.has(inspected.path)) continue
-        changes.push(...(await this.#changesFor(inspected, versions.get(nameOf(inspected.path))!, walk, isAllHeld)))
+        if (isInaccessible(inspected) || !this.#isIncluded(inspected)) continue
+
+        const { path, entry, diskStat } = inspected
+        const isAllHeld = diskStat!.kind !== 'folder' || (await this.#walk(path, walk))
+        if (entry || held.has(path)) continue
+
+        const retained = versions.get(nameOf(path))!
+        changes.push(...(await this.#changesFor(inspected, retained, walk, isAllHeld)))
       }
+
       if (changes.length > 0) await index.write(changes)
     }
+
     if (this.#unsynced.delete(directory))
       await files.sync(root.at(directory)).catch(logged(this.#deps.log, 'flush a directory to its disk'))
+
     return names
       .map((name) => pathIn(directory, name))
       .every((path) => held.has(path) || exclusions.has(path, false) || isUnversioned(index.get(path)))
+  }
+
+  /** True if something is at the path, and it is neither ignored nor unselected. */
+  #isIncluded({ path, diskStat }: Inspected): boolean {
+    return diskStat !== undefined && !this.#deps.exclusions.has(path, diskStat.kind === 'folder')
   }
 
   async #changesFor(
@@ -139,39 +157,54 @@ export class Baseline {
     isAllHeld: boolean,
   ): Promise<IndexChange[]> {
     const { path, isMount, isJournal } = inspected
-    const now = inspected.now!
+    const diskStat = inspected.diskStat!
     const last = walk.closed.get(path)
+
     // Use the entry from before the folder was closed only if the shared state has seen its write. Otherwise the file's
     // absence from that state would be mistaken for a deletion.
-    const closed = last?.tag !== undefined && last.stat.kind === now.kind && walk.shared.hasSeen(last.tag) && last
+    const isLastUsable = last?.tag !== undefined && last.stat.kind === diskStat.kind && walk.shared.hasSeen(last.tag)
+    const closed = isLastUsable ? last : undefined
+
     const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
-    if (hold) return [{ hold }, ...(closed ? [{ entry: closed }] : [])]
+    if (hold) return closed ? [{ hold }, { entry: closed }] : [{ hold }]
+
     // A leftover (moves/remote/leftovers.ts) remains one. Moving the folder may have changed its fingerprint.
-    const wasLeftover = now.kind === 'folder' && (walk.relocation ? isUnversioned(last) : isUnversioned(last, now))
+    const statToMatch = walk.relocation ? last?.stat : diskStat
+    const wasLeftover = diskStat.kind === 'folder' && isUnversioned(last, statToMatch)
     if (wasLeftover && !retained.some(({ isCurrent }) => isCurrent))
-      return [{ entry: { ...last!, stat: now, isMount } }]
-    if (closed && walk.isSameRoot && !closed.isMount && !isMount)
-      return [walk.relocation && isUntouched(closed.stat, now) ? { entry: closed } : this.#toBeRead(closed, now)]
+      return [{ entry: { ...last!, stat: diskStat, isMount } }]
+
+    if (closed && walk.isSameRoot && !closed.isMount && !isMount) {
+      const wasMovedUntouched = walk.relocation && isUntouched(closed.stat, diskStat)
+      return wasMovedUntouched ? [{ entry: closed }] : [this.#toBeRead(closed, diskStat)]
+    }
+
     // Keep the old entry of a crash-damaged file even if the root seems to be another directory. On some disks, a power
     // cut changes the fingerprints of directories.
-    if (closed && (await this.#deps.damage.isRemnantOf(closed, now))) return [this.#toBeRead(closed)]
-    if (isJournal || now.kind === 'other') return []
+    if (closed && (await this.#deps.damage.isRemnantOf(closed, diskStat))) return [this.#toBeRead(closed)]
+    if (isJournal || diskStat.kind === 'other') return []
+
     const versions = closed ? [...retained, { item: closed.item, tag: closed.tag!, isCurrent: false }] : retained
-    const existing = { now, versions, hasAppeared: walk.isSameRoot && !last }
-    const cid = needsHash(existing)
-      ? await this.#hash(path, now, walk).catch(() => void walk.signal?.throwIfAborted())
-      : undefined
+    const existing = { diskStat, versions, hasAppeared: walk.isSameRoot && !last }
+    const cid = needsHash(existing) ? await this.#hash(path, diskStat, walk).catch(leaveUnhashed(walk)) : undefined
     const found = { ...inspected, ...existing, cid }
+
     const fate = fateOf(existing, cid)
+
     if (fate.is === 'new') return []
     if (fate.is === 'different') return await this.#displace(found, 'different')
     const { item, tag } = fate.version
-    const entry = this.#toBeRead({ path, tag, item, stat: now, isMount })
+    const entry = this.#toBeRead({ path, tag, item, stat: diskStat, isMount })
+
     // A file that equals the current version is left to the scan. The exception is a conflict copy that the map stores
     // in its original's row: the scan would not find that version, so index it here.
     if (fate.is === 'current') return parseTag(tag).row === nameOf(path) ? [] : [entry]
-    if (fate.is === 'deleted')
-      return isAllHeld && !this.#wasMovedHere(fate.version, walk) ? this.#hold(found, 'deleted') : []
+
+    if (fate.is === 'deleted') {
+      const shouldHold = isAllHeld && !this.#wasMovedHere(fate.version, walk)
+      return shouldHold ? this.#hold(found, 'deleted') : []
+    }
+
     // If the folder was moved here and the file is unchanged since its last sync, index it as that old version. The
     // puller may then replace it, since the history still has its content.
     const isLastSynchronized = closed && closed.item.type !== 'folder' && closed.item.cid.equals(cid)
@@ -190,11 +223,12 @@ export class Baseline {
    * The index changes that hold a file. A receive-only folder reports a local change instead. A send-only folder has no
    * queue of remote changes, so its index also records the version that accepting the file would replace.
    */
-  #hold({ path, now, cid, versions, isMount }: Found, reason: HoldReason): IndexChange[] {
+  #hold({ path, diskStat, cid, versions, isMount }: Found, reason: HoldReason): IndexChange[] {
     const { mode } = this.#options
-    const hold = { path, reason, stat: now, cid }
+    const hold = { path, reason, stat: diskStat, cid }
     const current = mode === 'send' ? versions.find(({ isCurrent }) => isCurrent) : undefined
     if (!current) return mode === 'receive' ? [] : [{ hold }]
+
     const { item, tag } = current
     return [{ hold }, { entry: { path, tag, item, stat: { ...unmatchedStat, kind: item.type }, isMount } }]
   }
@@ -205,21 +239,27 @@ export class Baseline {
    */
   async #displace(found: Found, reason: 'outdated' | 'different'): Promise<IndexChange[]> {
     const { files, root, index, inspector, exclusions, clock } = this.#deps
-    const { path, now, cid } = found
+    const { path, diskStat, cid } = found
     // Do not rename an ignore file: under another name, its rules would not apply until it is shared.
     if (this.#options.mode === 'receive' || ruleFileNames.includes(path)) return []
-    if (now.kind === 'folder') await this.#holdBelow(path)
+
+    if (diskStat.kind === 'folder') await this.#holdBelow(path)
     const name = conflictName(nameOf(path), machineOf({ writer: this.#options.id }), clock.nowMs())
     const copy = pathIn(parentOf(path), name)
-    const isMovable = this.#options.mode === 'both' && now.kind !== 'folder' && found.journals.paths.length === 0
-    if (!isMovable || !exclusions.tracked.has(copy) || (await inspector.inUse([found])).size > 0)
-      return this.#hold(found, reason)
+
+    const isMovable = this.#options.mode === 'both' && diskStat.kind !== 'folder' && found.journals.paths.length === 0
+    if (!isMovable || !exclusions.tracked.has(copy)) return this.#hold(found, reason)
+    const used = await inspector.inUse([found])
+    if (used.size > 0) return this.#hold(found, reason)
+
     // The conflict copy of an outdated file is held instead of shared, since the folder's history has its content.
     // Inside `.git` it is shared anyway, so that the repair of git repositories sees it.
     const isShared = reason === 'different' || path.split('/').includes('.git')
-    if (!isShared) await index.write([{ hold: { path: copy, reason, stat: now, cid } }])
-    if (!(await files.move(root.at(path), root.at(copy)).catch(() => false)))
-      return [{ released: copy }, ...this.#hold(found, reason)]
+    if (!isShared) await index.write([{ hold: { path: copy, reason, stat: diskStat, cid } }])
+
+    const isMoved = await files.move(root.at(path), root.at(copy)).catch(() => false)
+    if (!isMoved) return [{ released: copy }, ...this.#hold(found, reason)]
+
     this.#unsynced.add(parentOf(path))
     if (isShared) this.#conflictCopies++
     return []
@@ -230,19 +270,18 @@ export class Baseline {
    * would displace that file.
    */
   async #holdBelow(directory: string): Promise<void> {
-    const { inspector, exclusions, index } = this.#deps
+    const { inspector, index } = this.#deps
     const { names } = await inspector.list(directory).catch(() => ({ names: [] as string[] }))
+
     const holds: IndexChange[] = []
     for (const inspected of await inspector.at(names.map((name) => pathIn(directory, name)))) {
-      if (
-        isInaccessible(inspected) ||
-        !inspected.now ||
-        exclusions.has(inspected.path, inspected.now.kind === 'folder')
-      )
-        continue
-      if (inspected.now.kind === 'folder') await this.#holdBelow(inspected.path)
-      holds.push({ hold: { path: inspected.path, reason: 'different', stat: inspected.now, cid: undefined } })
+      if (isInaccessible(inspected) || !this.#isIncluded(inspected)) continue
+
+      const { path, diskStat } = inspected
+      if (diskStat!.kind === 'folder') await this.#holdBelow(path)
+      holds.push({ hold: { path, reason: 'different', stat: diskStat, cid: undefined } })
     }
+
     if (holds.length > 0) await index.write(holds)
   }
 
@@ -250,14 +289,25 @@ export class Baseline {
    * Indexes an entry so that the next scan reads the file, because its blocks may be in no store. Directories are
    * indexed unchanged, and so is everything in a receive-only folder, whose scans store no blocks.
    */
-  #toBeRead(entry: IndexEntry, now?: FileStat): IndexChange {
+  #toBeRead(entry: IndexEntry, diskStat?: FileStat): IndexChange {
     if (this.#options.mode === 'receive' || entry.stat.kind === 'folder') return { entry }
-    return { entry: { ...entry, stat: toBeRead(entry.stat, now) } }
+    return { entry: { ...entry, stat: toBeRead(entry.stat, diskStat) } }
   }
 
   async #hash(path: string, { kind }: FileStat, { signal }: Abortable): Promise<CID> {
     const { files, root } = this.#deps
     if (kind === 'link') return symlinkBlock(defaultProfile, await files.readLink(root.at(path))).cid
-    return (await files.add(new AddRun(discardingWriter, { profile: defaultProfile, signal }), root.at(path))).cid
+
+    const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
+    const { cid } = await files.add(run, root.at(path))
+    return cid
+  }
+}
+
+/** An error handler that compares an unreadable file without its hash, unless the baseline was aborted. */
+function leaveUnhashed({ signal }: Abortable): () => undefined {
+  return () => {
+    signal?.throwIfAborted()
+    return undefined
   }
 }

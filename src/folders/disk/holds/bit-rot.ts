@@ -18,14 +18,15 @@ export function unverified(stat: FileStat): FileStat {
 }
 
 function withCtime(stat: FileStat, changedMs: number): FileStat {
-  return { ...stat, changedMs, bornMs: stat.bornMs ?? (stat.changedMs > 0 ? stat.changedMs : undefined) }
+  const knownCtimeMs = stat.changedMs > 0 ? stat.changedMs : undefined
+  return { ...stat, changedMs, bornMs: stat.bornMs ?? knownCtimeMs }
 }
 
 const unverifiedMs = -1
 
-/** Like `unverified`, but if `now` shows a possible write, different content will count as an edit. Pure. */
-export function toBeRead(stat: FileStat, now: FileStat | Error | undefined): FileStat {
-  const isAsBefore = stat.changedMs !== 0 && !(now instanceof Error) && isSameStat(stat, now)
+/** Like `unverified`, but if `diskStat` shows a possible write, different content will count as an edit. Pure. */
+export function toBeRead(stat: FileStat, diskStat: FileStat | Error | undefined): FileStat {
+  const isAsBefore = stat.changedMs !== 0 && !(diskStat instanceof Error) && isSameStat(stat, diskStat)
   return isAsBefore || stat.changedMs === unverifiedMs ? unverified(stat) : withCtime(stat, 0)
 }
 
@@ -35,15 +36,17 @@ export async function mayChangeUnseen(
   inspected: readonly Inspected[],
   nowMs: number,
 ): Promise<Set<string>> {
-  const files = inspected.filter(({ now, volume }) => now?.kind === 'file' && hasUsableCtime(volume))
-  const { fresh = [], recent = [] } = Object.groupBy(files, ({ entry, now }) => {
-    const ageMs = Math.abs(nowMs - now!.mtimeMs)
+  const files = inspected.filter(({ diskStat, volume }) => diskStat?.kind === 'file' && hasUsableCtime(volume))
+  const { fresh = [], recent = [] } = Object.groupBy(files, ({ entry, diskStat }) => {
+    const ageMs = Math.abs(nowMs - diskStat!.mtimeMs)
     if (ageMs < diskLimits.justChangedMs) return 'fresh'
     // Listing open files is slow, so skip old, unindexed files. Their pages are clean, so a write would update the
     // time.
     return entry || ageMs < diskLimits.writtenBackMs ? 'recent' : 'resting'
   })
-  return new Set([...fresh.map(({ path }) => path), ...(recent.length > 0 ? await inspector.inUse(recent) : [])])
+
+  const inUse = recent.length > 0 ? await inspector.inUse(recent) : []
+  return new Set([...fresh.map(({ path }) => path), ...inUse])
 }
 
 /** The files among `read` whose content is suspect, each with its previous index entry. */
@@ -52,31 +55,36 @@ export async function suspectsAmong(
   read: readonly Read[],
   renamed: ReadonlyMap<string, Origin>,
 ): Promise<Map<string, IndexEntry>> {
-  const found = read.flatMap(({ inspected, item }) => {
+  const suspects = new Map<string, IndexEntry>()
+  const candidates: Inspected[] = []
+  for (const { inspected, item } of read) {
     const origin = renamed.get(inspected.path)
     const before = origin?.entry ?? inspected.entry
-    return before && isSuspect(before, inspected, item, origin?.isCarried === false) ? [{ inspected, before }] : []
-  })
-  const open = found.length > 0 ? await inspector.inUse(found.map(({ inspected }) => inspected)) : undefined
-  return new Map(
-    found
-      .filter(({ inspected }) => !open!.has(inspected.path))
-      .map(({ inspected, before }) => [inspected.path, before]),
-  )
+    const isRenamed = origin?.isCarried === false
+    if (!before || !isSuspect(before, inspected, item, isRenamed)) continue
+
+    suspects.set(inspected.path, before)
+    candidates.push(inspected)
+  }
+  if (candidates.length === 0) return suspects
+
+  // A program that has the file open may have written to it through a memory map.
+  for (const path of await inspector.inUse(candidates)) suspects.delete(path)
+  return suspects
 }
 
 /** Gives a renamed suspect file its previous content, so that only the rename is shared. */
 export function asBefore({ inspected, item, unsent }: Read, before: IndexEntry): Read {
   const renamed = item?.type === 'file' ? { ...before.item, mode: item.mode } : before.item
-  return { inspected: { ...inspected, now: unverified(inspected.now!) }, item: renamed, unsent }
+  return { inspected: { ...inspected, diskStat: unverified(inspected.diskStat!) }, item: renamed, unsent }
 }
 
 export function suspectEdit({ inspected: { path }, item }: Read): Edit {
   return { path, before: undefined, now: item, isSuspect: true }
 }
 
-export function suspectHold({ inspected: { path, now }, item }: Read): IndexChange {
-  return { hold: { path, reason: 'suspect', stat: now, cid: item?.type === 'file' ? item.cid : undefined } }
+export function suspectHold({ inspected: { path, diskStat }, item }: Read): IndexChange {
+  return { hold: { path, reason: 'suspect', stat: diskStat, cid: item?.type === 'file' ? item.cid : undefined } }
 }
 
 /** Records the result of `mayChangeUnseen` with a file that has been read. */
@@ -88,21 +96,28 @@ export function marked(change: IndexChange, paths: ReadonlySet<string>): IndexCh
 /** True if a file's content has changed although its stat shows no write. Pure. */
 function isSuspect(
   before: IndexEntry,
-  { now, volume }: Inspected,
+  { diskStat, volume }: Inspected,
   item: Item | undefined,
   isRenamed: boolean,
 ): boolean {
   const { stat } = before
-  if (before.tag === undefined || before.item.type !== 'file' || item?.type !== 'file' || !now) return false
-  if (isSameContent(before.item, item) || !hasSameBytes(stat, now) || !hasUsableCtime(volume)) return false
-  if (!isSameObject(stat, now)) return false
+  if (!diskStat || before.tag === undefined) return false
+  if (before.item.type !== 'file' || item?.type !== 'file') return false
+  if (isSameContent(before.item, item)) return false
+  if (!hasSameBytes(stat, diskStat) || !hasUsableCtime(volume) || !isSameObject(stat, diskStat)) return false
+
   // Without a birth time, a file that seems renamed may be a new one with a reused inode. Do not treat it as suspect,
   // or it would be shared with the old file's content.
-  if (isRenamed && now.bornMs === undefined && stat.changedMs !== unverifiedMs) return false
-  if (before.mayChangeUnseen || stat.changedMs === 0 || (stat.journal ?? now.journal) !== undefined) return false
+  if (isRenamed && diskStat.bornMs === undefined && stat.changedMs !== unverifiedMs) return false
+
+  const hasJournal = stat.journal !== undefined || diskStat.journal !== undefined
+  if (before.mayChangeUnseen || stat.changedMs === 0 || hasJournal) return false
+
   // The change is suspect if the ctime is unverified or unchanged, or if a rename or `chmod` explains the new one. Any
   // other new ctime indicates an edit by a program that restores the modification time.
-  return stat.changedMs === unverifiedMs || stat.changedMs === now.changedMs || stat.mode !== now.mode || isRenamed
+  const hasNoNewCtime = stat.changedMs === unverifiedMs || stat.changedMs === diskStat.changedMs
+  const isCtimeExplained = stat.mode !== diskStat.mode || isRenamed
+  return hasNoNewCtime || isCtimeExplained
 }
 
 /** True if the disk's ctimes are reliable, if only in seconds. FAT has none; network and FUSE mounts may fake them. */

@@ -19,6 +19,7 @@ import { diskLimits } from '../limits.ts'
 import { toBeRead } from './bit-rot.ts'
 
 const zeroSector = Buffer.alloc(512)
+const sectorsPerRead = 2_048
 
 interface CrashDamageDeps {
   files: UserFiles
@@ -44,6 +45,7 @@ export class CrashDamage {
 
   constructor(deps: CrashDamageDeps) {
     this.#deps = deps
+
     const { lastWrite } = deps.index
     if (lastWrite && !lastWrite.directories) this.#unlistedAtMs = lastWrite.atMs
     for (const directory of lastWrite?.directories ?? []) this.#recent.set(directory, lastWrite!.atMs)
@@ -58,13 +60,19 @@ export class CrashDamage {
   written(directories: Iterable<string>): IndexChange {
     const atMs = this.#deps.clock.nowMs()
     const isRecent = (timeMs: number): boolean => atMs - timeMs <= diskLimits.writtenBackMs
-    for (const [directory, timeMs] of this.#recent) if (!isRecent(timeMs)) this.#recent.delete(directory)
-    for (let directory of directories)
-      for (; this.#recent.get(directory) !== atMs; directory = parentOf(directory)) this.#recent.set(directory, atMs)
+    for (const [directory, timeMs] of this.#recent) {
+      if (!isRecent(timeMs)) this.#recent.delete(directory)
+    }
+
+    for (const directory of directories) {
+      // The root is its own parent, so this ends there at the latest.
+      for (let path = directory; this.#recent.get(path) !== atMs; path = parentOf(path)) this.#recent.set(path, atMs)
+    }
     if (this.#recent.size > diskLimits.recentDirectoriesMax) {
       this.#recent.clear()
       this.#unlistedAtMs = atMs
     }
+
     const listed = isRecent(this.#unlistedAtMs) ? undefined : [...this.#recent.keys()]
     return { lastWrite: { atMs, isClosed: false, directories: listed, mount: undefined } }
   }
@@ -77,29 +85,35 @@ export class CrashDamage {
   async suspect({ device }: FileStat): Promise<void> {
     const { index, files, root } = this.#deps
     const { lastWrite } = index
-    const before = this.#mount
+    const mountBefore = this.#mount
     this.#mount = await files.mountInstanceOf?.(device)
-    if (!lastWrite || (Number.isFinite(this.#doubtSinceMs) && this.#mount === before)) return
-    const intactDevice = this.#mount !== undefined && this.#mount === lastWrite.mount ? device : undefined
+    const isAlreadyChecked = Number.isFinite(this.#doubtSinceMs) && this.#mount === mountBefore
+    if (!lastWrite || isAlreadyChecked) return
+
+    const hasStayedMounted = this.#mount !== undefined && this.#mount === lastWrite.mount
+    const intactDevice = hasStayedMounted ? device : undefined
     this.#doubtSinceMs = Math.min(this.#doubtSinceMs, lastWrite.atMs - diskLimits.writtenBackMs)
     this.#hasCrashed = !lastWrite.isClosed
-    const rows = lastWrite.directories?.values().flatMap((directory) => index.in(directory)) ?? index.all()
+
+    const entries = lastWrite.directories?.values().flatMap((directory) => index.in(directory)) ?? index.all()
     const breaks = new Breaks(this.#deps.clock)
-    for (const some of chunksOf(rows, folderLimits.editsAtOnce)) {
+    for (const chunk of chunksOf(entries, folderLimits.editsAtOnce)) {
       await breaks.due()
-      const group = some.filter((entry) => this.#isInDoubt(entry))
-      const stats = await files.statAll(group.map(({ path }) => root.at(path)))
+      const doubted = chunk.filter((entry) => this.#isInDoubt(entry))
+      const stats = await files.statAll(doubted.map(({ path }) => root.at(path)))
+
       const changes: IndexChange[] = []
-      for (const [at, entry] of group.entries()) {
+      for (const [at, entry] of doubted.entries()) {
         const { path, item, tag } = entry
-        if (!stats[at] && (await this.#isLost(path, entry.receivedAtMs!)))
-          changes.push(
-            { forget: path },
-            ...(tag === undefined || index.wanted(path) ? [] : [{ wanted: { path, item, tag } }]),
-          )
-        else if (item.type === 'file' && entry.stat.device !== intactDevice)
+        const isLost = !stats[at] && (await this.#isLost(path, entry.receivedAtMs!))
+        if (isLost) {
+          changes.push({ forget: path })
+          if (tag !== undefined && !index.wanted(path)) changes.push({ wanted: { path, item, tag } })
+        } else if (item.type === 'file' && entry.stat.device !== intactDevice) {
           changes.push({ entry: { ...entry, stat: toBeRead(entry.stat, stats[at]) } })
+        }
       }
+
       if (changes.length > 0) await index.write(changes)
     }
   }
@@ -112,6 +126,7 @@ export class CrashDamage {
     const { index, clock } = this.#deps
     this.#doubtSinceMs = Number.POSITIVE_INFINITY
     this.#hasCrashed = false
+
     const { lastWrite } = index
     if (lastWrite && clock.nowMs() - lastWrite.atMs > diskLimits.writtenBackMs)
       await index.write([{ lastWrite: undefined }])
@@ -130,54 +145,69 @@ export class CrashDamage {
     found: Item | undefined,
     wanted: Wanted | undefined,
   ): Promise<IndexChange[] | undefined> {
-    const { path, entry, now } = inspected
-    if (!found || !now) return undefined
+    const { path, entry, diskStat } = inspected
+    if (!found || !diskStat) return undefined
+
     const isDamage = entry?.receivedAtMs !== undefined && (await this.#isDamage(inspected, entry, found))
-    if (
-      !isDamage &&
-      !(wanted?.item && !isSameContent(wanted.item, found) && (await this.#isUnrecorded(inspected, wanted)))
-    )
-      return undefined
+    if (!isDamage) {
+      const differsFromWanted = wanted?.item && !isSameContent(wanted.item, found)
+      if (!differsFromWanted || !(await this.#isUnrecorded(inspected, wanted))) return undefined
+    }
+
     // A version tag that names no writes, so that a user's edit of the damaged file supersedes no version.
     const tag = tagOf({ entries: [], row: nameOf(path) })
-    const there = { entry: { path, tag, item: found, stat: now, isMount: false } }
-    return wanted || !entry ? [there] : [there, { wanted: { path, item: entry.item, tag: entry.tag } }]
+    const changes: IndexChange[] = [{ entry: { path, tag, item: found, stat: diskStat, isMount: false } }]
+    if (entry && !wanted) changes.push({ wanted: { path, item: entry.item, tag: entry.tag } })
+    return changes
   }
 
   /** True if a received file still has its indexed modification time, but is truncated or all zeros. */
-  async isRemnantOf({ path, item, stat, receivedAtMs }: IndexEntry, now: FileStat): Promise<boolean> {
-    if (receivedAtMs === undefined || item.type !== 'file' || now.mtimeMs !== stat.mtimeMs) return false
+  async isRemnantOf({ path, item, stat, receivedAtMs }: IndexEntry, diskStat: FileStat): Promise<boolean> {
+    if (receivedAtMs === undefined || item.type !== 'file' || diskStat.mtimeMs !== stat.mtimeMs) return false
+
     const place = this.#deps.root.at(path)
-    if (now.sizeBytes < item.sizeBytes) return await this.isRemnant(place, item.cid, true).catch(() => false)
+    if (diskStat.sizeBytes < item.sizeBytes) return await this.isRemnant(place, item.cid, true).catch(() => false)
+    if (diskStat.sizeBytes !== item.sizeBytes) return false
+
     // An unreadable file is not taken for a remnant, so it is not replaced.
-    return now.sizeBytes === item.sizeBytes && (await this.#zeroSectors(place).catch(() => undefined))?.all === true
+    const zeros = await this.#zeroSectors(place).catch(() => undefined)
+    return zeros?.all === true
   }
 
-  async #isDamage({ path, now, volume }: Inspected, entry: IndexEntry, found: Item | undefined): Promise<boolean> {
+  async #isDamage({ path, diskStat, volume }: Inspected, entry: IndexEntry, found: Item | undefined): Promise<boolean> {
     const { item, stat, receivedAtMs = 0 } = entry
     const isInDoubt = this.#isInDoubt(entry)
-    // True if a time is at least one tick of the disk's clock before the file was received. Only then is an edit sure
-    // to have changed it.
-    const isOlder = (timeMs: number): boolean => timeMs + volume.timeStepMs - 1 <= receivedAtMs
-    if (!now || item.type !== 'file' || found?.type !== 'file' || found.cid.equals(item.cid)) return false
+    if (!diskStat || item.type !== 'file' || found?.type !== 'file') return false
+    if (found.cid.equals(item.cid)) return false
+
     // After a crash, a recently received file that is now empty counts as damaged whatever its time, because a file
     // system check may update the time of a file that it truncates.
     if (isInDoubt && found.sizeBytes === 0 && this.#hasCrashed) return true
-    const keptTime = now.mtimeMs === stat.mtimeMs && (isInDoubt || isOlder(now.mtimeMs))
-    if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= receivedAtMs))) return false
+    if (found.sizeBytes > item.sizeBytes) return false
+
+    // An edit is sure to have changed a time only if it is at least one tick of the disk's clock before the file was
+    // received.
+    const wouldShowEdit = diskStat.mtimeMs + volume.timeStepMs - 1 <= receivedAtMs
+    const hasKeptTime = diskStat.mtimeMs === stat.mtimeMs && (isInDoubt || wouldShowEdit)
+    const predatesReceipt = isInDoubt && diskStat.mtimeMs <= receivedAtMs
+    if (!hasKeptTime && !predatesReceipt) return false
+    if (found.sizeBytes === 0) return true
+
     // A partly zeroed file of full length counts as damaged only if it is in doubt (`#isInDoubt`). Otherwise, a few
     // zeroed sectors are more likely a write through a memory map.
-    return (
-      found.sizeBytes === 0 || (await this.#isRemnantAt(path, now, item, isInDoubt || found.sizeBytes < item.sizeBytes))
-    )
+    const allowsIntact = isInDoubt || found.sizeBytes < item.sizeBytes
+    return await this.#isRemnantAt(path, diskStat, item, allowsIntact)
   }
 
   /** True for the remnant of a file that was placed but not yet indexed before a crash. It has the wanted modification time. */
-  async #isUnrecorded({ path, now, volume }: Inspected, { item }: Wanted): Promise<boolean> {
-    if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes > item.sizeBytes) return false
-    const mayHaveCome = this.#deps.index.leanBytes !== undefined || this.#deps.store.has(item.cid)
-    if (Math.abs(now.mtimeMs - item.mtimeMs) >= volume.timeStepMs || !mayHaveCome) return false
-    return now.sizeBytes === 0 || (await this.#isRemnantAt(path, now, item, true))
+  async #isUnrecorded({ path, diskStat, volume }: Inspected, { item }: Wanted): Promise<boolean> {
+    if (item?.type !== 'file' || diskStat?.kind !== 'file' || diskStat.sizeBytes > item.sizeBytes) return false
+
+    const mayHaveArrived = this.#deps.index.leanBytes !== undefined || this.#deps.store.has(item.cid)
+    const hasOtherTime = Math.abs(diskStat.mtimeMs - item.mtimeMs) >= volume.timeStepMs
+    if (hasOtherTime || !mayHaveArrived) return false
+
+    return diskStat.sizeBytes === 0 || (await this.#isRemnantAt(path, diskStat, item, true))
   }
 
   #isInDoubt({ receivedAtMs }: IndexEntry): boolean {
@@ -188,13 +218,17 @@ export class CrashDamage {
   async #isLost(path: string, receivedAtMs: number): Promise<boolean> {
     const { files, root, index } = this.#deps
     const folder = parentOf(path)
-    if (index.get(folder)?.isMount && !(await files.mountPoints()).has(root.at(folder))) return false
+    const isUnmounted = index.get(folder)?.isMount && !(await files.mountPoints()).has(root.at(folder))
+    if (isUnmounted) return false
+
     // If the directory cannot be examined, the one above it decides.
     const stat = await files.stat(root.at(folder)).catch(() => undefined)
     if (stat?.kind !== 'folder') return folder !== '' && (await this.#isLost(folder, receivedAtMs))
+
     // Do not trust a directory's time if the disk looks like FAT (no birth time, and a multiple of 10 ms). There it is
     // coarse, missing for the root, and not updated by some drivers.
-    return stat.mtimeMs <= receivedAtMs && !(stat.isFingerprintWeak && stat.mtimeMs % 10 === 0)
+    const looksLikeFat = stat.isFingerprintWeak && stat.mtimeMs % 10 === 0
+    return stat.mtimeMs <= receivedAtMs && !looksLikeFat
   }
 
   /**
@@ -204,36 +238,51 @@ export class CrashDamage {
    */
   async #isRemnantAt(
     path: string,
-    now: FileStat,
+    diskStat: FileStat,
     written: { cid: CID; sizeBytes: number },
     allowsIntact: boolean,
   ): Promise<boolean> {
     const { index, root } = this.#deps
     const place = root.at(path)
     if (index.leanBytes === undefined) return await this.isRemnant(place, written.cid, allowsIntact)
-    const { some, all } = await this.#zeroSectors(place)
-    if (all || !allowsIntact || (!some && now.sizeBytes === written.sizeBytes)) return all
+
+    const zeros = await this.#zeroSectors(place)
+    if (zeros.all) return true
+    if (!allowsIntact) return false
+
+    const looksComplete = !zeros.some && diskStat.sizeBytes === written.sizeBytes
+    if (looksComplete) return false
+
     return await this.isRemnant(place, written.cid, true).catch(() => false)
   }
 
+  /** Whether some, and whether all, of a file's sectors are zeros. */
   async #zeroSectors(place: string): Promise<{ some: boolean; all: boolean }> {
     await using file = await this.#deps.files.open(place)
-    const found = { some: false, all: true }
-    for (let offset = 0; found.all || !found.some; ) {
-      const bytes = await file.read(offset, 2_048 * zeroSector.byteLength)
+    const zeros = { some: false, all: true }
+
+    // Stop early once both a zeroed and another sector have been seen.
+    let offset = 0
+    while (zeros.all || !zeros.some) {
+      const bytes = await file.read(offset, sectorsPerRead * zeroSector.byteLength)
       if (bytes.byteLength === 0) break
-      for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength)
-        if (bytes.subarray(at, at + zeroSector.byteLength).every((byte) => byte === 0)) found.some = true
-        else found.all = false
+
+      for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength) {
+        const sector = bytes.subarray(at, at + zeroSector.byteLength)
+        if (sector.every((byte) => byte === 0)) zeros.some = true
+        else zeros.all = false
+      }
       offset += bytes.byteLength
     }
-    return found
+
+    return zeros
   }
 
   /** True if each sector of the file is zeros or, with `allowsIntact`, what was written there. */
   async isRemnant(place: string, written: CID, allowsIntact: boolean): Promise<boolean> {
     const { files, state } = this.#deps
     await using file = await files.open(place)
+
     let offset = 0
     for await (const piece of readFile(state.reader, written)) {
       const bytes = await file.read(offset, piece.byteLength)
@@ -241,8 +290,10 @@ export class CrashDamage {
         const sector = bytes.subarray(at, at + zeroSector.byteLength)
         const equals = (other: Uint8Array): boolean =>
           Buffer.compare(sector, other.subarray(0, sector.byteLength)) === 0
-        if (!equals(zeroSector) && !(allowsIntact && equals(piece.subarray(at)))) return false
+        const isZeroOrIntact = equals(zeroSector) || (allowsIntact && equals(piece.subarray(at)))
+        if (!isZeroOrIntact) return false
       }
+
       if (bytes.byteLength < piece.byteLength) break
       offset += piece.byteLength
     }

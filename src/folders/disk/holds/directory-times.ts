@@ -45,15 +45,21 @@ export class DirectoryTimes {
   async changesFor(directories: readonly DirectoryStat[]): Promise<IndexChange[]> {
     const { index, files, root } = this.#deps
     if (directories.length === 0) return []
+
     const before = index.directoryTimes
-    const all = new Map(before.map((one) => [one.path, one]))
-    for (const { path, stat, volume } of directories)
-      if (stat?.directoryChangedMs && hasReliableTimes(stat, volume))
-        all.set(path, { path, fingerprint: stat.fingerprint, changedMs: stat.directoryChangedMs })
-    const latest = [...all.values()].sort((a, b) => b.changedMs - a.changedMs).slice(0, diskLimits.directoryTimesKept)
-    const added = latest.filter((one) => !before.includes(one))
+    const byPath = new Map(before.map((time) => [time.path, time]))
+    for (const { path, stat, volume } of directories) {
+      if (!stat?.directoryChangedMs || !hasReliableTimes(stat, volume)) continue
+      byPath.set(path, { path, fingerprint: stat.fingerprint, changedMs: stat.directoryChangedMs })
+    }
+
+    const newestFirst = [...byPath.values()].sort((a, b) => b.changedMs - a.changedMs)
+    const latest = newestFirst.slice(0, diskLimits.directoryTimesKept)
+    const added = latest.filter((time) => !before.includes(time))
+
     const synced = await Promise.allSettled(added.map(({ path }) => files.sync(root.at(path))))
-    return added.length > 0 && synced.every(({ status }) => status === 'fulfilled') ? [{ directoryTimes: latest }] : []
+    const areDurable = synced.every(({ status }) => status === 'fulfilled')
+    return added.length > 0 && areDurable ? [{ directoryTimes: latest }] : []
   }
 
   /**
@@ -62,12 +68,13 @@ export class DirectoryTimes {
   async save({ dropsOthers }: { dropsOthers: boolean }): Promise<void> {
     const { index, volumes } = this.#deps
     if (dropsOthers) await index.write([{ directoryTimes: [] }])
+
     const paths = [...this.#emptied]
     this.#emptied.clear()
+
     const stats = await this.#statAll(paths)
-    const changes = await this.changesFor(
-      paths.map((path, at) => ({ path, stat: stats[at], volume: volumes.containing(path) })),
-    )
+    const directories = paths.map((path, at) => ({ path, stat: stats[at], volume: volumes.containing(path) }))
+    const changes = await this.changesFor(directories)
     if (changes.length > 0) await index.write(changes)
   }
 
@@ -76,10 +83,14 @@ export class DirectoryTimes {
     const { index, clock } = this.#deps
     const recorded = index.directoryTimes
     const stats = await this.#statAll(recorded.map(({ path }) => path))
-    const isLost = ({ fingerprint, changedMs }: DirectoryTime, at: number): boolean =>
-      stats[at]?.fingerprint === fingerprint &&
-      (stats[at].directoryChangedMs ?? changedMs) + diskLimits.timesApartMs < changedMs &&
-      changedMs <= clock.nowMs()
+
+    const isLost = ({ fingerprint, changedMs }: DirectoryTime, at: number): boolean => {
+      const stat = stats[at]
+      if (stat?.fingerprint !== fingerprint) return false
+
+      const shownMs = stat.directoryChangedMs ?? changedMs
+      return shownMs + diskLimits.timesApartMs < changedMs && changedMs <= clock.nowMs()
+    }
     return recorded.find(isLost)?.changedMs
   }
 

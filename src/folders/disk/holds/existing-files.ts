@@ -8,7 +8,7 @@ import type { Inspected } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 
 export interface Existing {
-  now: FileStat
+  diskStat: FileStat
   /** The retained versions of its path, the current ones included. */
   versions: readonly PathVersion[]
   /** The directory was synchronized before, and the file appeared there while the folder was closed. */
@@ -37,23 +37,25 @@ export function fateOf(existing: Existing, cid: CID | undefined): Fate {
 }
 
 /** True for an unindexed file that is named as this machine's conflict copy, as baseline.ts creates them. */
-export function isOwnConflictCopy({ path, entry, now }: Inspected, writer: string): boolean {
-  return !entry && now?.kind !== 'folder' && machineOfCopy(path) === machineOf({ writer })
+export function isOwnConflictCopy({ path, entry, diskStat }: Inspected, writer: string): boolean {
+  return !entry && diskStat?.kind !== 'folder' && machineOfCopy(path) === machineOf({ writer })
 }
 
-function candidatesOf({ now, versions, hasAppeared }: Existing): PathVersion[] {
+function candidatesOf({ diskStat, versions, hasAppeared }: Existing): PathVersion[] {
   const isAlike = (item: Item): boolean =>
-    item.type === now.kind && (item.type !== 'file' || item.sizeBytes === now.sizeBytes)
-  return versions.filter(({ item, isCurrent }) => isAlike(item) && (isCurrent || mayBeCopyOf(item, now, hasAppeared)))
+    item.type === diskStat.kind && (item.type !== 'file' || item.sizeBytes === diskStat.sizeBytes)
+  return versions.filter(
+    ({ item, isCurrent }) => isAlike(item) && (isCurrent || mayBeCopyOf(item, diskStat, hasAppeared)),
+  )
 }
 
 /**
  * True if a file with the content of an old version counts as a copy of it. Copying often resets modification times, so
  * they must match only for an empty file, or a file that appeared while the folder was closed.
  */
-function mayBeCopyOf(item: Item, now: FileStat, hasAppeared: boolean): boolean {
+function mayBeCopyOf(item: Item, diskStat: FileStat, hasAppeared: boolean): boolean {
   if (item.type !== 'file') return !hasAppeared
-  if (hasAppeared) return item.mtimeMs === now.mtimeMs
+  if (hasAppeared) return item.mtimeMs === diskStat.mtimeMs
   // FAT and archives round times to two seconds.
-  return item.sizeBytes > 0 || Math.abs(item.mtimeMs - now.mtimeMs) < 2_000
+  return item.sizeBytes > 0 || Math.abs(item.mtimeMs - diskStat.mtimeMs) < 2_000
 }

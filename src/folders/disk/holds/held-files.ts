@@ -58,14 +58,16 @@ export class HeldFiles {
       const hold = this.get(path)
       if (!hold) return
       if (!isHeldContent(hold, item)) throw heldHere(path)
+
       const changes: IndexChange[] = [{ released: path }]
-      // `changedMs: 0` makes the next scan read the file again, because its blocks may be in no store.
-      if (item && item.type !== 'folder')
+      if (item && item.type !== 'folder') {
+        // `changedMs: 0` makes the next scan read the file again, because its blocks may be in no store.
         changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, changedMs: 0 }, isMount: false } })
-      // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it. Index
-      // it with the folder's mode, so that the next scan shares a different local mode as a change.
-      else if (item && tag?.startsWith('@'))
+      } else if (item && tag?.startsWith('@')) {
+        // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it. Index
+        // it with the folder's mode, so that the next scan shares a different local mode as a change.
         changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, mode: item.mode }, isMount: false } })
+      }
       await index.write(changes)
     })
   }
@@ -73,8 +75,9 @@ export class HeldFiles {
   /** Ends holds, so that the next scan makes the local files the folder's current versions. */
   async accept(paths: readonly string[]): Promise<void> {
     const { index, turns } = this.#deps
-    for (const some of chunksOf(paths, folderLimits.editsAtOnce))
-      await turns.run(() => index.write(some.flatMap((path) => this.#accepted(path))))
+    for (const group of chunksOf(paths, folderLimits.editsAtOnce)) {
+      await turns.run(() => index.write(group.flatMap((path) => this.#accepted(path))))
+    }
   }
 
   #accepted(path: string): IndexChange[] {
@@ -83,9 +86,12 @@ export class HeldFiles {
     const entry = index.get(path)
     const wanted = index.wanted(path)
     if (!hold) return []
+
     const ended: IndexChange[] = [{ released: path }, { done: path }]
     const { item, tag } = wanted ?? entry ?? {}
     if (!item) return [...ended, { forget: path }]
+
+    // Index the folder's version with a stat that makes the next scan read the local file, and share it as an edit.
     const before: FileStat = entry?.stat ?? hold.stat ?? { ...unmatchedStat, kind: item.type }
     const stat = wanted ? { ...before, ...unmatchedStat, kind: item.type } : { ...before, changedMs: 0 }
     return [...ended, { entry: { path, tag, item, stat, isMount: entry?.isMount ?? false } }]
@@ -97,6 +103,7 @@ export class HeldFiles {
       this.#counts.set(reason, (this.#counts.get(reason) ?? 0) + by)
       if (this.#counts.get(reason) === 0) this.#counts.delete(reason)
     }
+
     count(this.#reasons.get(path), -1)
     count(hold?.reason, 1)
     if (hold) this.#reasons.set(path, hold.reason)
@@ -114,20 +121,24 @@ function isHeldContent({ stat, cid }: Hold, item: Item | undefined): boolean {
 }
 
 /** True if a path that has been read again still has what was held, as after a remount or `chmod`. Pure. */
-export function isStillHeld(hold: Hold, now: FileStat | undefined, item: Item | undefined): boolean {
+export function isStillHeld(hold: Hold, diskStat: FileStat | undefined, item: Item | undefined): boolean {
   const { stat, cid } = hold
-  if (cid || !stat || !now || stat.kind === 'folder') return isHeldContent(hold, item)
-  return stat.kind === now.kind && stat.sizeBytes === now.sizeBytes && stat.mtimeMs === now.mtimeMs
+  const isComparedByContent = cid || !stat || !diskStat || stat.kind === 'folder'
+  if (isComparedByContent) return isHeldContent(hold, item)
+
+  return stat.kind === diskStat.kind && stat.sizeBytes === diskStat.sizeBytes && stat.mtimeMs === diskStat.mtimeMs
 }
 
 /** Returns the paths that are in `chosen` or below one that is. Returns all paths if `chosen` is undefined. Pure. */
 export function pathsWithin(paths: Iterable<string>, chosen: readonly string[] | undefined): string[] {
   const tops = new Set(chosen?.map((path) => path.normalize()))
   const isChosen = (path: string): boolean => {
-    for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1))
+    for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (tops.has(path.slice(0, end))) return true
+    }
     return false
   }
+
   return Array.from(paths).filter((path) => !chosen || isChosen(path.normalize()))
 }
 

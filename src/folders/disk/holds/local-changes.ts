@@ -2,6 +2,7 @@
 // reverted. Held files are reverted in the same way.
 
 import { sentenceOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
@@ -64,21 +65,25 @@ export class LocalChanges {
     return missing
   }
 
-  record({ path, entry, now }: Inspected): void {
+  record({ path, entry, diskStat }: Inspected): void {
     const shared = entry?.tag === undefined ? undefined : entry.item
-    const sizeBytes = shared && shared.type !== 'folder' ? shared.sizeBytes : 0
-    if (shared || now)
-      this.found.set(path, { change: !shared ? 'added' : now ? 'changed' : 'deleted', stat: now, sizeBytes })
-    else this.found.delete(path)
+    if (shared) {
+      const sizeBytes = shared.type === 'folder' ? 0 : shared.sizeBytes
+      this.found.set(path, { change: diskStat ? 'changed' : 'deleted', stat: diskStat, sizeBytes })
+    } else if (diskStat) {
+      this.found.set(path, { change: 'added', stat: diskStat, sizeBytes: 0 })
+    } else {
+      this.found.delete(path)
+    }
   }
 
   /**
    * True if the path is unchanged since `record`, so that it need not be read again. Its recorded change is then kept
    * when the current scan ends.
    */
-  confirms({ path, now }: Inspected): boolean {
+  confirms({ path, diskStat }: Inspected): boolean {
     const recorded = this.found.get(path)
-    if (!recorded || !isSameStat(recorded.stat, now)) return false
+    if (!recorded || !isSameStat(recorded.stat, diskStat)) return false
     this.found.set(path, recorded)
     return true
   }
@@ -88,56 +93,74 @@ export class LocalChanges {
    * again. `chosen` limits this to the given paths and their contents.
    */
   async revert(name: string, chosen: readonly string[] | undefined): Promise<Reverted> {
-    const { index, inspector, turns, held, storage, root } = this.#deps
+    const { turns, held } = this.#deps
     const result: Reverted = { files: 0, savedIn: [], skipped: [] }
+
+    const changed = new Set([...this.found.keys(), ...held.paths])
     // Reverse order puts a directory after its contents.
-    const paths = pathsWithin(new Set([...this.found.keys(), ...held.paths]), chosen)
-      .sort()
-      .reverse()
-    while (paths.length > 0)
-      await turns.run(async () => {
-        const batch = paths.splice(0, folderLimits.editsAtOnce).filter((path) => this.found.has(path) || held.has(path))
-        const inspected = (await inspector.at(batch)).flatMap((each) => (isInaccessible(each) ? [] : [each]))
-        const used = await inspector.inUse(inspected)
-        // Queue the shared versions first, so that a crash after the move cannot turn a held file into a deletion.
-        const early = inspected.filter((one) => held.has(one.path) && !used.has(one.path) && this.#isWritable(one))
-        if (early.length > 0) await index.write(early.flatMap((one) => this.#wantedAgain(one)))
-        const changes: IndexChange[] = []
-        for (const one of inspected)
-          try {
-            if (used.has(one.path)) throw inUse(one.path)
-            if (!this.#isWritable(one))
-              throw new FoldersError(
-                'FOLDER_PAUSED',
-                'it cannot be reverted, because a send-only folder writes no files',
-              )
-            await this.#clear(one, name, result.savedIn)
-            changes.push(...this.#wantedAgain(one), { released: one.path })
-            result.files++
-          } catch (error) {
-            if (result.skipped.length < diskLimits.problemsShown)
-              result.skipped.push({ path: one.path, why: sentenceOf(error) })
-          }
-        await storage.record(changes.flatMap((each) => ('forget' in each ? [storedNothing(root.at(each.forget))] : [])))
-        await index.write(changes)
-      })
+    const paths = pathsWithin(changed, chosen).sort().reverse()
+    for (const batch of chunksOf(paths, folderLimits.editsAtOnce)) {
+      await turns.run(() => this.#revertBatch(batch, name, result))
+    }
+
     return result
   }
 
+  /** Reverts those paths that are still changed or held, and adds the outcome to `result`. */
+  async #revertBatch(paths: readonly string[], name: string, result: Reverted): Promise<void> {
+    const { index, inspector, held, storage, root } = this.#deps
+    const stillChanged = paths.filter((path) => this.found.has(path) || held.has(path))
+    const inspected = await inspector.at(stillChanged)
+    const accessible = inspected.filter((each): each is Inspected => !isInaccessible(each))
+    const used = await inspector.inUse(accessible)
+
+    // Queue the shared versions first, so that a crash after the move cannot turn a held file into a deletion.
+    const heldFiles = accessible.filter((file) => held.has(file.path) && !used.has(file.path) && this.#isWritable(file))
+    if (heldFiles.length > 0) await index.write(heldFiles.flatMap((file) => this.#wantedAgain(file)))
+
+    const changes: IndexChange[] = []
+    for (const file of accessible) {
+      const { path } = file
+      try {
+        if (used.has(path)) throw inUse(path)
+        if (!this.#isWritable(file))
+          throw new FoldersError('FOLDER_PAUSED', 'it cannot be reverted, because a send-only folder writes no files')
+
+        await this.#clear(file, name, result.savedIn)
+        changes.push(...this.#wantedAgain(file), { released: path })
+        result.files++
+      } catch (error) {
+        if (result.skipped.length < diskLimits.problemsShown) result.skipped.push({ path, why: sentenceOf(error) })
+      }
+    }
+
+    const forgotten = changes.filter((change) => 'forget' in change)
+    await storage.record(forgotten.map(({ forget }) => storedNothing(root.at(forget))))
+    await index.write(changes)
+  }
+
   #wantedAgain({ path, entry }: Inspected): IndexChange[] {
-    const isMissed = entry?.tag !== undefined && !this.#deps.index.wanted(path)
-    return [{ forget: path }, ...(isMissed ? [{ wanted: { path, item: entry.item, tag: entry.tag } }] : [])]
+    const changes: IndexChange[] = [{ forget: path }]
+    if (entry?.tag !== undefined && !this.#deps.index.wanted(path))
+      changes.push({ wanted: { path, item: entry.item, tag: entry.tag } })
+    return changes
   }
 
   #isWritable({ entry }: Inspected): boolean {
     return this.#deps.mode !== 'send' || entry?.tag === undefined
   }
 
-  async #clear({ path, entry, now, parent, journals }: Inspected, name: string, savedIn: string[]): Promise<void> {
+  async #clear({ path, entry, diskStat, parent, journals }: Inspected, name: string, savedIn: string[]): Promise<void> {
     const { files, root, places, readOnly } = this.#deps
-    if (!now || (now.kind === 'folder' && entry?.tag !== undefined && entry.item.type === 'folder')) return
+    const isSharedDirectory = diskStat?.kind === 'folder' && entry?.tag !== undefined && entry.item.type === 'folder'
+    if (!diskStat || isSharedDirectory) return
+
     await readOnly.unlock(parentOf(path), parent)
-    if (now.kind === 'folder') return void (await files.removeFolder(root.at(path)))
+    if (diskStat.kind === 'folder') {
+      await files.removeFolder(root.at(path))
+      return
+    }
+
     for (const each of [path, ...journals.paths]) {
       const directory = await places.save(each, name)
       if (!savedIn.includes(directory)) savedIn.push(directory)

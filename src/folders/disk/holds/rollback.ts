@@ -34,18 +34,23 @@ function indexedAtMs(entry: IndexEntry | undefined): number {
  * nearest existing directory above the path. Pure.
  */
 export function isOlderThanIndex(
-  { entry, now, volume }: Inspected,
+  { entry, diskStat, volume }: Inspected,
   above: FileStat | undefined,
   nowMs: number,
 ): boolean {
   const changedMs = indexedAtMs(entry)
+
   // Draw no conclusion from a time that is unknown, unreliable, or from a clock that was ahead.
-  if (!entry || !changedMs || changedMs > nowMs || !above || !hasReliableTimes(above, volume)) return false
+  if (!entry || !changedMs || changedMs > nowMs) return false
+  if (!above || !hasReliableTimes(above, volume)) return false
+
   const isEarlier = (timeMs: number): boolean => timeMs + diskLimits.timesApartMs < changedMs
-  if (!now) return isEarlier(above.mtimeMs)
-  if (now.kind === 'folder') return false
-  const isReplaced = volume.stableInodes && entry.stat.inode !== undefined && !mayBeSameId(entry.stat.inode, now.inode)
-  return isEarlier(now.changedMs) || (isReplaced && isEarlier(above.mtimeMs))
+  if (!diskStat) return isEarlier(above.mtimeMs)
+  if (diskStat.kind === 'folder') return false
+
+  const isReplaced =
+    volume.stableInodes && entry.stat.inode !== undefined && !mayBeSameId(entry.stat.inode, diskStat.inode)
+  return isEarlier(diskStat.changedMs) || (isReplaced && isEarlier(above.mtimeMs))
 }
 
 export class RollbackDetector {
@@ -62,7 +67,7 @@ export class RollbackDetector {
    * True if the current scan has detected a rollback. If false, any `#indexedMs` was restored from the holds of an
    * earlier run, whose scan may have been interrupted.
    */
-  #isNew = false
+  #isNewRollback = false
   /** Replaced directories, with the modification times of their parents. */
   readonly #replaced = new Map<string, number>()
 
@@ -70,8 +75,10 @@ export class RollbackDetector {
     this.#deps = deps
     this.#times = new DirectoryTimes(deps)
     this.#mark = new SelectionMark(deps)
+
     for (const { path, reason } of deps.index.holds()) {
-      const changedMs = reason === 'rolledBack' && deps.index.get(path)?.stat.changedMs
+      if (reason !== 'rolledBack') continue
+      const changedMs = deps.index.get(path)?.stat.changedMs
       if (changedMs) this.#indexedMs = Math.max(changedMs, this.#indexedMs ?? 0)
     }
   }
@@ -83,6 +90,7 @@ export class RollbackDetector {
     const { files, root } = this.#deps
     await this.beginScan()
     if (this.#top?.stat.fingerprint === top.fingerprint) return
+
     // Not awaited, so that the listing does not delay the start of watching.
     const names = files.list(root.path).then(
       (listed) => new Set(listed.names.map((name) => name.normalize())),
@@ -95,14 +103,17 @@ export class RollbackDetector {
   async beginScan(): Promise<void> {
     this.#isScanning = true
     const lostMs = await this.#times.lostMs()
-    if (lostMs !== undefined) this.#found(lostMs)
+    if (lostMs !== undefined) this.#noteRollback(lostMs)
   }
 
   async endScan(): Promise<void> {
     await this.#mark.update()
-    await this.#times.save({ dropsOthers: this.#isNew })
-    this.#isScanning = this.#isNew = false
-    this.#indexedMs = this.#top = undefined
+    await this.#times.save({ dropsOthers: this.#isNewRollback })
+
+    this.#isScanning = false
+    this.#isNewRollback = false
+    this.#indexedMs = undefined
+    this.#top = undefined
     this.#replaced.clear()
   }
 
@@ -117,30 +128,42 @@ export class RollbackDetector {
    */
   async screen(read: readonly Read[], differing: Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited = this.#isScanning ? await this.#withoutDeselected(differing, changes) : differing
-    const parents = edited
-      .filter(({ item }) => !item)
-      .map(({ inspected }) => ({
-        path: parentOf(inspected.path),
-        stat: inspected.parent,
-        volume: inspected.volume,
-      }))
-    if (!this.#isNew) changes.push(...(await this.#times.changesFor(parents)))
+
+    if (!this.#isNewRollback) {
+      const deleted = edited.filter(({ item }) => !item).map(({ inspected }) => inspected)
+      const parents = deleted.map(({ path, parent, volume }) => ({ path: parentOf(path), stat: parent, volume }))
+      changes.push(...(await this.#times.changesFor(parents)))
+    }
     if (!this.#isScanning) return edited
-    for (const { path, entry, now, parent } of read.map(({ inspected }) => inspected))
-      if (now?.kind === 'folder' && entry && entry.stat.fingerprint !== now.fingerprint && parent)
-        this.#replaced.set(path, ((parentOf(path) === '' && this.#top?.stat) || parent).mtimeMs)
+
+    for (const { inspected } of read) this.#noteIfReplaced(inspected)
     await this.#examine(edited)
-    if (this.#indexedMs === undefined) return edited
-    return edited.filter(({ inspected, item }) => {
-      const { path, entry, now } = inspected
-      // The user has changed a file that was already held, so share it.
-      if (this.#deps.held.has(path)) return true
-      if (now && now.mtimeMs > this.#indexedMs! && !(entry && this.#isNew)) return true
-      changes.push({
-        hold: { path, reason: 'rolledBack', stat: now, cid: item?.type === 'folder' ? undefined : item?.cid },
-      })
-      return false
-    })
+    const indexedMs = this.#indexedMs
+    if (indexedMs === undefined) return edited
+
+    const shared: Read[] = []
+    for (const edit of edited) {
+      if (this.#isUsersEdit(edit.inspected, indexedMs)) shared.push(edit)
+      else changes.push(rollbackHold(edit))
+    }
+    return shared
+  }
+
+  #noteIfReplaced({ path, entry, diskStat, parent }: Inspected): void {
+    const isReplaced = diskStat?.kind === 'folder' && entry && entry.stat.fingerprint !== diskStat.fingerprint
+    if (!isReplaced || !parent) return
+
+    const originalTop = parentOf(path) === '' ? this.#top?.stat : undefined
+    this.#replaced.set(path, (originalTop ?? parent).mtimeMs)
+  }
+
+  /** True if a rollback that lost everything up to `indexedMs` does not explain a difference. */
+  #isUsersEdit({ path, entry, diskStat }: Inspected, indexedMs: number): boolean {
+    // The user has changed a file that was already held.
+    if (this.#deps.held.has(path)) return true
+
+    if (entry && this.#isNewRollback) return false
+    return diskStat !== undefined && diskStat.mtimeMs > indexedMs
   }
 
   /**
@@ -149,11 +172,16 @@ export class RollbackDetector {
    */
   async #withoutDeselected(differing: readonly Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited: Read[] = []
-    for (const one of differing) {
-      const { path, entry, now } = one.inspected
-      if (now || entry?.tag === undefined || !(await this.#mark.excluded(path))) edited.push(one)
-      else if (this.#deps.index.wanted(path)) changes.push({ forget: path })
-      else changes.push({ forget: path }, { wanted: { path, item: entry.item, tag: entry.tag } })
+    for (const edit of differing) {
+      const { path, entry, diskStat } = edit.inspected
+      const wasDeselected = !diskStat && entry?.tag !== undefined && (await this.#mark.excluded(path))
+      if (!wasDeselected) {
+        edited.push(edit)
+        continue
+      }
+
+      changes.push({ forget: path })
+      if (!this.#deps.index.wanted(path)) changes.push({ wanted: { path, item: entry.item, tag: entry.tag } })
     }
     return edited
   }
@@ -164,28 +192,39 @@ export class RollbackDetector {
     for (const { inspected } of edited) {
       const changedMs = indexedAtMs(inspected.entry)
       if (!changedMs || held.has(inspected.path) || this.#wasReplacedByUser(inspected.path, changedMs)) continue
-      if (isOlderThanIndex(inspected, await this.#above(inspected, directories), clock.nowMs())) this.#found(changedMs)
+
+      const above = await this.#statAbove(inspected, directories)
+      if (isOlderThanIndex(inspected, above, clock.nowMs())) this.#noteRollback(changedMs)
     }
   }
 
-  #found(indexedMs: number): void {
+  #noteRollback(indexedMs: number): void {
     const { log, root } = this.#deps
-    if (!this.#isNew)
+    if (!this.#isNewRollback)
       log.warn(
         `'${root.path}' is older than when it was last synchronized, as after a restore from a backup; files that differ are held ${syncAdvice.untilYouDecide}`,
       )
-    this.#isNew = true
+
+    this.#isNewRollback = true
     this.#indexedMs = Math.max(indexedMs, this.#indexedMs ?? 0)
   }
 
-  async #above(
-    { path, now, parent }: Inspected,
+  /** The stat of the nearest existing directory above a path. */
+  async #statAbove(
+    { path, diskStat, parent }: Inspected,
     cache: Map<string, FileStat | undefined>,
   ): Promise<FileStat | undefined> {
     const [first = '', ...below] = path.split('/')
     const top = this.#top
+
+    if (top && diskStat && below.length === 0) return top.stat
+
     // Use the top directory's original times for a missing path only if its name was already missing then.
-    if (top && (now ? below.length === 0 : (await top.names)?.has(first.normalize()) === false)) return top.stat
+    if (top && !diskStat) {
+      const originalNames = await top.names
+      if (originalNames && !originalNames.has(first.normalize())) return top.stat
+    }
+
     return parent ?? (await this.#nearest(parentOf(path), cache))
   }
 
@@ -194,21 +233,27 @@ export class RollbackDetector {
    * times, which looks like a rollback, but its parent gets a new modification time.
    */
   #wasReplacedByUser(path: string, sinceMs: number): boolean {
-    for (let above = parentOf(path); above !== ''; above = parentOf(above))
-      if ((this.#replaced.get(above) ?? 0) + diskLimits.timesApartMs >= sinceMs) return true
+    for (let above = parentOf(path); above !== ''; above = parentOf(above)) {
+      const replacedAtMs = this.#replaced.get(above) ?? 0
+      if (replacedAtMs + diskLimits.timesApartMs >= sinceMs) return true
+    }
     return false
   }
 
   async #nearest(path: string, cache: Map<string, FileStat | undefined>): Promise<FileStat | undefined> {
     const { files, root } = this.#deps
-    if (!cache.has(path)) {
-      // If the directory cannot be examined, the one above it stands in for it.
-      const stat = await files.stat(root.at(path)).catch(() => undefined)
-      cache.set(
-        path,
-        stat?.kind === 'folder' ? stat : path === '' ? undefined : await this.#nearest(parentOf(path), cache),
-      )
-    }
-    return cache.get(path)
+    if (cache.has(path)) return cache.get(path)
+
+    // If the directory cannot be examined, the one above it stands in for it.
+    let stat = await files.stat(root.at(path)).catch(() => undefined)
+    if (stat?.kind !== 'folder') stat = path === '' ? undefined : await this.#nearest(parentOf(path), cache)
+
+    cache.set(path, stat)
+    return stat
   }
+}
+
+function rollbackHold({ inspected: { path, diskStat }, item }: Read): IndexChange {
+  const cid = item?.type === 'folder' ? undefined : item?.cid
+  return { hold: { path, reason: 'rolledBack', stat: diskStat, cid } }
 }

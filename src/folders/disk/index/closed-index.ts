@@ -18,12 +18,16 @@ export async function saveIndex(
   folderId: string,
 ): Promise<void> {
   if (table.get(pendingKey(diskId)) || !index.opening) return
+
   const closed = closedIndex(table, folderId)
   await closed.clear()
+
   const entries = index.all().map((entry): IndexChange => ({ entry }))
   const holds = index.holds().map((hold): IndexChange => ({ hold }))
-  for (const rows of [entries, holds])
-    for (const some of chunksOf(rows, folderLimits.smallEditsAtOnce)) await closed.write(some)
+  for (const rows of [entries, holds]) {
+    for (const group of chunksOf(rows, folderLimits.smallEditsAtOnce)) await closed.write(group)
+  }
+
   if (index.hasIgnoreRecords) await closed.write([{ hasIgnoreRecords: true }])
   await closed.write([{ opening: index.opening }])
 }

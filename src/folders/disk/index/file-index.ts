@@ -12,6 +12,7 @@ import {
   type DirectoryTime,
   directoryTimesRows,
   entryRows,
+  followerRows,
   type Hold,
   holdRows,
   type IndexEntry,
@@ -22,6 +23,7 @@ import {
   movingRows,
   type Opening,
   openingRows,
+  type PendingFollower,
   type RehashProgress,
   rehashRows,
   ruleFilesRows,
@@ -53,11 +55,12 @@ export class FileIndex {
 
   /** Moves the queue rows written by older versions to their current keys. Call before any other use. */
   async migrate(): Promise<void> {
-    for (const some of this.#rowsBelow('wanted/')) {
-      const moves = some.flatMap(([key, value]) => {
-        const put = this.#wantedKey(wantedRows.decode(value))
-        return put === key ? [] : [{ delete: key }, { put, value }]
-      })
+    for (const page of this.#rowsBelow('wanted/')) {
+      const moves: TableOperation[] = []
+      for (const [key, value] of page) {
+        const currentKey = this.#wantedKey(wantedRows.decode(value))
+        if (currentKey !== key) moves.push({ delete: key }, { put: currentKey, value })
+      }
       if (moves.length > 0) await this.#table.write(moves)
     }
   }
@@ -79,8 +82,10 @@ export class FileIndex {
 
   /** All entries in a fixed order, optionally starting after a path. The index may change during iteration. */
   *all(after?: string): Generator<IndexEntry> {
-    for (const some of this.#rowsBelow('known/', after && `${this.#entryKey(after)}!`))
-      for (const [, value] of some) yield entryRows.decode(value)
+    const firstKey = after && keyAfter(this.#entryKey(after))
+    for (const page of this.#rowsBelow('known/', firstKey)) {
+      for (const [, value] of page) yield entryRows.decode(value)
+    }
   }
 
   /** All queued and indexed paths, possibly with duplicates. The index may change during iteration. */
@@ -96,9 +101,7 @@ export class FileIndex {
 
   wanted(path: string): Wanted | undefined {
     // Look up the key of a write first, since writes are far more common than removals.
-    const value =
-      this.#table.get(this.#wantedKey({ path, item: 'some' })) ??
-      this.#table.get(this.#wantedKey({ path, item: undefined }))
+    const value = this.#table.get(this.#queueKey(path, 'write')) ?? this.#table.get(this.#queueKey(path, 'removal'))
     return value && wantedRows.decode(value)
   }
 
@@ -125,6 +128,10 @@ export class FileIndex {
     for (const value of this.#below('held/')) yield holdRows.decode(value)
   }
 
+  *followers(): Generator<PendingFollower> {
+    for (const value of this.#below('marks/follower/')) yield followerRows.decode(value)
+  }
+
   *asides(): Generator<Aside> {
     for (const value of this.#below('aside/')) yield asideRows.decode(value)
   }
@@ -136,10 +143,13 @@ export class FileIndex {
 
   /** Deletes the `unstored` rows of files that are no longer indexed. */
   async sweepUnstored(): Promise<void> {
-    for (const some of this.#rowsBelow('unstored/')) {
-      const stale = some.filter(
-        ([key, value]) => key !== this.#prefix + unstoredKey(this.get(entryRows.decode(value).path)),
-      )
+    const isStale = ([key, value]: [string, Uint8Array]): boolean => {
+      const { path } = entryRows.decode(value)
+      return key !== this.#prefix + unstoredKey(this.get(path))
+    }
+
+    for (const page of this.#rowsBelow('unstored/')) {
+      const stale = page.filter(isStale)
       if (stale.length > 0) await this.#table.write(stale.map(([key]) => ({ delete: key })))
     }
   }
@@ -151,12 +161,18 @@ export class FileIndex {
 
   /** Read-only directories that were made writable, with their real modes. */
   *unlocked(): Generator<[path: string, mode: number]> {
-    for (const { path, mode } of this.#below('unlocked/').map((value) => unlockedRows.decode(value))) yield [path, mode]
+    for (const value of this.#below('unlocked/')) {
+      const { path, mode } = unlockedRows.decode(value)
+      yield [path, mode]
+    }
   }
 
   /** Evicted paths, with the IDs of their iCloud stubs. */
   *stubs(): Generator<[path: string, inode: FileId]> {
-    for (const { path, inode } of this.#below('stub/').map((value) => stubRows.decode(value))) yield [path, inode]
+    for (const value of this.#below('stub/')) {
+      const { path, inode } = stubRows.decode(value)
+      yield [path, inode]
+    }
   }
 
   /** The latest ctime that has been seen on the iCloud stub of a file that is not indexed. */
@@ -232,59 +248,82 @@ export class FileIndex {
   }
 
   #leanRow(): TableOperation[] {
-    return this.#set(
-      'lean',
-      this.#leanBytes === undefined ? undefined : leanRows.encode({ bytes: Math.max(0, this.#leanBytes) }),
-    )
+    if (this.#leanBytes === undefined) return this.#set('lean', undefined)
+    return this.#set('lean', leanRows.encode({ bytes: Math.max(0, this.#leanBytes) }))
   }
 
   /** By how much the changes raise the total size of the files. */
   #growthOf(changes: readonly IndexChange[]): number {
     const sizes = new Map<string, number>()
-    for (const change of changes)
+    for (const change of changes) {
       if ('entry' in change) sizes.set(change.entry.path, sizeOf(change.entry))
       else if ('forget' in change) sizes.set(change.forget, 0)
-    return sizes.entries().reduce((sum, [path, size]) => sum + size - sizeOf(this.get(path)), 0)
+    }
+
+    let growth = 0
+    for (const [path, size] of sizes) growth += size - sizeOf(this.get(path))
+    return growth
+  }
+
+  /** By how much the changes raise the counts of `missing`. */
+  #queueGrowthOf(changes: readonly IndexChange[]): FileIndex['missing'] {
+    // What the earlier ones of these changes leave queued, by path.
+    const pending = new Map<string, Wanted | undefined>()
+    const queuedAt = (path: string) => (pending.has(path) ? pending.get(path) : this.wanted(path))
+
+    let growth = { files: 0, bytes: 0, others: 0 }
+    for (const change of changes) {
+      if (!('wanted' in change || 'done' in change)) continue
+
+      const path = 'wanted' in change ? change.wanted.path : change.done
+      const before = 'was' in change ? change.was : queuedAt(path)
+      const after = 'wanted' in change ? change.wanted : undefined
+      growth = withOne(growth, before, -1)
+      growth = withOne(growth, after, 1)
+      pending.set(path, after)
+    }
+
+    return growth
   }
 
   /** Applies changes atomically, and durably unless deferred. Calls that change the queue must not overlap. */
   async write(changes: readonly IndexChange[], options?: Deferrable): Promise<void> {
-    const latest = new Map<string, Wanted | undefined>()
-    let more = { files: 0, bytes: 0, others: 0 }
-    for (const change of changes) {
-      if (!('wanted' in change || 'done' in change)) continue
-      const [path, now] = 'wanted' in change ? [change.wanted.path, change.wanted] : [change.done, undefined]
-      const before = 'was' in change ? change.was : latest.has(path) ? latest.get(path) : this.wanted(path)
-      more = withOne(more, before, -1)
-      more = withOne(more, now, 1)
-      latest.set(path, now)
-    }
+    const queued = this.#queueGrowthOf(changes)
     const operations = changes.flatMap((change) => this.#operations(change))
+
     const growth = this.#leanBytes === undefined ? 0 : this.#growthOf(changes)
-    if (growth !== 0) this.#leanBytes! += growth
-    await this.#table
-      .write(growth === 0 ? operations : [...operations, ...this.#leanRow()], options)
-      .catch((error: unknown) => {
-        if (this.#leanBytes !== undefined) this.#leanBytes -= growth
-        throw error
-      })
+    if (growth !== 0) {
+      this.#leanBytes! += growth
+      operations.push(...this.#leanRow())
+    }
+
+    await this.#table.write(operations, options).catch((error: unknown) => {
+      if (this.#leanBytes !== undefined) this.#leanBytes -= growth
+      throw error
+    })
+
     const { files, bytes, others } = this.#missing
-    this.#missing = { files: files + more.files, bytes: bytes + more.bytes, others: others + more.others }
-    for (const change of changes) for (const listener of this.#listeners) listener(change)
+    this.#missing = { files: files + queued.files, bytes: bytes + queued.bytes, others: others + queued.others }
+    for (const change of changes) {
+      for (const listener of this.#listeners) listener(change)
+    }
   }
 
   /** Deletes all rows except those of set-aside files. */
   async clear(): Promise<void> {
     const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean', 'times', 'moving']
     const groups = ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'marks/']
-    for (const start of [...groups, 'latest-stub', ...singles])
-      for (;;) {
-        const from = this.#prefix + start
-        const to = start.endsWith('/') ? endOf(from) : `${from}!`
-        const some = [...this.#table.range({ from, to, limit: rowsAtOnce })]
-        if (some.length === 0) break
-        await this.#table.write(some.map(([key]) => ({ delete: key })))
+
+    for (const start of [...groups, 'latest-stub', ...singles]) {
+      const from = this.#prefix + start
+      const to = start.endsWith('/') ? endOf(from) : keyAfter(from)
+      while (true) {
+        const page = [...this.#table.range({ from, to, limit: rowsAtOnce })]
+        if (page.length === 0) break
+        await this.#table.write(page.map(([key]) => ({ delete: key })))
       }
+    }
+
     this.#missing = { files: 0, bytes: 0, others: 0 }
     this.#leanBytes = undefined
   }
@@ -293,18 +332,35 @@ export class FileIndex {
     if ('entry' in change) {
       const { entry } = change
       const value = entryRows.encode(entry)
+      const operations: TableOperation[] = [{ put: this.#entryKey(entry.path), value }]
       const key = unstoredKey(entry)
-      return [{ put: this.#entryKey(entry.path), value }, ...(key ? this.#set(key, value) : [])]
+      if (key) operations.push(...this.#set(key, value))
+      return operations
     }
     if ('forget' in change) return [{ delete: this.#entryKey(change.forget) }]
+
     if ('wanted' in change) {
       const { path, item, tag } = change.wanted
-      const put = { put: this.#wantedKey(change.wanted), value: wantedRows.encode({ path, item, tag }) }
-      return [{ delete: this.#wantedKey({ path, item: item ? undefined : 'some' }) }, put]
+      const oppositeKey = this.#queueKey(path, item ? 'removal' : 'write')
+      return [
+        { delete: oppositeKey },
+        { put: this.#wantedKey(change.wanted), value: wantedRows.encode({ path, item, tag }) },
+      ]
     }
+    if ('done' in change) {
+      const { done: path, was } = change
+      if (was) return [{ delete: this.#wantedKey({ path, item: was.item }) }]
+      return [{ delete: this.#queueKey(path, 'removal') }, { delete: this.#queueKey(path, 'write') }]
+    }
+
     if ('hold' in change) return this.#set(`held/${placeOf(change.hold.path)}`, holdRows.encode(change.hold))
     if ('released' in change) return this.#set(`held/${placeOf(change.released)}`, undefined)
+    if ('follower' in change)
+      return this.#set(`marks/follower/${hashOf(change.follower.path)}`, followerRows.encode(change.follower))
+    if ('followed' in change) return this.#set(`marks/follower/${hashOf(change.followed)}`, undefined)
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
+    if ('dropped' in change) return [{ delete: this.#asideKey(change.dropped) }]
+
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
     if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
     if ('hasIgnoreRecords' in change) return this.#set('marks/ignore-records', Uint8Array.of(1))
@@ -315,6 +371,7 @@ export class FileIndex {
     if ('moving' in change) return this.#set('moving', change.moving && movingRows.encode(change.moving))
     if ('lastWrite' in change)
       return this.#set('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
+
     if ('unlocked' in change) {
       const { unlocked: path, mode } = change
       return this.#set(`unlocked/${hashOf(path)}`, mode === undefined ? undefined : unlockedRows.encode({ path, mode }))
@@ -323,10 +380,7 @@ export class FileIndex {
       const { evicted: path, inode } = change
       return this.#set(`stub/${hashOf(path)}`, inode === undefined ? undefined : stubRows.encode({ path, inode }))
     }
-    if ('latestStubMs' in change) return this.#set('latest-stub', latestStubRows.encode(change))
-    if ('dropped' in change) return [{ delete: this.#asideKey(change.dropped) }]
-    const items = change.was ? [change.was.item] : [undefined, 'some']
-    return items.map((item) => ({ delete: this.#wantedKey({ path: change.done, item }) }))
+    return this.#set('latest-stub', latestStubRows.encode(change))
   }
 
   #set(key: string, value: Uint8Array | undefined): TableOperation[] {
@@ -334,18 +388,22 @@ export class FileIndex {
   }
 
   *#below(start: string): Generator<Uint8Array> {
-    for (const some of this.#rowsBelow(start)) for (const [, value] of some) yield value
+    for (const page of this.#rowsBelow(start)) {
+      for (const [, value] of page) yield value
+    }
   }
 
   /** Reads in pages, so that no cursor stays open while the caller iterates. */
   *#rowsBelow(start: string, first = this.#prefix + start): Generator<[key: string, value: Uint8Array][]> {
     const to = endOf(this.#prefix + start)
-    for (let from = first; ; ) {
-      const some = [...this.#table.range({ from, to, limit: rowsAtOnce })]
-      yield some
-      if (some.length < rowsAtOnce) return
-      // The next key after the last one.
-      from = `${some.at(-1)![0]}!`
+    let from = first
+    while (true) {
+      const page = [...this.#table.range({ from, to, limit: rowsAtOnce })]
+      yield page
+      if (page.length < rowsAtOnce) return
+
+      const [lastKey] = page.at(-1)!
+      from = keyAfter(lastKey)
     }
   }
 
@@ -355,20 +413,31 @@ export class FileIndex {
     return [this.#prefix, 'known/', placeOf(path)].join('')
   }
 
+  #wantedKey({ path, item }: Pick<Wanted, 'path' | 'item'>): string {
+    return this.#queueKey(path, item ? 'write' : 'removal')
+  }
+
   /**
    * The key of a queued change. Keys of one directory are adjacent, so that the directory is inspected and synced only
    * once, and a batch changes few pages of the table.
    */
-  #wantedKey({ path, item }: { path: string; item: unknown }): string {
+  #queueKey(path: string, kind: 'write' | 'removal'): string {
     let depth = 1
     for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) depth++
-    const order = item ? `1/${1_000 + depth}` : `0/${9_999 - depth}`
+
+    // Removals sort first, deepest first. Writes follow, parents first.
+    const order = kind === 'write' ? `1/${1_000 + depth}` : `0/${9_999 - depth}`
     return [this.#prefix, 'wanted/', order, '/', placeOf(path)].join('')
   }
 
   #asideKey(file: string): string {
     return `${this.#prefix}aside/${file}`
   }
+}
+
+/** A key that sorts directly after `key`. */
+function keyAfter(key: string): string {
+  return `${key}!`
 }
 
 function unstoredKey(entry: IndexEntry | undefined): string | undefined {
@@ -382,9 +451,12 @@ function sizeOf(entry: IndexEntry | undefined): number {
   return entry?.item.type === 'file' ? entry.item.sizeBytes : 0
 }
 
+/** Adds a queued change to the counts, or subtracts it. */
 function withOne(sum: FileIndex['missing'], wanted: Wanted | undefined, by: 1 | -1) {
-  const { item } = wanted ?? {}
-  if (!item || item.type === 'folder') return wanted ? { ...sum, others: sum.others + by } : sum
+  if (!wanted) return sum
+
+  const { item } = wanted
+  if (!item || item.type === 'folder') return { ...sum, others: sum.others + by }
   return { ...sum, files: sum.files + by, bytes: sum.bytes + by * item.sizeBytes }
 }
 
@@ -397,6 +469,8 @@ export type IndexChange =
   | { done: string; was?: Wanted }
   | { hold: Hold }
   | { released: string }
+  | { follower: PendingFollower }
+  | { followed: string }
   | { aside: Aside }
   | { dropped: string }
   | { opening: Opening }

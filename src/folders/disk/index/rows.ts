@@ -136,6 +136,15 @@ const directoryMove = row('row', { from: text('path', any), to: text('path', any
 /** A directory that is about to be renamed, or has been and is not recorded yet. */
 export type DirectoryMove = TypeOf<typeof directoryMove>
 export const movingRows = message(directoryMove, { refuse: invalid })
+const pendingFollower = row('row', {
+  path: text('path', any),
+  target: text('path', any),
+  identity: maybe(text('mark', any)),
+  isDue: flag,
+})
+/** An ignored entry that has not followed its directory (moves/remote/pending-followers.ts). */
+export type PendingFollower = TypeOf<typeof pendingFollower>
+export const followerRows = message(pendingFollower, { refuse: invalid })
 export const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
 export const stubRows = message(row('row', { path: text('path', any), inode: fileId }), { refuse: invalid })
 export const latestStubRows = message(row('row', { latestStubMs: time }), { refuse: invalid })

@@ -86,11 +86,11 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
       if (entry?.tag !== undefined) return true
 
       // Holding back a shared entry that has just been renamed would delete it on the other machines.
-      const [now] = await files.statAll([root.at(path)])
-      if (!now || now instanceof Error || !hasIdentity(now)) return false
+      const [diskStat] = await files.statAll([root.at(path)])
+      if (!diskStat || diskStat instanceof Error || !hasIdentity(diskStat)) return false
 
       identities ??= identitiesOfShared(index)
-      return identities.has(identityOf(now))
+      return identities.has(identityOf(diskStat))
     },
     async suspects({ directories }) {
       const moves = (await deps.state.traceDirectories?.(directories)) ?? []

@@ -74,7 +74,7 @@ export class SelectionMoves {
   #originsAmong(changed: readonly Inspected[]): OriginOf | undefined {
     const hasInodes = changed.every(({ volume }) => volume.stableInodes)
     const keyOf = (stat: FileStat): string => (hasInodes ? inodeKey(stat) : `${stat.sizeBytes} ${stat.fingerprint}`)
-    const departed = changed.filter(({ entry, now }) => entry && !mayBeSameId(now?.inode, entry.stat.inode))
+    const departed = changed.filter(({ entry, diskStat }) => entry && !mayBeSameId(diskStat?.inode, entry.stat.inode))
 
     // Include the parents of changed paths, since a directory is reported after its contents, perhaps in a later batch.
     const missing = new Map<string, IndexEntry>()

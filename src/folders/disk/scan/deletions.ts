@@ -21,49 +21,89 @@ interface DeletionsDeps {
   clock: Clock
 }
 
-export class Deletions {
-  /** Increases with each reset, so that callers can detect the end of a delay. */
-  runs = 0
-  readonly #deps: DeletionsDeps
-  #pace = new DeletionPace()
-  readonly #delayed = new Set<string>()
-  /** Ignored paths that the watcher has named during the current delay. */
-  readonly #ignored = new Set<string>()
-  /** The number of paths added during the current delay. */
-  #additions = 0
-  #isSharing = false
+/**
+ * - `immediate`: deletions are shared as they are found. A burst of them, or `expectMore`, leads to `delaying`.
+ * - `delaying`: a mass deletion may be in progress, so deletions wait. At `settlesAtMs`, `share` leads to `releasing`.
+ * - `releasing`: the delayed paths are scanned and shared. Success leads to `immediate`, and failure back to `delaying`.
+ *
+ * `takeBack` abandons a delay without sharing it.
+ */
+type Phase = 'immediate' | 'delaying' | 'releasing'
+
+/** What accumulates from one reset to the next: deletions that are shared at once, and then at most one delay. */
+interface Round {
+  readonly id: number
+  /** Decides when the delay begins and ends. */
+  readonly pace: DeletionPace
   /**
-   * The latest series of deletions that were shared without delay, kept for `takeBack`. When the whole folder is moved
-   * off a slow disk, its first files vanish too slowly to be recognized as a mass deletion.
+   * The latest series of deletions that were shared in the `immediate` phase, kept for `takeBack`. When the whole
+   * folder is moved off a slow disk, its first files vanish too slowly to be recognized as a mass deletion.
    */
-  #early: IndexEntry[] = []
+  sharedEarly: IndexEntry[]
+  /** Empty until the `delaying` phase. */
+  readonly delay: Delay
+}
+
+interface Delay {
+  /** Deleted paths whose deletion is not shared yet. */
+  readonly paths: Set<string>
+  /** Ignored paths that the watcher has named. */
+  readonly ignored: Set<string>
+  /** The number of paths that were added to the folder meanwhile. */
+  additions: number
+}
+
+function newRound(id: number): Round {
+  const delay: Delay = { paths: new Set(), ignored: new Set(), additions: 0 }
+  return { id, pace: new DeletionPace(), sharedEarly: [], delay }
+}
+
+export class Deletions {
+  readonly #deps: DeletionsDeps
+  #round = newRound(0)
+  /** True while `share` runs, even if `takeBack` ends the round meanwhile. */
+  #isReleasing = false
 
   constructor(deps: DeletionsDeps) {
     this.#deps = deps
+
     deps.index.onWrite((change) => {
-      if ('forget' in change) this.#delayed.delete(change.forget)
-      else if ('entry' in change) this.#delayed.delete(change.entry.path)
+      const { paths } = this.#round.delay
+      if ('forget' in change) paths.delete(change.forget)
+      else if ('entry' in change) paths.delete(change.entry.path)
     })
   }
 
+  get #phase(): Phase {
+    if (this.#isReleasing) return 'releasing'
+    return this.isSettling ? 'delaying' : 'immediate'
+  }
+
+  /** Increases with each reset, so that callers can detect the end of a delay. */
+  get roundId(): number {
+    return this.#round.id
+  }
+
   get delayed(): ReadonlySet<string> {
-    return this.#delayed
+    return this.#round.delay.paths
   }
 
   /** The monotonic time at which the delay ends; infinite if there is none. */
   get settlesAtMs(): number {
-    return this.#pace.settlesAtMs
+    return this.#round.pace.settlesAtMs
   }
 
+  /** True from the start of a delay until its deletions are shared or taken back. */
   get isSettling(): boolean {
-    return this.#pace.sinceMs !== undefined
+    return this.#round.pace.sinceMs !== undefined
   }
 
   /** Begins a delay, because a mass deletion may have begun. The returned function says whether the delay has ended. */
   expectMore(): () => boolean {
-    const { runs } = this
-    this.#pace.note({ paths: settleLimits.massPaths, isBurst: true }, this.#deps.clock.monotonicMs())
-    return () => this.runs !== runs
+    const { id, pace } = this.#round
+    pace.note({ paths: settleLimits.massPaths, isBurst: true }, this.#deps.clock.monotonicMs())
+
+    return () => this.roundId !== id
   }
 
   /**
@@ -72,22 +112,30 @@ export class Deletions {
    */
   async noteIgnored(paths: readonly string[]): Promise<void> {
     const { root, clock } = this.#deps
-    const latest = paths.findLast((path) => !this.#ignored.has(path))
-    if (this.#ignored.size > diskLimits.originsKept) this.#ignored.clear()
-    for (const path of paths) this.#ignored.add(path)
-    if (latest !== undefined && !(await root.has(latest))) this.#pace.prolong(clock.monotonicMs())
+    const { ignored } = this.#round.delay
+    const latest = paths.findLast((path) => !ignored.has(path))
+
+    if (ignored.size > diskLimits.originsKept) ignored.clear()
+    for (const path of paths) ignored.add(path)
+
+    const wasDeleted = latest !== undefined && !(await root.has(latest))
+    if (wasDeleted) this.#round.pace.prolong(clock.monotonicMs())
   }
 
-  /**
-   * True if a remote change must wait for the delay to end. A write to a delayed path always waits. During a mass
-   * deletion, so does any new path, which would keep `mv` and `rm` from removing its directory. Removals then wait
-   * while files are queued, since a removal may be the other half of a waiting file's rename.
-   */
+  /** True if a remote change must wait for the delay to end. */
   blocks({ path, item }: Wanted): boolean {
     const { index } = this.#deps
-    if (this.#delayed.has(path)) return item !== undefined
-    if (this.#delayed.size < settleLimits.massPaths) return false
-    return item ? index.get(path)?.item.type !== item.type : index.missing.files > 0
+    const isRemoval = item === undefined
+    if (this.delayed.has(path)) return !isRemoval
+
+    const isMassDeletion = this.delayed.size >= settleLimits.massPaths
+    if (!isMassDeletion) return false
+
+    // A removal waits while files are queued, since it may be the other half of a waiting file's rename.
+    if (isRemoval) return index.missing.files > 0
+
+    // A new path would keep `mv` and `rm` from removing its directory.
+    return index.get(path)?.item.type !== item.type
   }
 
   /**
@@ -98,38 +146,53 @@ export class Deletions {
     renamed: ReadonlyMap<string, Origin>,
     areMoreMissing: () => Promise<boolean>,
   ): Promise<readonly Read[]> {
-    if (this.#isSharing || (this.#delayed.size === 0 && edited.every(({ item }) => item))) return edited
-    const { index, clock } = this.#deps
+    const { index, inspector, clock } = this.#deps
+    if (this.#phase === 'releasing') return edited
+    if (this.delayed.size === 0 && edited.every(({ item }) => item)) return edited
+
     const isReplaced = replacedBy(index, edited, renamed)
-    const deleted = edited.flatMap(({ inspected: { path, entry }, item }) =>
-      item || !entry || isReplaced?.(path) || wasJustPacked(index, path, clock.nowMs()) ? [] : [entry],
-    )
+    const deleted: IndexEntry[] = []
+    for (const { inspected, item } of edited) {
+      const { path, entry } = inspected
+      if (item || !entry) continue
+      if (isReplaced?.(path) || wasJustPacked(index, path, clock.nowMs())) continue
+      deleted.push(entry)
+    }
+
     // Once many paths have been added, deletions no longer extend the delay. A program that keeps adding files, such as
     // a recorder that deletes its oldest ones, is not moving the folder away.
-    if (this.isSettling) this.#additions += edited.filter(({ inspected, item }) => item && !inspected.entry).length
-    if (this.#additions < settleLimits.massPaths) await this.#note(deleted, areMoreMissing)
+    if (this.#phase === 'delaying') this.#round.delay.additions += edited.filter(isAddition).length
+    if (this.#round.delay.additions < settleLimits.massPaths) await this.#updatePace(deleted, areMoreMissing)
+
+    const { sharedEarly, delay } = this.#round
     if (!this.isSettling) {
-      if (this.#early.length < diskLimits.originsKept) this.#early.push(...deleted)
+      if (sharedEarly.length < diskLimits.originsKept) sharedEarly.push(...deleted)
       return edited
     }
-    const waiting = new Set(deleted.map(pathOf))
-    const paths = new Set(edited.map(({ inspected }) => inspected.path))
-    const needed = isReplaced ? [...this.#delayed].filter((path) => !paths.has(path) && isReplaced(path)) : []
-    for (const path of waiting) this.#delayed.add(path)
-    const earlier = (await this.#deps.inspector.at(needed)).flatMap((inspected) =>
-      isInaccessible(inspected) || inspected.now ? [] : [{ inspected, item: undefined, unsent: [] }],
-    )
-    return [...earlier, ...edited.filter(({ inspected }) => !waiting.has(inspected.path))]
+
+    // A delayed deletion is shared after all if one of these edits replaces its path.
+    const editedPaths = new Set(edited.map(({ inspected }) => inspected.path))
+    const replaced = isReplaced ? [...delay.paths].filter((path) => !editedPaths.has(path) && isReplaced(path)) : []
+
+    const waiting = new Set(deleted.map(({ path }) => path))
+    for (const path of waiting) delay.paths.add(path)
+
+    const released: Read[] = []
+    for (const inspected of await inspector.at(replaced)) {
+      if (!isInaccessible(inspected) && !inspected.diskStat) released.push({ inspected, item: undefined, unsent: [] })
+    }
+
+    return [...released, ...edited.filter(({ inspected }) => !waiting.has(inspected.path))]
   }
 
   /** Ends the delay: passes the delayed paths to `check`, which scans and shares them. */
   async share(check: (paths: string[]) => Promise<void>): Promise<void> {
-    this.#isSharing = true
+    this.#isReleasing = true
     try {
-      await check([...this.#delayed])
+      await check([...this.delayed])
       this.#reset()
     } finally {
-      this.#isSharing = false
+      this.#isReleasing = false
     }
   }
 
@@ -147,48 +210,57 @@ export class Deletions {
    */
   async takeBack(): Promise<void> {
     const { index, root, state, clock } = this.#deps
-    const early = this.#early
-    const pace = this.#pace
+    const { sharedEarly, pace } = this.#round
     const nowMs = clock.monotonicMs()
     this.#reset()
-    const entries = [...new Map(early.map((entry) => [entry.path, entry])).values()].filter(
-      ({ path, tag }) => tag !== undefined && !index.get(path) && !index.wanted(path),
-    )
+
+    const latestByPath = new Map(sharedEarly.map((entry) => [entry.path, entry]))
+    const isStillDeleted = ({ path }: IndexEntry): boolean => !index.get(path) && !index.wanted(path)
+    const entries = [...latestByPath.values()].filter((entry) => entry.tag !== undefined && isStillDeleted(entry))
     if (entries.length === 0) return
-    const lastFiles = index.all().take(statsAtOnce).filter(isFile).toArray().length
-    if (pace.sinceMs === undefined && !(pace.continues(lastFiles, nowMs) && (await root.wasRemoved()))) return
+
+    // If no delay had begun, restore them only if the program that deleted them seems to have removed the root too.
+    const remainingFiles = index.all().take(statsAtOnce).filter(isFile).toArray().length
+    const wasDelaying = pace.sinceMs !== undefined
+    const shouldRestore = wasDelaying || (pace.continues(remainingFiles, nowMs) && (await root.wasRemoved()))
+    if (!shouldRestore) return
+
     const tags = await state.edit(entries.map(({ path, item }) => ({ path, before: undefined, now: item })))
     await index.write(entries.map((entry, at) => ({ entry: { ...entry, tag: tags[at] } })))
   }
 
-  async #note(deleted: readonly IndexEntry[], areMoreMissing: () => Promise<boolean>): Promise<void> {
+  /** Counts deletions, which may begin or extend a delay. */
+  async #updatePace(deleted: readonly IndexEntry[], areMoreMissing: () => Promise<boolean>): Promise<void> {
     const { clock } = this.#deps
-    const { sinceMs } = this.#pace
-    const runMs = sinceMs === undefined ? 0 : clock.monotonicMs() - sinceMs
+    const { sinceMs } = this.#round.pace
+    const delayedForMs = sinceMs === undefined ? 0 : clock.monotonicMs() - sinceMs
+
     // Skip files that last changed during this delay, so that a program that keeps making and deleting temporary files
     // does not prolong it.
-    const found = deleted.filter(
-      ({ path, stat }) =>
-        !this.#delayed.has(path) && Math.abs(clock.nowMs() - (stat.changedMs || stat.mtimeMs)) >= runMs,
-    )
-    if (found.length === 0) return
-    const isBurst = sinceMs !== undefined || found.filter(isFile).length > 1 || (await areMoreMissing())
-    if (!this.#pace.continues(found.length, clock.monotonicMs())) this.#early = []
+    const predatesDelay = ({ stat }: IndexEntry): boolean => {
+      const changedMs = stat.changedMs || stat.mtimeMs
+      return Math.abs(clock.nowMs() - changedMs) >= delayedForMs
+    }
+    const counted = deleted.filter((entry) => !this.delayed.has(entry.path) && predatesDelay(entry))
+    if (counted.length === 0) return
+
+    const isBurst = sinceMs !== undefined || counted.filter(isFile).length > 1 || (await areMoreMissing())
+
+    const round = this.#round
+    const isNewSeries = !round.pace.continues(counted.length, clock.monotonicMs())
+    if (isNewSeries) round.sharedEarly = []
+
     // Count a deleted ignore file as a mass deletion, so that it is delayed. Sharing its deletion would share the files
     // that it ignored, which cannot be taken back.
-    const least = found.some(({ path }) => ruleFileNames.includes(path)) ? settleLimits.massPaths : 0
-    this.#pace.note({ paths: Math.max(least, found.length), isBurst }, clock.monotonicMs())
+    const hasIgnoreFile = counted.some(({ path }) => ruleFileNames.includes(path))
+    const paths = hasIgnoreFile ? Math.max(settleLimits.massPaths, counted.length) : counted.length
+    round.pace.note({ paths, isBurst }, clock.monotonicMs())
   }
 
   #reset(): void {
-    this.runs++
-    this.#pace = new DeletionPace()
-    this.#delayed.clear()
-    this.#additions = 0
-    this.#ignored.clear()
-    this.#early = []
+    this.#round = newRound(this.#round.id + 1)
   }
 }
 
-const pathOf = ({ path }: IndexEntry): string => path
 const isFile = ({ item }: IndexEntry): boolean => item.type !== 'folder'
+const isAddition = ({ inspected, item }: Read): boolean => item !== undefined && !inspected.entry

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { platform } from '../../../base/platform.ts'
 import { Turns } from '../../../base/turns.ts'
 import { evictedBy, stubOf } from '../../../content/files/system/placeholders.ts'
@@ -88,6 +89,7 @@ export class Exclusions {
     this.#tree = () => localTree(deps, folderId)
     this.#moved = this.#keeper.moved
     this.#origins = new MovedOrigins(deps, this.#moved)
+
     this.sharedSystemFiles = new KnownSystemFiles(deps)
     if (deps.skipsSystemFiles) this.#systemFiles = new SystemFiles('')
     this.selected = new Selection(deps.index.selection.only)
@@ -104,11 +106,12 @@ export class Exclusions {
   }
 
   get warnings(): Warning[] {
-    const moved = Array.from(
-      this.#moved.paths.filter((path) => !this.#ignores(path, true)).take(diskLimits.problemsShown),
-      (path): Warning => ({ path, losses: ['ignored before'] }),
-    )
-    return this.#text?.includes('\0') ? [{ path: syncthingRulesName, losses: ['syncthing rules'] }, ...moved] : moved
+    const heldBack = this.#moved.paths.filter((path) => !this.#ignores(path, true)).take(diskLimits.problemsShown)
+    const warnings = Array.from(heldBack, (path): Warning => ({ path, losses: ['ignored before'] }))
+
+    const hasSyncthingRules = this.#text?.includes('\0')
+    if (hasSyncthingRules) warnings.unshift({ path: syncthingRulesName, losses: ['syncthing rules'] })
+    return warnings
   }
 
   get systemPatterns(): readonly string[] | undefined {
@@ -132,7 +135,8 @@ export class Exclusions {
 
   /** True for a system file or iCloud stub, unless the shared state already has that path. */
   isSystemFile(path: string, isFolder: boolean): boolean {
-    const matches = (!isFolder && evictedBy(path) !== undefined) || this.#systemFiles?.has(path, isFolder) === true
+    const isStub = !isFolder && evictedBy(path) !== undefined
+    const matches = isStub || this.#systemFiles?.has(path, isFolder) === true
     return matches && !this.sharedSystemFiles.has(path)
   }
 
@@ -148,14 +152,16 @@ export class Exclusions {
 
   #matchesRuleItself(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
-    if (isAsidePath(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
-    return secondHome.test(path) || this.#ignores(path, isFolder)
+    const isInHome = `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)
+    return isAsidePath(path) || isInHome || secondHome.test(path) || this.#ignores(path, isFolder)
   }
 
   /** Keeps the ignored files of renamed directories ignored; true if the exclusions changed. Needs the `turns` lock. */
   async follow(renamed: Renamed): Promise<boolean> {
     const before = [...this.#moved.paths]
-    if (!(await keepIgnored({ ...this.#deps, keeper: this.#keeper, ignores: this.#ignores }, renamed))) return false
+    const hasChanged = await keepIgnored({ ...this.#deps, keeper: this.#keeper, ignores: this.#ignores }, renamed)
+    if (!hasChanged) return false
+
     this.needsScan ||= before.some((path) => !this.#moved.has(path))
     await this.#deps.index.write([{ rules: 'moved' }])
     await this.#forget()
@@ -186,6 +192,7 @@ export class Exclusions {
     const { index, turns } = this.#deps
     const vacated = new Set(paths.filter((path) => this.#moved.has(path)))
     if (vacated.size === 0) return
+
     await turns.run(async () => {
       if (vacated.values().some((path) => !this.#ignores(path, true))) await index.write([{ rules: 'moved' }])
       await this.#moved.update([], ({ path }) => !vacated.has(path))
@@ -209,11 +216,15 @@ export class Exclusions {
 
   async #read(options: Abortable): Promise<void> {
     let text = await this.#readOnce(options)
+
     // Some editors remove a file while saving it, so read changed rules until they are stable.
-    for (let before = this.#text ?? text; text !== before; text = await this.#readOnce(options)) {
-      before = text
-      await sleep(this.#deps.clock, diskLimits.quietMs)
+    let previous = this.#text ?? text
+    while (text !== previous) {
+      previous = text
+      await sleep(this.#deps.clock, diskLimits.ignoreRereadMs)
+      text = await this.#readOnce(options)
     }
+
     if (text !== this.#text || this.#origins.isDue) await this.#deps.turns.run(() => this.#origins.follow())
     if (text === this.#text) {
       if (this.#keeper.needsSearch) await this.#deps.turns.run(() => this.#search())
@@ -225,6 +236,7 @@ export class Exclusions {
       await this.#keeper.setRules(text, this.#tree())
       await this.#search()
       await this.#origins.follow()
+
       this.#text = text
       this.#ignores = ignoring(text)
       this.#systemFiles &&= new SystemFiles(text)
@@ -245,9 +257,11 @@ export class Exclusions {
 
   async #readOnce(options: Abortable): Promise<string> {
     const { files, root, index } = this.#deps
-    const sharedFiles = new Map((await this.#readShared(options)).map((file) => [file.name, file]))
+    const sharedRuleFiles = await this.#readShared(options)
+    const sharedFiles = new Map(sharedRuleFiles.map((file) => [file.name, file]))
     const names = [...new Set([...ruleFileNames, ...sharedFiles.keys()])]
     const present = await files.statAll(names.map((name) => root.at(name)))
+
     const rules: string[] = []
     for (const [at, name] of names.entries()) {
       const path = root.at(name)
@@ -257,15 +271,19 @@ export class Exclusions {
       if (!(stat instanceof Error) && stat?.kind === 'link')
         throw unreadableRules(path, 'it is a symbolic link; replace it with a file')
       const read = stat && (await this.#readLocal(path))
+
       const isShared = sharedFiles.has(name) || item !== undefined
       if (isShared) this.#unshared.delete(name)
       const local = isShared ? read : this.#orDeleted(name, read)
+
       const versions = rulesInForce({ path, local, synced, shared: sharedFiles.get(name) })
       if (onlyDeletesRules(versions)) this.shortenedFiles.add(name)
       else this.shortenedFiles.delete(name)
       rules.push(...versions)
     }
-    return rulesText(rules, this.#orDeleted(syncthingRulesName, await this.#readSyncthing()))
+
+    const syncthingRules = this.#orDeleted(syncthingRulesName, await this.#readSyncthing())
+    return rulesText(rules, syncthingRules)
   }
 
   /**
@@ -279,26 +297,35 @@ export class Exclusions {
       last.haveEnded ??= this.#deps.expectDeletions()
       if (last.haveEnded()) this.#unshared.delete(name)
     }
+
     return this.#unshared.get(name)?.rules as T | undefined
   }
 
   /** Throws if an unindexed ignore file is only in iCloud. The rules of an indexed file are in the shared state. */
   async #requireNotEvicted(): Promise<void> {
     const { files, root, index } = this.#deps
-    for (const name of [...ruleFileNames, syncthingRulesName].filter((name) => !index.get(name))) {
+    const unindexed = [...ruleFileNames, syncthingRulesName].filter((name) => !index.get(name))
+
+    for (const name of unindexed) {
       // If the root cannot be examined, reading the rules or the scan reports that.
-      if ((await files.stat(root.at(stubOf(name))).catch(() => undefined)) && !(await root.has(name)))
-        throw unreadableRules(root.at(name), 'it is only in iCloud; download it')
+      const stub = await files.stat(root.at(stubOf(name))).catch(() => undefined)
+      const isEvicted = stub && !(await root.has(name))
+      if (isEvicted) throw unreadableRules(root.at(name), 'it is only in iCloud; download it')
     }
   }
 
   async #readSyncthing(): Promise<unknown> {
     const { files, root } = this.#deps
     const read = async (name: string): Promise<Uint8Array> => {
-      const path = resolve(root.path, name)
-      const target = (await files.stat(path))?.kind === 'link' && Buffer.from(await files.readLink(path)).toString()
-      return await files.read(target ? resolve(dirname(path), target) : path, limits.folderRulesBytesMax)
+      let path = resolve(root.path, name)
+      const stat = await files.stat(path)
+      if (stat?.kind === 'link') {
+        const target = Buffer.from(await files.readLink(path)).toString()
+        if (target) path = resolve(dirname(path), target)
+      }
+      return await files.read(path, limits.folderRulesBytesMax)
     }
+
     try {
       const stat = await files.stat(root.at(syncthingRulesName))
       if (!stat || stat.kind === 'folder') return undefined
@@ -317,8 +344,10 @@ export class Exclusions {
     const before = index.ruleFiles
     const saved = (cid: CID): Uint8Array | undefined => before.find((file) => file.cid.equals(cid))?.content
     const all = (await shared?.ruleFiles({ ...options, saved })) ?? []
+
     const ruleFiles = all.flatMap(({ cid, content }) => (content instanceof Error ? [] : [{ cid, content }]))
-    if (index.leanBytes !== undefined && ruleFiles.some(({ cid }) => !saved(cid))) await index.write([{ ruleFiles }])
+    const mustSave = index.leanBytes !== undefined && ruleFiles.some(({ cid }) => !saved(cid))
+    if (mustSave) await index.write([{ ruleFiles }])
     return all
   }
 
@@ -335,14 +364,10 @@ export class Exclusions {
   /** Drops excluded paths from the index, so that deleting them is not shared, and they are pulled again once they are included. */
   async #forget(): Promise<void> {
     const { index } = this.#deps
-    let gone: { forget: string }[] = []
-    for (const { path, item } of index.all()) {
-      if (!this.has(path, item.type === 'folder')) continue
-      gone.push({ forget: path })
-      if (gone.length < folderLimits.editsAtOnce) continue
-      await index.write(gone)
-      gone = []
-    }
-    if (gone.length > 0) await index.write(gone)
+
+    const excluded = index.all().filter(({ path, item }) => this.has(path, item.type === 'folder'))
+    const changes = excluded.map(({ path }) => ({ forget: path }))
+
+    for (const group of chunksOf(changes, folderLimits.editsAtOnce)) await index.write(group)
   }
 }

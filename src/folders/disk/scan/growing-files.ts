@@ -18,17 +18,21 @@ export class GrowingFiles {
   )
 
   /** True if a changed file should be read later. One that never stops changing is still read periodically. */
-  waits({ path, entry, now }: Inspected, nowMs: number): boolean {
-    if (now?.journal !== undefined) return this.#databaseWaits(path, now.sizeBytes, nowMs)
-    if (now?.kind === 'file' && now.sizeBytes > defaultProfile.chunkBytes)
-      return this.#largeWaits(path, now.changedMs, nowMs)
+  waits({ path, entry, diskStat }: Inspected, nowMs: number): boolean {
+    if (diskStat?.journal !== undefined) return this.#databaseWaits(path, diskStat.sizeBytes, nowMs)
+    if (diskStat?.kind === 'file' && diskStat.sizeBytes > defaultProfile.chunkBytes)
+      return this.#largeWaits(path, diskStat.changedMs, nowMs)
+
     const wasGrowing = this.#paths.delete(path)
-    if (entry?.stat.kind !== 'file' || now?.kind !== 'file' || now.sizeBytes <= entry.stat.sizeBytes) return false
-    const restedMs = nowMs - now.changedMs
-    const grewForMs = now.changedMs - (entry.stat.changedMs || entry.stat.mtimeMs)
-    const mostMs = wasGrowing ? diskLimits.growingMs : diskLimits.restMs
+    if (entry?.stat.kind !== 'file' || diskStat?.kind !== 'file') return false
+    if (diskStat.sizeBytes <= entry.stat.sizeBytes) return false
+
     // Use the absolute difference, since the disk's clock may be ahead of this machine's.
-    const waits = Math.abs(restedMs) < diskLimits.restMs && grewForMs >= 0 && grewForMs < mostMs
+    const hasJustChanged = Math.abs(nowMs - diskStat.changedMs) < diskLimits.restMs
+    const grewForMs = diskStat.changedMs - (entry.stat.changedMs || entry.stat.mtimeMs)
+    const limitMs = wasGrowing ? diskLimits.growingMs : diskLimits.restMs
+    const waits = hasJustChanged && grewForMs >= 0 && grewForMs < limitMs
+
     if (waits) this.#paths.set(path, true)
     return waits
   }
@@ -42,9 +46,11 @@ export class GrowingFiles {
     const last = this.#large.get(path)
     const isRestless = last !== undefined && Math.abs(changedMs - last.changedMs) < diskLimits.restlessMs
     const sinceMs = isRestless ? last.sinceMs : nowMs
+
     const restMs = Math.min(diskLimits.restMs + (nowMs - sinceMs) / 4, diskLimits.restlessMs)
-    const waits =
-      isRestless && Math.abs(nowMs - changedMs) < restMs && Math.abs(nowMs - last.readAtMs) < diskLimits.growingMs
+    const hasJustChanged = Math.abs(nowMs - changedMs) < restMs
+    const waits = isRestless && hasJustChanged && Math.abs(nowMs - last.readAtMs) < diskLimits.growingMs
+
     this.#large.set(path, { readAtMs: waits ? last.readAtMs : nowMs, changedMs, sinceMs })
     return waits
   }
@@ -52,7 +58,9 @@ export class GrowingFiles {
   /** True if a database was read too recently. Each version costs a full read, so larger databases wait longer. */
   #databaseWaits(path: string, sizeBytes: number, nowMs: number): boolean {
     const pauseMs = Math.min(diskLimits.growingMs, diskLimits.scanMs + sizeBytes / diskLimits.databaseBytesPerMs)
-    const waits = Math.abs(nowMs - (this.#databases.get(path) ?? Number.NEGATIVE_INFINITY)) < pauseMs
+    const readAtMs = this.#databases.get(path) ?? Number.NEGATIVE_INFINITY
+    const waits = Math.abs(nowMs - readAtMs) < pauseMs
+
     if (!waits) this.#databases.set(path, nowMs)
     return waits
   }

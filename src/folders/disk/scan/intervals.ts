@@ -22,13 +22,16 @@ const quietPauseFactor = 1_000
 export function scanPauseMs({ files, tookMs }: ScanCost, coverage: WatcherCoverage): number {
   const pauseMs = Math.max(leastPauseMs[coverage], diskLimits.scanPauseFactor * tookMs)
   if (files > diskLimits.promptFilesMax) return pauseMs
+
   // Subtract two scans: a change may occur just after one scan has passed its file, and be found last by the next.
-  return Math.min(pauseMs, Math.max(diskLimits.scanMs, tookMs, times.folderPromptMs - 2 * tookMs))
+  const promptPauseMs = Math.max(diskLimits.scanMs, tookMs, times.folderPromptMs - 2 * tookMs)
+  return Math.min(pauseMs, promptPauseMs)
 }
 
 /** The longer pause between scans while the watcher reports no events. Watchers mostly lose events in bursts. */
 export function quietPauseMs({ tookMs }: ScanCost): number {
-  const pauseMs = Math.min(times.batchEveryMs, Math.max(diskLimits.scanQuietMs, quietPauseFactor * tookMs))
+  const wantedMs = Math.max(diskLimits.scanQuietMs, quietPauseFactor * tookMs)
+  const pauseMs = Math.min(times.batchEveryMs, wantedMs)
   return Math.max(pauseMs, diskLimits.scanPauseFactor * tookMs)
 }
 

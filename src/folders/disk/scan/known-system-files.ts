@@ -32,10 +32,10 @@ export class KnownSystemFiles {
   }
 
   /** Checks whether an unindexed system file is a shared one that was renamed. If so, `has` is true for its path. */
-  async recognize(path: string, now: FileStat): Promise<void> {
+  async recognize(path: string, diskStat: FileStat): Promise<void> {
     this.#loaded ??= this.#load()
     await this.#loaded
-    if (this.#keys.has(keyOf(path, now))) this.#renamed.add(path)
+    if (this.#keys.has(keyOf(path, diskStat))) this.#renamed.add(path)
   }
 
   async #load(): Promise<void> {

@@ -12,6 +12,12 @@ import { type FileIndex, type IndexEntry, nameOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { Renames } from '../moves/local/renames.ts'
 
+/** The step of modification times on FAT. */
+const fatTimeStepMs = 2_000
+
+/** What identifies an item: the content of a file or link, or the names in a directory. */
+type Identity = Content | string[]
+
 interface OriginsDeps {
   index: FileIndex
   inspector: Inspector
@@ -34,64 +40,76 @@ export class Origins {
     const { path, entry, volume } = inspected
     if (entry?.tag === undefined) return
     this.renames.note(inspected)
-    const { item, stat } = entry
-    const keys = [inodeKey(stat)]
-    if (item.type !== 'link' && (!volume.modes || item.mode !== stat.mode || volume.timeStepMs > 1)) {
-      const names = item.type === 'folder' ? Array.from(this.#deps.index.in(path), (each) => nameOf(each.path)) : []
-      keys.push(`path ${path}`, ...contentKeys(path, stat, item.type === 'file' ? item : names))
-      // Add a key without the time, since a date outside the disk's range can change arbitrarily after a remount.
-      if (item.type === 'file' && entry.losses?.includes('date')) keys.push(`undated ${keyOfBlock(item.cid)}`)
-    }
-    for (const key of keys) {
+
+    this.#departed.set(inodeKey(entry.stat), entry)
+
+    for (const key of this.#likenessKeys(path, entry, volume)) {
       const other = this.#departed.get(key)
       // Of two indistinguishable entries, keep the one with the stricter mode.
-      if (!other || key === keys[0] || other.path === path || openness(entry) <= openness(other))
-        this.#departed.set(key, entry)
+      if (!other || other.path === path || openness(entry) <= openness(other)) this.#departed.set(key, entry)
     }
+
     this.#notedAtMs = this.#deps.clock.monotonicMs()
   }
 
+  /** The keys that find an entry without its inode. It needs them only if the disk may lose its mode or time. */
+  #likenessKeys(path: string, { item, stat, losses }: IndexEntry, volume: Inspected['volume']): string[] {
+    if (item.type === 'link') return []
+    const mayLoseMetadata = !volume.modes || item.mode !== stat.mode || volume.timeStepMs > 1
+    if (!mayLoseMetadata) return []
+
+    const identity = item.type === 'file' ? item : Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))
+    const keys = [`path ${path}`, ...contentKeys(path, stat, identity)]
+
+    // Add a key without the time, since a date outside the disk's range can change arbitrarily after a remount.
+    if (item.type === 'file' && losses?.includes('date')) keys.push(`undated ${keyOfBlock(item.cid)}`)
+    return keys
+  }
+
   /** The old entry of a file that is unchanged, except that a directory above it was renamed. */
-  unchanged({ path, now, volume }: Inspected): IndexEntry | undefined {
-    const origin = now?.kind === 'file' && volume.stableInodes ? this.#departed.get(inodeKey(now)) : undefined
-    return origin && now && this.trustsId(origin, path, now) && isUntouched(origin.stat, now) ? origin : undefined
+  unchanged({ path, diskStat, volume }: Inspected): IndexEntry | undefined {
+    if (diskStat?.kind !== 'file' || !volume.stableInodes) return undefined
+
+    const origin = this.#departed.get(inodeKey(diskStat))
+    const isUnchanged = origin && this.trustsId(origin, path, diskStat) && isUntouched(origin.stat, diskStat)
+    return isUnchanged ? origin : undefined
   }
 
   /**
    * True if equal inode numbers prove identity. They must not be rounded, since adjacent numbers then collide, and the
    * names must match, since some network drives report one number for many files.
    */
-  trustsId(origin: IndexEntry, path: string, now: FileStat): boolean {
-    return !isRounded(origin.stat.inode) && !isRounded(now.inode) && nameOf(origin.path) === nameOf(path)
+  trustsId(origin: IndexEntry, path: string, diskStat: FileStat): boolean {
+    return !isRounded(origin.stat.inode) && !isRounded(diskStat.inode) && nameOf(origin.path) === nameOf(path)
   }
 
   /** The previous index entry of the item now at a path. A directory is identified by the names in it. */
-  of({ path, entry, volume }: Inspected, now: FileStat, identity: Content | string[]): IndexEntry | undefined {
-    const isIndexed = entry?.tag !== undefined
+  of({ path, entry, volume }: Inspected, diskStat: FileStat, identity: Identity): IndexEntry | undefined {
+    if (volume.modes && this.#departed.size === 0) return entry
+
     // Without stable inodes, two files with the same time have the same fingerprint.
     const isSameFile =
-      entry?.stat.fingerprint === now.fingerprint && (volume.stableInodes || hasContent(entry, identity))
-    if ((volume.modes && this.#departed.size === 0) || (isIndexed && (now.kind === 'folder' || isSameFile)))
-      return entry
-    const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(now))
-    const [byName, byContent] = contentKeys(path, now, identity).map((key) => this.#departed.get(key))
-    if (byInode?.stat.mtimeMs === now.mtimeMs && hasContent(byInode, identity)) return byInode
+      entry?.stat.fingerprint === diskStat.fingerprint && (volume.stableInodes || hasContent(entry, identity))
+    const isIndexed = entry?.tag !== undefined
+    if (isIndexed && (diskStat.kind === 'folder' || isSameFile)) return entry
+
+    const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(diskStat))
+    const [byName, byContent] = contentKeys(path, diskStat, identity).map((key) => this.#departed.get(key))
+    if (byInode?.stat.mtimeMs === diskStat.mtimeMs && hasContent(byInode, identity)) return byInode
+
+    // Otherwise take the best of the weaker matches.
     const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${keyOfBlock(identity.cid)}`)
-    return (
-      byName ??
-      byContent ??
-      (volume.modes ? undefined : this.#stored(now, identity)) ??
-      entry ??
-      undated ??
-      this.#departed.get(`path ${path}`) ??
-      byInode
-    )
+    const alike = byName ?? byContent
+    if (alike) return alike
+
+    const stored = volume.modes ? undefined : this.#stored(diskStat, identity)
+    return stored ?? entry ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
   }
 
   /** Searches the index by content and time, for an old path that was noticed before a restart or not yet at all. */
-  #stored({ mtimeMs }: FileStat, identity: Content | string[]): IndexEntry | undefined {
+  #stored({ mtimeMs }: FileStat, identity: Identity): IndexEntry | undefined {
     if (Array.isArray(identity)) return undefined
-    return this.#deps.index.unstored(identity.cid).find(({ stat }) => Math.abs(stat.mtimeMs - mtimeMs) < 2_000)
+    return this.#deps.index.unstored(identity.cid).find(({ stat }) => Math.abs(stat.mtimeMs - mtimeMs) < fatTimeStepMs)
   }
 
   /** Forgets the possible sources of renames after `originsMs` without a new one. Call it between passes. */
@@ -102,7 +120,7 @@ export class Origins {
   }
 }
 
-function hasContent({ item }: IndexEntry, identity: Content | string[]): boolean {
+function hasContent({ item }: IndexEntry, identity: Identity): boolean {
   return Array.isArray(identity) || (item.type !== 'folder' && item.cid.equals(identity.cid))
 }
 
@@ -110,14 +128,15 @@ function inodeKey({ kind, device, inode }: FileStat): string {
   return `${kind} ${device} ${inode}`
 }
 
-function contentKeys(path: string, { mtimeMs }: FileStat, identity: Content | string[]): string[] {
+function contentKeys(path: string, { mtimeMs }: FileStat, identity: Identity): string[] {
   // Round the time down to FAT's 2 s steps. FAT reports finer times from its cache, but only until a remount.
   const key = Array.isArray(identity)
     ? sha256Text(identity.toSorted().join('/'), 'hex')
-    : `${keyOfBlock(identity.cid)} ${Math.floor(mtimeMs / 2_000)}`
+    : `${keyOfBlock(identity.cid)} ${Math.floor(mtimeMs / fatTimeStepMs)}`
   return [`${key} ${nameOf(path)}`, key]
 }
 
+/** The permissions of the group and of others. */
 function openness({ item }: IndexEntry): number {
   return item.type === 'link' ? 0 : item.mode & 0o077
 }

@@ -43,6 +43,10 @@ export interface Read {
   unsent: readonly Loss[]
 }
 
+/** Errors which show that a path changed while it was read. */
+const changedCodes = ['FILE_CHANGED', 'NOT_FOUND_PATH', 'SPECIAL_FILE', 'TARGET_EXISTS']
+const unreadableCodes = ['PERMISSION', 'DISK_FAILED', 'FILE_IN_USE']
+
 /**
  * Reads the paths. `busy` lists those that changed meanwhile or are locked databases. Unreadable paths are reported,
  * and are in neither list.
@@ -55,56 +59,67 @@ export async function readChanged(
   const { problems } = deps.reports
   const read: Read[] = []
   const { changed, busy } = await withoutTransactions(deps, all)
+
   await using lanes = new Lanes(limits.filesInFlightMax, { signal })
   const options = { profile: defaultProfile, signal: lanes.signal }
   const locating = new AddRun(deps.storage.writerFor(writer), options)
   const copying = new AddRun(writer, options)
   const small = await addSmall(deps, locating, changed)
-  const readOne = async (inspected: Inspected, now: FileStat): Promise<void> => {
+
+  const readOne = async (inspected: Inspected, diskStat: FileStat): Promise<void> => {
     const { path } = inspected
     // Copy databases with a log, and ignore files, into the store even in a lean folder. No file on disk has the bytes
     // of a database merged with its log, and the shared ignore rules must survive an edit of their file.
-    const run = now.journal !== undefined || ruleFileNames.includes(path) ? copying : locating
+    const mustCopy = diskStat.journal !== undefined || ruleFileNames.includes(path)
+    const run = mustCopy ? copying : locating
+
     try {
-      const content =
-        now.kind === 'folder' ? undefined : (small.get(path) ?? (await readContent(deps, run, inspected, now)))
-      read.push(await describe(deps, inspected, now, content))
+      let content: Content | undefined
+      if (diskStat.kind !== 'folder') content = small.get(path) ?? (await readContent(deps, run, inspected, diskStat))
+
+      read.push(await describe(deps, inspected, diskStat, content))
       if (content) problems.delete(path)
     } catch (error) {
       const code = codeOf(error) ?? ''
-      if (['FILE_CHANGED', 'NOT_FOUND_PATH', 'SPECIAL_FILE', 'TARGET_EXISTS'].includes(code)) busy.push(path)
-      else if (['PERMISSION', 'DISK_FAILED', 'FILE_IN_USE'].includes(code))
-        problems.set(
-          path,
-          `${now.isPlaceholder ? 'it could not be downloaded from its cloud: ' : ''}${sentenceOf(error)}`,
-        )
+      if (changedCodes.includes(code)) busy.push(path)
+      else if (unreadableCodes.includes(code)) problems.set(path, whyUnreadable(diskStat, error))
       else throw error
     }
   }
+
   for (const inspected of changed) {
-    const { now } = inspected
-    if (!now || now.kind === 'other') read.push({ inspected, item: undefined, unsent: [] })
-    else await lanes.start(() => readOne(inspected, now))
+    const { diskStat } = inspected
+    if (!diskStat || diskStat.kind === 'other') read.push({ inspected, item: undefined, unsent: [] })
+    else await lanes.start(() => readOne(inspected, diskStat))
   }
   await lanes.idle()
+
   return { read: await withEarlyDates(deps, read, { signal }), busy }
+}
+
+function whyUnreadable({ isPlaceholder }: FileStat, error: unknown): string {
+  const why = sentenceOf(error)
+  return isPlaceholder ? `it could not be downloaded from its cloud: ${why}` : why
 }
 
 /** Dates before 1970 become 1970 while the state cannot store them. A later scan shares the real dates. */
 async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options: Abortable): Promise<Read[]> {
   const isEarly = ({ inspected, item }: Read): boolean =>
-    item?.type === 'file' && item.mtimeMs <= 0 && inspected.now!.mtimeMs < 0
+    item?.type === 'file' && item.mtimeMs <= 0 && inspected.diskStat!.mtimeMs < 0
   if (mode === 'receive' || !all.some(isEarly)) return all
+
   const isAdmitted = (await state.admitEarlyDates?.(options)) ?? true
-  return all.map((one) => {
-    if (one.item?.type !== 'file' || !isEarly(one)) return one
-    if (isAdmitted) return { ...one, item: { ...one.item, mtimeMs: one.item.mtimeMs || one.inspected.now!.mtimeMs } }
-    return { ...one, item: { ...one.item, mtimeMs: 0 }, unsent: ['early date', ...one.unsent] }
+  return all.map((read) => {
+    const { inspected, item, unsent } = read
+    if (item?.type !== 'file' || !isEarly(read)) return read
+
+    if (isAdmitted) return { ...read, item: { ...item, mtimeMs: item.mtimeMs || inspected.diskStat!.mtimeMs } }
+    return { ...read, item: { ...item, mtimeMs: 0 }, unsent: ['early date', ...unsent] }
   })
 }
 
-export function mayCommitSoon({ now }: Pick<Inspected, 'now'>, clock: Clock): boolean {
-  return Math.abs(clock.nowMs() - now!.changedMs) < diskLimits.databaseLockWaitMs
+export function mayCommitSoon({ diskStat }: Pick<Inspected, 'diskStat'>, clock: Clock): boolean {
+  return Math.abs(clock.nowMs() - diskStat!.changedMs) < diskLimits.databaseLockWaitMs
 }
 
 /**
@@ -117,68 +132,86 @@ async function withoutTransactions(
 ): Promise<{ changed: Inspected[]; busy: string[] }> {
   const hot = all.filter(({ journals }) => journals.isHot).map(({ path }) => path)
   const locked = new Set([...hot, ...(await databases.inTransaction(all))])
+
   const busy: string[] = []
-  for (const { path, now } of all.filter(({ path }) => locked.has(path))) {
-    if (mayCommitSoon({ now }, clock)) busy.push(path)
+  for (const { path, diskStat } of all.filter(({ path }) => locked.has(path))) {
+    if (mayCommitSoon({ diskStat }, clock)) busy.push(path)
     else
       reports.problems.set(
         path,
         'the database may be in the middle of a transaction; it is shared once its program releases the lock',
       )
   }
+
   return { changed: all.filter(({ path }) => !locked.has(path)), busy }
 }
 
 async function describe(
   { files, root, origins }: ReadingDeps,
   inspected: Inspected,
-  now: FileStat,
+  diskStat: FileStat,
   content: Content | undefined,
 ): Promise<Read> {
   const { path, volume } = inspected
   const place = root.at(path)
-  const identity = content ?? (volume.modes ? [] : (await files.list(place).catch(() => ({ names: [] }))).names)
-  const item = itemOf(origins.of(inspected, now, identity), now, content, volume)
+
+  // On a disk without modes, a directory's origin is found by the names in it.
+  let identity: Content | string[] = content ?? []
+  if (!content && !volume.modes) {
+    const listing = await files.list(place).catch(() => ({ names: [] }))
+    identity = listing.names
+  }
+  const origin = origins.of(inspected, diskStat, identity)
+  const item = itemOf(origin, diskStat, content, volume)
+
   // Directories inherit the setgid bit, so only the topmost one is reported.
-  if (now.kind === 'folder' && inspected.parent?.unsent?.includes('special mode'))
+  if (diskStat.kind === 'folder' && inspected.parent?.unsent?.includes('special mode'))
     return { inspected, item, unsent: [] }
-  const hasMore = now.kind === 'file' && (await files.hasExtendedAttributes(place))
-  return { inspected, item, unsent: [...(now.unsent ?? []), ...(hasMore ? (['local attributes'] as const) : [])] }
+
+  const unsent: Loss[] = [...(diskStat.unsent ?? [])]
+  if (diskStat.kind === 'file' && (await files.hasExtendedAttributes(place))) unsent.push('local attributes')
+  return { inspected, item, unsent }
 }
 
 /** Reads small files in batches. Files that are being written are omitted. */
 async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Inspected[]): Promise<Map<string, Content>> {
   const { files, root } = deps
-  const isSmall = ({ path, now, journals }: Inspected): boolean =>
-    now?.kind === 'file' &&
+  const isSmall = ({ path, diskStat, journals }: Inspected): boolean =>
+    diskStat?.kind === 'file' &&
     !ruleFileNames.includes(path) &&
-    now.sizeBytes <= limits.inlineBytesMax &&
+    diskStat.sizeBytes <= limits.inlineBytesMax &&
     journals.paths.length === 0
+
   const small = changed
     .filter((inspected) => isSmall(inspected) && !movedContent(deps, inspected))
     .map(({ path }) => path)
+
   const found = new Map<string, Content>()
-  for (const paths of chunksOf(small.length > 1 ? small : [], folderLimits.editsAtOnce)) {
-    const parts = await files.addAll(
-      run,
-      paths.map((path) => root.at(path)),
-    )
-    for (const [at, part] of parts.entries()) if (part) found.set(paths[at]!, contentOf(part))
+  const batches = small.length > 1 ? chunksOf(small, folderLimits.editsAtOnce) : []
+  for (const paths of batches) {
+    const places = paths.map((path) => root.at(path))
+    const parts = await files.addAll(run, places)
+    for (const [at, part] of parts.entries()) {
+      if (part) found.set(paths[at]!, contentOf(part))
+    }
   }
+
   // Drop possible databases that have changed since they were inspected, because a transaction may have begun.
-  const sized = changed.filter(({ path, now }) => found.has(path) && hasDatabaseSize(now!))
+  const sized = changed.filter(({ path, diskStat }) => found.has(path) && hasDatabaseSize(diskStat!))
   const after = await files.statAll(sized.map(({ path }) => root.at(path)))
-  for (const [at, { path, now }] of sized.entries()) {
+  for (const [at, { path, diskStat }] of sized.entries()) {
     const stat = after[at]
-    if (!stat || stat instanceof Error || !hasSameBytes(now!, stat)) found.delete(path)
+    if (!stat || stat instanceof Error || !hasSameBytes(diskStat!, stat)) found.delete(path)
   }
+
   return found
 }
 
-async function readContent(deps: ReadingDeps, run: AddRun, inspected: Inspected, now: FileStat): Promise<Content> {
+async function readContent(deps: ReadingDeps, run: AddRun, inspected: Inspected, diskStat: FileStat): Promise<Content> {
   const { files, root, databases } = deps
-  if (now.kind === 'file')
-    return movedContent(deps, inspected) ?? contentOf(await databases.add(run, inspected.path, now))
+  if (diskStat.kind === 'file')
+    return movedContent(deps, inspected) ?? contentOf(await databases.add(run, inspected.path, diskStat))
+
   const target = await files.readLink(root.at(inspected.path))
   const block = symlinkBlock(defaultProfile, target)
   await run.put(block)

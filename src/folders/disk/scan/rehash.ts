@@ -79,9 +79,10 @@ export class Rehash {
     const { index, root } = this.#deps
     const paths = places.map((place) => relative(root.path, place).replaceAll(sep, '/'))
     const verified = paths.flatMap((path) => index.get(path) ?? []).filter(({ stat }) => stat.changedMs > 0)
+
     const inspected = verified.length > 0 ? await this.#deps.inspector.at(verified.map(({ path }) => path)) : []
     const isAsBefore = (each: Inspected | Inaccessible, { stat }: IndexEntry): boolean =>
-      !isInaccessible(each) && isSameStat(stat, each.now)
+      !isInaccessible(each) && isSameStat(stat, each.diskStat)
     await this.#distrust(verified.filter((entry, at) => isAsBefore(inspected[at]!, entry)))
   }
 
@@ -89,37 +90,43 @@ export class Rehash {
   async #check(after: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
     const { files, index, root, inspector, databases, clock } = this.#deps
     const rows = index.all(after).filter(({ item }) => item.type === 'file')
+
     for (const group of chunksOf(rows, filesAtOnce)) {
       const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
-      const inspected = (await inspector.at(group.map(({ path }) => path))).flatMap((each) =>
-        !isInaccessible(each) && isRehashed(each) ? [each] : [],
-      )
+      const all = await inspector.at(group.map(({ path }) => path))
+      const inspected = all.filter((each): each is Inspected => !isInaccessible(each) && isRehashed(each))
       const untouched = inspected.map(({ entry }) => entry!)
       const closed = await this.#closedAmong(inspected)
+
       const small = untouched.filter(
         ({ stat }) => stat.sizeBytes <= limits.inlineBytesMax && stat.journal === undefined,
       )
-      const parts = await files.addAll(
-        run,
-        small.map(({ path }) => root.at(path)),
-      )
-      const [changed, settled]: [IndexEntry[], IndexEntry[]] = [[], []]
+      const smallPlaces = small.map(({ path }) => root.at(path))
+      const parts = await files.addAll(run, smallPlaces)
+
+      const changed: IndexEntry[] = []
+      const settled: IndexEntry[] = []
       let stoppedAt: string | undefined
       for (const entry of untouched) {
         const { path, item, stat } = entry
         // An unreadable file is scanned again too, which reports the reason.
         const part = parts[small.indexOf(entry)] ?? (await databases.add(run, path, stat).catch(() => undefined))
         signal?.throwIfAborted()
+
         if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(entry)
         else if (closed.has(path)) settled.push(entry)
-        if (clock.monotonicMs() < untilMs) continue
-        stoppedAt = path
-        break
+
+        if (clock.monotonicMs() >= untilMs) {
+          stoppedAt = path
+          break
+        }
       }
+
       await this.#update(settled, (entry) => ({ ...entry, mayChangeUnseen: undefined }))
       await this.#distrust(changed)
       if (stoppedAt !== undefined) return await this.#store(stoppedAt)
     }
+
     await index.sweepUnstored()
     this.#unstoredAtMs = clock.nowMs()
     if (index.rehash.after !== undefined) await this.#store(undefined)
@@ -129,7 +136,8 @@ export class Rehash {
   async #closedAmong(inspected: readonly Inspected[]): Promise<Set<string>> {
     const { inspector, clock } = this.#deps
     const marked = inspected.filter(({ entry }) => entry!.mayChangeUnseen)
-    return new Set(marked.map(({ path }) => path)).difference(await mayChangeUnseen(inspector, marked, clock.nowMs()))
+    const stillOpen = await mayChangeUnseen(inspector, marked, clock.nowMs())
+    return new Set(marked.map(({ path }) => path)).difference(stillOpen)
   }
 
   /** Marks files to be read again. It uses one write, so that the scanner recognizes two files that were swapped. */
@@ -142,17 +150,20 @@ export class Rehash {
   async #update(all: readonly IndexEntry[], change: (entry: IndexEntry) => IndexEntry): Promise<void> {
     const { index, turns } = this.#deps
     if (all.length === 0) return
+
     await turns.run(async () => {
-      const current = all.flatMap(({ path, tag, stat }) => {
+      const changes: { entry: IndexEntry }[] = []
+      for (const { path, tag, stat } of all) {
         const entry = index.get(path)
-        return entry && entry.tag === tag && isUntouched(entry.stat, stat) ? [entry] : []
-      })
-      await index.write(current.map((entry) => ({ entry: change(entry) })))
+        if (entry && entry.tag === tag && isUntouched(entry.stat, stat)) changes.push({ entry: change(entry) })
+      }
+      await index.write(changes)
     })
   }
 }
 
 /** True for a file that looks unchanged, except journals, and cloud placeholders, which a read would download. */
-function isRehashed({ entry, now, isJournal }: Inspected): boolean {
-  return entry !== undefined && now !== undefined && !isJournal && !now.isPlaceholder && isUntouched(entry.stat, now)
+function isRehashed({ entry, diskStat, isJournal }: Inspected): boolean {
+  if (!entry || !diskStat) return false
+  return !isJournal && !diskStat.isPlaceholder && isUntouched(entry.stat, diskStat)
 }

@@ -17,23 +17,35 @@ export function replacedBy(
   edited: readonly Read[],
   renamed: ReadonlyMap<string, Origin>,
 ): ((path: string) => boolean) | undefined {
-  const ended = new Set(renamed.values().map(({ entry }) => entry.path))
-  const added = new Map<string, number>()
+  /** Paths whose deletion, with everything below them, belongs to a change in this batch. */
+  const superseded = new Set(renamed.values().map(({ entry }) => entry.path))
+  /** By directory, the number of new files that have not been matched with a deleted one yet. */
+  const newFiles = new Map<string, number>()
+
   for (const { inspected, item } of edited) {
     const { path, entry } = inspected
     if (!item || item.type === 'folder') continue
+    const directory = parentOf(path)
+
     // Git has moved loose refs into this file, so share their deletion with it. With both loose and packed refs in the
     // state, potluck's repair of git repositories would see conflicts that do not exist.
-    if (nameOf(path) === 'packed-refs') ended.add(pathIn(parentOf(path), 'refs'))
-    if (entry?.item.type === 'folder') ended.add(path)
-    else if (!entry && !renamed.has(path)) added.set(parentOf(path), (added.get(parentOf(path)) ?? 0) + 1)
+    if (nameOf(path) === 'packed-refs') superseded.add(pathIn(directory, 'refs'))
+
+    if (entry?.item.type === 'folder') superseded.add(path)
+    else if (!entry && !renamed.has(path)) newFiles.set(directory, (newFiles.get(directory) ?? 0) + 1)
   }
-  if (ended.size + added.size === 0) return undefined
+  if (superseded.size === 0 && newFiles.size === 0) return undefined
+
   return (path) => {
-    for (let above = path; above !== ''; above = parentOf(above)) if (ended.has(above)) return true
-    const left = added.get(parentOf(path))
-    if (!left || ruleFileNames.includes(path) || index.get(path)?.item.type === 'folder') return false
-    added.set(parentOf(path), left - 1)
+    for (let above = path; above !== ''; above = parentOf(above)) {
+      if (superseded.has(above)) return true
+    }
+
+    const unmatched = newFiles.get(parentOf(path))
+    if (!unmatched) return false
+    if (ruleFileNames.includes(path) || index.get(path)?.item.type === 'folder') return false
+
+    newFiles.set(parentOf(path), unmatched - 1)
     return true
   }
 }
@@ -43,7 +55,9 @@ export function replacedBy(
  * `packed-refs` was in an earlier batch.
  */
 export function wasJustPacked(index: FileIndex, path: string, nowMs: number): boolean {
-  const at = `/${path}`.lastIndexOf('/refs/')
-  const packed = at < 0 ? undefined : index.get(`${path.slice(0, at)}packed-refs`)
+  const refsAt = `/${path}`.lastIndexOf('/refs/')
+  if (refsAt < 0) return false
+
+  const packed = index.get(`${path.slice(0, refsAt)}packed-refs`)
   return packed !== undefined && Math.abs(nowMs - packed.stat.mtimeMs) <= settleLimits.pauseMostMs
 }

@@ -13,7 +13,7 @@ import { codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { folderLimits } from '../../limits.ts'
-import { type Edit, type EditOptions, unappliedKinds } from '../../types.ts'
+import { type Edit, type EditOptions, unappliedKinds, type Wanted } from '../../types.ts'
 import { isRacy, isSameContent, isSameItem, isSameStat, isUntouched } from '../decide.ts'
 import { type Inspected, isInaccessible, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
@@ -36,6 +36,7 @@ import type { ScanCost } from './intervals.ts'
 import type { Origins } from './origins.ts'
 import { mayCommitSoon, type Read, readChanged } from './read-items.ts'
 import { hasOtherInode, Walk, type WalkOptions } from './walk.ts'
+import { debounce, needsDebounce } from './watch-queue.ts'
 
 export interface ScannerDeps extends DiskParts {
   origins: Origins
@@ -43,6 +44,15 @@ export interface ScannerDeps extends DiskParts {
   queued: () => ReadonlySet<string>
   /** Called when a damaged file must be written again. */
   onDamaged: (path: string) => void
+}
+
+/** A batch of paths that have been read, and how they relate to the index. */
+interface Batch {
+  read: Read[]
+  /** The origins of renamed paths, by new path. */
+  renamed: ReadonlyMap<string, Origin>
+  /** Directories that another directory has replaced. */
+  replaced: ReadonlySet<string>
 }
 
 export class Scanner {
@@ -80,18 +90,22 @@ export class Scanner {
     const { files, clock, reports, localChanges, stubs } = this.#deps
     const beganMs = clock.monotonicMs() - this.#readMs
     const walk = new Walk(this.#deps, await files.mountPoints(), { makeWay, checksStorage })
-    for (const findings of [reports.problems, localChanges.found, stubs.unindexed]) findings.beginScan()
+    const allFindings = [reports.problems, localChanges.found, stubs.unindexed]
+
+    for (const findings of allFindings) findings.beginScan()
     this.#awaitingUpgrade = undefined
     await this.#deps.rollbackDetector.beginScan()
-    this.#isImporting = this.#deps.index
-      .in('')
-      .take(ruleFileNames.length + 1)
-      .every(({ path }) => ruleFileNames.includes(path))
+
+    const firstEntries = this.#deps.index.in('').take(ruleFileNames.length + 1)
+    this.#isImporting = firstEntries.every(({ path }) => ruleFileNames.includes(path))
     await this.#processAll(this.#withOldPaths(walk.all()), { ...options, makeWay })
     this.#isImporting = false
+
     await this.checkHeld(this.#deps.held.paths, options)
+
     await this.#deps.rollbackDetector.endScan()
-    for (const findings of [reports.problems, localChanges.found, stubs.unindexed]) findings.endScan()
+    for (const findings of allFindings) findings.endScan()
+
     return { files: walk.files, tookMs: clock.monotonicMs() - this.#readMs - beganMs }
   }
 
@@ -99,6 +113,7 @@ export class Scanner {
   async checkPaths(paths: ReadonlySet<string>, options: Abortable = {}): Promise<void> {
     const stale = new Set(paths.values().filter((path) => this.again.has(path)))
     const walk = new Walk(this.#deps, await this.#deps.files.mountPoints())
+
     await this.#processAll(this.#withOldPaths(walk.at(paths)), options, stale)
     for (const path of stale) this.again.delete(path)
   }
@@ -111,11 +126,13 @@ export class Scanner {
   /** Yields the walked paths, then the watcher's queue if it may have the old path of a move made during the walk. */
   async *#withOldPaths(walked: AsyncIterable<string>): AsyncGenerator<string> {
     const { files, index, queued } = this.#deps
+
     let hasNew = false
     for await (const path of walked) {
       hasNew ||= !index.get(path)
       yield path
     }
+
     if (hasNew && (await this.#isQueuedMissing()))
       yield* new Walk(this.#deps, await files.mountPoints()).at([...queued()])
   }
@@ -123,11 +140,13 @@ export class Scanner {
   /** True if one of the first paths in the watcher's queue is indexed but missing. Paths in `known` are skipped. */
   async #isQueuedMissing(known: readonly Read[] = []): Promise<boolean> {
     const { files, index, root, queued } = this.#deps
-    const others = queued().difference(new Set(known.map(({ inspected }) => inspected.path)))
+    const knownPaths = new Set(known.map(({ inspected }) => inspected.path))
+    const others = queued().difference(knownPaths)
     const indexed = others
       .values()
       .take(statsAtOnce)
       .filter((path) => index.get(path))
+
     const places = Array.from(indexed, (path) => root.at(path))
     return places.length > 0 && (await files.statAll(places)).includes(undefined)
   }
@@ -141,42 +160,58 @@ export class Scanner {
     const { index, origins, turns, clock, exclusions } = this.#deps
     origins.expire()
     this.#lateMoves.expire()
-    const some = new Set<string>()
-    let most: number = folderLimits.editsAtOnce
-    const processBatch = async () => {
-      const batch = [...some]
-      some.clear()
+
+    const collected = new Set<string>()
+    let batchSize: number = folderLimits.editsAtOnce
+    const flush = async () => {
+      const batch = [...collected]
+      collected.clear()
       if (batch.length === 0) return
+
       // A rule may have been added since these paths were listed.
       await exclusions.read(options)
+
       const askedMs = clock.monotonicMs()
       const bytes = await turns.run(() => {
         this.#readMs += clock.monotonicMs() - askedMs
         return this.#processBatch(batch, options)
       })
+
       // Each batch rewrites the map blocks that contain its names, so small files get larger batches.
       const isSmall = bytes <= diskLimits.editsBytes
-      most = isSmall ? Math.min(2 * most, folderLimits.smallEditsAtOnce) : folderLimits.editsAtOnce
+      batchSize = isSmall ? Math.min(2 * batchSize, folderLimits.smallEditsAtOnce) : folderLimits.editsAtOnce
     }
-    const last: string[] = []
-    const ordered = index.in('').next().done ? paths : inRenameOrder(this.#deps, paths)
+
+    const shortenedIgnoreFiles: string[] = []
+    const collect = (path: string): void => {
+      unvisited?.delete(path)
+      if (exclusions.shortenedFiles.has(path)) shortenedIgnoreFiles.push(path)
+      else collected.add(path)
+    }
+
+    const isIndexEmpty = index.in('').next().done
+    const ordered = isIndexEmpty ? paths : inRenameOrder(this.#deps, paths)
     for await (const next of ordered) {
       options.signal?.throwIfAborted()
-      if (typeof next !== 'string') await processBatch()
-      if (typeof next !== 'string' && 'parts' in next) {
-        await this.#processParts(next.parts, options, unvisited)
-        continue
+
+      if (typeof next === 'string') {
+        collect(next)
+      } else {
+        // The paths of a rename begin a batch of their own.
+        await flush()
+        if ('parts' in next) {
+          await this.#processParts(next.parts, options, unvisited)
+          continue
+        }
+        for (const path of next) collect(path)
       }
-      for (const path of typeof next === 'string' ? [next] : next) {
-        unvisited?.delete(path)
-        if (exclusions.shortenedFiles.has(path)) last.push(path)
-        else some.add(path)
-      }
-      if (some.size >= most) await processBatch().then(makeWay)
+
+      if (collected.size >= batchSize) await flush().then(makeWay)
     }
-    for (const path of last) some.add(path)
-    await processBatch()
-    if (last.length > 0) await exclusions.read(options)
+
+    for (const path of shortenedIgnoreFiles) collected.add(path)
+    await flush()
+    if (shortenedIgnoreFiles.length > 0) await exclusions.read(options)
   }
 
   /**
@@ -195,40 +230,43 @@ export class Scanner {
 
   /** Reads and reports a batch of paths. Returns the total size of the changed files that were ready to be read. */
   async #processBatch(paths: string[], { signal }: Abortable): Promise<number> {
-    const { root, index, clock, origins, queued } = this.#deps
+    const { root, index, clock, origins, queued, leftovers, selectionMoves } = this.#deps
     await root.require()
+
     let statAtMs = clock.nowMs()
-    let changed = await this.#admitted(await this.#deps.leftovers.screen(await this.#changedAt(paths)), { signal })
+    const candidates = await this.#changedAt(paths)
+    const screened = await leftovers.screen(candidates)
+    let changed = await this.#admitted(screened, { signal })
     for (const path of paths) this.again.delete(path)
     if (changed.length === 0) return 0
+
     const beganMs = clock.monotonicMs()
-    this.#reading = changed.filter(
-      ({ entry, now }) => !now || entry?.stat.fingerprint !== now.fingerprint || entry.stat.journal !== now.journal,
-    ).length
+    this.#reading = changed.filter(countsAsPending).length
     try {
-      for (const each of changed) origins.note(each)
-      const before = new Map(changed.map((each) => [each.path, each]))
-      // Wait and inspect again if a path has only just changed, or is missing: its disk may be in the middle of an
-      // unmount. After a replacement, the wait lets the watcher report where the new directory came from.
-      if (
-        hasReplacement(index, changed) ||
-        changed.some(({ now, volume }) => !now || now.changedMs + volume.timeStepMs > statAtMs - diskLimits.quietMs)
-      ) {
-        await sleep(clock, diskLimits.quietMs, signal)
+      for (const inspected of changed) origins.note(inspected)
+      const before = new Map(changed.map((inspected) => [inspected.path, inspected]))
+
+      // After a replacement, the wait lets the watcher report where the new directory came from.
+      const mustWait = hasReplacement(index, changed) || changed.some((inspected) => needsDebounce(inspected, statAtMs))
+      if (mustWait) {
+        await sleep(clock, debounce.unchangedMs, signal)
         statAtMs = clock.nowMs()
         changed = await this.#changedAt([...before.keys()], before)
       }
+
       const moved = await movedMidScan(this.#deps, changed, queued())
-      const { busy = [], resting = [] } = Object.groupBy(changed, (each) =>
-        moved.has(each.path) || !isQuiet(before.get(each.path)?.now, each) || this.#growing.waits(each, clock.nowMs())
-          ? 'busy'
-          : 'resting',
-      )
+      const isBusy = (inspected: Inspected): boolean =>
+        moved.has(inspected.path) ||
+        !isQuiet(before.get(inspected.path)?.diskStat, inspected) ||
+        this.#growing.waits(inspected, clock.nowMs())
+      const { busy = [], resting = [] } = Object.groupBy(changed, (each) => (isBusy(each) ? 'busy' : 'resting'))
       before.clear()
+
       for (const { path } of busy) this.again.set(path, 'busy')
-      for (const path of await this.#deps.selectionMoves.followDisk(resting)) this.again.set(path, 'busy')
+      for (const path of await selectionMoves.followDisk(resting)) this.again.set(path, 'busy')
+
       if (resting.length > 0) await this.#report(resting, statAtMs, { signal })
-      return resting.reduce((sum, { now }) => sum + (now?.sizeBytes ?? 0), 0)
+      return resting.reduce((sum, { diskStat }) => sum + (diskStat?.sizeBytes ?? 0), 0)
     } finally {
       this.#reading = 0
       this.#readMs += clock.monotonicMs() - beganMs
@@ -239,12 +277,12 @@ export class Scanner {
   async #admitted(changed: Inspected[], options: Abortable): Promise<Inspected[]> {
     const { state, mode, reports } = this.#deps
     if (mode === 'receive') return changed
-    const refused = await state.admitPaths?.(
-      changed.map(({ path }) => path),
-      options,
-    )
-    return changed.filter(({ path, now }) => {
-      const refusal = now && refused?.get(path)
+
+    const paths = changed.map(({ path }) => path)
+    const refused = await state.admitPaths?.(paths, options)
+
+    return changed.filter(({ path, diskStat }) => {
+      const refusal = diskStat && refused?.get(path)
       if (refusal) reports.problems.set(path, refusal.message)
       if (codeOf(refusal) === 'UPGRADE_NEEDED') this.#awaitingUpgrade = path
       return !refusal
@@ -259,35 +297,63 @@ export class Scanner {
 
   /** The paths that must be read or reported. */
   async #changedAt(paths: readonly string[], earlier?: ReadonlyMap<string, Inspected>): Promise<Inspected[]> {
-    const { inspector, reports, localChanges, exclusions, mode, files, root, index, held } = this.#deps
+    const { inspector, reports, exclusions, files, root, index, held } = this.#deps
     const changed: Inspected[] = []
     const released: IndexChange[] = []
-    for (const each of await inspector.at(paths, earlier)) {
-      const { path } = each
-      if (isInaccessible(each) && each.isEvicted) continue
-      if (isInaccessible(each)) reports.problems.set(path, each.why)
-      else if (exclusions.has(path, each.now?.kind === 'folder')) {
-        if (held.has(path) && exclusions.ignores(path, each.now?.kind === 'folder')) released.push({ released: path })
-      } else if (held.has(path)) {
-        if (!isSameStat(held.get(path)!.stat, each.now) && !each.journals.isHot) changed.push(each)
-      } else if (each.isJournal) {
-        if (each.now && !(await files.stat(root.at(databaseOf(path)!))))
-          reports.problems.set(path, 'it is the journal of a SQLite database that is not there')
-      } else if (!differs(each) && !this.#owesDate(each)) localChanges.found.delete(path)
-      // Skip a directory that the puller created as a parent. It gets its mode when its own queue entry is applied.
-      else if (
-        each.now?.kind === 'folder' &&
-        each.entry?.tag === undefined &&
-        index.wanted(path)?.item?.type === 'folder'
-      )
+
+    for (const inspected of await inspector.at(paths, earlier)) {
+      const { path } = inspected
+      if (isInaccessible(inspected)) {
+        if (!inspected.isEvicted) reports.problems.set(path, inspected.why)
         continue
-      else if (each.journals.isHot && mayCommitSoon(each, this.#deps.clock)) changed.push(each)
-      else if (each.journals.isHot) reports.problems.set(path, inTransactionText)
-      else if (mode === 'receive' && each.entry?.tag === undefined) localChanges.record(each)
-      else if (!localChanges.confirms(each)) changed.push(each)
+      }
+
+      const { diskStat, journals } = inspected
+      const isFolder = diskStat?.kind === 'folder'
+      if (exclusions.has(path, isFolder)) {
+        if (held.has(path) && exclusions.ignores(path, isFolder)) released.push({ released: path })
+      } else if (held.has(path)) {
+        const hasChanged = !isSameStat(held.get(path)!.stat, diskStat)
+        if (hasChanged && !journals.isHot) changed.push(inspected)
+      } else if (inspected.isJournal) {
+        const isOrphan = diskStat && !(await files.stat(root.at(databaseOf(path)!)))
+        if (isOrphan) reports.problems.set(path, 'it is the journal of a SQLite database that is not there')
+      } else if (this.#triage(inspected) === 'read') {
+        changed.push(inspected)
+      }
     }
+
     if (released.length > 0) await index.write(released)
     return this.#deps.stubs.withoutMoved(changed)
+  }
+
+  /** Decides whether a path that is not excluded, held or a journal must be read. If not, updates what is reported of it. */
+  #triage(inspected: Inspected): 'read' | 'skip' {
+    const { reports, localChanges, mode, index, clock } = this.#deps
+    const { path, entry, diskStat, journals } = inspected
+
+    if (!differs(inspected) && !this.#owesDate(inspected)) {
+      localChanges.found.delete(path)
+      return 'skip'
+    }
+
+    // Skip a directory that the puller created as a parent. It gets its mode when its own queue entry is applied.
+    const isUnshared = entry?.tag === undefined
+    const isPullersParent = diskStat?.kind === 'folder' && isUnshared && index.wanted(path)?.item?.type === 'folder'
+    if (isPullersParent) return 'skip'
+
+    if (journals.isHot) {
+      if (mayCommitSoon(inspected, clock)) return 'read'
+      reports.problems.set(path, inTransactionText)
+      return 'skip'
+    }
+
+    if (mode === 'receive' && isUnshared) {
+      localChanges.record(inspected)
+      return 'skip'
+    }
+
+    return localChanges.confirms(inspected) ? 'skip' : 'read'
   }
 
   /** True if a file's date before 1970 could not be shared when the file was read, and now can. */
@@ -297,38 +363,44 @@ export class Scanner {
     return state.mayUpgrade?.() === true && !index.wanted(path)
   }
 
+  /** Reads changed paths, shares those that are edits, and brings the index up to date. */
   async #report(changed: Inspected[], statAtMs: number, { signal }: Abortable): Promise<void> {
-    const { store, index, root, files, mode, damage, localChanges, exclusions, storage, onDamaged } = this.#deps
+    const { store, index, root, files, mode, damage, localChanges, inspector, storage, onDamaged } = this.#deps
     using lease = store.lease('changes in a folder')
     await using writer = store.writer(lease)
-    const open = await mayChangeUnseen(this.#deps.inspector, changed, statAtMs)
-    const { read, busy } = await readChanged(this.#deps, changed, {
-      writer: mode === 'receive' ? discardingWriter : writer,
-      signal,
-    })
+
+    const inUse = await mayChangeUnseen(inspector, changed, statAtMs)
+    const blockWriter = mode === 'receive' ? discardingWriter : writer
+    const { read, busy } = await readChanged(this.#deps, changed, { writer: blockWriter, signal })
     for (const path of busy) this.again.set(path, 'busy')
     if (read.some(hasNodes)) await writer.flush({ signal })
-    const [differing, changes, damaged]: [Read[], IndexChange[], string[]] = [[], [], []]
+
     const { hasWanted } = index
     const renamed = await this.#deps.origins.renames.claim(read)
-    const suspects = await suspectsAmong(this.#deps.inspector, read, renamed)
+    const suspects = await suspectsAmong(inspector, read, renamed)
+    const batch: Batch = { read, renamed, replaced: this.#replacedAmong(read, renamed) }
+
+    // Separate the user's edits from what only changes the index, from crash damage and from bit rot.
+    const changes: IndexChange[] = []
+    const differing: Read[] = []
+    const damaged: string[] = []
     const rotten: Read[] = []
-    const replaced = this.#replacedAmong(read, renamed)
-    for (const one of this.#withoutHeld(await this.#withoutMovedIgnores(read, renamed), changes)) {
-      const { inspected, item } = one
+    const unignored = await this.#withoutMovedIgnores(read, renamed)
+    for (const result of this.#withoutHeld(unignored, changes)) {
+      const { inspected, item } = result
       const { path, entry } = inspected
-      if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !replaced.has(path)) {
-        changes.push({ entry: this.#entryOf(one, entry, statAtMs) })
+      if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !batch.replaced.has(path)) {
+        changes.push({ entry: this.#entryOf(result, entry, statAtMs) })
         continue
       }
-      // The puller may have written this file just before a crash, without indexing it.
+
       const wanted = hasWanted ? index.wanted(path) : undefined
-      if (item && wanted?.item && isSameContent(wanted.item, item) && !(entry && isSameContent(entry.item, item))) {
-        changes.push({
-          entry: this.#entryOf({ ...one, item: wanted.item }, { ...wanted, receivedAtMs: statAtMs }, statAtMs),
-        })
+      if (wanted && isUnindexedWrite(result, wanted)) {
+        const received = { ...wanted, receivedAtMs: statAtMs }
+        changes.push({ entry: this.#entryOf({ ...result, item: wanted.item }, received, statAtMs) })
         continue
       }
+
       const repair = await damage.repairOf(inspected, item, wanted)
       if (repair) {
         changes.push(...repair)
@@ -336,36 +408,49 @@ export class Scanner {
       } else if (mode === 'receive') localChanges.record(inspected)
       else if (!item && this.#isSharedParent(inspected)) changes.push(...this.#withoutSharedParent(inspected))
       else if (suspects.has(path)) {
-        rotten.push(one)
-        if (renamed.has(path)) differing.push(asBefore(one, suspects.get(path)!))
-      } else differing.push(one)
+        rotten.push(result)
+        if (renamed.has(path)) differing.push(asBefore(result, suspects.get(path)!))
+      } else differing.push(result)
     }
-    const edited = await this.#screen({ read, differing, renamed }, changes)
-    const edits = [...this.#editsOf(edited, { read, renamed, replaced }), ...(await this.#editsBeside(edited, renamed))]
+
+    const edited = await this.#screen(differing, batch, changes)
+    const edits = [...this.#editsOf(edited, batch), ...(await this.#editsBeside(edited, renamed))]
+
     // Check the root again before sharing, since paths that seemed deleted may be on a disk that was just unmounted.
     await root.require()
     this.reported += edits.length
+
     // Record the locations before other machines can request the new content.
     const found = [...edited.filter(({ inspected }) => !suspects.has(inspected.path)), ...rotten]
-    await storage.record([
-      ...found.map(({ inspected, item }) => storage.at(inspected.path, item, inspected.now)),
-      ...this.#storedOf(changes),
-    ])
-    const late = this.#isImporting ? [] : this.#lateMoves.link(edited, edits)
-    const all = [...edits, ...late.map(({ edit }) => edit), ...rotten.map(suspectEdit)]
-    const tags = await this.#share(all, { signal, unflushed: writer })
+    const locations = found.map(({ inspected, item }) => storage.at(inspected.path, item, inspected.diskStat))
+    await storage.record([...locations, ...this.#storedOf(changes)])
+
+    const lateMoves = this.#isImporting ? [] : this.#lateMoves.link(edited, edits)
+    const allEdits = [...edits, ...lateMoves.map(({ edit }) => edit), ...rotten.map(suspectEdit)]
+    const tags = await this.#share(allEdits, { signal, unflushed: writer })
     await writer.flush()
-    for (const [at, { path, now }] of edits.entries())
-      changes.push(
-        now && edited[at] ? { entry: this.#entryOf(edited[at], { tag: tags[at] }, statAtMs) } : { forget: path },
-      )
-    // Cancel the queued removal of a deselected file that has changed. It must stay until that change is safe too.
-    for (const { path } of hasWanted ? edits : []) if (!exclusions.selected.has(path)) changes.push({ done: path })
+
+    for (const [at, { path, now: item }] of edits.entries()) {
+      const result = edited[at]
+      if (item && result) changes.push({ entry: this.#entryOf(result, { tag: tags[at] }, statAtMs) })
+      else changes.push({ forget: path })
+    }
+    if (hasWanted) this.#cancelDeselectedRemovals(edits, changes)
+
     // Sync new files first, or a file that a power cut empties would look like a user's edit.
     await this.#sync(changes, files)
-    const linked = late.map(({ entry }, at) => ({ entry: { ...entry, tag: tags[edits.length + at] ?? entry.tag } }))
-    await this.#record([...changes.map((change) => marked(change, open)), ...linked, ...rotten.map(suspectHold)])
+
+    const lateTags = tags.slice(edits.length)
+    const linked = lateMoves.map(({ entry }, at) => ({ entry: { ...entry, tag: lateTags[at] ?? entry.tag } }))
+    await this.#record([...changes.map((change) => marked(change, inUse)), ...linked, ...rotten.map(suspectHold)])
     for (const path of damaged) onDamaged(path)
+  }
+
+  /** Cancels the queued removals of deselected files that have changed. They must stay until that change is safe too. */
+  #cancelDeselectedRemovals(edits: readonly Edit[], changes: IndexChange[]): void {
+    for (const { path } of edits) {
+      if (!this.#deps.exclusions.selected.has(path)) changes.push({ done: path })
+    }
   }
 
   /** Gives edits to the state, and returns their tags. */
@@ -375,19 +460,19 @@ export class Scanner {
       const path = spellings.local(stored)
       return !index.get(path) && !held.has(path) && !exclusions.matchesRule(path, true)
     }
+
     return edits.length > 0 ? await state.edit(edits, { ...options, isUnwritten }) : []
   }
 
   /** Returns the differing paths that may be shared now, and adds holds to `changes`. */
-  async #screen(
-    { read, differing, renamed }: { read: Read[]; differing: Read[]; renamed: ReadonlyMap<string, Origin> },
-    changes: IndexChange[],
-  ): Promise<readonly Read[]> {
+  async #screen(differing: Read[], { read, renamed }: Batch, changes: IndexChange[]): Promise<readonly Read[]> {
     const { rollbackDetector, deletions } = this.#deps
+
     // Delayed deletions bypass the rollback detector, which already checked them when they were found.
     const { delayed = [], found = [] } = Object.groupBy(differing, ({ inspected, item }) =>
       !item && deletions.delayed.has(inspected.path) ? 'delayed' : 'found',
     )
+
     const edited = [...delayed, ...(await rollbackDetector.screen(read, found, changes))]
     return await deletions.screen(edited, renamed, () => this.#isQueuedMissing(read))
   }
@@ -397,8 +482,9 @@ export class Scanner {
     const areIndependent = changes.every(
       (change) => 'entry' in change || 'forget' in change || 'directoryTimes' in change,
     )
-    for (const some of areIndependent ? chunksOf(changes, folderLimits.smallEditsAtOnce) : [changes])
-      await this.#deps.index.write(some)
+
+    const parts = areIndependent ? chunksOf(changes, folderLimits.smallEditsAtOnce) : [changes]
+    for (const part of parts) await this.#deps.index.write(part)
   }
 
   /**
@@ -412,36 +498,48 @@ export class Scanner {
   }
 
   /** One edit for each path, in order, followed by the deletions of the old names of partly selected directories. */
-  #editsOf(
-    edited: readonly Read[],
-    { read, renamed, replaced }: { read: Read[]; renamed: ReadonlyMap<string, Origin>; replaced: ReadonlySet<string> },
-  ): Edit[] {
-    const enclosing = enclosingDirectories(this.#deps.index, read)
+  #editsOf(edited: readonly Read[], { read, renamed, replaced }: Batch): Edit[] {
+    const { index, writer, clock } = this.#deps
+
+    const enclosing = enclosingDirectories(index, read)
     const parents: Edit[] = []
+
     const edits = edited.map(({ inspected, item }): Edit => {
-      const old = renamed.get(inspected.path)?.entry
-      // Deleting the old name makes the directory's unselected contents, which this disk lacks, move too.
-      if (old && this.#isSharedParent({ path: old.path, entry: old }) && renamed.get(inspected.path)!.isVacated)
-        parents.push({ path: old.path, before: old.tag, now: undefined })
-      const before = item?.type !== 'folder' && this.#isSharedParent(inspected) ? undefined : inspected.entry?.tag
-      const isCopy = !old && isOwnConflictCopy(inspected, this.#deps.writer)
-      const copyOfMs = isCopy ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
       const { path, entry } = inspected
-      const from = old && { path: old.path, tag: old.tag! }
-      const within = entry ? undefined : enclosing(path)
-      return { path, before, now: item, copyOfMs, from, within, isDistinct: replaced.has(path) }
+      const origin = renamed.get(path)
+      const old = origin?.entry
+
+      // Deleting the old name makes the directory's unselected contents, which this disk lacks, move too.
+      if (old && this.#isSharedParent({ path: old.path, entry: old }) && origin.isVacated)
+        parents.push({ path: old.path, before: old.tag, now: undefined })
+
+      const replacesSharedParent = item?.type !== 'folder' && this.#isSharedParent(inspected)
+      const isConflictCopy = !old && isOwnConflictCopy(inspected, writer)
+
+      return {
+        path,
+        before: replacesSharedParent ? undefined : entry?.tag,
+        now: item,
+        copyOfMs: isConflictCopy ? Math.max(0, Math.round(clock.nowMs())) : undefined,
+        from: old && { path: old.path, tag: old.tag! },
+        within: entry ? undefined : enclosing(path),
+        isDistinct: replaced.has(path),
+      }
     })
+
     return [...edits, ...parents]
   }
 
   /** Edits of entries that exist on no disk: stored journals and directory markers. The marker of a renamed directory follows it. */
   async #editsBeside(edited: readonly Read[], renamed: ReadonlyMap<string, Origin>): Promise<Edit[]> {
     const moved = new Set(this.#deps.mode === 'both' ? renamed.values().map(({ entry }) => entry.path) : [])
-    const gone = edited
-      .filter(({ inspected, item }) => inspected.entry?.item.type === 'folder' && item?.type !== 'folder')
-      .flatMap(({ inspected }) =>
-        this.#isSharedParent(inspected) || moved.has(inspected.path) ? [] : [inspected.path],
-      )
+
+    const gone: string[] = []
+    for (const { inspected, item } of edited) {
+      const isDirectoryGone = inspected.entry?.item.type === 'folder' && item?.type !== 'folder'
+      if (isDirectoryGone && !this.#isSharedParent(inspected) && !moved.has(inspected.path)) gone.push(inspected.path)
+    }
+
     const markers = gone.length > 0 ? await this.#deps.shared?.markerDeletions(gone) : undefined
     return [...(await this.#journals.editsFor(edited)), ...(markers ?? [])]
   }
@@ -462,17 +560,18 @@ export class Scanner {
 
   /** Filters out paths that stay held, and adds the updates of their holds to `changes`. */
   #withoutHeld(read: readonly Read[], changes: IndexChange[]): Read[] {
-    return read.filter(({ inspected: { path, now }, item }) => {
+    return read.filter(({ inspected: { path, diskStat }, item }) => {
       const hold = this.#deps.held.get(path)
-      const stays = hold !== undefined && isStillHeld(hold, now, item)
-      if (hold) changes.push(stays ? { hold: { ...hold, stat: now } } : { released: path })
-      return !stays
+      if (!hold) return true
+
+      const staysHeld = isStillHeld(hold, diskStat, item)
+      changes.push(staysHeld ? { hold: { ...hold, stat: diskStat } } : { released: path })
+      return !staysHeld
     })
   }
 
   #storedOf(changes: readonly IndexChange[]): Stored[] {
-    const entries = changes.flatMap((change) => ('entry' in change ? [change.entry] : []))
-    return entries.map(({ path, item, stat }) => this.#deps.storage.at(path, item, stat))
+    return entriesAmong(changes).map(({ path, item, stat }) => this.#deps.storage.at(path, item, stat))
   }
 
   /** True for a directory that may contain unselected paths, and whose deletion this disk therefore must not share. */
@@ -483,8 +582,10 @@ export class Scanner {
   /** Drops a locally deleted, partly selected directory from the index. A two-way folder queues it to be made again. */
   #withoutSharedParent({ path, entry }: Inspected): IndexChange[] {
     const { mode, index, exclusions } = this.#deps
-    if (mode !== 'both' || index.wanted(path) || entry?.tag === undefined || !exclusions.selected.has(path))
-      return [{ forget: path }]
+    const isQueuedAgain =
+      mode === 'both' && !index.wanted(path) && entry?.tag !== undefined && exclusions.selected.has(path)
+    if (!isQueuedAgain) return [{ forget: path }]
+
     return [{ forget: path }, { wanted: { path, item: entry.item, tag: entry.tag } }]
   }
 
@@ -493,11 +594,12 @@ export class Scanner {
     { tag, receivedAtMs, losses = [] }: Pick<IndexEntry, 'tag' | 'receivedAtMs' | 'losses'>,
     statAtMs: number,
   ): IndexEntry {
-    const { path, now, isMount, volume } = inspected
-    const isUnsure = isRacy(now!, volume, statAtMs)
+    const { path, diskStat, isMount, volume } = inspected
+    const isUnsure = isRacy(diskStat!, volume, statAtMs)
     if (isUnsure) this.again.set(path, 'racy')
+
     const all = [...unappliedKinds.filter((kind) => losses.includes(kind)), ...unsent]
-    const stat = isUnsure ? { ...now!, changedMs: 0 } : now!
+    const stat = isUnsure ? { ...diskStat!, changedMs: 0 } : diskStat!
     return { path, tag, item: item!, stat, isMount, receivedAtMs, losses: all.length > 0 ? all : undefined }
   }
 
@@ -506,8 +608,12 @@ export class Scanner {
     const sinceMs = clock.nowMs() - diskLimits.writtenBackMs
     const isFresh = ({ stat, receivedAtMs }: IndexEntry) =>
       stat.kind === 'file' && !receivedAtMs && (stat.changedMs || stat.mtimeMs) > sinceMs
-    const fresh = changes.flatMap((change) => ('entry' in change && isFresh(change.entry) ? [change.entry.path] : []))
+    const fresh = entriesAmong(changes)
+      .filter(isFresh)
+      .map(({ path }) => path)
+
     await files.syncAll(fresh.map((path) => root.at(path))).catch(logged(this.#deps.log, 'flush files to their disk'))
+
     await using lanes = new Lanes(limits.filesInFlightMax, {})
     for (const path of new Set(fresh.map(parentOf)))
       await lanes.start(() => files.sync(root.at(path)).catch(logged(this.#deps.log, 'flush a directory to its disk')))
@@ -515,18 +621,35 @@ export class Scanner {
   }
 }
 
+function entriesAmong(changes: readonly IndexChange[]): IndexEntry[] {
+  return changes.filter((change) => 'entry' in change).map(({ entry }) => entry)
+}
+
+/** False for a path that differs from its index entry only in metadata, such as its mode or ctime. */
+function countsAsPending({ entry, diskStat }: Inspected): boolean {
+  return !diskStat || entry?.stat.fingerprint !== diskStat.fingerprint || entry.stat.journal !== diskStat.journal
+}
+
+/** True if a path has just got its wanted content. The puller may have written it before a crash, without indexing it. */
+function isUnindexedWrite({ inspected: { entry }, item }: Read, wanted: Wanted): boolean {
+  if (!item || !wanted.item || !isSameContent(wanted.item, item)) return false
+  return !entry || !isSameContent(entry.item, item)
+}
+
 /** True if a file has DAG nodes, which are read from the store before the edit and so must be flushed first. */
 function hasNodes({ item }: Read): boolean {
   return item !== undefined && item.type !== 'folder' && item.cid.code !== codecs.raw
 }
 
-function differs({ entry, now, isMount }: Inspected): boolean {
-  if (!now || now.kind === 'other') return entry !== undefined
-  if (entry && hasOtherInode(entry.stat, now)) return true
-  return !(entry?.tag !== undefined && isUntouched(entry.stat, now) && entry.isMount === isMount)
+function differs({ entry, diskStat, isMount }: Inspected): boolean {
+  if (!diskStat || diskStat.kind === 'other') return entry !== undefined
+  if (entry && hasOtherInode(entry.stat, diskStat)) return true
+
+  const isAsIndexed = entry?.tag !== undefined && isUntouched(entry.stat, diskStat) && entry.isMount === isMount
+  return !isAsIndexed
 }
 
 /** True if a file has not changed between two stats. A database's log is ignored, since it is only appended to. */
-function isQuiet(before: FileStat | undefined, { now }: Inspected): boolean {
-  return isSameStat(before && { ...before, journal: now?.journal }, now)
+function isQuiet(before: FileStat | undefined, { diskStat }: Inspected): boolean {
+  return isSameStat(before && { ...before, journal: diskStat?.journal }, diskStat)
 }

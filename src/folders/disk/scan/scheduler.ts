@@ -82,13 +82,15 @@ export class ScanScheduler {
   /** Blocks writes and requires a new full scan, because the index may no longer describe the disk. */
   restart(): void {
     this.#restarts++
-    this.isScanned = this.#mayWriteEarly = false
+    this.isScanned = false
+    this.#mayWriteEarly = false
   }
 
   /** While scans pause, looks for what no watcher reports. */
   async checkUnwatched(signal: AbortSignal): Promise<void> {
     const { scanner, watchQueue } = this.#deps
     if (!this.reliesOnWatcher || this.#isCheckingUnwatched) return
+
     this.#isCheckingUnwatched = true
     try {
       await this.#unseenWrites.round({ signal })
@@ -104,32 +106,43 @@ export class ScanScheduler {
     const restarts = this.#restarts
     const makeWay = this.#wayMaker(signal)
     const beganMs = clock.monotonicMs()
+
     // Without a watcher, only a scan shows whether a deletion has ended.
     if (beganMs >= deletions.settlesAtMs && this.#coverage !== 'full') this.requestScan()
     const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
+
     // A directory must be watched before it is scanned.
     if (isDue) watchQueue.start()
     while (watchQueue.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
+
     const hasMissed = watchQueue.takeMissed()
     const { events } = watchQueue
     const deletesRules = exclusions.shortenedFiles.size > 0
     await this.#checkSuspects(signal, { withBusy: true })
-    if (hasMissed || isDue || !this.isScanned || exclusions.needsScan) {
-      const isRoutine = this.isScanned && !hasMissed && !exclusions.needsScan && scanner.again.size === 0
-      const reported = scanner.reported
+
+    const mustScan = hasMissed || !this.isScanned || exclusions.needsScan
+    if (mustScan || isDue) {
+      const isRoutine = !mustScan && scanner.again.size === 0
+      const reportedBefore = scanner.reported
       exclusions.needsScan = false
       this.#watchedEvents = events
       this.#scannedEvents = this.#deps.activity?.parentEvents
-      this.last = { atMs: clock.nowMs(), ...(await scanner.scan({ signal, makeWay, checksStorage: !this.isScanned })) }
+
+      const atMs = clock.nowMs()
+      const cost = await scanner.scan({ signal, makeWay, checksStorage: !this.isScanned })
+      this.last = { atMs, ...cost }
       this.#scannedAtMs = clock.monotonicMs()
-      this.#unseenWrites.afterScan(this.last.files)
-      watchQueue.fitTo(this.last.files)
-      if (isRoutine && scanner.reported > reported && watchQueue.events === events)
-        this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
+      this.#unseenWrites.afterScan(cost.files)
+      watchQueue.fitTo(cost.files)
+
+      const hasFoundUnwatchedChange = isRoutine && scanner.reported > reportedBefore && watchQueue.events === events
+      if (hasFoundUnwatchedChange) this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
+
       await turns.run(() => damage.settle())
       this.isScanned = restarts === this.#restarts
       onChecked()
     }
+
     if (beganMs >= deletions.settlesAtMs) {
       await deletions.share((paths) => scanner.checkHeld(paths, { signal }))
       // Read the rules again, since the rules of a deleted ignore file applied only until the deletions had settled.
@@ -137,24 +150,35 @@ export class ScanScheduler {
       onChecked()
       if (exclusions.needsScan) return await this.pass(signal)
     }
+
     // A deleted rule applied until the scan had shared its ignore file.
     if (deletesRules && exclusions.needsScan) return await this.pass(signal)
+
+    return this.#untilNextPassMs()
+  }
+
+  #untilNextPassMs(): number {
+    const { clock, scanner, deletions } = this.#deps
     if (scanner.again.size > 0) return times.folderBusyMs
-    const untilScanMs = Math.max(0, Math.ceil(this.#scannedAtMs + this.#scanEveryMs - clock.monotonicMs()))
-    return Math.min(
-      untilScanMs,
-      Math.max(0, Math.ceil(deletions.settlesAtMs - clock.monotonicMs())),
-      folderLimits.rootMs,
-    )
+
+    const untilMs = (atMs: number): number => Math.max(0, Math.ceil(atMs - clock.monotonicMs()))
+    const nextScanAtMs = this.#scannedAtMs + this.#scanEveryMs
+    return Math.min(untilMs(nextScanAtMs), untilMs(deletions.settlesAtMs), folderLimits.rootMs)
   }
 
   async #checkSuspects(signal: AbortSignal, { withBusy }: { withBusy: boolean }): Promise<void> {
     const { watchQueue, scanner, spellings, deletions, exclusions, onChecked } = this.#deps
     const watched = Array.from(watchQueue.take(), (path) => spellings.local(path))
     const isIgnored = (path: string): boolean => path !== '' && !isAsidePath(path) && exclusions.ignores(path, false)
+
     if (deletions.isSettling) await deletions.noteIgnored(watched.filter(isIgnored))
-    const suspects = new Set([...watched, ...(withBusy ? scanner.again.keys() : [])])
+
+    const suspects = new Set(watched)
+    if (withBusy) {
+      for (const path of scanner.again.keys()) suspects.add(path)
+    }
     if (suspects.size === 0) return
+
     await scanner.checkPaths(suspects, { signal })
     onChecked(suspects)
   }
@@ -167,16 +191,19 @@ export class ScanScheduler {
     const reported = scanner.reported
     let checkedAtMs = beganMs
     let busyCheckedAtMs = beganMs
+
     return async () => {
       signal.throwIfAborted()
       const nowMs = clock.monotonicMs()
       if (nowMs - beganMs < diskLimits.scanAloneMs || nowMs - checkedAtMs < diskLimits.scanSliceMs) return
+
       const couldWrite = this.mayWrite
       // After a crash, the puller must wait for the scan to end. Its writes would shift the time span in which the scan
       // looks for damaged files.
-      this.#mayWriteEarly =
-        restarts === this.#restarts && !damage.hasCrashed && scanner.reported - reported <= diskLimits.earlyEditsMax
+      const hasFewEdits = scanner.reported - reported <= diskLimits.earlyEditsMax
+      this.#mayWriteEarly = restarts === this.#restarts && !damage.hasCrashed && hasFewEdits
       if (this.mayWrite && !couldWrite) onChecked()
+
       const withBusy = nowMs - busyCheckedAtMs >= times.folderBusyMs
       await this.#checkSuspects(signal, { withBusy })
       checkedAtMs = clock.monotonicMs()
@@ -192,6 +219,7 @@ export class ScanScheduler {
 
   get #coverage(): WatcherCoverage {
     const { volumes, watchQueue } = this.#deps
-    return !watchQueue.isOn ? 'none' : volumes.all.some(({ remote }) => remote) ? 'partial' : 'full'
+    if (!watchQueue.isOn) return 'none'
+    return volumes.all.some(({ remote }) => remote) ? 'partial' : 'full'
   }
 }

@@ -42,6 +42,15 @@ interface Stub extends Pick<FileStat, 'inode' | 'changedMs'> {
   clue: number | string | undefined
 }
 
+/** The stubs of unindexed files, by what may connect them to a missing path. The latest of each name or clue wins. */
+interface StubLookup {
+  byInode: ReadonlyMap<Stub['inode'], Stub>
+  byName: ReadonlyMap<string, Stub>
+  byClue: ReadonlyMap<Stub['clue'], Stub>
+  /** Stubs that were first seen after this time are recent (`recentMs`). */
+  recentSinceMs: number
+}
+
 export class Stubs {
   /** The stubs of files that are not in the index, by the paths of those files. */
   readonly unindexed = new ScanFindings<Stub>()
@@ -52,90 +61,128 @@ export class Stubs {
   /** Paths whose entries in `#indexed` have changed since the last `save`. */
   readonly #unsaved = new Set<string>()
   /** The latest ctime of any stub that has been in `unindexed`: as of startup, as last saved, and now. */
-  readonly #latestMs: { atStart: number; saved: number; now: number }
+  readonly #latestMs: { atStart: number; saved: number; current: number }
   readonly #deps: StubsDeps
 
   constructor(deps: StubsDeps) {
     this.#deps = deps
     const { latestStubMs } = deps.index
-    this.#latestMs = { atStart: latestStubMs, saved: latestStubMs, now: latestStubMs }
-    for (const [path, inode] of deps.index.stubs())
+    this.#latestMs = { atStart: latestStubMs, saved: latestStubMs, current: latestStubMs }
+
+    for (const [path, inode] of deps.index.stubs()) {
       if (deps.index.get(path)) this.#indexed.set(path, inode)
       else this.#unsaved.add(path)
+    }
+
     deps.index.onWrite((change) => {
-      const path = 'entry' in change ? change.entry.path : 'forget' in change ? change.forget : ''
-      if (this.#indexed.delete(path)) this.#unsaved.add(path)
-      this.#moved.delete(path)
+      if ('entry' in change) this.#unlink(change.entry.path)
+      else if ('forget' in change) this.#unlink(change.forget)
     })
   }
 
   /** Warnings about the evicted files of a lean folder, where the file was this machine's only copy. */
   get warnings(): Warning[] {
-    const paths = this.#indexed.keys().take(this.#deps.storage.mayLackCopies ? diskLimits.problemsShown : 0)
+    if (!this.#deps.storage.mayLackCopies) return []
+
+    const paths = this.#indexed.keys().take(diskLimits.problemsShown)
     return Array.from(paths, (path) => ({ path, losses: ['evicted'] }))
   }
 
   get isUnsaved(): boolean {
-    return this.#unsaved.size > 0 || this.#latestMs.now > this.#latestMs.saved
+    return this.#unsaved.size > 0 || this.#latestMs.current > this.#latestMs.saved
   }
 
   /** Stores what the next run needs to recognize moved stubs. */
   async save(): Promise<void> {
-    const latestStubMs = this.#latestMs.now
+    const latestStubMs = this.#latestMs.current
     const rows = Array.from(this.#unsaved, (evicted) => ({ evicted, inode: this.#indexed.get(evicted) }))
     await this.#deps.index.write([...rows, { latestStubMs }])
-    for (const { evicted, inode } of rows) if (this.#indexed.get(evicted) === inode) this.#unsaved.delete(evicted)
+
+    for (const { evicted, inode } of rows) {
+      if (this.#indexed.get(evicted) === inode) this.#unsaved.delete(evicted)
+    }
     this.#latestMs.saved = latestStubMs
   }
 
   /** Records the current stat of a stub. */
-  async note(stub: string, now: FileStat | Error | undefined): Promise<void> {
+  async note(stub: string, diskStat: FileStat | Error | undefined): Promise<void> {
     const { index, root, reports, exclusions, clock } = this.#deps
     const path = evictedBy(stub)!
+
     // Skip a stub that came from another machine. Potluck 0.4 shared stubs as files, so they are also on machines that
     // cannot download from iCloud.
     const isReceived =
       !index.get(path) && (index.get(stub)?.receivedAtMs !== undefined || index.wanted(stub) !== undefined)
     const isIrrelevant = isReceived || exclusions.has(path, false)
-    if (!now || now instanceof Error || now.kind !== 'file' || isIrrelevant || (await root.has(path))) {
+    const isFile = diskStat !== undefined && !(diskStat instanceof Error) && diskStat.kind === 'file'
+    if (!isFile || isIrrelevant || (await root.has(path))) {
       if (this.unindexed.delete(path)) reports.problems.delete(path)
-    } else if (index.get(path)) this.#link(path, now)
-    else {
-      const first = this.unindexed.get(path) ?? { atMs: clock.monotonicMs(), clue: await this.#clueOf(stub, now) }
-      this.unindexed.set(path, { ...first, inode: now.inode, changedMs: now.changedMs })
-      this.#latestMs.now = Math.max(this.#latestMs.now, now.changedMs)
-      reports.problems.set(path, 'its content is only in iCloud; it is shared once you download it in Finder')
+      return
     }
+
+    if (index.get(path)) {
+      this.#link(path, diskStat)
+      return
+    }
+
+    const first = this.unindexed.get(path) ?? { atMs: clock.monotonicMs(), clue: await this.#clueOf(stub, diskStat) }
+    this.unindexed.set(path, { ...first, inode: diskStat.inode, changedMs: diskStat.changedMs })
+    this.#latestMs.current = Math.max(this.#latestMs.current, diskStat.changedMs)
+    reports.problems.set(path, 'its content is only in iCloud; it is shared once you download it in Finder')
   }
 
   /** Leaves out the missing paths whose stubs may be elsewhere in the folder now. */
   withoutMoved(changed: Inspected[]): Inspected[] {
-    if (this.unindexed.size === 0 || changed.every(({ now }) => now)) return changed
-    const recentSinceMs = this.#deps.clock.monotonicMs() - recentMs
-    const byInode = new Map(this.unindexed.values().map((stub) => [stub.inode, stub]))
-    byInode.delete(undefined)
-    // The latest stub of each name or clue wins.
-    const byName = new Map(this.unindexed.entries().map(([path, stub]) => [nameOf(path), stub]))
-    const byClue = new Map(this.unindexed.values().map((stub) => [stub.clue, stub]))
-    const stubFor = ({ path, parent, entry }: Inspected): Stub | undefined => {
-      const wasMoved = this.#moved.has(path)
-      const isRecent = (stub: Stub | undefined): boolean =>
-        stub !== undefined && (wasMoved || stub.atMs > recentSinceMs)
-      // Check the ancestors too: a macOS package is a directory that is evicted whole.
-      for (let above = path; above !== ''; above = parentOf(above))
-        if (byInode.has(this.#indexed.get(above))) return byInode.get(this.#indexed.get(above))
-      const names = !parent || wasMoved || this.#indexed.has(path) ? path.split('/') : []
-      // Also match by size or name: if the file was evicted and moved between two scans, its stub's inode is unknown.
-      const clues = entry?.stat.kind === 'file' ? [entry.stat.sizeBytes, nameOf(path)] : []
-      const alike = clues.map((clue) => byClue.get(clue)).filter((one) => one && one.changedMs > entry!.stat.changedMs)
-      return [...names.map((name) => byName.get(name)), ...alike].find(isRecent)
-    }
-    return changed.filter((each) => {
-      const stub = each.now ? undefined : stubFor(each)
-      if (stub) this.#moved.add(each.path)
-      if (stub && each.entry) this.#link(each.path, stub)
-      return !stub
+    if (this.unindexed.size === 0 || changed.every(({ diskStat }) => diskStat)) return changed
+
+    const lookup = this.#lookup()
+    return changed.filter((inspected) => {
+      const stub = inspected.diskStat ? undefined : this.#stubFor(inspected, lookup)
+      if (!stub) return true
+
+      this.#moved.add(inspected.path)
+      if (inspected.entry) this.#link(inspected.path, stub)
+      return false
     })
+  }
+
+  #lookup(): StubLookup {
+    const byInode = new Map<Stub['inode'], Stub>()
+    const byName = new Map<string, Stub>()
+    const byClue = new Map<Stub['clue'], Stub>()
+
+    for (const [path, stub] of this.unindexed.entries()) {
+      if (stub.inode !== undefined) byInode.set(stub.inode, stub)
+      byName.set(nameOf(path), stub)
+      byClue.set(stub.clue, stub)
+    }
+
+    return { byInode, byName, byClue, recentSinceMs: this.#deps.clock.monotonicMs() - recentMs }
+  }
+
+  /** The stub that a missing path may have become. */
+  #stubFor({ path, parent, entry }: Inspected, lookup: StubLookup): Stub | undefined {
+    // Check the ancestors too: a macOS package is a directory that is evicted whole.
+    for (let above = path; above !== ''; above = parentOf(above)) {
+      const stub = lookup.byInode.get(this.#indexed.get(above))
+      if (stub) return stub
+    }
+
+    const wasMoved = this.#moved.has(path)
+    const candidates: (Stub | undefined)[] = []
+    if (!parent || wasMoved || this.#indexed.has(path)) {
+      for (const name of path.split('/')) candidates.push(lookup.byName.get(name))
+    }
+
+    // Also match by size or name: if the file was evicted and moved between two scans, its stub's inode is unknown.
+    if (entry?.stat.kind === 'file') {
+      for (const clue of [entry.stat.sizeBytes, nameOf(path)]) {
+        const stub = lookup.byClue.get(clue)
+        if (stub && stub.changedMs > entry.stat.changedMs) candidates.push(stub)
+      }
+    }
+
+    return candidates.find((stub) => stub !== undefined && (wasMoved || stub.atMs > lookup.recentSinceMs))
   }
 
   /**
@@ -146,15 +193,25 @@ export class Stubs {
   async follow(): Promise<void> {
     const { index, reports, turns } = this.#deps
     if (!this.#moved.values().some((path) => index.wanted(path))) return
+
     await turns.run(async () => {
       const places = new Map(this.unindexed.entries().map(([path, { inode }]) => [inode, path]))
       places.delete(undefined)
+
       const moved = new Map<string, IndexEntry>()
-      for (const entry of [...this.#moved].sort().flatMap((path) => this.#movedEntry(path, places) ?? []))
-        if (moved.has(parentOf(entry.path)) || index.get(parentOf(entry.path))) moved.set(entry.path, entry)
+      // Sorted, so that a directory comes before its contents.
+      for (const path of [...this.#moved].sort()) {
+        const entry = this.#movedEntry(path, places)
+        if (!entry) continue
+
+        const parent = parentOf(entry.path)
+        if (moved.has(parent) || index.get(parent)) moved.set(entry.path, entry)
+      }
       if (moved.size === 0) return
+
       await index.write([...moved.values()].flatMap((entry) => [{ entry }, { done: entry.path }]))
-      for (const [inode, path] of places.entries().filter(([, path]) => moved.has(path))) {
+      for (const [inode, path] of places) {
+        if (!moved.has(path)) continue
         this.#link(path, { inode })
         this.unindexed.delete(path)
         reports.problems.delete(path)
@@ -169,13 +226,17 @@ export class Stubs {
     const entry = index.get(from)
     const removal = index.wanted(from)
     const inode = this.#indexed.get(from)
-    if (!entry || !removal || removal.item || !places.has(inode)) return undefined
+    const isRemovalQueued = removal !== undefined && !removal.item
+    if (!entry || !isRemovalQueued || !places.has(inode)) return undefined
+
     // The contents of a package share its stub.
     let evicted = from
     while (this.#indexed.get(parentOf(evicted)) === inode) evicted = parentOf(evicted)
     const path = places.get(inode) + from.slice(evicted.length)
+
     const { item, tag } = index.wanted(path) ?? {}
-    return item && isSameItem(entry.item, item) && !index.get(path) ? { ...entry, path, tag } : undefined
+    if (!item || !isSameItem(entry.item, item) || index.get(path)) return undefined
+    return { ...entry, path, tag }
   }
 
   #link(path: string, { inode }: Pick<Stub, 'inode'>): void {
@@ -183,9 +244,15 @@ export class Stubs {
     this.#indexed.set(path, inode)
   }
 
+  #unlink(path: string): void {
+    if (this.#indexed.delete(path)) this.#unsaved.add(path)
+    this.#moved.delete(path)
+  }
+
   async #clueOf(stub: string, { changedMs }: FileStat): Promise<Stub['clue']> {
     const { files, root } = this.#deps
     if (changedMs <= this.#latestMs.atStart) return undefined
+
     // Without a size, the name serves as the clue.
     const sizeBytes = await files.read(root.at(stub), stubBytesMax).then(evictedSize, () => undefined)
     return sizeBytes || nameOf(evictedBy(stub)!)

@@ -52,44 +52,57 @@ export class UnseenWrites {
   async round(options: Abortable = {}): Promise<void> {
     const { files } = this.#deps
     if (this.#coldRounds >= diskLimits.coldRoundsMax) return
+
     const reads = files.deviceReads?.()
     // Device reads are counted for the whole process. Attribute them to this round only if there were none since the
     // previous round.
     const wasQuiet = reads === this.#readsAfterRound
     await this.#check(options)
     this.#readsAfterRound = files.deviceReads?.()
+
     if (wasQuiet && this.#readsAfterRound !== reads) {
       this.#coldRounds++
       this.#warmRounds = 0
-    } else if (++this.#warmRounds >= diskLimits.warmRoundsLeast) this.#coldRounds = 0
+    } else {
+      this.#warmRounds++
+      if (this.#warmRounds >= diskLimits.warmRoundsLeast) this.#coldRounds = 0
+    }
   }
 
   async #check(options: Abortable): Promise<void> {
     const { index } = this.#deps
     const likely = this.#isLarge ? [...this.#likely.values()].flatMap((path) => index.get(path) ?? []) : []
     if (likely.length > 0) await this.#compare(likely, options)
-    const most = this.#isLarge ? diskLimits.sliceFiles : diskLimits.promptFilesMax + 1
-    const rows = index.all(this.#after).filter(({ stat }) => stat.kind === 'file')
+
+    const limit = this.#isLarge ? diskLimits.sliceFiles : diskLimits.promptFilesMax + 1
+    const entries = index.all(this.#after).filter(({ stat }) => stat.kind === 'file')
     let checked = 0
-    for (const some of chunksOf(rows.take(most), statsAtOnce)) {
-      await this.#compare(some, options)
-      checked += some.length
-      this.#passed += some.length
-      this.#after = some.at(-1)!.path
+    for (const group of chunksOf(entries.take(limit), statsAtOnce)) {
+      await this.#compare(group, options)
+      checked += group.length
+      this.#passed += group.length
+      this.#after = group.at(-1)!.path
     }
-    this.#isLarge = checked === most || this.#passed > diskLimits.promptFilesMax
-    if (checked < most) [this.#after, this.#passed] = [undefined, 0]
+
+    const hasReachedEnd = checked < limit
+    this.#isLarge = !hasReachedEnd || this.#passed > diskLimits.promptFilesMax
+    if (hasReachedEnd) {
+      this.#after = undefined
+      this.#passed = 0
+    }
   }
 
   async #compare(entries: readonly IndexEntry[], { signal }: Abortable): Promise<void> {
     const { files, root, onChanged } = this.#deps
     const found = await files.statAll(entries.map(({ path }) => root.at(path)))
     signal?.throwIfAborted()
+
     for (const [at, { path, stat }] of entries.entries()) {
-      const now = found[at]
-      if (!now || now instanceof Error || isSameStat({ ...stat, journal: undefined }, now)) this.#reported.delete(path)
-      else if (!isSameStat(this.#reported.get(path), now)) {
-        this.#reported.set(path, now)
+      const diskStat = found[at]
+      if (!diskStat || diskStat instanceof Error || isSameStat({ ...stat, journal: undefined }, diskStat))
+        this.#reported.delete(path)
+      else if (!isSameStat(this.#reported.get(path), diskStat)) {
+        this.#reported.set(path, diskStat)
         this.#likely.set(path, path)
         onChanged(path)
       }

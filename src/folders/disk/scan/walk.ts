@@ -83,26 +83,30 @@ export class Walk {
     const { tracked } = exclusions
     const all = [...new Set(Array.from(paths, (path) => tracked.unselectedRoot(path) ?? path))]
     this.#isSearched = new Map(all.map((path) => [path, false]))
-    for (let at = 0; at < all.length; at += statsAtOnce) {
-      const some = all.slice(at, at + statsAtOnce)
-      const stats = await files.statAll(some.map((path) => root.at(path)))
-      const respelled = await this.#respelled(some.filter((path, at) => path !== '' && stats[at]))
-      for (const [at, path] of some.entries()) {
-        const now = respelled.has(path) ? undefined : stats[at]
+
+    for (const group of chunksOf(all, statsAtOnce)) {
+      const stats = await files.statAll(group.map((path) => root.at(path)))
+      const respelled = await this.#respelled(group.filter((path, at) => path !== '' && stats[at]))
+
+      for (const [at, path] of group.entries()) {
+        const found = respelled.has(path) ? undefined : stats[at]
+        const diskStat = found instanceof Error ? undefined : found
+
         if (!this.#deps.stubs.unindexed.has(path)) this.#deps.reports.problems.delete(path)
-        if (evictedBy(path)) yield* this.#atStub(path, now)
-        if (now && !(now instanceof Error) && exclusions.isSystemFile(path, now.kind === 'folder'))
-          await exclusions.sharedSystemFiles.recognize(path, now)
+        if (evictedBy(path)) yield* this.#atStub(path, found)
+        if (diskStat && exclusions.isSystemFile(path, diskStat.kind === 'folder'))
+          await exclusions.sharedSystemFiles.recognize(path, diskStat)
+
         yield* this.#databaseOf(path)
-        yield* this.#differingFrom(path, now instanceof Error ? undefined : now)
+        yield* this.#differingFrom(path, diskStat)
       }
     }
   }
 
   /** Records an iCloud stub. If it has vanished, yields its file: deleting an evicted file removes only the stub. */
-  async *#atStub(stub: string, now: FileStat | Error | undefined): AsyncGenerator<string> {
-    await this.#deps.stubs.note(stub, now)
-    const entry = now ? undefined : this.#deps.index.get(evictedBy(stub)!)
+  async *#atStub(stub: string, diskStat: FileStat | Error | undefined): AsyncGenerator<string> {
+    await this.#deps.stubs.note(stub, diskStat)
+    const entry = diskStat ? undefined : this.#deps.index.get(evictedBy(stub)!)
     if (entry) yield* this.#allIndexed(indexedPathOf(entry))
   }
 
@@ -111,50 +115,74 @@ export class Walk {
     const { volumes, inspector } = this.#deps
     const folds = volumes.all.some(({ foldsCase, unicode }) => foldsCase || unicode !== 'distinct')
     const inspected = folds ? await inspector.at(paths) : []
-    return new Set(inspected.filter((each) => !isInaccessible(each) && !each.now).map(({ path }) => path))
+    return new Set(inspected.filter((each) => !isInaccessible(each) && !each.diskStat).map(({ path }) => path))
   }
 
-  async *#differingFrom(path: string, now: FileStat | undefined): AsyncGenerator<string> {
+  async *#differingFrom(path: string, diskStat: FileStat | undefined): AsyncGenerator<string> {
     const { index, exclusions } = this.#deps
-    if (!exclusions.tracked.has(path)) return await this.#reportUnselected(path, now)
-    if (path !== '' && (isTemporary(path) || exclusions.has(path, now?.kind === 'folder'))) return
-    const entry = path === '' ? undefined : index.get(path)
-    if (now?.kind === 'folder') {
+    if (!exclusions.tracked.has(path)) return await this.#reportUnselected(path, diskStat)
+
+    const isFolder = diskStat?.kind === 'folder'
+    if (path === '') {
+      if (isFolder) yield* this.#differingIn(path, { isDeep: false })
+      else yield path
+      return
+    }
+    if (isTemporary(path) || exclusions.has(path, isFolder)) return
+
+    const entry = index.get(path)
+    const isAsIndexed = entry?.tag !== undefined && diskStat !== undefined && isUntouched(entry.stat, diskStat)
+    if (isFolder) {
       // The watcher reports changes inside an indexed directory separately.
-      if (path !== '' && entry?.tag !== undefined && isUntouched(entry.stat, now)) return
-      if (path !== '' && (!isUnversioned(entry, now) || (await this.#shouldShare(path, now)))) yield path
-      yield* this.#differingIn(path, { isDeep: path !== '' && entry?.stat.fingerprint !== now.fingerprint })
-    } else if (entry?.item.type === 'folder') yield* this.#allIndexed(indexedPathOf(entry))
-    else if (!(entry?.tag !== undefined && now && isUntouched(entry.stat, now)) || hasOtherInode(entry.stat, now))
+      if (isAsIndexed) return
+
+      if (!isUnversioned(entry, diskStat) || (await this.#shouldShare(path, diskStat))) yield path
+      const isOtherDirectory = entry?.stat.fingerprint !== diskStat.fingerprint
+      yield* this.#differingIn(path, { isDeep: isOtherDirectory })
+    } else if (entry?.item.type === 'folder') {
+      yield* this.#allIndexed(indexedPathOf(entry))
+    } else if (!isAsIndexed || hasOtherInode(entry.stat, diskStat)) {
       yield path
+    }
   }
 
   /** Yields the changed paths in a directory, recursively if `isDeep`. New subdirectories are always searched. */
   async *#differingIn(folder: string, { isDeep }: { isDeep: boolean }): AsyncGenerator<string> {
     const { index, exclusions, reports } = this.#deps
     if (this.#isSearched.get(folder)) return
-    const unknown = await this.#namesIn(folder)
-    if (!unknown) return
+
+    // The indexed names are removed from this set, which leaves the new ones.
+    const names = await this.#namesIn(folder)
+    if (!names) return
     if (isDeep && this.#isSearched.has(folder)) this.#isSearched.set(folder, true)
+
     // Unchanged entries are not retained, because a directory may be very large.
     const gone: IndexedPath[] = []
-    for (const some of chunksOf(index.in(folder), statsAtOnce)) {
-      for (const entry of some) if (entry.losses) reports.note(entry)
-      const there = some.filter(({ path }) => unknown.delete(nameOf(path)))
-      if (there.length < some.length) gone.push(...some.filter((entry) => !there.includes(entry)).map(indexedPathOf))
-      yield* this.#differingAmong(there, { isDeep })
+    for (const entries of chunksOf(index.in(folder), statsAtOnce)) {
+      const present: IndexEntry[] = []
+      for (const entry of entries) {
+        if (entry.losses) reports.note(entry)
+        if (names.delete(nameOf(entry.path))) present.push(entry)
+        else gone.push(indexedPathOf(entry))
+      }
+      yield* this.#differingAmong(present, { isDeep })
     }
+
     // Sort many new names into the map's order. Otherwise each batch would rewrite nearly all of the directory's map.
-    const added = (unknown.size > folderLimits.editsAtOnce ? inTreeOrder(unknown) : [...unknown]).reverse()
-    unknown.clear()
+    const added = names.size > folderLimits.editsAtOnce ? inTreeOrder(names) : [...names]
+    names.clear()
+
+    // Take the names off the end of the reversed list, so that their memory is freed as the walk goes on.
+    added.reverse()
     while (added.length > 0) {
-      const names = added.splice(-statsAtOnce).reverse()
-      yield* this.#differingAmong(
-        names.map((name) => ({ path: pathIn(folder, name) })),
-        { isDeep },
-      )
+      const group = added.splice(-statsAtOnce).reverse()
+      const unindexed = group.map((name) => ({ path: pathIn(folder, name) }))
+      yield* this.#differingAmong(unindexed, { isDeep })
     }
-    for (const indexed of gone) if (!exclusions.has(indexed.path, indexed.isFolder)) yield* this.#allIndexed(indexed)
+
+    for (const indexed of gone) {
+      if (!exclusions.has(indexed.path, indexed.isFolder)) yield* this.#allIndexed(indexed)
+    }
   }
 
   /** The names in a directory; undefined if it cannot be listed. */
@@ -165,10 +193,12 @@ export class Walk {
       if (codeOf(error) !== 'NOT_FOUND_PATH') this.#deps.reports.problems.set(folder, sentenceOf(error))
     })
     if (!listed) return undefined
+
     const { names, misnamed } = listed
     this.#deps.reports.problems.delete(folder)
     for (const name of misnamed)
       this.#deps.reports.problems.set(pathIn(folder, name), 'its name is not UTF-8: rename it')
+
     if (names.some(isTemporary))
       await files.removeLeftovers(root.at(folder)).catch(logged(this.#deps.log, 'delete a temporary file'))
     return new Set(names)
@@ -176,59 +206,82 @@ export class Walk {
 
   /** Yields the changed paths among some listed entries of one directory. */
   async *#differingAmong(
-    some: readonly (IndexEntry | { path: string; item?: undefined })[],
+    listed: readonly (IndexEntry | { path: string; item?: undefined })[],
     { isDeep }: { isDeep: boolean },
   ): AsyncGenerator<string> {
-    const { files, root, exclusions, storage } = this.#deps
+    const { files, root, exclusions, storage, reports } = this.#deps
     await this.#options.makeWay?.()
-    const stats = await files.statAll(some.map(({ path }) => root.at(path)))
-    for (const [at, each] of some.entries()) {
-      const { path } = each
-      const now = stats[at]
-      const entry = each.item && each
+    const stats = await files.statAll(listed.map(({ path }) => root.at(path)))
+
+    for (const [at, candidate] of listed.entries()) {
+      const { path } = candidate
+      const entry = candidate.item && candidate
+      const found = stats[at]
+      const diskStat = found instanceof Error ? undefined : found
+      const isFolder = diskStat?.kind === 'folder'
+
+      // Journals, stubs, system files and unselected paths matter even if they are excluded.
       if (databaseOf(path) !== undefined) yield* this.#databaseOf(path)
-      if (evictedBy(path)) await this.#deps.stubs.note(path, now)
-      if (!entry && now && !(now instanceof Error) && exclusions.isSystemFile(path, now.kind === 'folder'))
-        await exclusions.sharedSystemFiles.recognize(path, now)
-      if (!exclusions.tracked.has(path)) await this.#reportUnselected(path, now)
-      if (isTemporary(path) || exclusions.has(path, now instanceof Error || now?.kind === 'folder')) continue
-      if (now instanceof Error) {
-        this.#deps.reports.problems.set(path, sentenceOf(now))
+      if (evictedBy(path)) await this.#deps.stubs.note(path, found)
+      if (!entry && diskStat && exclusions.isSystemFile(path, isFolder))
+        await exclusions.sharedSystemFiles.recognize(path, diskStat)
+      if (!exclusions.tracked.has(path)) await this.#reportUnselected(path, found)
+
+      const mayBeFolder = isFolder || found instanceof Error
+      if (isTemporary(path) || exclusions.has(path, mayBeFolder)) continue
+      if (found instanceof Error) {
+        reports.problems.set(path, sentenceOf(found))
         continue
       }
-      if (now?.kind !== 'folder') this.files++
-      if (entry && !entry.isMount && this.#mounts.has(root.at(path))) yield path
-      if (now?.kind === 'other') this.#deps.reports.problems.set(path, specialReason)
-      if (now?.kind === 'folder') {
-        if (isUnversioned(entry, now)) this.#deps.leftovers.note(path)
-        if (!(entry?.tag && isUntouched(entry.stat, now)) && (entry?.tag || (await this.#shouldShare(path, now))))
-          yield path
-        if ((isDeep || entry?.item.type !== 'folder') && (await this.#mayEnter(path, entry)))
-          yield* this.#differingIn(path, { isDeep: true })
-      } else if (entry?.item.type === 'folder') yield* this.#allIndexed(indexedPathOf(entry))
-      else if (now && now.kind !== 'other' && entry && isUntouched(entry.stat, now)) {
+
+      if (!isFolder) this.files++
+      const isNewMount = entry && !entry.isMount && this.#mounts.has(root.at(path))
+      if (isNewMount) yield path
+      if (diskStat?.kind === 'other') reports.problems.set(path, specialReason)
+
+      const isFileOrLink = diskStat?.kind === 'file' || diskStat?.kind === 'link'
+      if (isFolder) {
+        if (isUnversioned(entry, diskStat)) this.#deps.leftovers.note(path)
+
+        const isChanged = entry?.tag ? !isUntouched(entry.stat, diskStat) : await this.#shouldShare(path, diskStat)
+        if (isChanged) yield path
+
+        const needsSearch = isDeep || entry?.item.type !== 'folder'
+        if (needsSearch && (await this.#mayEnter(path, entry))) yield* this.#differingIn(path, { isDeep: true })
+      } else if (entry?.item.type === 'folder') {
+        yield* this.#allIndexed(indexedPathOf(entry))
+      } else if (isFileOrLink && entry && isUntouched(entry.stat, diskStat)) {
         if (this.#options.checksStorage) storage.check(storage.at(path, entry.item, entry.stat))
         if (entry.losses?.includes('early date')) yield path
-      } else if (entry || (now && now.kind !== 'other')) yield path
+      } else if (entry || isFileOrLink) {
+        yield path
+      }
     }
   }
 
-  async #reportUnselected(path: string, now: FileStat | Error | undefined): Promise<void> {
+  async #reportUnselected(path: string, diskStat: FileStat | Error | undefined): Promise<void> {
     const { index, reports } = this.#deps
     const database = databaseOf(path)
     const isJournal = database !== undefined && index.get(database) !== undefined
-    if (!isJournal && (await this.#hasUnignoredFile(path, now))) reports.problems.set(path, unselectedReason)
+    if (!isJournal && (await this.#hasUnignoredFile(path, diskStat))) reports.problems.set(path, unselectedReason)
   }
 
-  async #hasUnignoredFile(path: string, now: FileStat | Error | undefined): Promise<boolean> {
+  async #hasUnignoredFile(path: string, diskStat: FileStat | Error | undefined): Promise<boolean> {
     const { files, root, exclusions } = this.#deps
-    const isFolder = !(now instanceof Error) && now?.kind === 'folder'
-    if (!now || isTemporary(path) || exclusions.ignores(path, isFolder)) return false
+    const isFolder = !(diskStat instanceof Error) && diskStat?.kind === 'folder'
+    if (!diskStat || isTemporary(path) || exclusions.ignores(path, isFolder)) return false
+
+    if (!isFolder) return true
+
     // A directory that cannot be listed is assumed to have files.
-    const listed = isFolder && (await files.list(root.at(path)).catch(() => undefined))
+    const listed = await files.list(root.at(path)).catch(() => undefined)
     if (!listed || listed.misnamed.length > 0) return true
-    for (const below of listed.names.values().map((name) => pathIn(path, name)))
-      if (await this.#hasUnignoredFile(below, (await files.statAll([root.at(below)]))[0])) return true
+
+    for (const name of listed.names) {
+      const child = pathIn(path, name)
+      const [stat] = await files.statAll([root.at(child)])
+      if (await this.#hasUnignoredFile(child, stat)) return true
+    }
     return false
   }
 
@@ -236,30 +289,40 @@ export class Walk {
    * False for a directory that may be left over from a remote deletion: it contains only excluded paths, or it is indexed as a leftover
    * and has been emptied since.
    */
-  async #shouldShare(folder: string, now: FileStat, level = 0): Promise<boolean> {
+  async #shouldShare(folder: string, diskStat: FileStat, level = 0): Promise<boolean> {
     const { files, root, exclusions, index } = this.#deps
+
     // A directory that is queued for creation is not left over from a deletion.
     if (level === 0 && index.wanted(folder)?.item?.type === 'folder') return true
+
     // A directory that cannot be listed is shared, and the scan reports it.
     const listed = await files.list(root.at(folder)).catch(() => undefined)
     if (!listed || level >= diskLimits.leftoverLevelsMax) return true
-    if (listed.names.length + listed.misnamed.length === 0 && isUnversioned(index.get(folder), now))
-      this.#deps.leftovers.note(folder, { isEmpty: true })
-    if (listed.names.every((name) => exclusions.isSystemFile(pathIn(folder, name), false)))
-      return !isUnversioned(index.get(folder), now)
+
+    const isLeftover = isUnversioned(index.get(folder), diskStat)
+    const isEmpty = listed.names.length + listed.misnamed.length === 0
+    if (isEmpty && isLeftover) this.#deps.leftovers.note(folder, { isEmpty: true })
+
+    const hasOnlySystemFiles = listed.names.every((name) => exclusions.isSystemFile(pathIn(folder, name), false))
+    if (hasOnlySystemFiles) return !isLeftover
+
     for (const name of listed.names) {
       const path = pathIn(folder, name)
       if (exclusions.has(path, false)) continue
+
       const [stat] = await files.statAll([root.at(path)])
       if (stat instanceof Error || stat?.kind !== 'folder') return true
       if (!exclusions.has(path, true) && (await this.#shouldShare(path, stat, level + 1))) return true
     }
+
     return false
   }
 
   /** The indexed paths at and below a path, deepest first: a directory must leave the index after its contents. */
   async *#allIndexed({ path, isFolder }: IndexedPath): AsyncGenerator<string> {
-    if (isFolder) for (const below of this.#deps.index.in(path)) yield* this.#allIndexed(indexedPathOf(below))
+    if (isFolder) {
+      for (const below of this.#deps.index.in(path)) yield* this.#allIndexed(indexedPathOf(below))
+    }
     yield path
   }
 
@@ -273,6 +336,7 @@ export class Walk {
   async #mayEnter(path: string, entry: IndexEntry | undefined): Promise<boolean> {
     const { inspector, root, reports } = this.#deps
     if (!entry?.isMount && !this.#mounts.has(root.at(path))) return true
+
     const [inspected] = await inspector.at([path])
     if (isInaccessible(inspected!)) reports.problems.set(inspected.path, inspected.why)
     return !isInaccessible(inspected!)
@@ -283,6 +347,6 @@ export class Walk {
  * True if a file's inode has changed. On exFAT nothing else reveals a replacement of the same size and time. A remount
  * changes every inode there, so a walk checks this only for paths that the watcher has reported.
  */
-export function hasOtherInode(before: FileStat, now: FileStat): boolean {
-  return now.kind === 'file' && before.inode !== undefined && !mayBeSameId(before.inode, now.inode)
+export function hasOtherInode(before: FileStat, diskStat: FileStat): boolean {
+  return diskStat.kind === 'file' && before.inode !== undefined && !mayBeSameId(before.inode, diskStat.inode)
 }

@@ -1,13 +1,42 @@
-// Collects the paths that the watcher reports, for the scanner to check. If watching is unavailable (too many directories, a network
-// disk) or events are lost, full scans are used instead.
+// Collects the paths that the watcher reports, for the scanner to check, and defines the delay after a file event (the
+// debounce). If watching is unavailable (too many directories, a network disk) or events are lost, full scans are used
+// instead.
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
 import { folderLimits } from '../../limits.ts'
+import type { Inspected } from '../fs/inspector.ts'
 import type { UserFiles } from '../fs/user-files.ts'
 import type { Watcher } from '../fs/watch-tree.ts'
 import { diskLimits } from '../limits.ts'
+
+/** The delays between a file event and the reading of that file. */
+export const debounce = {
+  /** While several files are being pulled, the scanner wakes this late, to check the events of those writes together. */
+  whilePullingMs: 1_000,
+  /**
+   * The scanner reads a file once it has been unchanged for this long, which exceeds a tick of most disks' clocks. It
+   * must be at least `diskLimits.racyMarginMs`, or a write could go unnoticed.
+   */
+  unchangedMs: 50,
+} as const
+
+/** The delay from an event until the scanner wakes. */
+export function wakeDelayMs(filesBeingPulled: number): number {
+  return filesBeingPulled <= 1 ? 0 : debounce.whilePullingMs
+}
+
+/**
+ * True if the scanner must wait for `debounce.unchangedMs` and inspect a path again: it has only just changed, or it is
+ * missing, and its disk may be in the middle of an unmount.
+ */
+export function needsDebounce({ diskStat, volume }: Inspected, statAtMs: number): boolean {
+  if (!diskStat) return true
+
+  const latestChangeMs = diskStat.changedMs + volume.timeStepMs
+  return latestChangeMs > statAtMs - debounce.unchangedMs
+}
 
 interface WatchQueueDeps {
   files: Pick<UserFiles, 'watch'>
@@ -49,6 +78,7 @@ export class WatchQueue {
   /** Starts watching, unless that failed recently. From then on, each change shows in `take` or `takeMissed`. */
   start(): void {
     if (this.#watcher || this.#deps.clock.monotonicMs() < this.#againAtMs) return
+
     try {
       this.#watcher = this.#deps.files.watch(
         this.#root,
@@ -64,16 +94,21 @@ export class WatchQueue {
   /** Queues a path that may have changed; undefined requests a full scan. */
   suspect(path: string | undefined): void {
     if (path !== undefined && isTemporary(path)) return
+
     this.events++
-    this.#hasOverflowed ||= this.#paths.size >= this.#pathsMax
-    if (path === undefined || this.#paths.size >= this.#pathsMax) this.#hasMissed = true
+
+    const isFull = this.#paths.size >= this.#pathsMax
+    if (isFull) this.#hasOverflowed = true
+    if (path === undefined || isFull) this.#hasMissed = true
     else this.#paths.add(path)
+
     this.#wake()
   }
 
   /** Scales the queue's limit to the folder. A full scan is cheaper only when much of the folder is queued. */
   fitTo(files: number): void {
-    this.#pathsMax = Math.max(folderLimits.changedPathsMax, Math.min(files / 2, diskLimits.originsKept))
+    const scaled = Math.min(files / 2, diskLimits.originsKept)
+    this.#pathsMax = Math.max(folderLimits.changedPathsMax, scaled)
   }
 
   /** The queued paths, which stay queued. */
@@ -93,9 +128,11 @@ export class WatchQueue {
   takeMissed(): boolean {
     const hasMissed = this.#hasMissed
     this.#hasMissed = false
+
     // Leave an overflowed queue to the full scan: it may have only the old or only the new path of a rename.
     if (this.#hasOverflowed) this.#paths.clear()
     this.#hasOverflowed = false
+
     return hasMissed
   }
 
@@ -107,6 +144,7 @@ export class WatchQueue {
   #fail(error: unknown): void {
     this.stop()
     this.#againAtMs = this.#deps.clock.monotonicMs() + diskLimits.watchAgainMs
+
     const why = sentenceOf(error)
     if (why !== this.#failure)
       this.#deps.log.warn(`cannot watch ${this.#root} for changes, so it is scanned periodically instead: ${why}`)

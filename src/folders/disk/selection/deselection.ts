@@ -21,6 +21,7 @@ export async function recordSelection(index: FileIndex, only: Subpaths): Promise
   const selected = new Selection(only)
   const tracked = new Selection(index.opening ? stored.tracked : only)
   if (stored.hasUntrackedRows) await forgetUntracked(index, tracked)
+
   const isChanged = JSON.stringify(stored.only) !== JSON.stringify(only)
   const selection = { only, tracked: tracked.union(selected).subpaths, hasUntrackedRows: false }
   // 'new selection' equals no hash of ignore rules, so it forces a full comparison of the directory with the state.
@@ -32,10 +33,14 @@ export async function recordSelection(index: FileIndex, only: Subpaths): Promise
 async function forgetUntracked(index: FileIndex, tracked: Selection): Promise<string[]> {
   const directories: string[] = []
   const untracked = index.all().filter(({ path }) => !tracked.has(path))
+
   for (const group of chunksOf(untracked, folderLimits.editsAtOnce)) {
-    directories.push(...group.filter(({ item, isMount }) => item.type === 'folder' && !isMount).map(({ path }) => path))
+    for (const { path, item, isMount } of group) {
+      if (item.type === 'folder' && !isMount) directories.push(path)
+    }
     await index.write(group.flatMap(({ path }) => [{ forget: path }, { done: path }]))
   }
+
   return directories
 }
 
@@ -53,8 +58,8 @@ export class Deselection {
   /** Whether the files have been given to the puller since `#root` was taken. */
   #isListed = false
   #status: Deselecting = { files: 0, bytes: 0, waitingFor: 'scan' }
-  #countedAtMs = Number.NEGATIVE_INFINITY
-  #countMs = 0
+  /** When the files were last counted, and how long that took. */
+  #lastCount = { endedAtMs: Number.NEGATIVE_INFINITY, tookMs: 0 }
 
   constructor(deps: DeselectionDeps) {
     this.#deps = deps
@@ -70,23 +75,34 @@ export class Deselection {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { index, exclusions, state, turns, mode, hasReported } = this.#deps
     if (!exclusions.isDeselecting) return { next: 'never' }
+
     await this.#count(signal)
     const isReported = (): boolean => hasReported((path) => !exclusions.selected.has(path))
     if (!isReported()) return this.#wait('scan')
-    if (this.#root === undefined)
+
+    if (this.#root === undefined) {
       await turns.run(async () => {
         this.#root = state.root
         this.#isListed = false
       })
+    }
     const root = this.#root
-    if (index.queuedRemovals().next().done) this.#isListed = false
-    if (!this.#isListed && !this.#files().next().done) {
-      if (root === undefined || !(await state.isSafe(root))) return this.#wait('copies')
+
+    const areRemovalsQueued = !index.queuedRemovals().next().done
+    if (!areRemovalsQueued) this.#isListed = false
+    if (!this.#isListed && this.#hasFiles()) {
+      const hasCopies = root !== undefined && (await state.isSafe(root))
+      if (!hasCopies) return this.#wait('copies')
       if (mode !== 'send') await this.#listRemovals(root, signal)
     }
-    const isDone = (): boolean =>
-      isReported() && (mode === 'send' ? this.#root === root : this.#files().next().done === true)
-    if (!(await turns.run(async () => isDone() && (await this.#finish())))) return this.#wait('removal')
+
+    const isDone = (): boolean => {
+      if (!isReported()) return false
+      return mode === 'send' ? this.#root === root : !this.#hasFiles()
+    }
+    const hasFinished = await turns.run(async () => isDone() && (await this.#finish()))
+    if (!hasFinished) return this.#wait('removal')
+
     this.#deps.onProgress()
     return { next: 'never' }
   }
@@ -100,7 +116,8 @@ export class Deselection {
   async #count(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
     const beganMs = clock.monotonicMs()
-    if (beganMs - this.#countedAtMs < 100 * this.#countMs) return
+    if (beganMs - this.#lastCount.endedAtMs < 100 * this.#lastCount.tookMs) return
+
     const sum = { files: 0, bytes: 0 }
     const breaks = new Breaks(clock)
     for (const { stat } of this.#files()) {
@@ -108,9 +125,10 @@ export class Deselection {
       sum.files++
       sum.bytes += stat.sizeBytes
     }
+
     this.#status = { ...this.#status, ...sum }
-    this.#countedAtMs = clock.monotonicMs()
-    this.#countMs = this.#countedAtMs - beganMs
+    const endedAtMs = clock.monotonicMs()
+    this.#lastCount = { endedAtMs, tookMs: endedAtMs - beganMs }
   }
 
   /** Queues the removals. Reporting a local change takes its path off the queue again, and makes `root` obsolete. */
@@ -119,13 +137,18 @@ export class Deselection {
     for (const group of chunksOf(this.#files(), folderLimits.editsAtOnce)) {
       signal.throwIfAborted()
       await turns.run(async () => {
-        if (this.#root === root)
-          await index.write(group.map(({ path }) => ({ wanted: { path, item: undefined, tag: undefined } })))
+        if (this.#root !== root) return
+        const removals = group.map(({ path }) => ({ wanted: { path, item: undefined, tag: undefined } }))
+        await index.write(removals)
       })
       if (this.#root !== root) return
       onProgress()
     }
     this.#isListed = true
+  }
+
+  #hasFiles(): boolean {
+    return !this.#files().next().done
   }
 
   /** Deselected files and links that are still here, except those that cannot be shared as they are now. */
@@ -145,22 +168,27 @@ export class Deselection {
   async #finish(): Promise<true> {
     const { index, exclusions, root, mode } = this.#deps
     await root.require()
+
     const only = exclusions.selected.subpaths
     await index.write([{ selection: { only, tracked: only, hasUntrackedRows: true } }])
     exclusions.stopTrackingDeselected()
+
     const directories = await forgetUntracked(index, exclusions.selected)
     await index.write([{ selection: { only, tracked: only, hasUntrackedRows: false } }])
+
     // Deepest first. A directory that is not empty stays.
-    if (mode !== 'send')
-      for (const path of directories.sort().reverse())
+    if (mode !== 'send') {
+      for (const path of directories.sort().reverse()) {
         await this.#removeEmpty(path).catch(logged(this.#deps.log, 'remove a deselected directory'))
+      }
+    }
     return true
   }
 
   async #removeEmpty(path: string): Promise<void> {
     const { files, root, inspector, readOnly } = this.#deps
     const [inspected] = await inspector.at([path])
-    if (isInaccessible(inspected!) || inspected!.now?.kind !== 'folder') return
+    if (isInaccessible(inspected!) || inspected!.diskStat?.kind !== 'folder') return
     await readOnly.unlock(parentOf(path), inspected!.parent)
     await files.removeFolder(root.at(path))
   }

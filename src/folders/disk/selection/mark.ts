@@ -40,7 +40,11 @@ export class SelectionMark {
     const { files, root, mode } = this.#deps
     const text = this.#text
     this.#isScanned = true
-    if (mode === 'send' || (await this.#read()).text === text) return
+    if (mode === 'send') return
+
+    const found = await this.#read()
+    if (found.text === text) return
+
     await files.setNote(root.path, attribute, text)
     this.#found = Promise.resolve({ text, selection: selectionIn(text) })
   }

@@ -32,7 +32,8 @@ export class Selection {
   /** The subpaths plus `added`, sorted and without nested ones. */
   with(added: readonly string[]): string[] {
     const all = new Selection([...new Set([...this.subpaths!, ...added])])
-    return all.subpaths!.filter((path) => all.#follow(path).depth === namesOf(path).length - 1).sort()
+    const isOutermost = (path: string): boolean => all.#follow(path).depth === namesOf(path).length - 1
+    return all.subpaths!.filter(isOutermost).sort()
   }
 
   add(added: readonly string[]): void {
@@ -43,8 +44,10 @@ export class Selection {
   #mark(paths: readonly string[]): void {
     for (const path of paths) {
       let node = this.#top
-      for (const name of namesOf(path))
-        node = node.children.get(name) ?? node.children.set(name, { isSelected: false, children: new Map() }).get(name)!
+      for (const name of namesOf(path)) {
+        if (!node.children.has(name)) node.children.set(name, { isSelected: false, children: new Map() })
+        node = node.children.get(name)!
+      }
       node.isSelected = true
     }
   }
@@ -74,12 +77,17 @@ export class Selection {
 
   union(other: Selection): Selection {
     if (other.includes(this)) return other
-    return this.includes(other) ? this : new Selection([...new Set([...this.subpaths!, ...other.subpaths!])])
+    if (this.includes(other)) return this
+
+    const subpaths = new Set([...this.subpaths!, ...other.subpaths!])
+    return new Selection([...subpaths])
   }
 
+  /** Follows a path down the tree. `depth` is the position of the name that decides its relation. */
   #follow(path: string): { relation: Relation; depth: number } {
     const names = namesOf(path)
     let node = this.#top
+
     for (const [depth, name] of names.entries()) {
       const child = node.children.get(name)
       if (child?.isSelected) return { relation: 'selected', depth }
@@ -89,6 +97,7 @@ export class Selection {
       }
       node = child
     }
+
     return { relation: 'ancestor', depth: names.length }
   }
 }
@@ -102,7 +111,11 @@ function isCopyOfAny(name: string, originals: ReadonlyMap<string, unknown>): boo
   const original = originalOf(name)
   if (original === undefined) return false
   if (originals.has(original) || isCopyOfAny(original, originals)) return true
-  if (Buffer.byteLength(name) <= limits.nameBytesMax - characterBytesMax) return false
+
+  // The original's name may have been truncated to make room for the suffix of the copy.
+  const mayBeTruncated = Buffer.byteLength(name) > limits.nameBytesMax - characterBytesMax
+  if (!mayBeTruncated) return false
+
   const stem = original.slice(0, original.length - extname(original).length)
   return originals.keys().some((other) => other.startsWith(stem))
 }

@@ -51,13 +51,15 @@ export class Databases {
     const { files, root } = this.#deps
     const database = databaseOf(path)
     if (database === undefined) return false
+
     // A path that cannot be examined cannot be read or written either, which is reported.
-    const [own, base] = await Promise.all([at, root.at(database)].map((each) => files.stat(each).catch(() => {})))
-    if (own && own.kind !== 'file') return false
-    const file = own ? { sizeBytes: own.sizeBytes, header: () => this.#header(at) } : undefined
-    const beside =
-      base?.kind === 'file' ? { sizeBytes: base.sizeBytes, header: () => this.#header(root.at(database)) } : undefined
-    return await isJournalOf(file, beside)
+    const tryStat = (place: string) => files.stat(place).catch(() => undefined)
+    const [journalStat, databaseStat] = await Promise.all([tryStat(at), tryStat(root.at(database))])
+    if (journalStat && journalStat.kind !== 'file') return false
+
+    const describe = (place: string, stat: FileStat | undefined) =>
+      stat?.kind === 'file' ? { sizeBytes: stat.sizeBytes, header: () => this.#header(place) } : undefined
+    return await isJournalOf(describe(at, journalStat), describe(root.at(database), databaseStat))
   }
 
   /** The journals of each database that has any. */
@@ -65,18 +67,21 @@ export class Databases {
     const { files, root } = this.#deps
     const paths = databases.flatMap(journalPaths)
     const stats = paths.length === 0 ? [] : await files.statAll(paths.map((path) => root.at(path)))
+
     const found = new Map<string, Journals>()
     for (const [at, path] of paths.entries()) {
-      const now = stats[at]
-      if (!now || now instanceof Error || !(await this.isJournal(path))) continue
+      const diskStat = stats[at]
+      if (!diskStat || diskStat instanceof Error || !(await this.isJournal(path))) continue
+
       const before = found.get(databaseOf(path)!) ?? noJournals
-      const hasFrames = path.endsWith('-wal') && now.sizeBytes > walHeaderBytes && !this.#isForeign(path, now)
+      const hasFrames = path.endsWith('-wal') && diskStat.sizeBytes > walHeaderBytes && !this.#isForeign(path, diskStat)
       found.set(databaseOf(path)!, {
         paths: [...before.paths, path],
-        wal: hasFrames ? now : before.wal,
+        wal: hasFrames ? diskStat : before.wal,
         isHot: path.endsWith('-journal') && isHotJournal(await this.#header(root.at(path))),
       })
     }
+
     return found
   }
 
@@ -84,19 +89,23 @@ export class Databases {
    * The databases whose files may have uncommitted pages although no journal shows it, as with `journal_mode=MEMORY` or `OFF`. The
    * result is valid while a file's stat is unchanged.
    */
-  async inTransaction(all: readonly { path: string; now: FileStat | undefined }[]): Promise<Set<string>> {
+  async inTransaction(all: readonly { path: string; diskStat: FileStat | undefined }[]): Promise<Set<string>> {
     const { files, root } = this.#deps
-    const sized = all.filter(({ now }) => now?.kind === 'file' && now.sizeBytes > 0 && hasDatabaseSize(now))
+    const sized = all.filter(
+      ({ diskStat }) => diskStat?.kind === 'file' && diskStat.sizeBytes > 0 && hasDatabaseSize(diskStat),
+    )
     const locked = await files.lockedBySqlite(sized.map(({ path }) => root.at(path)))
+
     const found = new Set<string>()
-    for (const { path, now } of sized) {
+    for (const { path, diskStat } of sized) {
       const place = root.at(path)
       if (!locked.has(place)) continue
+
       // A lock alone does not prove a transaction: with `locking_mode=EXCLUSIVE` it is kept between transactions. So is
       // the journal, whose header each commit clears. A journal at least as new as the database thus indicates a
       // commit.
       const [wal, journal] = await files.statAll([`${place}-wal`, `${place}-journal`])
-      const isCleared = journal && !(journal instanceof Error) && journal.mtimeMs >= now!.mtimeMs
+      const isCleared = journal && !(journal instanceof Error) && journal.mtimeMs >= diskStat!.mtimeMs
       if (!wal && !isCleared) found.add(path)
     }
     return found
@@ -106,10 +115,12 @@ export class Databases {
   async add(run: AddRun, path: string, stat: FileStat): Promise<Part> {
     const { files, root } = this.#deps
     const place = root.at(path)
+
     const snapshot =
       stat.journal === undefined ? undefined : await snapshots.run(() => this.#snapshot(run, place, stat))
     const part = snapshot ?? (await files.add(run, place))
     if (!hasDatabaseSize(stat)) return part
+
     // Check that the file is unchanged, since a checkpoint or a transaction may have begun after `stat` was taken.
     const after = await files.stat(place)
     if (!after || !hasSameBytes(stat, after)) throw changed(place)
@@ -120,18 +131,23 @@ export class Databases {
     const { files } = this.#deps
     await using database = await files.open(place)
     await using wal = await files.open(`${place}-wal`)
+
     const header = await wal.read(0, walHeaderBytes)
     const index = await indexWal(wal, header)
     if (!index) return undefined
+
     // Reject a log that claims far more pages than both files hold, since it cannot belong to this database. Some
     // excess is normal, because free pages may be in neither file.
     if (index.pages > 1_000 * (sizeBytes / index.pageBytes + index.offsets.size))
       throw new FilesError('DISK_FAILED', `'${place}-wal' does not belong to its database`)
+
     const layout = new FileLayout(run.profile)
     for await (const chunk of checkpointed({ database, wal }, index, run.profile.chunkBytes))
       await run.putAll(layout.add(await run.putLeaf(chunk, 0, place)))
+
     // SQLite changes the log's header before it overwrites frames, so an equal header proves a consistent read.
     if (Buffer.compare(header, await wal.read(0, walHeaderBytes)) !== 0) throw changed(place)
+
     const { root, done } = layout.finish()
     await run.putAll(done)
     return root
@@ -141,10 +157,13 @@ export class Databases {
    * True for a log that potluck 0.1 copied from another machine. It has no local commit, and may not match the
    * database.
    */
-  #isForeign(path: string, now: FileStat): boolean {
+  #isForeign(path: string, diskStat: FileStat): boolean {
     const entry = this.#deps.index.get(path)
-    if (entry?.tag === undefined || !hasSameBytes(entry.stat, now)) return false
-    return ![...parseTag(entry.tag).dots].some((dot) => dot.startsWith(`${this.#deps.writer}.`))
+    if (entry?.tag === undefined || !hasSameBytes(entry.stat, diskStat)) return false
+
+    const ownPrefix = `${this.#deps.writer}.`
+    const hasOwnWrite = [...parseTag(entry.tag).dots].some((dot) => dot.startsWith(ownPrefix))
+    return !hasOwnWrite
   }
 
   /** The first 16 bytes of a file; empty if it is gone or unreadable. */

@@ -30,8 +30,10 @@ export interface Examined {
 export async function isJournalOf(own: Examined | undefined, base: Examined | undefined): Promise<boolean> {
   const header = (await own?.header()) ?? new Uint8Array(0)
   if (hasJournalMagic(header)) return true
+
   if (!base || !hasDatabaseSize(base)) return false
   if (startsWith(await base.header(), databaseMagic)) return true
+
   // Accept a zeroed header too. A new or encrypted database has no magic number, and neither has a journal between
   // transactions.
   return own !== undefined && base.sizeBytes + own.sizeBytes > 0 && isCleared(header)

@@ -47,37 +47,57 @@ export class StoredJournals {
   async editsFor(edited: readonly Read[]): Promise<Edit[]> {
     const edits: Edit[] = []
     const identities = new Set<string>()
+
     for (const { inspected, item } of edited) {
-      const { path, entry, now } = inspected
-      const isDatabase = now !== undefined && isDatabaseLike(item)
+      const { path, entry, diskStat } = inspected
       if (entry && item && isSameContent(entry.item, item)) continue
-      if (isDatabase) {
-        identities.add(identityOf(item, now))
-        this.#arrived.set(identityOf(item, now), path)
+
+      if (diskStat !== undefined && isDatabaseLike(item)) {
+        const identity = identityOf(item, diskStat)
+        identities.add(identity)
+        this.#arrived.set(identity, path)
       }
-      const earlier = !entry && item && this.#vacated.get(path)
-      if (earlier && !isSameContent(earlier, item)) edits.push(...(await this.#displaced(path, undefined)))
-      if (!entry || !isDatabaseLike(entry.item)) continue
+
+      if (!entry) {
+        // A new file must not get the journals that another database has left at its path.
+        const previous = item && this.#vacated.get(path)
+        if (previous && !isSameContent(previous, item)) edits.push(...(await this.#displaced(path, undefined)))
+        continue
+      }
+
+      if (!isDatabaseLike(entry.item)) continue
       const journals = this.#journalsOf(path)
       if (journals.length === 0) continue
-      if (item) edits.push(...(await this.#displaced(path, entry.item)))
-      else {
+
+      if (item) {
+        edits.push(...(await this.#displaced(path, entry.item)))
+      } else {
         const identity = identityOf(entry.item, entry.stat)
-        const other = this.#departed.get(identity)
         identities.add(identity)
         this.#vacated.set(path, entry.item)
-        this.#departed.set(identity, other === undefined || other?.path === path ? { path, journals } : null)
+        this.#noteDeparture(identity, { path, journals })
       }
     }
-    const arriving = new Set(edited.flatMap(({ inspected, item }) => (item ? [inspected.path] : [])))
+
+    // Match the two halves of each rename.
+    const arriving = new Set(edited.filter(({ item }) => item).map(({ inspected }) => inspected.path))
     for (const identity of identities) {
       const from = this.#departed.get(identity)
       const to = this.#arrived.get(identity)
-      if (!from || to === undefined || to === from.path || !(arriving.has(to) || this.#deps.index.get(to))) continue
+      if (!from || to === undefined || to === from.path) continue
+      if (!arriving.has(to) && !this.#deps.index.get(to)) continue
+
       edits.push(...(await this.#renamed(from, to)))
       this.#departed.delete(identity)
     }
+
     return edits
+  }
+
+  #noteDeparture(identity: string, departure: Departure): void {
+    const other = this.#departed.get(identity)
+    const isUnique = other === undefined || other?.path === departure.path
+    this.#departed.set(identity, isUnique ? departure : null)
   }
 
   #journalsOf(database: string): IndexEntry[] {
@@ -92,12 +112,15 @@ export class StoredJournals {
     for (const journal of from.journals) {
       const path = to + journal.path.slice(from.path.length)
       if (index.get(path)) continue
+
+      const { removal, addition } = moved(journal, path)
       if (isSkipped(journal)) {
-        if (index.get(journal.path)?.tag === journal.tag) edits.push(...moved(journal, path))
+        if (index.get(journal.path)?.tag === journal.tag) edits.push(removal, addition)
+      } else if (!hasPages(journal) && (await databases.isJournal(path))) {
+        // This journal is on disk because it was received before its database. The scan reports the deletion of its old
+        // path but skips the new one, so add only the new entry.
+        edits.push(addition)
       }
-      // This journal is on disk because it was received before its database. The scan reports the deletion of its old
-      // path but skips the new one, so add only the new entry.
-      else if (!hasPages(journal) && (await databases.isJournal(path))) edits.push(moved(journal, path)[1])
     }
     return edits
   }
@@ -110,22 +133,29 @@ export class StoredJournals {
     const { databases, clock } = this.#deps
     const name = nameBeside(nameOf(path), `with its journal, ${timeInName(clock.nowMs())}`)
     const copy = pathIn(parentOf(path), name)
+
     const edits: Edit[] = []
     for (const journal of this.#journalsOf(path).filter(hasPages)) {
-      if (isSkipped(journal)) edits.push(...moved(journal, copy + journal.path.slice(path.length)))
-      // This journal is on disk, so the database's new content includes its commits. Delete its entry.
-      else if (await databases.isJournal(journal.path))
+      if (isSkipped(journal)) {
+        const { removal, addition } = moved(journal, copy + journal.path.slice(path.length))
+        edits.push(removal, addition)
+      } else if (await databases.isJournal(journal.path)) {
+        // This journal is on disk, so the database's new content includes its commits. Delete its entry.
         edits.push({ path: journal.path, before: journal.tag, now: undefined })
+      }
     }
-    return item && edits.some(({ now }) => now) ? [{ path: copy, before: undefined, now: item }, ...edits] : edits
+
+    const hasMovedJournal = edits.some(({ now }) => now)
+    if (item && hasMovedJournal) edits.unshift({ path: copy, before: undefined, now: item })
+    return edits
   }
 }
 
-function moved({ path, tag, item }: IndexEntry, to: string): [Edit, Edit] {
-  return [
-    { path, before: tag, now: undefined },
-    { path: to, before: undefined, now: item, from: { path, tag: tag! } },
-  ]
+function moved({ path, tag, item }: IndexEntry, to: string): { removal: Edit; addition: Edit } {
+  return {
+    removal: { path, before: tag, now: undefined },
+    addition: { path: to, before: undefined, now: item, from: { path, tag: tag! } },
+  }
 }
 
 type FileItem = Extract<Item, { type: 'file' }>

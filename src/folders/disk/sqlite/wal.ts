@@ -7,6 +7,13 @@ const frameHeaderBytes = 24
 /** Frames are read in pieces of about this size. */
 const pieceBytes = 1024 * 1024
 
+/** The offsets of the fields in the log's header, and in the header of each frame. */
+const headerField = { magic: 0, pageBytes: 8, salt: 16, checksum: 24 } as const
+const frameField = { page: 0, pagesAfterCommit: 4, salt: 8, checksum: 16 } as const
+
+/** The lowest bit of a log's magic number varies: it gives the byte order of the checksums. */
+const walMagic = 0x377f0682
+
 /** The committed part of a log. */
 export interface WalIndex {
   pageBytes: number
@@ -19,31 +26,44 @@ export interface WalIndex {
 type Checksum = readonly [number, number]
 
 export function isWalHeader(header: Uint8Array): boolean {
-  return header.byteLength >= 4 && viewOf(header).getUint32(0) >>> 1 === 0x377f0682 >>> 1
+  if (header.byteLength < 4) return false
+
+  const magic = viewOf(header).getUint32(headerField.magic)
+  return magic === walMagic || magic === walMagic + 1
 }
 
 /** Indexes a log's committed pages up to the first stale or torn frame, as SQLite does. Undefined without a commit. */
 export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array): Promise<WalIndex | undefined> {
   if (header.byteLength < walHeaderBytes || !isWalHeader(header)) return undefined
+
   const head = viewOf(header)
-  const isLittle = head.getUint32(0) % 2 === 0
-  const pageBytes = head.getUint32(8)
-  let sum = checksum([0, 0], header.subarray(0, 24), isLittle)
+  const isLittleEndian = head.getUint32(headerField.magic) === walMagic
+  const pageBytes = head.getUint32(headerField.pageBytes)
   const isPageSize = pageBytes >= 512 && pageBytes <= 65_536 && Number.isInteger(Math.log2(pageBytes))
-  if (!isPageSize || !isAt(head, 24, sum)) return undefined
+  let sum = checksum([0, 0], header.subarray(0, headerField.checksum), isLittleEndian)
+  if (!isPageSize || !hasChecksumAt(head, headerField.checksum, sum)) return undefined
+
   const offsets = new Map<number, number>()
   const uncommitted = new Map<number, number>()
   let pages = 0
   for await (const { frame, offset } of framesOf(wal, frameHeaderBytes + pageBytes)) {
     const view = viewOf(frame)
-    sum = checksum(checksum(sum, frame.subarray(0, 8), isLittle), frame.subarray(frameHeaderBytes), isLittle)
-    if (view.getBigUint64(8) !== head.getBigUint64(16) || !isAt(view, 16, sum)) break
-    uncommitted.set(view.getUint32(0), offset + frameHeaderBytes)
-    if (view.getUint32(4) === 0) continue
-    pages = view.getUint32(4)
+    sum = checksum(sum, frame.subarray(0, frameField.salt), isLittleEndian)
+    sum = checksum(sum, frame.subarray(frameHeaderBytes), isLittleEndian)
+    const isStale = view.getBigUint64(frameField.salt) !== head.getBigUint64(headerField.salt)
+    if (isStale || !hasChecksumAt(view, frameField.checksum, sum)) break
+
+    uncommitted.set(view.getUint32(frameField.page), offset + frameHeaderBytes)
+
+    // Only the last frame of a transaction has the size of the database.
+    const pagesAfterCommit = view.getUint32(frameField.pagesAfterCommit)
+    if (pagesAfterCommit === 0) continue
+
+    pages = pagesAfterCommit
     for (const [page, at] of uncommitted) offsets.set(page, at)
     uncommitted.clear()
   }
+
   return pages === 0 ? undefined : { pageBytes, pages, offsets }
 }
 
@@ -60,10 +80,13 @@ export async function* checkpointed(
   for (let start = 0; start < sizeBytes; start += chunkBytes) {
     const chunk = new Uint8Array(Math.min(chunkBytes, sizeBytes - start))
     chunk.set(await database.read(start, chunk.byteLength))
+
     for (let at = 0; at < chunk.byteLength; at += pageBytes) {
-      const offset = offsets.get((start + at) / pageBytes + 1)
+      const page = (start + at) / pageBytes + 1
+      const offset = offsets.get(page)
       if (offset !== undefined) chunk.set(await wal.read(offset, pageBytes), at)
     }
+
     yield chunk
   }
 }
@@ -81,16 +104,16 @@ async function* framesOf(
   }
 }
 
-function checksum([first, second]: Checksum, bytes: Uint8Array, isLittle: boolean): Checksum {
+function checksum([first, second]: Checksum, bytes: Uint8Array, isLittleEndian: boolean): Checksum {
   const view = viewOf(bytes)
   for (let at = 0; at < bytes.byteLength; at += 8) {
-    first = (first + second + view.getInt32(at, isLittle)) | 0
-    second = (second + first + view.getInt32(at + 4, isLittle)) | 0
+    first = (first + second + view.getInt32(at, isLittleEndian)) | 0
+    second = (second + first + view.getInt32(at + 4, isLittleEndian)) | 0
   }
   return [first, second]
 }
 
-function isAt(view: DataView, offset: number, [first, second]: Checksum): boolean {
+function hasChecksumAt(view: DataView, offset: number, [first, second]: Checksum): boolean {
   return view.getInt32(offset) === first && view.getInt32(offset + 4) === second
 }
 

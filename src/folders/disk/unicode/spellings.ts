@@ -39,27 +39,42 @@ export class Spellings {
     // A few characters, such as the Kelvin sign, normalize to ASCII. Such names are treated as colliding, like names
     // that differ only in case.
     if (isAscii(name.normalize()) || !this.foldsIn(directory)) return [name]
-    const { index } = this.#deps
-    if (this.#searched.size === 0) for (const wanted of index.queuedWrites()) this.#noteRow(wanted)
-    if (!this.#searched.has(directory)) for (const entry of index.in(directory)) this.#noteRow(entry)
-    this.#searched.add(directory)
+
+    this.#searchIrregular(directory)
     this.#note(name)
-    return [...new Set([name.normalize(), name.normalize('NFD'), ...(this.#irregular.get(name.normalize()) ?? [])])]
+
+    const irregular = this.#irregular.get(name.normalize()) ?? []
+    return [...new Set([name.normalize(), name.normalize('NFD'), ...irregular])]
+  }
+
+  /** Notes the irregular spellings in a directory's index entries, once. The first call also searches the queue. */
+  #searchIrregular(directory: string): void {
+    const { index } = this.#deps
+    if (this.#searched.has(directory)) return
+
+    if (this.#searched.size === 0) {
+      for (const wanted of index.queuedWrites()) this.#noteRow(wanted)
+    }
+    for (const entry of index.in(directory)) this.#noteRow(entry)
+    this.#searched.add(directory)
   }
 
   /** The spelling under which a name is indexed, or else queued. */
   known(directory: string, name: string): string | undefined {
     const { index } = this.#deps
-    const all = this.of(directory, name)
-    if (all.length === 1) return name
+    const spellings = this.of(directory, name)
+    if (spellings.length === 1) return name
+
     const prefix = directory && `${directory}/`
-    const isQueued = (wanted: Wanted | undefined): boolean => wanted?.item !== undefined && !isBlocked(wanted.tag)
-    return (
-      [name, ...all].find((one) => index.get(prefix + one)) ??
-      // Also accept a spelling with indexed contents: after a lost event, a file can be indexed before its directory.
-      all.find((one) => !index.in(prefix + one).next().done) ??
-      all.find((one) => isQueued(index.wanted(prefix + one)))
-    )
+    const isIndexed = (spelling: string): boolean => index.get(prefix + spelling) !== undefined
+    // After a lost event, a file can be indexed before its directory.
+    const hasIndexedContents = (spelling: string): boolean => !index.in(prefix + spelling).next().done
+    const isQueued = (spelling: string): boolean => {
+      const wanted = index.wanted(prefix + spelling)
+      return wanted?.item !== undefined && !isBlocked(wanted.tag)
+    }
+
+    return [name, ...spellings].find(isIndexed) ?? spellings.find(hasIndexedContents) ?? spellings.find(isQueued)
   }
 
   /**
@@ -74,16 +89,27 @@ export class Spellings {
   /** A path as the index spells it, or will. */
   local(path: string): string {
     if (isAscii(path) || !this.foldsAnywhere) return path
-    return path.split('/').reduce((above, name) => (above && `${above}/`) + this.listed(above, name), '')
+
+    let local = ''
+    for (const name of path.split('/')) {
+      const spelling = this.listed(local, name)
+      local = local === '' ? spelling : `${local}/${spelling}`
+    }
+    return local
   }
 
   #noteRow({ path, tag = '' }: Pick<Wanted, 'path' | 'tag'>): void {
-    if (!isAscii(path)) for (const one of [{ path }, ...splitTag(path, tag)]) this.#note(nameOf(one.path))
+    if (isAscii(path)) return
+
+    this.#note(nameOf(path))
+    for (const twin of splitTag(path, tag)) this.#note(nameOf(twin.path))
   }
 
   #note(name: string): void {
     const composed = name.normalize()
-    if (name !== composed && name !== name.normalize('NFD'))
-      this.#irregular.set(composed, (this.#irregular.get(composed) ?? new Set<string>()).add(name))
+    if (name === composed || name === name.normalize('NFD')) return
+
+    const irregular = this.#irregular.get(composed) ?? new Set<string>()
+    this.#irregular.set(composed, irregular.add(name))
   }
 }

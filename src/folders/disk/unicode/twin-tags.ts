@@ -11,14 +11,18 @@ const separator = '\0'
 
 /** Combines the tags of twins into one. Returns the ordinary tag if the entry stands only for its own path. */
 export function joinTags(path: string, versions: readonly StoredVersion[]): string | undefined {
-  const [first, second] = versions
-  if (!first || (!second && first.path === path)) return first?.tag
-  return first.tag + separator + JSON.stringify(versions.map((one) => [one.path, one.tag]).sort())
+  const [first] = versions
+  if (!first) return undefined
+  if (versions.length === 1 && first.path === path) return first.tag
+
+  const pairs = versions.map((version) => [version.path, version.tag])
+  return first.tag + separator + JSON.stringify(pairs.sort())
 }
 
 export function splitTag(path: string, joined: string): StoredVersion[] {
   const [tag, list] = joined.split(separator)
   const pairs: [string, string][] = list ? JSON.parse(list) : []
+
   // Drop twins of another path. They occur because an entry briefly keeps its old tag when its directory is moved.
   const twins = pairs.filter(([stored]) => stored.normalize() === path.normalize())
   return twins.length > 0 ? twins.map(([path, tag]) => ({ path, tag })) : [{ path, tag: tag! }]

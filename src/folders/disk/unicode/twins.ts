@@ -49,7 +49,9 @@ export class Twins {
   constructor(deps: TwinsDeps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
-      if (!('forget' in change) || isAscii(nameOf(change.forget)) || !deps.spellings.foldsAnywhere) return
+      if (!('forget' in change)) return
+      if (isAscii(nameOf(change.forget)) || !deps.spellings.foldsAnywhere) return
+
       const { files, others } = deps.index.missing
       if (files + others > 0) this.#forgotten.add(change.forget)
     })
@@ -86,28 +88,40 @@ export class Twins {
   ): Promise<Map<string, PathVersion[]>> {
     const { spellings } = this.#deps
     if (!spellings.foldsIn(directory)) return await shared.versionsIn(directory, names)
-    const { stored } = (await this.#groupsOf([directory]))(directory)
-    const all = new Map(names.map((name): [string, PathVersion[]] => [name, []]))
-    for (const parent of new Set([...stored, directory, directory.normalize(), directory.normalize('NFD')])) {
-      const found = await shared.versionsIn(
-        parent,
-        names.flatMap((name) => spellings.of(directory, name)),
-      )
-      for (const [name, versions] of all)
+
+    const twinSets = await this.#groupsOf([directory])
+    const parents = new Set([
+      ...twinSets(directory).stored,
+      directory,
+      directory.normalize(),
+      directory.normalize('NFD'),
+    ])
+    const versionsByName = new Map(names.map((name): [string, PathVersion[]] => [name, []]))
+
+    for (const parent of parents) {
+      const allSpellings = names.flatMap((name) => spellings.of(directory, name))
+      const found = await shared.versionsIn(parent, allSpellings)
+
+      for (const [name, versions] of versionsByName) {
         for (const spelling of spellings.of(directory, name)) {
-          const tagOf = ({ tag }: PathVersion): string =>
-            joinTags(pathIn(directory, name), [{ path: pathIn(parent, spelling), tag }])!
-          versions.push(...(found.get(spelling) ?? []).map((version) => ({ ...version, tag: tagOf(version) })))
+          for (const version of found.get(spelling) ?? []) {
+            const stored = { path: pathIn(parent, spelling), tag: version.tag }
+            versions.push({ ...version, tag: joinTags(pathIn(directory, name), [stored])! })
+          }
         }
+      }
     }
-    return all
+
+    return versionsByName
   }
 
   #changes(options: ChangesOptions = {}): Changes {
     const { state, spellings } = this.#deps
     if (!spellings.foldsAnywhere) return state.changes(options)
+
     this.#isQueueStale ||= this.#hasOrphans()
     this.#forgotten.clear()
+
     const changes = state.changes(this.#isQueueStale ? { ...options, isAll: true } : options)
     this.#isQueueStale = false
     return { ...changes, wanted: this.#merged(changes.wanted) }
@@ -122,8 +136,13 @@ export class Twins {
   async *#merged(all: AsyncIterable<Wanted>): AsyncGenerator<Wanted> {
     const paths: string[] = []
     for await (const wanted of all) {
-      if (isAscii(wanted.path)) yield wanted
-      else if (paths.push(wanted.path) >= folderLimits.editsAtOnce) yield* await this.#wantedAt(paths.splice(0))
+      if (isAscii(wanted.path)) {
+        yield wanted
+        continue
+      }
+
+      paths.push(wanted.path)
+      if (paths.length >= folderLimits.editsAtOnce) yield* await this.#wantedAt(paths.splice(0))
     }
     yield* await this.#wantedAt(paths)
   }
@@ -142,21 +161,30 @@ export class Twins {
 
   async #edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]> {
     const { state, spellings } = this.#deps
-    if (!spellings.foldsAnywhere && !edits.some(({ before, from }) => isJoined(before) || isJoined(from?.tag)))
-      return await state.edit(edits, options)
-    const twinSets = await this.#groupsOf(edits.flatMap(({ path, before }) => (before === undefined ? path : [])))
-    const stored = edits.map((edit) => storedEditsOf(edit, twinSets))
-    const tags = (await state.edit(stored.flat(), options)).values()
-    const versionOf = ({ path }: Edit): StoredVersion[] => {
-      const tag = tags.next().value
-      return tag === undefined ? [] : [{ path, tag }]
-    }
-    return edits.map(({ path }, at) => joinTags(path, stored[at]!.flatMap(versionOf)))
+    const hasJoinedTag = ({ before, from }: Edit): boolean => isJoined(before) || isJoined(from?.tag)
+    if (!spellings.foldsAnywhere && !edits.some(hasJoinedTag)) return await state.edit(edits, options)
+
+    const newPaths = edits.filter(({ before }) => before === undefined).map(({ path }) => path)
+    const twinSets = await this.#groupsOf(newPaths)
+    const storedEdits = edits.map((edit) => storedEditsOf(edit, twinSets))
+    const storedTags = await state.edit(storedEdits.flat(), options)
+
+    // Join the tags of the stored edits that belong to each local edit.
+    const remainingTags = storedTags.values()
+    return edits.map((edit, at) => {
+      const versions: StoredVersion[] = []
+      for (const { path } of storedEdits[at]!) {
+        const tag = remainingTags.next().value
+        if (tag !== undefined) versions.push({ path, tag })
+      }
+      return joinTags(edit.path, versions)
+    })
   }
 
   async #locateDirectories(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
     const { state, spellings } = this.#deps
     if (!spellings.foldsAnywhere) return await state.locateDirectories!(paths)
+
     const twinSets = await this.#groupsOf(paths)
     const formsOf = (path: string): string[] => [
       ...twinSets(path).stored,
@@ -165,32 +193,43 @@ export class Twins {
       path.normalize('NFD'),
     ]
     const places = await state.locateDirectories!([...new Set(paths.flatMap(formsOf))])
-    return new Map(
-      paths.flatMap((path) => {
-        const stored = formsOf(path).find((one) => places.has(one))
-        return stored === undefined ? [] : [[path, spellings.local(places.get(stored)!)]]
-      }),
-    )
+
+    const located = new Map<string, string>()
+    for (const path of paths) {
+      const stored = formsOf(path).find((form) => places.has(form))
+      if (stored !== undefined) located.set(path, spellings.local(places.get(stored)!))
+    }
+    return located
   }
 
   /** Looks up paths and their parents, one level at a time. ASCII paths have no twins, and are not looked up. */
   async #groupsOf(paths: readonly string[]): Promise<TwinSets> {
     const { state, spellings } = this.#deps
-    const needed = new Set<string>()
     const found = new Map<string, TwinSet>()
     const twinSets: TwinSets = (path) => found.get(path) ?? { local: path, twins: [], stored: [path] }
+
     const candidatesOf = (path: string): string[] => {
       const { local, stored } = twinSets(parentOf(path))
       return spellings.of(local, nameOf(path)).flatMap((name) => stored.map((parent) => pathIn(parent, name)))
     }
-    for (let path of paths) for (; !isAscii(path) && !needed.has(path); path = parentOf(path)) needed.add(path)
-    for (const [, level] of [...Map.groupBy(needed, (path) => path.split('/').length)].sort(([a], [b]) => a - b)) {
+
+    const needed = new Set<string>()
+    for (const start of paths) {
+      for (let path = start; !isAscii(path) && !needed.has(path); path = parentOf(path)) needed.add(path)
+    }
+    const byDepth = Map.groupBy(needed, (path) => path.split('/').length)
+    const parentsFirst = [...byDepth].sort(([a], [b]) => a - b)
+
+    for (const [, level] of parentsFirst) {
       const current = await state.currentAt([...new Set(level.flatMap(candidatesOf))])
       for (const path of level) {
-        const twins = candidatesOf(path).flatMap((path) => (current.has(path) ? { path, ...current.get(path)! } : []))
-        found.set(path, this.#groupOf(twinSets(parentOf(path)).local, nameOf(twins[0]?.path ?? path), twins))
+        const existing = candidatesOf(path).filter((candidate) => current.has(candidate))
+        const twins = existing.map((stored) => ({ path: stored, ...current.get(stored)! }))
+        const directory = twinSets(parentOf(path)).local
+        found.set(path, this.#groupOf(directory, nameOf(existing[0] ?? path), twins))
       }
     }
+
     return twinSets
   }
 
@@ -199,11 +238,14 @@ export class Twins {
     const local = pathIn(directory, spellings.known(directory, name) ?? name)
     const tag = index.get(local)?.tag
     const indexed = tag === undefined ? [] : splitTag(local, tag).map(({ path }) => path)
+
     // The first twin is written to the disk. Prefer a directory, as in any conflict, and then the twin that the disk
     // already has.
     const rankOf = ({ path, item }: Twin): number => 2 * Number(item.type === 'folder') + Number(indexed.includes(path))
     twins.sort((a, b) => rankOf(b) - rankOf(a))
-    return { local, twins, stored: [...new Set([...twins.map(({ path }) => path), ...indexed])] }
+
+    const stored = new Set([...twins.map(({ path }) => path), ...indexed])
+    return { local, twins, stored: [...stored] }
   }
 }
 
@@ -212,9 +254,11 @@ const isAlike = (a: Item, b: Item): boolean => (a.type === 'folder' && b.type ==
 /** What the disk should have for a set of twins. A blocked twin is queued under a spelling other than the local one. */
 function wantedOf({ local, twins }: TwinSet): Wanted[] {
   const [first] = twins
+
   const { merged = [], blocked = [] } = Object.groupBy(twins, ({ item }) =>
     isAlike(first!.item, item) ? 'merged' : 'blocked',
   )
+
   return [
     { path: local, item: first?.item, tag: joinTags(local, merged) },
     ...blocked.map(({ path, item, tag }) => ({
@@ -231,11 +275,14 @@ function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
   const origins = from ? splitTag(from.path, from.tag) : [undefined]
   if (before !== undefined)
     return splitTag(path, before).map(({ path, tag }, at) => ({ ...edit, path, before: tag, from: origins[at] }))
+
   const alike = twinSets(path).twins.filter(({ item }) => now && isAlike(item, now))
   if (alike.length > 0) return alike.map(({ path }, at) => ({ ...edit, path, from: origins[at] }))
+
   const targets = Map.groupBy(origins, (origin) => storedPathOf(path, origin?.path ?? '', twinSets))
   return Array.from(targets, ([path, merged]) => {
-    const alsoFrom = now?.type === 'folder' ? merged.slice(0, -1).filter((one) => one !== undefined) : undefined
+    const otherOrigins = merged.slice(0, -1).filter((origin) => origin !== undefined)
+    const alsoFrom = now?.type === 'folder' ? otherOrigins : undefined
     return { ...edit, path, from: merged.at(-1), alsoFrom }
   })
 }
@@ -247,6 +294,9 @@ function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
 function storedPathOf(path: string, origin: string, twinSets: TwinSets): string {
   const { stored } = twinSets(path)
   if (stored.length > 0) return stored.find((one) => nameOf(one) === nameOf(origin)) ?? stored[0]!
-  const isKept = nameOf(origin).normalize() === nameOf(path).normalize()
-  return pathIn(storedPathOf(parentOf(path), parentOf(origin), twinSets), nameOf(isKept ? origin : path))
+
+  const isNameKept = nameOf(origin).normalize() === nameOf(path).normalize()
+  const name = isNameKept ? nameOf(origin) : nameOf(path)
+  const parent = storedPathOf(parentOf(path), parentOf(origin), twinSets)
+  return pathIn(parent, name)
 }

@@ -13,9 +13,9 @@ import { isSameObject, type Origin } from './renames.ts'
 export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
   const changed = new Set<string>()
   for (const { inspected } of read) {
-    const { path, entry, now } = inspected
-    const staysDirectory = entry?.item.type === 'folder' && now?.kind === 'folder'
-    if (staysDirectory && entry.stat.fingerprint !== now.fingerprint) changed.add(path)
+    const { path, entry, diskStat } = inspected
+    const staysDirectory = entry?.item.type === 'folder' && diskStat?.kind === 'folder'
+    if (staysDirectory && entry.stat.fingerprint !== diskStat.fingerprint) changed.add(path)
   }
   if (changed.size === 0) return changed
 
@@ -24,15 +24,15 @@ export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string
   const targets = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
 
   for (const { inspected } of read) {
-    const { path, entry, now } = inspected
+    const { path, entry, diskStat } = inspected
     const directory = parentOf(path)
     if (!entry || !replaced.has(directory)) continue
 
-    const { kind } = now ?? entry.stat
+    const { kind } = diskStat ?? entry.stat
     const to = targets.get(directory)
     if (kind === 'folder' || to === undefined || isDiscarded(directory, to)) continue
 
-    const hasStayed = now !== undefined && isSameObject(entry.stat, now)
+    const hasStayed = diskStat !== undefined && isSameObject(entry.stat, diskStat)
     if (!hasStayed) replaced.add(path)
   }
   return replaced

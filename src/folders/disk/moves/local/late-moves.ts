@@ -62,12 +62,12 @@ export class LateMoves {
     const fresh = new Map<string, Edit>()
     const gone: Inspected[] = []
     for (const [at, { inspected, item }] of edited.entries()) {
-      const { path, entry, now } = inspected
+      const { path, entry, diskStat } = inspected
       if (!item && entry?.tag !== undefined) gone.push(inspected)
       if (!item || entry || edits[at]!.from) continue
 
       fresh.set(path, edits[at]!)
-      this.#remember({ path, atMs, mtimeMs: now!.mtimeMs }, keysOf(path, item, now!))
+      this.#remember({ path, atMs, mtimeMs: diskStat!.mtimeMs }, keysOf(path, item, diskStat!))
     }
     if (fresh.size + gone.length > 0) this.#changedMs = atMs
     if (this.#added.size === 0 || gone.length === 0) return []

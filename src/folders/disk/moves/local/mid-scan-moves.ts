@@ -7,9 +7,9 @@ import { type FileIndex, type IndexEntry, parentOf } from '../../index/file-inde
 import type { DiskParts } from '../../parts.ts'
 import { hasOtherInode } from '../../scan/walk.ts'
 
-function isOtherDirectory(entry: IndexEntry | undefined, now: FileStat | undefined): boolean {
-  if (entry?.stat.kind !== 'folder' || now?.kind !== 'folder') return false
-  return !now.isFingerprintWeak && entry.stat.fingerprint !== now.fingerprint
+function isOtherDirectory(entry: IndexEntry | undefined, diskStat: FileStat | undefined): boolean {
+  if (entry?.stat.kind !== 'folder' || diskStat?.kind !== 'folder') return false
+  return !diskStat.isFingerprintWeak && entry.stat.fingerprint !== diskStat.fingerprint
 }
 
 /**
@@ -17,8 +17,9 @@ function isOtherDirectory(entry: IndexEntry | undefined, now: FileStat | undefin
  * may have come between the stat of the parent and that of the file.
  */
 export function hasReplacement(index: FileIndex, changed: readonly Inspected[]): boolean {
-  const isOtherFile = ({ entry, now }: Inspected): boolean => Boolean(entry && now && hasOtherInode(entry.stat, now))
-  if (changed.some((inspected) => isOtherDirectory(inspected.entry, inspected.now) || isOtherFile(inspected)))
+  const isOtherFile = ({ entry, diskStat }: Inspected): boolean =>
+    Boolean(entry && diskStat && hasOtherInode(entry.stat, diskStat))
+  if (changed.some((inspected) => isOtherDirectory(inspected.entry, inspected.diskStat) || isOtherFile(inspected)))
     return true
 
   const parents = new Map(changed.map(({ path, parent }) => [parentOf(path), parent]))
@@ -41,13 +42,13 @@ export async function movedMidScan(
   }
   if (sourceFingerprints.size === 0) return new Set()
 
-  const directoryOf = ({ path, now }: Inspected): string => (now?.kind === 'folder' ? path : parentOf(path))
+  const directoryOf = ({ path, diskStat }: Inspected): string => (diskStat?.kind === 'folder' ? path : parentOf(path))
   const directories = withAncestors(changed.map(directoryOf))
 
   const targets = new Set<string>()
   for (const directory of await inspector.at([...directories])) {
-    if (isInaccessible(directory) || !isOtherDirectory(directory.entry, directory.now)) continue
-    if (sourceFingerprints.has(directory.now!.fingerprint)) targets.add(directory.path)
+    if (isInaccessible(directory) || !isOtherDirectory(directory.entry, directory.diskStat)) continue
+    if (sourceFingerprints.has(directory.diskStat!.fingerprint)) targets.add(directory.path)
   }
 
   const isInTarget = (path: string): boolean => !withAncestors([path]).isDisjointFrom(targets)

@@ -149,12 +149,13 @@ class Replacements {
     return this.#involved.values().some((fingerprint) => this.#left.has(fingerprint) && this.#arrived.has(fingerprint))
   }
 
-  note(before: FileStat | undefined, now: FileStat | undefined): void {
-    if (now?.isFingerprintWeak || before?.fingerprint === now?.fingerprint) return
+  note(before: FileStat | undefined, diskStat: FileStat | undefined): void {
+    if (diskStat?.isFingerprintWeak || before?.fingerprint === diskStat?.fingerprint) return
 
     if (before?.kind === 'folder') this.#left.add(before.fingerprint)
-    if (now?.kind === 'folder') this.#arrived.add(now.fingerprint)
-    if (before?.kind === 'folder' && now?.kind === 'folder') this.#involved.add(before.fingerprint).add(now.fingerprint)
+    if (diskStat?.kind === 'folder') this.#arrived.add(diskStat.fingerprint)
+    if (before?.kind === 'folder' && diskStat?.kind === 'folder')
+      this.#involved.add(before.fingerprint).add(diskStat.fingerprint)
   }
 
   /** Takes a changed path, and returns the paths to process now. */

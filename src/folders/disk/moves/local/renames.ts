@@ -33,14 +33,14 @@ export class Renames {
   }
 
   /** Records a changed path as the possible source of a rename. */
-  note({ path, entry, now, volume }: Inspected): void {
+  note({ path, entry, diskStat, volume }: Inspected): void {
     if (entry?.tag === undefined) return
 
-    const hasStayed = now !== undefined && volume.stableInodes && isSameObject(entry.stat, now)
+    const hasStayed = diskStat !== undefined && volume.stableInodes && isSameObject(entry.stat, diskStat)
     if (hasStayed) return
 
-    const keys = now ? [inodeKey(entry.stat)] : vanishedKeys(entry)
-    if (!now && entry.item.type === 'folder' && !volume.birthTimes) {
+    const keys = diskStat ? [inodeKey(entry.stat)] : vanishedKeys(entry)
+    if (!diskStat && entry.item.type === 'folder' && !volume.birthTimes) {
       const names = Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))
       keys.push(namesKey(names))
     }
@@ -87,22 +87,23 @@ export class Renames {
     return { entry, isCarried, isVacated }
   }
 
-  #byInode({ now, volume }: Inspected): IndexEntry | undefined {
-    const entry = this.#departed.get(inodeKey(now!)) ?? this.#departed.get(inodeKey(withRoundedId(now!)))
+  #byInode({ diskStat, volume }: Inspected): IndexEntry | undefined {
+    const entry = this.#departed.get(inodeKey(diskStat!)) ?? this.#departed.get(inodeKey(withRoundedId(diskStat!)))
     if (!entry || !volume.stableInodes) return undefined
 
     // Rounded inode numbers collide. Birth times still tell directories apart; a file is matched by content instead.
-    if (isRounded(entry.stat.inode) && now!.kind !== 'folder') return undefined
+    if (isRounded(entry.stat.inode) && diskStat!.kind !== 'folder') return undefined
 
-    return isSameObject(entry.stat, now!) ? entry : undefined
+    return isSameObject(entry.stat, diskStat!) ? entry : undefined
   }
 
   /** The departed entries that resemble a path, the most likely one first. */
-  async #byLikeness({ path, entry, now, volume }: Inspected, item: Item): Promise<IndexEntry[]> {
-    const isUnchanged = entry?.item.type === item.type && (item.type === 'folder' || hasSameBytes(entry.stat, now!))
+  async #byLikeness({ path, entry, diskStat, volume }: Inspected, item: Item): Promise<IndexEntry[]> {
+    const isUnchanged =
+      entry?.item.type === item.type && (item.type === 'folder' || hasSameBytes(entry.stat, diskStat!))
     if (isUnchanged) return []
 
-    const [byNameAndContent, byContent] = contentKeys(path, item, now!)
+    const [byNameAndContent, byContent] = contentKeys(path, item, diskStat!)
     const byFormerPath = entry ? undefined : `path ${this.#formerPath(path)}`
     const keys = [byNameAndContent, byFormerPath, byContent]
     if (item.type === 'folder' && !volume.birthTimes) {
@@ -126,18 +127,19 @@ export class Renames {
 }
 
 /** True if both stats describe the same file or directory, which may have been edited. For files it needs stable inodes. Pure. */
-export function isSameObject(before: FileStat, now: FileStat): boolean {
-  if (now.kind === 'folder') return !now.isFingerprintWeak && hasSameBytes(before, now)
+export function isSameObject(before: FileStat, diskStat: FileStat): boolean {
+  if (diskStat.kind === 'folder') return !diskStat.isFingerprintWeak && hasSameBytes(before, diskStat)
 
   // Compare birth times if they are known. Files from an archive may have the same size and modification time, and one
   // may reuse the inode of another that was deleted.
   const existedMs = before.bornMs || before.changedMs
-  if (now.bornMs !== undefined && existedMs > 0) return isSameInode(before, now) && now.bornMs <= existedMs
-  return hasSameBytes(before, now)
+  if (diskStat.bornMs !== undefined && existedMs > 0)
+    return isSameInode(before, diskStat) && diskStat.bornMs <= existedMs
+  return hasSameBytes(before, diskStat)
 }
 
-function isSameInode(before: FileStat, now: FileStat): boolean {
-  return before.kind === now.kind && mayBeSameId(before.inode, now.inode)
+function isSameInode(before: FileStat, diskStat: FileStat): boolean {
+  return before.kind === diskStat.kind && mayBeSameId(before.inode, diskStat.inode)
 }
 
 /** A lookup key for an inode. It omits the device, whose number may change with a restart. */

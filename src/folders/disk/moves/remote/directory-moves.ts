@@ -274,12 +274,13 @@ export class DirectoryMoves {
     const [source, target] = await inspector.at([move.from, move.to])
     if (isInaccessible(source!) || isInaccessible(target!)) return false
 
-    const isTargetFree = !target!.now && !target!.entry && !target!.isTaken
+    const isTargetFree = !target!.diskStat && !target!.entry && !target!.isTaken
     if (!isTargetFree || !target!.parent) return false
 
     // Require a reliable fingerprint, because `finish` uses it to determine whether the move happened.
-    const { entry, now, volume, isMount } = source!
-    const isRecognizable = entry !== undefined && now?.fingerprint === entry.stat.fingerprint && !now.isFingerprintWeak
+    const { entry, diskStat, volume, isMount } = source!
+    const isRecognizable =
+      entry !== undefined && diskStat?.fingerprint === entry.stat.fingerprint && !diskStat.isFingerprintWeak
     if (!isRecognizable || isMount || volume.remote) return false
 
     if (!entries.every((moved) => mayLeave(moved, isBusy))) return false

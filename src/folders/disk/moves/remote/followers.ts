@@ -99,10 +99,10 @@ export class DiskFollowers {
     }
 
     for (const inspected of await inspector.at(unshared)) {
-      if (isInaccessible(inspected) || !inspected.now) continue
+      if (isInaccessible(inspected) || !inspected.diskStat) continue
 
       const { path, isMount } = inspected
-      const { kind } = inspected.now
+      const { kind } = inspected.diskStat
       const target = to + path.slice(from.length)
       const isFolder = kind === 'folder'
       // A queued path may be a shared file that has just been written, and is not indexed yet.

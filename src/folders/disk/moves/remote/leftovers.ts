@@ -29,8 +29,8 @@ interface LeftoversDeps {
  * True for an indexed directory that has no version tag and is still the same directory on disk. It is a leftover
  * unless the folder's state has a directory at that path.
  */
-export function isUnversioned(entry: IndexEntry | undefined, now = entry?.stat): boolean {
-  return entry?.item.type === 'folder' && entry.tag === undefined && entry.stat.fingerprint === now?.fingerprint
+export function isUnversioned(entry: IndexEntry | undefined, diskStat = entry?.stat): boolean {
+  return entry?.item.type === 'folder' && entry.tag === undefined && entry.stat.fingerprint === diskStat?.fingerprint
 }
 
 export class Leftovers {
@@ -77,12 +77,12 @@ export class Leftovers {
   /** Filters out the changes that would share a leftover or its ignored files. Call it under the `turns` lock. */
   async screen(changed: Inspected[]): Promise<Inspected[]> {
     const { index, destinations, exclusions } = this.#deps
-    const added = changed.filter(({ entry, now }) => now && entry?.tag === undefined)
+    const added = changed.filter(({ entry, diskStat }) => diskStat && entry?.tag === undefined)
     if (added.length === 0) return changed
 
     // The user did not add these directories: the puller has made them, or has left them over.
-    const isPullers = ({ path, now }: Inspected): boolean =>
-      now!.kind === 'folder' && (this.making.has(path) || isUnversioned(index.get(path), now))
+    const isPullers = ({ path, diskStat }: Inspected): boolean =>
+      diskStat!.kind === 'folder' && (this.making.has(path) || isUnversioned(index.get(path), diskStat))
     const ofPuller = new Set(added.filter(isPullers).map(({ path }) => path))
 
     const bases = this.#indexedAncestors(added.map(({ path }) => parentOf(path)))
@@ -92,10 +92,10 @@ export class Leftovers {
 
     // Test the ignore rules against the path that the entry would have in the moved directory, because a rule that
     // names the directory may have been updated along with the move.
-    const isIgnored = ({ path, now }: Inspected): boolean => {
+    const isIgnored = ({ path, diskStat }: Inspected): boolean => {
       const base = bases.get(parentOf(path))!
       const to = places.get(base) ?? base
-      return to !== base && exclusions.ignores(to + path.slice(base.length), now!.kind === 'folder')
+      return to !== base && exclusions.ignores(to + path.slice(base.length), diskStat!.kind === 'folder')
     }
     const ignored = new Set(added.filter(isIgnored))
     const rest = changed.filter((inspected) => !ignored.has(inspected))
@@ -123,7 +123,8 @@ export class Leftovers {
 
     const empty: string[] = []
     for (const inspected of await inspector.at(departed)) {
-      if (isInaccessible(inspected) || !inspected.now || !isUnversioned(inspected.entry, inspected.now)) continue
+      if (isInaccessible(inspected) || !inspected.diskStat || !isUnversioned(inspected.entry, inspected.diskStat))
+        continue
 
       const { path } = inspected
       const to = places.get(path)

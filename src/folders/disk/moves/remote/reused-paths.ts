@@ -53,8 +53,8 @@ export class ReusedPaths {
       const wanted = index.wanted(directory.path)
       if (isInaccessible(directory) || wanted?.item?.type !== 'folder') continue
 
-      const { path, entry, now } = directory
-      const isAsIndexed = now !== undefined && now.fingerprint === entry?.stat.fingerprint
+      const { path, entry, diskStat } = directory
+      const isAsIndexed = diskStat !== undefined && diskStat.fingerprint === entry?.stat.fingerprint
       if (!isAsIndexed) continue
 
       moved.set(path, targets.get(path)!)
