@@ -110,7 +110,7 @@ const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' 
   'syncthing rules':
     "Syncthing's ignore rules apply on this machine, and matching files are neither shared nor received; rename this file to turn the rules off",
   'left behind':
-    'it is ignored and has not moved with its directory, because it is in use, or its new path is taken or not ignored; add an ignore rule for the new path before you move it, or it will be shared',
+    'it is ignored and has not moved with its directory, because it is in use or has a SQLite journal, or its new path is taken or not ignored, or the move was interrupted; add an ignore rule for the new path before you move it, or it will be shared',
   'ignored before':
     "it is not shared, because an ignore rule for another directory may be meant for it, as after a move or an edit of the rule; make the two match, or add '!' and this path to .potluckignore to share it",
   evicted:
