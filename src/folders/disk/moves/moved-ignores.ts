@@ -108,7 +108,7 @@ function identitiesOfShared(index: FileIndex): Set<string> {
   return new Set(shared.map(({ stat }) => identityOf(stat)))
 }
 
-function hasIdentity({ fingerprint, isFingerprintWeak }: FileStat): boolean {
+export function hasIdentity({ fingerprint, isFingerprintWeak }: FileStat): boolean {
   return !isFingerprintWeak && !fingerprint.startsWith('-')
 }
 

@@ -10,6 +10,7 @@ import type { Root } from '../../fs/root.ts'
 import type { FileStat, UserFiles } from '../../fs/user-files.ts'
 import { type FileIndex, parentOf } from '../../index/file-index.ts'
 import type { Exclusions } from '../../scan/exclusions.ts'
+import { hasIdentity } from '../moved-ignores.ts'
 
 interface FollowersDeps {
   files: UserFiles
@@ -23,6 +24,8 @@ interface FollowersDeps {
 interface FoundEntry extends FollowerMove {
   kind: FileStat['kind']
   isMount: boolean
+  /** See `identityOf`. */
+  identity: string | undefined
 }
 
 export interface FoundFollowers {
@@ -109,7 +112,7 @@ export class DiskFollowers {
       const isIgnoredAtTarget = !index.wanted(path) && exclusions.ignores(target, isFolder)
 
       if (isIgnoredAtTarget || exclusions.ignores(path, isFolder)) {
-        found.entries.push({ path, target, kind, isMount })
+        found.entries.push({ path, target, kind, isMount, identity: identityOf(inspected.diskStat) })
       } else if (isFolder && !isMount) {
         // This directory may contain only ignored files, and so was never shared.
         const countBefore = found.entries.length
@@ -225,6 +228,20 @@ export class DiskFollowers {
     }
     return found
   }
+}
+
+/** Identifies an entry across renames and edits. Undefined if its disk has no stable inodes. */
+function identityOf(stat: FileStat): string | undefined {
+  if (!hasIdentity(stat)) return undefined
+  if (stat.kind === 'folder') return stat.fingerprint
+  if (stat.inode === undefined) return undefined
+
+  return `${stat.inode} ${stat.bornMs ?? ''}`
+}
+
+/** True only if it is certain that `stat` describes the entry that was found. */
+export function isSameEntry({ identity }: Pick<FoundEntry, 'identity'>, stat: FileStat | undefined): boolean {
+  return identity !== undefined && stat !== undefined && identityOf(stat) === identity
 }
 
 function hasDatabaseWithJournal(files: ReadonlySet<string>): boolean {

@@ -40,8 +40,6 @@ export class Leftovers {
   readonly #due = new Set<string>()
   /** For each examined leftover, the ignored paths that could not be moved to the directory's new path. */
   readonly #examined = new Map<string, string[]>()
-  /** Ignored paths that stayed behind when their directory was moved and replaced (reused-paths.ts). */
-  readonly #leftBehind = new Set<string>()
 
   constructor(deps: LeftoversDeps) {
     this.#deps = deps
@@ -60,13 +58,8 @@ export class Leftovers {
   }
 
   get warnings(): Warning[] {
-    const paths = [...this.#examined.values(), ...this.#leftBehind].flat().slice(0, diskLimits.problemsShown)
+    const paths = [...this.#examined.values()].flat().slice(0, diskLimits.problemsShown)
     return paths.map((path) => ({ path, losses: ['left behind'] }))
-  }
-
-  /** Warns about the first `problemsShown` of these paths until they vanish or the folder is closed. */
-  noteLeftBehind(paths: readonly string[]): void {
-    for (const path of paths.slice(0, diskLimits.problemsShown)) this.#leftBehind.add(path)
   }
 
   /** Schedules a directory without a version for `tidy`, unless it is non-empty and was already fully handled. */
@@ -111,7 +104,6 @@ export class Leftovers {
    */
   async tidy(makeDirectory: MakeDirectory): Promise<boolean> {
     const { files, index, root, state, turns, inspector, destinations } = this.#deps
-    for (const path of this.#leftBehind) if (!(await root.has(path))) this.#leftBehind.delete(path)
 
     const isLeft = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
     const deepestFirst = [...this.#due].filter(isLeft).sort().reverse()

@@ -35,7 +35,7 @@ export class ReusedPaths {
    * which their moves are found.
    */
   async follow(options: Abortable): Promise<void> {
-    const { index, destinations, exclusions, followers, inspector, leftovers, parents, placer, turns } = this.#deps
+    const { index, destinations, exclusions, inspector, parents, pendingFollowers, placer, turns } = this.#deps
 
     if (!this.#hasReadQueue) for (const wanted of index.queuedWrites()) this.#note(wanted)
     this.#hasReadQueue = true
@@ -66,13 +66,18 @@ export class ReusedPaths {
     const found = await turns.run(() => this.#findAndHold(moved))
     if (found.entries.length === 0) return
 
+    await pendingFollowers.note(found).catch((error: unknown) => {
+      // Try again in the next pass, which would otherwise apply the directories and leave no trace of their moves.
+      for (const path of moved.keys()) this.#due.add(path)
+      throw error
+    })
+
     // Record the directories' new versions before moving, so that the moves are never tried twice, even after a crash.
     // If two directories were swapped, a second attempt would move their files back.
     const results = await Promise.allSettled(replacements.map((wanted) => placer.place(wanted)))
     const areRecorded = results.every(({ status }) => status === 'fulfilled')
 
-    if (areRecorded) leftovers.noteLeftBehind(await followers.move(found, (path) => parents.need(path)))
-    else leftovers.noteLeftBehind(found.entries.map(({ path }) => path))
+    if (areRecorded) await pendingFollowers.move(found, (path) => parents.need(path))
   }
 
   #note({ path, item }: Wanted): void {
