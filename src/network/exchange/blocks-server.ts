@@ -64,6 +64,7 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   using loans = new Loans(deps.store, channel)
   const answers = new Answers(channel, share, loans)
   const stream: Stream = { answers, loans, gone: channel.gone, isBulk: false, signDueMs: 0 }
+
   const answer = async (frame: Uint8Array) => {
     const refusal = decodeRefusal(frame)
     if (refusal) return deps.referrer?.()?.refuse(refusal)
@@ -79,14 +80,20 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
     const { question, cids } = decodeQuestion(frame)
     if (question === 'want') return await sendBlocks(cids, deps, stream)
     if (question === 'share') return await shareBlocks([...cids], deps, stream)
+
     for (const cid of cids) {
       await answers.reserve()
       await answers.add(0, head(sizeFor(deps, cid)))
     }
   }
+
   try {
-    do if (!incoming.hasMore) await answers.flush()
-    while (await incoming.next(questionBytesMax, answer))
+    let isOpen = true
+    while (isOpen) {
+      if (!incoming.hasMore) await answers.flush()
+      isOpen = await incoming.next(questionBytesMax, answer)
+    }
+
     await answers.end()
     await channel.close()
   } catch (error) {
@@ -110,8 +117,7 @@ interface Stream {
 
 /** Like `sendBlocks`, but refers the client to helpers once it has made a large request. */
 async function shareBlocks(cids: CID[], deps: ServingDeps, stream: Stream): Promise<void> {
-  const { blocks, bytes } = crowdLimits.bulk
-  stream.isBulk ||= cids.length >= blocks || cids.reduce((sum, cid) => sum + (sizeFor(deps, cid) ?? 0), 0) >= bytes
+  stream.isBulk ||= isBulkRequest(cids, deps)
   const referrer = stream.isBulk ? deps.referrer?.() : undefined
 
   const delayMs = referrer?.delayMs() ?? 0
@@ -123,25 +129,39 @@ async function shareBlocks(cids: CID[], deps: ServingDeps, stream: Stream): Prom
   await sendBlocks(cids, deps, stream, referrer)
 }
 
+function isBulkRequest(cids: CID[], deps: ServingDeps): boolean {
+  if (cids.length >= crowdLimits.bulk.blocks) return true
+
+  const sizeBytes = cids.reduce((sum, cid) => sum + (sizeFor(deps, cid) ?? 0), 0)
+  return sizeBytes >= crowdLimits.bulk.bytes
+}
+
 async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream, referrer?: Referrer): Promise<void> {
   const { upload, onSent } = deps
   const { answers, loans } = stream
   const ahead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
   let checks = 0
+
   const read = (cid: CID, size: number | undefined) => {
     // A block that cannot be read, for any reason, is reported as missing.
     const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(missingBlock)
     ahead.push({ size, bytes })
-    if (size !== undefined && size <= limits.inlineBytesMax && checks++ < exchangeLimits.checkedBlocksMax)
-      // The store itself records and reports the damage that this read finds.
-      void detectCorruption(deps, cid, bytes).catch(() => {})
+
+    const isChecked = size !== undefined && size <= limits.inlineBytesMax && checks < exchangeLimits.checkedBlocksMax
+    if (!isChecked) return
+
+    checks++
+    // The store itself records and reports the damage that this read finds.
+    void detectCorruption(deps, cid, bytes).catch(() => {})
   }
+
   const sendFirst = async () => {
     const { size, bytes: reading } = ahead.shift()!
     const bytes = await reading
     await answers.add(size, head(bytes?.byteLength), bytes)
     if (bytes) onSent(bytes.byteLength)
   }
+
   const sendAll = async (): Promise<void> => {
     while (ahead.length > 0) await sendFirst()
   }
@@ -164,17 +184,26 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
       continue
     }
 
+    // The waits below may outlast the block's time in memory.
+    const copy = received && loans.copy(received)
+
     if (ahead.length === concurrentReads) await sendFirst()
+
     let hasRoom = answers.tryReserve(size)
-    for (; !hasRoom && ahead.length > 0; hasRoom = answers.tryReserve(size)) await sendFirst()
+    while (!hasRoom && ahead.length > 0) {
+      await sendFirst()
+      hasRoom = answers.tryReserve(size)
+    }
     if (!hasRoom) await answers.reserve(size)
-    if (received) ahead.push({ size, bytes: Promise.resolve(received) })
+
+    if (copy) ahead.push({ size, bytes: Promise.resolve(copy) })
     else read(cid, size)
 
     if (upload.bytesPerSecond >= exchangeLimits.readAheadBytesPerSecondMin) continue
     await sendAll()
     await answers.taken()
   }
+
   await sendAll()
 }
 
@@ -193,7 +222,8 @@ async function waitFor(arrival: Promise<void>, stream: Stream, { clock }: Servin
 
     const due = Promise.withResolvers<boolean>()
     const cancel = clock.timer(Math.max(1, stream.signDueMs - clock.monotonicMs()), () => due.resolve(false))
-    if (await abortable(Promise.race([arrived, due.promise]), gone).finally(cancel)) return
+    const hasArrived = await abortable(Promise.race([arrived, due.promise]), gone).finally(cancel)
+    if (hasArrived) return
   }
 }
 
@@ -243,6 +273,7 @@ class Answers {
   /** Like `tryReserve`, but waits. It sends the buffered answers first, since they may occupy the whole budget. */
   async reserve(blockBytes = 0): Promise<void> {
     if (this.tryReserve(blockBytes)) return
+
     await this.end()
     await this.#share.take(blockBytes + answerBytes, { signal: this.#channel.gone })
   }
@@ -272,11 +303,13 @@ class Answers {
   /** Writes the buffered answers, but waits only for the previous write, so that the link is never idle. */
   async flush(): Promise<void> {
     if (this.#pieces.length === 0) return
+
     const pieces = gathered(this.#pieces)
     const reserved = this.#reserved
     this.#pieces = []
     this.#bytes = 0
     this.#reserved = 0
+
     const before = this.#writing
     this.#writing = this.#channel.write(pieces).then(() => {
       this.#share.giveBack(reserved)
@@ -292,10 +325,12 @@ class Answers {
 function gathered(pieces: Uint8Array[]): Uint8Array[] {
   const result: Uint8Array[] = []
   let run: Uint8Array[] = []
+
   const endRun = () => {
     if (run.length > 0) result.push(run.length === 1 ? run[0]! : Buffer.concat(run))
     run = []
   }
+
   for (const piece of pieces) {
     if (piece.byteLength <= limits.inlineBytesMax) run.push(piece)
     else {
@@ -303,6 +338,7 @@ function gathered(pieces: Uint8Array[]): Uint8Array[] {
       result.push(piece)
     }
   }
+
   endRun()
   return result
 }

@@ -90,8 +90,10 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
   const throttles = newThrottles(given.clock, { upload: options.uploadRate, download: options.downloadRate })
   const network = throttledNetwork(given.network, throttles)
   const deps = { ...given, ...throttles, network }
+
   const held = newMemoryBudgets()
   await using scope = new Scope()
+
   const status: ExchangeStatus = {
     bytesSent: 0,
     bytesReceived: 0,
@@ -102,6 +104,7 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
   const onSent = (bytes: number) => {
     status.bytesSent += bytes
   }
+
   const { isBlind = () => false, mayServe = () => true } = given
   const withoutBlind = restricted(network, (peer) => !isBlind(peer))
   const crowd = scope.use(new Crowd(given.clock))
@@ -113,11 +116,13 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
       onSent: (_peer, bytes) => onSent(bytes),
     }),
   )
+
   const serving = (peer: PeerId) => {
     const mayGet = (cid: CID): boolean => mayServe(cid) && (!isBlind(peer) || isSealed(cid))
     const referrer = () => (isBlind(peer) || isBlind(network.self) ? undefined : crowd.referrerFor(peer))
     return { ...deps, held, onSent, mayGet, referrer }
   }
+
   const handling = { streamsMax: exchangeLimits.blocksStreamsMax }
   scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving(channel.peer))))
 
@@ -146,8 +151,10 @@ export class Exchange implements Fetcher, AsyncDisposable {
     this.#bitswap = bitswap
     this.#status = status
     this.#scope = scope
+
     this.#gateways = deps.https && new Gateways({ ...deps, https: deps.https })
     this.#idle = scope.use(new IdleSuppliers(deps.clock, network.isAwaited))
+
     this.lastSupplier = scope.use(
       new LastSupplier({
         ...deps,
@@ -214,19 +221,18 @@ export class Exchange implements Fetcher, AsyncDisposable {
     const { network, clock } = this.#deps
     const able = network.connected().filter(({ peer }) => this.#mayAskConnected(peer, cid))
     const asked = askedOf(able)
+
     const answers = new Map<PeerId, Promise<{ peer: Connected; has: boolean }>>()
     for (const peer of asked) {
-      const question = withDeadline(clock, times.askMs, `asking ${peer.peer}`, (each) => this.#ask(peer, cid, each), {
-        signal,
-      })
-      answers.set(
-        peer.peer,
-        question.then(
-          (has) => ({ peer, has }),
-          () => ({ peer, has: false }),
-        ),
+      const ask = (each: AbortSignal) => this.#ask(peer, cid, each)
+      const question = withDeadline(clock, times.askMs, `asking ${peer.peer}`, ask, { signal })
+      const answer = question.then(
+        (has) => ({ peer, has }),
+        () => ({ peer, has: false }),
       )
+      answers.set(peer.peer, answer)
     }
+
     while (answers.size > 0) {
       const { peer, has } = await Promise.race(answers.values())
       answers.delete(peer.peer)
@@ -324,18 +330,16 @@ export class Exchange implements Fetcher, AsyncDisposable {
     if (kept) return use(kept)
 
     const { network, clock } = this.#deps
-    const open = (protocols: string[], more: Abortable) =>
-      withDeadline(
-        clock,
-        times.dialMs,
-        `connecting to ${provider.peer}`,
-        (each) => network.open(provider, protocols, { signal: each }),
-        more,
-      )
+    const open = (protocols: string[], more: Abortable) => {
+      const dial = (each: AbortSignal) => network.open(provider, protocols, { signal: each })
+      return withDeadline(clock, times.dialMs, `connecting to ${provider.peer}`, dial, more)
+    }
+
     const channel = await open([blocksProtocol, bitswapProtocol], { signal })
     const reopen = (more: Abortable) => open([blocksProtocol], more)
     if (channel.protocol === blocksProtocol)
       return use((each) => this.#idle.lend(new MovingSupplier({ network, reopen }, channel, each)))
+
     // This stream only served to negotiate the protocol. Bitswap uses one shared stream for all fetches.
     channel.abort(new ExchangeError('CLOSED', 'this stream was needed only to negotiate the protocol'))
     return this.#bitswap.supplier(provider.peer, events)

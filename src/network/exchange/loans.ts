@@ -1,6 +1,7 @@
 // Reads the large blocks served on one stream into buffers that the store lends until they are sent. Allocating a
 // buffer per block would map new memory each time, which accumulates until the garbage collector runs.
 import type { CID } from 'multiformats/cid'
+import { free } from '../../base/bytes.ts'
 import type { LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, Channel } from '../../core/ports.ts'
@@ -9,7 +10,7 @@ export type ServedStore = Pick<BlockStore, 'has' | 'sizeOf' | 'get' | 'unverifie
 
 export class Loans implements Disposable {
   readonly #store: ServedStore
-  readonly #lent = new Map<Uint8Array, LentMemory>()
+  readonly #lent = new Map<Uint8Array, Pick<LentMemory, 'release'>>()
   #mayBorrow: boolean
 
   constructor(store: ServedStore, { copies = false }: Pick<Channel, 'copies'>) {
@@ -20,6 +21,14 @@ export class Loans implements Disposable {
   /** The bytes of a block, unverified. Throws what the store throws. */
   read(cid: CID, sizeBytes: number): Promise<Uint8Array> {
     return this.#mayBorrow && sizeBytes > limits.inlineBytesMax ? this.#borrow(cid) : this.#store.unverified(cid)
+  }
+
+  /** A copy of a block from memory. A large one is freed as soon as it is sent. */
+  copy(bytes: Uint8Array): Uint8Array {
+    const copy = new Uint8Array(bytes)
+    if (this.#mayBorrow && copy.byteLength > limits.inlineBytesMax) this.#lent.set(copy, { release: () => free(copy) })
+
+    return copy
   }
 
   /** Gives the buffers of sent pieces back to the store. */
@@ -39,6 +48,7 @@ export class Loans implements Disposable {
   async #borrow(cid: CID): Promise<Uint8Array> {
     const memory = await this.#store.lendUnverified?.(cid)
     if (!memory) return await this.#store.unverified(cid)
+
     if (this.#mayBorrow) this.#lent.set(memory.bytes, memory)
     else memory.release()
     return memory.bytes

@@ -3,6 +3,7 @@
 // verified by the peer that receives them.
 
 import type { CID } from 'multiformats/cid'
+import { free } from '../../../base/bytes.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { keyOfBlock } from '../../../core/block.ts'
@@ -33,7 +34,7 @@ export class PassingBlocks {
   /** Ends a request, and keeps a copy of the block if it has arrived. */
   settle(cid: CID, bytes: Uint8Array | undefined): void {
     const key = keyOfBlock(cid)
-    if (bytes) this.#received.set(key, { bytes: new Uint8Array(bytes), atMs: this.#clock.monotonicMs() })
+    if (bytes) this.#keep(key, bytes)
 
     this.#coming.get(key)?.resolve()
     this.#coming.delete(key)
@@ -49,7 +50,7 @@ export class PassingBlocks {
     return arrival.promise
   }
 
-  /** A block expires, because its user may have deleted it. */
+  /** The bytes are valid only until the next block arrives. A block expires, because its user may have deleted it. */
   get(cid: CID): Uint8Array | undefined {
     const received = this.#received.peek(keyOfBlock(cid))
     return received && this.#clock.monotonicMs() - received.atMs < crowdTimes.lingerMs ? received.bytes : undefined
@@ -57,5 +58,10 @@ export class PassingBlocks {
 
   clear(): void {
     for (const [key] of this.#received) this.#received.delete(key)
+  }
+
+  #keep(key: string, bytes: Uint8Array): void {
+    const evicted = this.#received.set(key, { bytes: new Uint8Array(bytes), atMs: this.#clock.monotonicMs() })
+    for (const [, block] of evicted) free(block.bytes)
   }
 }
