@@ -158,8 +158,11 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
   const sendFirst = async () => {
     const { size, bytes: reading } = ahead.shift()!
     const bytes = await reading
-    await answers.add(size, head(bytes?.byteLength), bytes)
-    if (bytes) onSent(bytes.byteLength)
+
+    // Read the length first: a copy is freed once it is sent, which leaves it empty.
+    const sentBytes = bytes?.byteLength
+    await answers.add(size, head(sentBytes), bytes)
+    if (sentBytes !== undefined) onSent(sentBytes)
   }
 
   const sendAll = async (): Promise<void> => {
