@@ -1,6 +1,9 @@
 // The S3 versions of one key in one state, and the puts that change them. The folder's file, if it exists, is the
 // latest version; the bucket tree (tree.ts) describes each version. If the file was changed outside S3, versions and a
 // delete marker are *implied* by its history in the map, and the next change through S3 stores them.
+//
+// A *put* is one write to the map or to the bucket tree. A *row* holds the `live` and `past` entries of one name. The
+// *null version* is the one that was written while versioning was off or suspended; S3 shows its ID as `null`.
 import { sha256Text } from '../../core/block.ts'
 import { emptyRow, isSuspect } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
@@ -57,6 +60,7 @@ export class KeyVersions {
   /** Versions that the file's row implies but the bucket tree does not store yet, newest first. */
   #implied: KeyVersion[] = []
   #nextNumber = 0
+  /** True if the bucket tree stores tags for the key itself, as it does without versioning. */
   #hasTags = false
 
   private constructor(nodes: Nodes, key: string, settings: BucketSettings, place: Place) {
@@ -74,6 +78,7 @@ export class KeyVersions {
     return versions
   }
 
+  /** Makes the folder's file, if there is one, the latest version. */
   async #readFile({ bucket }: State): Promise<void> {
     const { row } = this.place
     const note = bucket && decoded(tagRecords, await noteIn(this.#nodes, bucket, this.#tagsPath))
@@ -92,6 +97,7 @@ export class KeyVersions {
     this.#implied = [this.latest]
   }
 
+  /** Reads the newest stored version, and implies further ones if the folder's file no longer matches it. */
   async #readVersions(state: State): Promise<void> {
     const file = this.latest
     const { row } = this.place
@@ -100,8 +106,8 @@ export class KeyVersions {
     const keyRow = await this.#nodes.row(bucket?.names, nameOfKey(this.key))
     this.#directory = keyRow?.below
     const newest = await firstOf(this.#stored())
-    const last = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
-    this.#nextNumber = last ? numberOf(last[0]) + 1 : 0
+    const highestRow = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
+    this.#nextNumber = highestRow ? numberOf(highestRow[0]) + 1 : 0
 
     this.#implied = []
     this.latest = newest
@@ -129,8 +135,8 @@ export class KeyVersions {
   /** The earlier versions of the file since its last change through S3, oldest first. */
   #endedSince(sinceMs: number): KeyVersion[] {
     const { past = [] } = this.place.row ?? {}
-    const count = past.findIndex(({ untilMs, by }) => untilMs <= sinceMs || (by && isCommit(by)))
-    const ended = count < 0 ? past : past.slice(0, count)
+    const end = past.findIndex(({ untilMs, by }) => untilMs <= sinceMs || (by && isCommit(by)))
+    const ended = end < 0 ? past : past.slice(0, end)
 
     const versions: KeyVersion[] = []
     for (const entry of ended.toReversed()) {
@@ -141,6 +147,7 @@ export class KeyVersions {
     return versions
   }
 
+  /** Makes `version` the latest, and marks the previous latest version, implied or stored, as replaced. */
   #imply(version: KeyVersion): void {
     const before = this.latest && replaced(this.latest, version.writtenMs)
     if (this.#implied.length > 0) this.#implied[0] = before!
@@ -163,8 +170,9 @@ export class KeyVersions {
       id = nullVersion?.id
     }
 
-    const before = id !== undefined && isId(id) ? pathOfId(id) : undefined
-    yield* this.#implied.filter((version) => !before || version.id < id!)
+    const boundId = id !== undefined && isId(id) ? id : undefined
+    const before = boundId === undefined ? undefined : pathOfId(boundId)
+    yield* this.#implied.filter((version) => boundId === undefined || version.id < boundId)
     yield* this.#stored(before)
   }
 
@@ -191,17 +199,17 @@ export class KeyVersions {
   async add(file: FileItem | undefined, annotated: Annotated, nowMs: number): Promise<DraftPut[]> {
     const { versioning } = this.settings
     const isNull = versioning === 'Suspended'
-    const own = await putsFor(this.#nodes, this.place, file)
-    if (!versioning && annotated.tags.length === 0) return [...own, ...this.#tagPuts(undefined)]
+    const filePuts = await putsFor(this.#nodes, this.place, file)
+    if (!versioning && annotated.tags.length === 0) return [...filePuts, ...this.#tagPuts(undefined)]
 
     const id = idFor(this.#nextNumber, `${nowMs} ${file?.cid} ${this.key}`)
     const version = { ...this.#version(id, file, nowMs), ...annotated, isNull }
-    if (!versioning) return [...own, ...this.#tagPuts(version)]
+    if (!versioning) return [...filePuts, ...this.#tagPuts(version)]
 
     // While versioning is suspended, the new version replaces the earlier null version.
     const earlierNull = isNull ? await this.find('null') : undefined
     return [
-      ...own,
+      ...filePuts,
       ...this.#impliedPuts(),
       ...this.#puts(this.latest && replaced(this.latest, nowMs)),
       ...this.#puts(earlierNull).map(removal),
@@ -210,19 +218,19 @@ export class KeyVersions {
   }
 
   /** Returns the puts that remove versions. Pass either the latest version alone, or any number of older ones. */
-  async remove(...going: KeyVersion[]): Promise<DraftPut[]> {
-    const [version] = going
+  async remove(...removedVersions: KeyVersion[]): Promise<DraftPut[]> {
+    const [version] = removedVersions
     if (!version) return []
 
     const puts = this.settings.versioning
-      ? [...this.#impliedPuts(), ...going.flatMap((gone) => this.#puts(gone)).map(removal)]
+      ? [...this.#impliedPuts(), ...removedVersions.flatMap((gone) => this.#puts(gone)).map(removal)]
       : this.#tagPuts(undefined)
     if (version.id !== this.latest?.id) return puts
 
     // The latest version is removed, so the next one becomes the folder's file.
     const next = await firstOf(this.all(version.id))
-    const own = await putsFor(this.#nodes, this.place, next && fileOf(next))
-    return [...own, ...puts, ...this.#puts(next && { ...next, noncurrentMs: undefined })]
+    const filePuts = await putsFor(this.#nodes, this.place, next && fileOf(next))
+    return [...filePuts, ...puts, ...this.#puts(next && { ...next, noncurrentMs: undefined })]
   }
 
   /** Returns the puts that store a version's changed tags, retention or legal hold. */
@@ -269,8 +277,8 @@ export class KeyVersions {
 
     const name = nameOfKey(this.key)
     const item = { ...version.content, extension: versionRecords.encode(version) }
-    const own = { bucketPath: [name, ...pathOfId(version.id)].join('/'), item }
-    return version.isNull ? [own, notePut(`${name}/null`, Buffer.from(version.id))] : [own]
+    const versionPut = { bucketPath: [name, ...pathOfId(version.id)].join('/'), item }
+    return version.isNull ? [versionPut, notePut(`${name}/null`, Buffer.from(version.id))] : [versionPut]
   }
 
   get #tagsPath(): string {

@@ -1,5 +1,5 @@
-// When the lifecycle rules of a bucket delete a version or abort an upload. As at Amazon, a number of days ends at the next midnight
-// in UTC, and of several rules the earliest applies. Pure.
+// When the lifecycle rules of a bucket delete a version or abort an upload. As at Amazon, a number of days ends at the
+// next midnight in UTC, and of several rules the earliest applies. Pure.
 
 import { dayMs } from '../../base/quantities.ts'
 import type { LifecycleRule, Tags } from './formats.ts'

@@ -17,15 +17,15 @@ export const bucketLimits = {
   documentBytesMax: 512 * 1024,
   pieceBytes: 16 * 1024,
   /**
-   * Superseded entries that a row of the bucket tree collects before they are purged. All have the same content, so
-   * only the last is needed, but each purge leaves a marker in the row.
+   * How many superseded entries a row of the bucket tree collects before they are purged. They all have the same
+   * content, so only the last one is needed. They are not purged at once because each purge leaves a marker in the row.
    */
   revisionsKept: 4,
   /** Clients empty a bucket from the newest version to the oldest. Deletions within this time are undone together. */
   undoneTogetherMs: 600_000,
   /**
-   * The most proven time that a lock or lifecycle rule waits for after the clock has jumped past its end, even if its
-   * period is longer. Holders, which enforce locks separately, have no such cap.
+   * If the clock jumps past the end of a lock or lifecycle period, that period still has to pass in proven time (time
+   * that a clock jump cannot advance). This caps that wait. Holders, which enforce locks separately, have no such cap.
    */
   clockDoubtMs: 30 * dayMs,
   /** How often an active peer checks for new lifecycle rules or a new day. */

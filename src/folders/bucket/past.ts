@@ -49,9 +49,10 @@ export async function versionsAt(
   const found = new Map<string, VersionPeriod>()
   if (!state.bucket) return found
 
-  const search = async (directory: Directory | undefined): Promise<void> => {
+  const searchKey = async (directory: Directory | undefined): Promise<void> => {
     for await (const period of periodsIn(nodes, state.top, directory)) {
       const { path, entry, untilMs, isWithdrawn } = period
+      // All versions of a key have the same path, so the first one decides for the key.
       if (!isWithin(names, path)) return
 
       const endMs = isWithdrawn ? untilMs + graceMs : untilMs
@@ -63,14 +64,14 @@ export async function versionsAt(
   }
 
   const place = names.length > 0 ? await placeAt(nodes, state.top, names) : undefined
-  const own = await directoryOf(nodes, state, names)
-  if (own && !place?.row?.below) {
-    await search(own)
+  const keyDirectory = await directoryOf(nodes, state, names)
+  if (keyDirectory && !place?.row?.below) {
+    await searchKey(keyDirectory)
     return found
   }
 
   for await (const rows of nodes.groups(state.bucket.names)) {
-    for (const [, { below }] of rows) await search(below)
+    for (const [, { below }] of rows) await searchKey(below)
   }
   return found
 }
@@ -91,20 +92,28 @@ export async function historyWithBucket(
   if (!directory) return await historyOf(nodes, state.top, query)
 
   const { row } = await placeAt(nodes, state.top, query.names)
-  const own = row ? await historyOf(nodes, state.top, query) : []
-  const listed = new Set(own.map(({ cid }) => cid?.toString()))
+  const fromMap = row ? await historyOf(nodes, state.top, query) : []
+  const listedCids = new Set(fromMap.map(({ cid }) => cid?.toString()))
 
-  const added: Change[] = []
+  const fromBucket: Change[] = []
   for await (const { path, entry } of periodsIn(nodes, state.top, directory)) {
     const { item, atMs, dot } = entry
-    if (added.length >= query.most) break
-    if (item.type === 'file' && !listed.has(item.cid.toString()))
-      added.push({ path, what: 'changed', atMs, machine: machineOf(dot), cid: item.cid, sizeBytes: item.sizeBytes })
+    if (fromBucket.length >= query.most) break
+    if (item.type === 'file' && !listedCids.has(item.cid.toString()))
+      fromBucket.push({
+        path,
+        what: 'changed',
+        atMs,
+        machine: machineOf(dot),
+        cid: item.cid,
+        sizeBytes: item.sizeBytes,
+      })
   }
 
-  return newestFirst([...own, ...added]).slice(0, query.most)
+  return newestFirst([...fromMap, ...fromBucket]).slice(0, query.most)
 }
 
+/** The directory of the bucket tree that holds the versions of the file at `names`. */
 async function directoryOf(nodes: Nodes, { bucket }: State, names: readonly string[]): Promise<Directory | undefined> {
   const key = keyOfPath(names)
   if (!key) return undefined
@@ -113,6 +122,7 @@ async function directoryOf(nodes: Nodes, { bucket }: State, names: readonly stri
   return row?.below
 }
 
+/** The periods of one key's versions, newest first. Delete markers are skipped. */
 async function* periodsIn(
   nodes: Nodes,
   top: Directory | undefined,

@@ -23,7 +23,10 @@ export function idFor(number: number, unique: string): string {
  */
 export const isSameId = (a: string, b: string): boolean => a.slice(numberDigits) === b.slice(numberDigits)
 
-/** The path of a version, relative to the directory of its key. Paths sort in the order of the version numbers. */
+/**
+ * The path of a version, relative to the directory of its key. Each base-32 digit of the number but the last is one
+ * directory. They are preceded by `z` and their count, so that paths sort in the order of the version numbers.
+ */
 export function pathOfId(id: string): string[] {
   const digits = [...numberOf(id).toString(radix)].slice(0, -1)
   return digits.length === 0 ? [id] : [`z${digits.length}`, ...digits, id]

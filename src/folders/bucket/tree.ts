@@ -33,6 +33,7 @@ export const noContent: FileItem = {
   mtimeMs: 0,
 }
 
+/** A *note* is an entry without content, whose data is its `extension`. An undefined `extension` deletes the note. */
 export function notePut(bucketPath: string, extension: Uint8Array | undefined): BucketPut {
   return { bucketPath, item: extension && { ...noContent, extension } }
 }
@@ -57,23 +58,25 @@ export async function putInBucket(
 ): Promise<State> {
   if (puts.length === 0) return state
 
-  const items = new Map(puts.map((put) => [put.bucketPath, put]))
-  let count = state.vector.get(writer) ?? 0
+  const putsByPath = new Map(puts.map((put) => [put.bucketPath, put]))
+  let writeCount = state.vector.get(writer) ?? 0
   const updating = { ...deps, form: state.form, isBucketTree: true }
 
+  /** Replaces a row's live entry, or deletes it if `item` is undefined. Each write gets its own ID (`dot`). */
   const write = (row: Row, item: BucketPut['item']): Row => {
-    const present = row.live[0]?.item.extension
-    const isUnchanged = item ? present && sameBytes(present, item.extension) : row.live.length === 0
+    const currentExtension = row.live[0]?.item.extension
+    const isUnchanged = item ? currentExtension && sameBytes(currentExtension, item.extension) : row.live.length === 0
     if (isUnchanged) return row
 
-    const dot = { writer, count: ++count }
+    writeCount++
+    const dot = { writer, count: writeCount }
     const trimmed = row.past.length < bucketLimits.revisionsKept ? row : purge(row, state.form)
     const ended = endEntries(trimmed, () => true, dot, nowMs)
     return item ? addEntry(ended, { dot, item, atMs: nowMs, isCopy: false }) : ended
   }
 
-  const bucket = await changeRows(updating, state.bucket, items.keys(), (path, row) => {
-    const { item, isDeleted } = items.get(path)!
+  const bucket = await changeRows(updating, state.bucket, putsByPath.keys(), (path, row) => {
+    const { item, isDeleted } = putsByPath.get(path)!
     if (!isDeleted) return write(row, item)
 
     const stored = row.live.length > 0 ? row : write(row, item)
@@ -81,7 +84,7 @@ export async function putInBucket(
   })
 
   if (!bucket || bucket === state.bucket) return state
-  return { ...state, bucket, vector: new Map(state.vector).set(writer, count) }
+  return { ...state, bucket, vector: new Map(state.vector).set(writer, writeCount) }
 }
 
 const noSettings: BucketSettings = { versioning: undefined, hasLock: false, defaultRetention: undefined }

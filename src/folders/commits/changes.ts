@@ -32,12 +32,15 @@ export interface PendingChange {
   staged: Staged | undefined
   signal: AbortSignal
   done: PromiseWithResolvers<State>
+  /** What `decide` threw in the latest attempt. */
   refusal?: { error: unknown } | undefined
+  /** True if the latest attempt produced no puts for this change. */
   isIdle?: boolean
   /** The change was part of a commit that lost a race, and a voter may still have that commit. */
   isOutvoted?: boolean
 }
 
+/** Returns the puts of all changes for the state `base`, and sets each change's `refusal` and `isIdle`. */
 export async function decideAll(batch: readonly PendingChange[], base: State, era: number): Promise<DraftPut[]> {
   const puts: DraftPut[] = []
   for (const pending of batch) {
@@ -47,9 +50,9 @@ export async function decideAll(batch: readonly PendingChange[], base: State, er
     const { forwarded } = pending.change
     try {
       if (forwarded && forwarded.era !== era) throw new DeclinedWrite()
-      const own = await pending.change.decide(base)
-      puts.push(...own)
-      pending.isIdle = own.length === 0
+      const changePuts = await pending.change.decide(base)
+      puts.push(...changePuts)
+      pending.isIdle = changePuts.length === 0
     } catch (error) {
       pending.refusal = { error: forwarded ? new DeclinedWrite() : error }
     }
@@ -72,12 +75,12 @@ export async function answerAll(
     else if (!isOutvoted) done.reject(refusal.error)
   }
 
-  const doubtful = batch.filter(({ refusal, isOutvoted }) => refusal && isOutvoted)
-  if (doubtful.length === 0) return
+  const revivable = batch.filter(({ refusal, isOutvoted }) => refusal && isOutvoted)
+  if (revivable.length === 0) return
 
   const failure = await erase().catch((cause: unknown) => {
     const why = `this write raced with another, and not all voting members have confirmed the result; try again (${sentenceOf(cause)})`
     return new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
   })
-  for (const { refusal, done } of doubtful) done.reject(failure ?? refusal!.error)
+  for (const { refusal, done } of revivable) done.reject(failure ?? refusal!.error)
 }

@@ -2,6 +2,9 @@
 // The draft's new blocks are staged (stored provisionally) on a majority. A compare-and-set of the register, the record
 // that orders commits (register.ts), then makes the draft the folder's state. A commit is settled once the folder's
 // groups have proven copies of its blocks.
+//
+// A *manifest* lists the staged blocks of a commit. The folder's *groups* are the block lists by which it is replicated
+// for good. The register's *era* is a counter that invalidates earlier drafts and forwarded writes when it grows.
 
 import type { CID } from 'multiformats/cid'
 import * as folderAdvice from '../../advice/folders.ts'
@@ -60,15 +63,17 @@ export class Committer {
   readonly #folder: OpenFolder
   /** Serializes writes to the register. */
   readonly #turns = new Turns()
-  readonly #settled = new Set<string>()
+  /** The IDs of the manifests that are settled but may still be listed in the register. */
+  readonly #settledIds = new Set<string>()
   #waiting: PendingChange[] = []
+  /** Set while `#runAll` works through `#waiting`. */
   #running: Promise<void> | undefined
   /** A state whose map is stored on a majority. */
-  #durable: State | undefined
+  #durableBase: State | undefined
   /** The register as this machine last wrote it, or as `settle` last read it. */
-  #last: Register | undefined
+  #lastRegister: Register | undefined
   /** The register after the last commit, if the folder's state includes every commit in it. */
-  #written: (Read & { before: string; atMs: number }) | undefined
+  #lastWrite: (Read & { before: string; atMs: number }) | undefined
   /** Counts this machine's commits since the groups last covered a new state. `since` is the CID of that state. */
   #ungrouped: { since?: string | undefined; commits: number } = { commits: 0 }
 
@@ -152,26 +157,26 @@ export class Committer {
 
   /** Removes manifests from the register once the groups have their blocks. Returns true if it must be called again. */
   async settle(signal: AbortSignal): Promise<boolean> {
-    const last = this.#last
+    const last = this.#lastRegister
     const isLastUsable = this.#isBusy() && last !== undefined
     const { register } = isLastUsable ? { register: last } : await this.view.sync(signal)
-    // Update `#last`, unless it has changed meanwhile. Another member may have settled this machine's commits, and
-    // `#untilProven` learns of that only through `#last`.
-    if (this.#last === last) this.#last = register
+    // Update `#lastRegister`, unless it has changed meanwhile. Another member may have settled this machine's commits,
+    // and `#untilProven` learns of that only through that field.
+    if (this.#lastRegister === last) this.#lastRegister = register
 
-    const listed = new Set(
+    const listedIds = new Set(
       register.writers.flatMap((writer) => writer.staged.map((staged) => stagedId(writer, staged))),
     )
-    for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
-    if (listed.size === 0) return this.#running !== undefined
+    for (const id of this.#settledIds.difference(listedIds)) this.#settledIds.delete(id)
+    if (listedIds.size === 0) return this.#running !== undefined
 
-    for (const id of await this.#settledIn(register, signal)) this.#settled.add(id)
+    for (const id of await this.#settledIn(register, signal)) this.#settledIds.add(id)
 
     // While commits keep coming, skip the separate write: the next commit removes the settled manifests.
-    if (this.#isBusy() || this.#settled.size === 0) return true
+    if (this.#isBusy() || this.#settledIds.size === 0) return true
     await this.#turns.run(async () => {
       const read = await readRegister(this.#deps, this.view.id, { signal })
-      await this.#write({ ...read, register: withoutSettled(read.register, this.#settled) }, { signal })
+      await this.#write({ ...read, register: withoutSettled(read.register, this.#settledIds) }, { signal })
     })
     return true
   }
@@ -182,13 +187,13 @@ export class Committer {
 
   /** True while another commit is likely to follow. */
   #isBusy(): boolean {
-    return this.#running !== undefined || this.#known() !== undefined
+    return this.#running !== undefined || this.#cachedRead() !== undefined
   }
 
-  /** The register as the last commit left it, unless there is reason to think that it has changed or cannot be written. */
-  #known(): Read | undefined {
+  /** The register as the last commit left it, unless it may have changed since or cannot be written now. */
+  #cachedRead(): Read | undefined {
     const { clock, records } = this.#deps
-    const written = this.#written
+    const written = this.#lastWrite
     const key = registerPrefix + this.view.id
     if (!written || clock.monotonicMs() - written.atMs > commitTimes.knownMs) return undefined
 
@@ -207,7 +212,7 @@ export class Committer {
           signal: stopped,
         })
       } catch (error) {
-        this.#written = undefined
+        this.#lastWrite = undefined
         // If no batch was formed, fail all waiting changes: they need the same majority, and each would take as long to
         // fail.
         const failed = batch.length > 0 ? batch : this.#waiting.splice(0)
@@ -217,6 +222,7 @@ export class Committer {
     this.#running = undefined
   }
 
+  /** Fills the empty `batch` from the queue, and retries until it is committed and its callers are answered. */
   async #run(batch: PendingChange[], signal: AbortSignal): Promise<void> {
     const { clock, random, records } = this.#deps
     using lease = this.#folder.store.lease('a commit')
@@ -225,9 +231,9 @@ export class Committer {
     for (let attempt = 0; ; attempt++) {
       // Right after a commit, use the cached register instead of reading it. If it is outdated, the compare-and-set
       // fails.
-      const known = attempt === 0 ? this.#known() : undefined
-      this.#written = undefined
-      const read = known ?? (await this.#withRoom(signal))
+      const cachedRead = attempt === 0 ? this.#cachedRead() : undefined
+      this.#lastWrite = undefined
+      const read = cachedRead ?? (await this.#readWhenRoom(signal))
       if (attempt === 0) batch.push(...this.#nextBatch())
 
       this.#folder.requireRunning()
@@ -236,19 +242,19 @@ export class Committer {
 
       // A refused or empty change has no compare-and-set to confirm the cached register, so retry with a fresh read.
       const isEmpty = draft.state === draft.base
-      if (known && (isEmpty || batch.some(({ isIdle }) => isIdle))) {
+      if (cachedRead && (isEmpty || batch.some(({ isIdle }) => isIdle))) {
         await draft.store()
         continue
       }
 
-      const explain = async (error: unknown): Promise<never> => {
+      const throwRealCause = async (error: unknown): Promise<never> => {
         // The real cause may be a full disk here or a missing majority. Check both, so that their error is thrown
         // instead.
         await draft.store()
-        if (known && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
+        if (cachedRead && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
         throw error
       }
-      const isDecided = isEmpty || (await this.#commit(draft, accepted, read, signal).catch(explain))
+      const isDecided = isEmpty || (await this.#commit(draft, accepted, read, signal).catch(throwRealCause))
       if (isDecided) {
         const erase = (): Promise<void> => records.votes.eraseOutvoted(registerPrefix + this.view.id, { signal })
         return await answerAll(batch, draft.state, erase)
@@ -281,6 +287,7 @@ export class Committer {
       return puts
     }
 
+    // The callback hands out the draft before it is stored, and holds up the storing until `store` is called.
     const stored = state.draft(decide, { signal, unflushed }, (draft) => {
       made.resolve(draft)
       return released.promise
@@ -297,8 +304,8 @@ export class Committer {
   /** Takes the next batch from the queue: at most one change of each key, the oldest first. */
   #nextBatch(): PendingChange[] {
     const batch = new Map<string, PendingChange>()
-    const left: PendingChange[] = []
-    let manifests = 1
+    const postponed: PendingChange[] = []
+    let manifestCount = 1
 
     for (const pending of this.#waiting) {
       if (pending.signal.aborted) {
@@ -306,30 +313,30 @@ export class Committer {
         continue
       }
 
-      const hasManyManifests = batch.size > 0 && manifests >= commitLimits.stagedMax / 4
+      const hasManyManifests = batch.size > 0 && manifestCount >= commitLimits.stagedMax / 4
       const isFull = batch.size >= commitLimits.changesMax || hasManyManifests
       if (isFull || batch.has(pending.change.key)) {
-        left.push(pending)
+        postponed.push(pending)
         continue
       }
 
-      manifests += pending.staged?.manifests.length ?? 0
+      manifestCount += pending.staged?.manifests.length ?? 0
       batch.set(pending.change.key, pending)
     }
 
-    this.#waiting = left
+    this.#waiting = postponed
     return [...batch.values()]
   }
 
   /** Waits until the register has room for more manifests, and returns it. Throws COPIES_UNAVAILABLE on timeout. */
-  async #withRoom(signal: AbortSignal): Promise<Read> {
+  async #readWhenRoom(signal: AbortSignal): Promise<Read> {
     const { clock, onStaged } = this.#deps
     const sinceMs = clock.monotonicMs()
     while (clock.monotonicMs() - sinceMs < commitTimes.deadlineMs) {
       const read = await this.view.sync(signal)
       if (this.#hasRoom(read)) return read
 
-      this.#last = read.register
+      this.#lastRegister = read.register
       onStaged()
       await sleep(clock, commitTimes.settleMs / 5, signal)
     }
@@ -340,7 +347,7 @@ export class Committer {
 
   #hasRoom({ register }: Read): boolean {
     const fits = (candidate: Register): boolean => manifestsIn(candidate).length < commitLimits.stagedMax
-    return fits(register) || fits(withoutSettled(register, this.#settled))
+    return fits(register) || fits(withoutSettled(register, this.#settledIds))
   }
 
   /**
@@ -349,11 +356,11 @@ export class Committer {
    */
   async #commit(draft: Drafted, changes: readonly PendingChange[], read: Read, signal: AbortSignal): Promise<boolean> {
     const { state, replication } = this.#folder
-    const small = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
-    const contents = small.filter(({ block }) => !block).map(({ cid }) => cid)
+    const smallContents = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
+    const contents = smallContents.filter(({ block }) => !block).map(({ cid }) => cid)
 
     // Finding the durable state queries other members. Store the draft first, so that edits need not wait for them.
-    if (!this.#durable) await draft.store()
+    if (!this.#durableBase) await draft.store()
     const durable = await this.#durableState(signal)
     const nodesByTree = await Promise.all(
       trees.map((tree) => nodesSince(state.nodes, draft.state[tree], durable?.[tree])),
@@ -365,22 +372,22 @@ export class Committer {
     const areFew = nodes.length <= commitLimits.nodesInMemoryMax
     if (!areFew) await draft.store()
     const contentBlocks = await replication.set.blocksOf(contents, { signal })
-    const inlineBlocks = small.flatMap(({ block }) => block ?? [])
+    const inlineBlocks = smallContents.flatMap(({ block }) => block ?? [])
     const mapBlocks = areFew ? await Promise.all(nodes.map((cid) => state.nodes.getLocal(cid))) : nodes
     const blocks = [...contentBlocks, ...inlineBlocks, ...mapBlocks, draft.block]
 
     const unstaged = changes.filter(({ staged }) => !staged).map(({ change }) => change)
     const need = spaceNeedOf(unstaged)
-    const [own] = await Promise.all([
+    const [stagedDraft] = await Promise.all([
       this.#stage(blocks, need, signal, draft),
       this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
     ])
 
-    const staged = [...changes.flatMap((pending) => pending.staged ?? []), own]
+    const staged = [...changes.flatMap((pending) => pending.staged ?? []), stagedDraft]
     const commit: Commit = {
       writer: draft.writer,
       count: draft.state.vector.get(draft.writer)!,
-      state: own.last,
+      state: stagedDraft.last,
       base: draft.base.vector,
       era: read.register.era,
       keys: changes.map(({ change }) => change.key),
@@ -389,7 +396,7 @@ export class Committer {
     }
 
     const adopt = lazy(async () => {
-      this.#durable = draft.state
+      this.#durableBase = draft.state
       const stagers = staged.map((part) => part.stagers)
       if (state.state === draft.base) replication.set.noteStaged(draft.state, stagers)
       await state.adopt(draft, { isUrgent: this.#countUngrouped() })
@@ -409,17 +416,17 @@ export class Committer {
   ): Promise<boolean> {
     // Adopt the draft as soon as the value is chosen, so that it shares a transaction with the register's local
     // replica.
-    let early: Promise<void> | undefined
+    let earlyAdoption: Promise<void> | undefined
     const onChosen = (): void => {
       // `adopt` is called again below, and its error then reaches the caller.
-      early = adopt().catch(handledElsewhere)
+      earlyAdoption = adopt().catch(handledElsewhere)
     }
     const onOutvoted = (): void => {
       for (const pending of changes) pending.isOutvoted = true
     }
 
     const options = { signal, onChosen, onOutvoted, mayReturnChosen: true }
-    const isEntered = await this.#append(commit, read, options).finally(() => early)
+    const isEntered = await this.#append(commit, read, options).finally(() => earlyAdoption)
     if (isEntered) await adopt()
     return isEntered
   }
@@ -440,14 +447,14 @@ export class Committer {
     const { id, name } = this.#folder.options
     let read = first
     while (mayFollow(read.register, commit)) {
-      const register = withCommit(withoutSettled(read.register, this.#settled), commit)
+      const register = withCommit(withoutSettled(read.register, this.#settledIds), commit)
       const preferred = this.preference.next(read.register, commit.tickets)
       const named = { ...register, preferred, name: isPrivateId(id) ? undefined : name }
       const written = await this.#write({ ...read, register: named }, options)
 
-      this.#written = undefined
+      this.#lastWrite = undefined
       if (written) {
-        if (read === first) this.#written = { ...written, before: read.version, atMs: this.#deps.clock.monotonicMs() }
+        if (read === first) this.#lastWrite = { ...written, before: read.version, atMs: this.#deps.clock.monotonicMs() }
         return true
       }
 
@@ -463,7 +470,7 @@ export class Committer {
     })
     if (!written) return undefined
 
-    this.#last = next.register
+    this.#lastRegister = next.register
     this.preference.register = next.register
     this.#deps.staging.noteListed(next.register)
     this.#deps.onStaged()
@@ -478,8 +485,8 @@ export class Committer {
   ): Promise<Staged> {
     const { set } = this.#folder.replication
     using lease = this.#folder.store.lease('staging')
-    await using own = draft ? undefined : this.#folder.store.writer(lease)
-    const writer = draft?.unflushed ?? own!
+    await using ownWriter = draft ? undefined : this.#folder.store.writer(lease)
+    const writer = draft?.unflushed ?? ownWriter!
 
     const inlineMax = { bytes: commitLimits.pushedBytesMax, blocks: commitLimits.pushedBlocksMax / 2 }
     const listed = await set.list(blocks, inlineMax, { signal })
@@ -494,13 +501,13 @@ export class Committer {
   }
 
   async #durableState(signal: AbortSignal): Promise<State | undefined> {
-    if (this.#durable) return this.#durable
-    const proven = await this.#proven(signal)
+    if (this.#durableBase) return this.#durableBase
+    const proven = await this.#provenState(signal)
     return proven?.hasMap ? proven.state : undefined
   }
 
   /** The last state that the groups cover, and which parts of it a majority has proven. */
-  async #proven(signal: AbortSignal): Promise<(Proven & { state: State }) | undefined> {
+  async #provenState(signal: AbortSignal): Promise<(Proven & { state: State }) | undefined> {
     const { store, replication } = this.#folder
     const { covered } = replication.set
     const { wanted, voters } = this.#majority()
@@ -512,7 +519,7 @@ export class Committer {
 
   /** The IDs of the staged manifests that the groups have made redundant. */
   async #settledIn({ writers }: Register, signal: AbortSignal): Promise<string[]> {
-    const proven = await this.#proven(signal)
+    const proven = await this.#provenState(signal)
     const settled: string[] = []
     for (const position of writers) {
       for (const staged of position.staged) {
@@ -533,11 +540,11 @@ export class Committer {
   async #untilProven({ vector }: State, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
     const isStaged = (): boolean =>
-      withoutSettled(this.#last!, this.#settled).writers.some(({ writer, staged }) =>
+      withoutSettled(this.#lastRegister!, this.#settledIds).writers.some(({ writer, staged }) =>
         staged.some(({ count }) => hasSeen(vector, { writer, count })),
       )
     const wait = async (signal: AbortSignal): Promise<void> => {
-      while (this.#last && isStaged()) await sleep(clock, commitTimes.settleMs / 10, signal)
+      while (this.#lastRegister && isStaged()) await sleep(clock, commitTimes.settleMs / 10, signal)
     }
 
     const proven = withDeadline(clock, 15 * commitTimes.deadlineMs, 'waiting for copies', wait, { signal })

@@ -28,9 +28,9 @@ export const commitLimits = {
   recentMax: 4,
   /** The size of a key's hash in that list. A collision only causes a retry. */
   keyBytes: 4,
-  /** Two members have no majority without each other, so a write to a silent one could not be withdrawn. */
+  /** Writes are forwarded only among this many members. Of two, one alone could not withdraw a write from the other. */
   forwardingMembersMin: 3,
-  /** Writes that a member forwards at a time. More of them share a commit of its own, which costs less. */
+  /** How many writes a member forwards at a time. It commits further ones itself, as one batch, which costs less. */
   forwardedMax: 32,
   /** Members to which a write is offered: the preferred one, and one that has just replaced it. */
   offersMax: 2,
@@ -74,6 +74,7 @@ export const commitTimes = {
   settleMs: 500,
   /** How long the writer of a commit has to settle it before other machines do. */
   orphanMs: 30_000,
+  /** The shortest and the longest pause between checks for staged manifests that can be released. */
   sweep: { firstMs: 2_000, mostMs: 60_000 },
   /** How long a manifest is kept if its commit never appears in the register. The time to transfer it is added. */
   uncommittedMs: 300_000,

@@ -30,9 +30,10 @@ export class MinorityReads {
 
   /** Brings the state as up to date as the folder's read policy requires. Throws QUORUM_UNAVAILABLE. */
   async sync(signal: AbortSignal): Promise<Consistency> {
-    const isDoubtful = !this.#deps.records.votes.hasMajority(registerPrefix + this.#view.id)
-    const early = isDoubtful ? await this.#withoutMajority(signal) : undefined
-    if (early) return early
+    // If a majority is known to be missing, try to do without one first. Otherwise do so only after asking has failed.
+    const lacksMajority = !this.#deps.records.votes.hasMajority(registerPrefix + this.#view.id)
+    const beforeAsking = lacksMajority ? await this.#withoutMajority(signal) : undefined
+    if (beforeAsking) return beforeAsking
 
     try {
       await this.#view.sync(signal)
@@ -40,21 +41,22 @@ export class MinorityReads {
     } catch (error) {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
 
-      const late = isDoubtful ? undefined : await this.#withoutMajority(signal)
-      if (late) return late
+      const afterAsking = lacksMajority ? undefined : await this.#withoutMajority(signal)
+      if (afterAsking) return afterAsking
 
       const why = `${sentenceOf(error)}. ${quorumAdvice.allowMinorityReads(this.#folder.options.name)}`
       throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
     }
   }
 
+  /** Merges what this machine's replica of the register lists. Undefined if the read policy demands more than that. */
   async #withoutMajority(signal: AbortSignal): Promise<Consistency | undefined> {
     const found = this.#deps.records.votes.readAlone(registerPrefix + this.#view.id)
-    const isMerged = (): Promise<boolean> => abortable(this.#merge(found), signal)
+    const tryMerge = (): Promise<boolean> => abortable(this.#merge(found), signal)
 
-    const isComplete = found.hasAllAcknowledged && (await isMerged())
+    const isComplete = found.hasAllAcknowledged && (await tryMerge())
     if (!isComplete && (await readPolicyOf(this.#folder, { signal })) === 'strict') return undefined
-    if (!isComplete) await isMerged()
+    if (!isComplete) await tryMerge()
 
     await this.#deps.requireCurrent(this.#folder, signal).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error

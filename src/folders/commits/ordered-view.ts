@@ -1,5 +1,5 @@
 // Merges the commits listed in a folder's register (register.ts) into its state, so that a read sees every commit that
-// was acknowledged before the read began.
+// was acknowledged before the read began. The register has a *position* for each writer, which names its last commit.
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -36,9 +36,10 @@ export class OrderedView {
    * if any.
    */
   readonly #lost = new Map<string, Position | undefined>()
-  #running: Promise<unknown> = Promise.resolve()
+  /** Resolves when the latest read of the register has ended. Reads run one after another. */
+  #currentRead: Promise<unknown> = Promise.resolve()
   /** A read of the register that has not begun yet, which further callers can share. */
-  #next: Promise<Read> | undefined
+  #nextRead: Promise<Read> | undefined
   /** Resolves when this machine's own commit in progress is part of its state, or has failed. */
   committing: Promise<unknown> | undefined
 
@@ -62,17 +63,17 @@ export class OrderedView {
    */
   sync(signal: AbortSignal): Promise<Read> {
     const { clock, stopped } = this.#deps
-    if (!this.#next) {
-      this.#next = this.#running.then(() => {
-        this.#next = undefined
+    if (!this.#nextRead) {
+      this.#nextRead = this.#currentRead.then(() => {
+        this.#nextRead = undefined
         const round = (signal: AbortSignal): Promise<Read> => this.#round(signal)
         return withDeadline(clock, commitTimes.deadlineMs, 'reading the latest state', round, {
           signal: stopped,
         }).catch(unavailable)
       })
-      this.#running = this.#next.catch(handledElsewhere)
+      this.#currentRead = this.#nextRead.catch(handledElsewhere)
     }
-    return abortable(this.#next, signal)
+    return abortable(this.#nextRead, signal)
   }
 
   async #round(signal: AbortSignal): Promise<Read> {
@@ -105,11 +106,13 @@ export class OrderedView {
     if (this.#lost.size === 0) return read
 
     const { vector } = this.#folder.state.state
-    const writers = read.register.writers.flatMap((position) => {
+    const writers: Position[] = []
+    for (const position of read.register.writers) {
       const key = position.state.toString()
-      if (hasSeen(vector, position) || !this.#lost.has(key)) return [position]
-      return this.#lost.get(key) ?? []
-    })
+      const isLost = !hasSeen(vector, position) && this.#lost.has(key)
+      const surviving = isLost ? this.#lost.get(key) : position
+      if (surviving) writers.push(surviving)
+    }
     return { ...read, register: { ...read.register, writers } }
   }
 
@@ -117,6 +120,7 @@ export class OrderedView {
     return hasSeen(this.#folder.state.state.vector, position) || this.#lost.has(position.state.toString())
   }
 
+  /** Merges one writer's last commit. If blocks of it are missing, it waits for offline members or counts as lost. */
   async #merge(register: Register, position: Position, signal: AbortSignal): Promise<void> {
     const { state, replication, options } = this.#folder
     const { set } = replication
@@ -134,6 +138,8 @@ export class OrderedView {
     const hasLostMembers = holders.claims().length !== holders.members().length
     const isIntact = isStaged && !set.isSealed && !hasLostMembers
 
+    // A probe asks the members which of some blocks they have. Merge only if neither the state nor a map node is
+    // absent.
     let probed = isIntact ? undefined : await set.probe([position.state], { signal })
     if (!probed?.absent.length) {
       const root = await set.stateOf(position.state, manifestsIn(register), { signal })
@@ -142,6 +148,7 @@ export class OrderedView {
       if (!probed?.absent.length) return await state.join(root, { signal })
     }
 
+    // Blocks are absent. They are lost only if every member has answered.
     const away = holders.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'alive')
     if (!probed.isComplete || away.length > 0) {
       const advice = this.#deps.records.votes.advise([...away.map(({ peer }) => peer), ...probed.silent])
@@ -163,10 +170,10 @@ export class OrderedView {
     let last: Position | undefined
 
     for (const { count, manifest } of earlierCommits(lost)) {
-      const subject = await set.stateIn(manifest, { signal })
-      if (!subject && !hasSeen(state.state.vector, { writer: lost.writer, count })) break
+      const commitState = await set.stateIn(manifest, { signal })
+      if (!commitState && !hasSeen(state.state.vector, { writer: lost.writer, count })) break
       const staged = lost.staged.filter((commit) => commit.count <= count)
-      if (subject) last = { writer: lost.writer, count, state: subject, recent: [], staged }
+      if (commitState) last = { writer: lost.writer, count, state: commitState, recent: [], staged }
     }
 
     if (!last || this.#hasSeen(last)) return last
@@ -181,10 +188,11 @@ export class OrderedView {
   }
 }
 
-const passedOn = new Set(['FOLDER_UNKNOWN', 'FOLDER_PAUSED', 'ROLE_REFUSED', 'QUORUM_UNAVAILABLE', 'STOPPING'])
+const unchangedCodes = new Set(['FOLDER_UNKNOWN', 'FOLDER_PAUSED', 'ROLE_REFUSED', 'QUORUM_UNAVAILABLE', 'STOPPING'])
 
+/** Rethrows an error as QUORUM_UNAVAILABLE, unless its own code already tells the caller what is wrong. */
 export function unavailable(error: unknown): never {
-  if (passedOn.has(codeOf(error) ?? '')) throw error
+  if (unchangedCodes.has(codeOf(error) ?? '')) throw error
   const why = `the request could not be confirmed by a majority of the folder's machines: ${sentenceOf(error)}`
   throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
 }

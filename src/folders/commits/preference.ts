@@ -1,6 +1,7 @@
-// Which member should commit the writes to a bucket. Each further writer makes all others merge its state and prove its
-// groups, so members forward small writes to the one that the register names. That is only a hint: any member may
-// commit at any time, and names itself if the preferred one has failed it.
+// Chooses the member that should commit the writes to a bucket. With each further writer, all others have one more
+// state to merge and more groups to prove. Members therefore forward small writes to the *preferred* member, which the
+// register (the record that orders commits) names. That is only a hint: any member may commit at any time, and names
+// itself if the preferred one has failed it. A *ticket* is the random ID of a forwarded write.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { sleepersOf } from '../../core/member.ts'

@@ -44,7 +44,10 @@ export async function writeRegister(deps: RegisterDeps, id: string, next: Read, 
   return { register: next.register, version }
 }
 
-/** True if the register lists a manifest. It searches the bytes, because decoding hundreds of CIDs for each commit costs more than staging it. */
+/**
+ * True if the register lists a manifest. It searches the bytes, because decoding hundreds of CIDs for each commit costs
+ * more than staging it.
+ */
 export function mentions(
   { isAuthor }: Pick<RegisterDeps, 'isAuthor'>,
   { key, siblings }: Found,

@@ -83,13 +83,14 @@ export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
     hashesIn(keys).some((hash) => ownHashes.has(hash))
 
   const isCompatible = ({ writer, count, recent }: Position): boolean => {
-    const seen = commit.base.get(writer) ?? 0
-    if (seen >= count) return true
+    const seenCount = commit.base.get(writer) ?? 0
+    if (seenCount >= count) return true
 
-    // An earlier attempt by this writer succeeded after all. It used the same dots, so this commit must be redone.
+    // An earlier attempt by this writer succeeded after all. It used the same counts, so this commit must be redone.
     if (writer === commit.writer) return false
 
-    const firstUnseen = recent.findLastIndex(({ from }) => from <= seen)
+    // The first unseen commit is the latest one that began at a count that the author had seen.
+    const firstUnseen = recent.findLastIndex(({ from }) => from <= seenCount)
     const areKeysKnown = firstUnseen >= 0
     return areKeysKnown && !recent.slice(firstUnseen).some(sharesKey)
   }
@@ -154,7 +155,7 @@ export function outcomeOf(
   return isListed(earlier) ? 'dropped' : 'unknown'
 }
 
-/** A writer's earlier commits that are still staged, oldest first. The last block of each `manifest` is that commit's state. */
+/** A writer's earlier commits that are still staged, oldest first. Each `manifest` ends with that commit's state. */
 export function earlierCommits({ count, staged }: Position): Position['staged'] {
   return staged.filter((entry, at) => {
     const isLastOfCommit = staged[at + 1]?.count !== entry.count

@@ -1,5 +1,5 @@
 // Stages the blocks of a commit on a majority: finds the new nodes of its map, and asks members until enough have them
-// on disk.
+// on disk. To *stage* blocks is to store them provisionally. A *voter* is a member that counts toward the majority.
 import type { CID } from 'multiformats/cid'
 import * as historyAdvice from '../../advice/history.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -39,16 +39,18 @@ export async function nodesSince(
   before: Directory | undefined,
 ): Promise<CID[]> {
   const found: CID[] = []
-  const visit = async (cid: CID, old: CID | undefined, at: string, oldRoot: CID | undefined): Promise<void> => {
+  // A large directory is split into parts, which `digits` locates. `old` is the same part of the earlier map, and
+  // `oldRoot` the whole earlier directory, in which subdirectories are looked up.
+  const visit = async (cid: CID, old: CID | undefined, digits: string, oldRoot: CID | undefined): Promise<void> => {
     if (old?.equals(cid)) return
     found.push(cid)
 
-    const { rows = [], parts = [] } = await nodes.node(cid, at)
+    const { rows = [], parts = [] } = await nodes.node(cid, digits)
     const comparesParts = old !== undefined && parts.length > 0
     // Garbage collection may have deleted nodes of the earlier map. Everything below such a node then counts as new.
-    const oldNode = comparesParts ? await nodes.node(old, at).catch(() => undefined) : undefined
+    const oldNode = comparesParts ? await nodes.node(old, digits).catch(() => undefined) : undefined
     for (const [digit, part] of parts.entries()) {
-      if (part) await visit(part.cid, oldNode?.parts?.[digit]?.cid, below(at, digit), oldRoot)
+      if (part) await visit(part.cid, oldNode?.parts?.[digit]?.cid, below(digits, digit), oldRoot)
     }
 
     const directories = new Map<string, CID>()
@@ -87,7 +89,8 @@ interface Wanted extends Abortable {
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, staging, copies } = deps
   const isAlone = wanted.count === 1 && wanted.voters?.has(membership.self) && copies() > 1
-  const stagesItself = giversIn(membership).includes(membership.self) && wanted.voters?.has(membership.self) !== false
+  const stagesItself =
+    storageMembersIn(membership).includes(membership.self) && wanted.voters?.has(membership.self) !== false
 
   const [staged, second] = await Promise.all([
     stageOnVoters(deps, request, wanted),
@@ -108,7 +111,7 @@ async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted:
     !voters?.has(peer) &&
     membership.member(peer)?.liveness === 'alive' &&
     clock.monotonicMs() >= (slowUntilMs.get(peer) ?? 0)
-  const awake = giversIn(membership)
+  const awake = storageMembersIn(membership)
     .filter(isReady)
     .sort((a, b) => Number(holders.has(b)) - Number(holders.has(a)))
 
@@ -131,7 +134,7 @@ async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted:
 }
 
 /** The members that offer storage. */
-function giversIn(membership: Membership): PeerId[] {
+function storageMembersIn(membership: Membership): PeerId[] {
   const { members } = membership.view()
   return members.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer)
 }
@@ -144,24 +147,26 @@ function rankOf(peer: PeerId, membership: Membership, holders: ReadonlySet<PeerI
   return holders.has(peer) ? rank : rank + 1
 }
 
+/** Asks members in the order of their rank, as many at a time as are still needed, until `count` have the blocks. */
 async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, records, clock } = deps
   const { count, voters, sizeBytes, holders, writer, store, signal } = wanted
   const isDead = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'dead'
   const rank = (peer: PeerId): number => rankOf(peer, membership, holders)
-  const givers = giversIn(membership).filter((peer) => voters?.has(peer) ?? true)
-  const waiting = givers.filter((peer) => !isDead(peer)).sort((a, b) => rank(a) - rank(b))
+  const candidates = storageMembersIn(membership).filter((peer) => voters?.has(peer) ?? true)
+  const unasked = candidates.filter((peer) => !isDead(peer)).sort((a, b) => rank(a) - rank(b))
 
   const staged: PeerId[] = []
   const refusals: string[] = []
   const failures: string[] = []
   const failed = new Set<PeerId>()
-  let running = 0
-  let progress = Promise.withResolvers<void>()
+  let runningCount = 0
+  // Resolves when a member answers or an answer is overdue.
+  let nextEvent = Promise.withResolvers<void>()
   const timeoutMs = commitTimes.deadlineMs + sizeBytes / commitLimits.bytesPerMsMin
 
   const ask = async (peer: PeerId): Promise<void> => {
-    running++
+    runningCount++
     try {
       const noRoom = await stageAt(deps, peer, request, { writer, store, signal, timeoutMs })
       if (noRoom === undefined) staged.push(peer)
@@ -170,32 +175,33 @@ async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: W
       failures.push(sentenceOf(error))
       if (peer !== membership.self) failed.add(peer)
     }
-    running--
-    progress.resolve()
+    runningCount--
+    nextEvent.resolve()
   }
 
   // Whenever an answer takes too long, one more member than needed is asked.
-  let spare = 0
+  let spareCount = 0
   while (staged.length < count) {
-    while (staged.length + running < count + spare && waiting.length > 0) void ask(waiting.shift()!)
+    while (staged.length + runningCount < count + spareCount && unasked.length > 0) void ask(unasked.shift()!)
 
     signal?.throwIfAborted()
-    if (staged.length + running < count) {
-      const absent = givers.filter((peer) => failed.has(peer) || isDead(peer))
+    if (staged.length + runningCount < count) {
+      const absent = candidates.filter((peer) => failed.has(peer) || isDead(peer))
       throw shortage({ count, refusals, failures }, records.votes.advise(absent))
     }
 
     const cancel = clock.timer(commitTimes.hedgeMs + sizeBytes / commitLimits.bytesPerMsExpected, () => {
-      spare++
-      progress.resolve()
+      spareCount++
+      nextEvent.resolve()
     })
-    await progress.promise
+    await nextEvent.promise
     cancel()
-    progress = Promise.withResolvers()
+    nextEvent = Promise.withResolvers()
   }
   return [...staged]
 }
 
+/** Stages the blocks on one machine. Returns undefined on success, or the reason why that machine has no room. */
 async function stageAt(
   { membership, staging, calls, unlimited, isUploadLimited }: StagersDeps,
   peer: PeerId,

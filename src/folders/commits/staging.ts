@@ -1,7 +1,7 @@
 // Stages commits: provisionally stores their blocks, for this machine and for others. Groups take about a second to
 // prove a change, so a commit is acknowledged once a majority has staged it. A manifest and its blocks are kept until
 // the folder's register (register.ts) stops listing the manifest, or the folder is removed. Manifests that were never
-// committed, and abandoned ones of private folders, expire.
+// committed, and abandoned ones of private folders, expire. (A *manifest* is the list of a commit's blocks.)
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -95,10 +95,11 @@ export class Staging extends WakeableWorker implements Disposable {
   readonly name = 'keeping recent commits'
   readonly #deps: StagingDeps
   readonly #staged = new Set<Staged>()
-  /** Ends the watch of a folder's register. Only members with staged manifests watch, since each is sent every commit. */
+  /** Ends the watch of a folder's register. Only members with staged manifests watch, as each is sent every commit. */
   readonly #watches = new Map<string, () => void>()
-  #comingBytes = 0
-  #room: { id: string; bytes: number; untilMs: number } | undefined
+  /** The content of the requests that are being fetched now. */
+  #incomingBytes = 0
+  #cachedRoom: { id: string; bytes: number; untilMs: number } | undefined
 
   constructor(deps: StagingDeps) {
     super()
@@ -149,54 +150,56 @@ export class Staging extends WakeableWorker implements Disposable {
    * why there is no room.
    */
   async stage(
-    asked: StageRequest,
+    stageRequest: StageRequest,
     from: PeerId,
     { signal, writer }: Abortable & Pick<RootsChange, 'writer'>,
   ): Promise<string | undefined> {
     const { store, fetcher, membership } = this.#deps
-    const { manifests, contentBytes } = asked
+    const { manifests, contentBytes } = stageRequest
 
-    const roomBytes = contentBytes > 0 ? await this.#roomFor(asked) : 0
-    const reserveBytes = asked.mayUseReserve ? 0 : reservedOf((store.heldBytes ?? 0) + roomBytes, reserves.bucket)
+    const roomBytes = contentBytes > 0 ? await this.#roomFor(stageRequest) : 0
+    const reserveBytes = stageRequest.mayUseReserve
+      ? 0
+      : reservedOf((store.heldBytes ?? 0) + roomBytes, reserves.bucket)
     const leftBytes = Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
     if (contentBytes > leftBytes)
       return `the write needs ${formatSize(contentBytes - leftBytes)} more space than one machine has available for this folder`
 
-    this.#comingBytes += contentBytes
+    this.#incomingBytes += contentBytes
     try {
       using lease = store.lease('staging')
       if (from !== membership.self) {
-        if (await this.#take(asked, lease, { signal })) return undefined
+        if (await this.#storeSentBlocks(stageRequest, lease, { signal })) return undefined
         const hints = [{ peer: from, addresses: membership.member(from)?.addresses ?? [] }]
         await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
         await session.fetchAll(manifests, { copiesReferences: true, signal })
       }
-      await this.keep(asked, writer)
+      await this.keep(stageRequest, writer)
       return undefined
     } finally {
-      this.#comingBytes -= contentBytes
+      this.#incomingBytes -= contentBytes
     }
   }
 
   #takenBytes(): number {
-    return this.#staged.values().reduce((sum, staged) => sum + staged.contentBytes, this.#comingBytes)
+    return this.#staged.values().reduce((sum, staged) => sum + staged.contentBytes, this.#incomingBytes)
   }
 
   /** The free space for a folder. It is cached briefly, because querying the disk would delay every commit. */
   async #roomFor({ id, contentBytes }: StageRequest): Promise<number> {
-    const last = this.#room
+    const last = this.#cachedRoom
     const nowMs = this.#deps.clock.monotonicMs()
     const isRecent = last?.id === id && nowMs < last.untilMs
     if (isRecent && last.bytes - this.#takenBytes() - contentBytes >= commitLimits.plentyBytes) return last.bytes
 
     const bytes = await this.#deps.freeBytes(id)
-    this.#room = { id, bytes, untilMs: nowMs + commitTimes.roomMs }
+    this.#cachedRoom = { id, bytes, untilMs: nowMs + commitTimes.roomMs }
     return bytes
   }
 
   /** Stores the blocks sent with a request. If none is missing, it also keeps the manifest and returns true. */
-  async #take(asked: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
-    const { manifests, blocks } = asked
+  async #storeSentBlocks(stageRequest: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
+    const { manifests, blocks } = stageRequest
     if (blocks.length === 0) return false
 
     await using writer = this.#deps.store.writer(lease)
@@ -204,7 +207,7 @@ export class Staging extends WakeableWorker implements Disposable {
     for (const block of given.values()) await writer.put(block, options)
 
     const isComplete = manifests.length === 1 && (await hasAllListed(manifests[0]!, given))
-    if (isComplete) await this.keep(asked, writer)
+    if (isComplete) await this.keep(stageRequest, writer)
     else await writer.flush(options)
     return isComplete
   }
@@ -216,6 +219,7 @@ export class Staging extends WakeableWorker implements Disposable {
     const sinceMs = clock.monotonicMs()
 
     const keepOne = async (root: CID, at: number): Promise<void> => {
+      // Only the first manifest carries the size, so that the content is counted once.
       const staged = { id, manifest: root, atMs, sinceMs, contentBytes: at === 0 ? contentBytes : 0 }
       await store.pins.keep(nameOf(staged), root, { writer })
       this.#watch(id)
@@ -255,6 +259,7 @@ export class Staging extends WakeableWorker implements Disposable {
     return { next: 'later', delayMs: Math.max(firstMs, delayMs) }
   }
 
+  /** Releases those of a folder's `due` manifests that are no longer needed. */
   async #sweep(id: string, due: Staged[], ageOf: (staged: Staged) => number, signal: AbortSignal): Promise<void> {
     const { store, adopt, onReleased } = this.#deps
     // Collect these before the read: a manifest that is committed during the read may be missing from its result.
@@ -271,6 +276,7 @@ export class Staging extends WakeableWorker implements Disposable {
     const reasonFor = (staged: Staged): Reason['kind'] | 'stays' => {
       if (isListed(staged)) {
         if (isRemoved) return 'ended'
+        // Only the register of a plain folder has a name.
         if (register.name !== undefined) return 'stays'
         return this.#hasExpired(staged, commitTimes.abandonedMs) ? 'expired' : 'stays'
       }
@@ -284,9 +290,9 @@ export class Staging extends WakeableWorker implements Disposable {
     await store.pins.release(grouped.map(nameOf), { kind: 'grouped' })
     await store.pins.release(expired.map(nameOf), { kind: 'expired' })
 
-    const over = [...ended, ...grouped, ...expired]
-    for (const staged of over) this.#staged.delete(staged)
-    if (over.some((staged) => !committed.has(staged))) onReleased()
+    const released = [...ended, ...grouped, ...expired]
+    for (const staged of released) this.#staged.delete(staged)
+    if (released.some((staged) => !committed.has(staged))) onReleased()
   }
 
   /**

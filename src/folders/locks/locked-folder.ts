@@ -1,5 +1,6 @@
 // Reads a folder from the states that this machine keeps because of locks. It uses no record, head or name of the
 // cluster, so it also works when those are gone or forged, and on a machine that was removed from the cluster.
+// *Sealed* means encrypted. A locked state's `subject` is the CID of its block as stored, which may be sealed.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { lazy } from '../../base/lazy.ts'
@@ -55,7 +56,7 @@ export class LockedFolder implements BlockReader {
    * Blocks created by merging and restoring. They stay in memory, since a private folder's plaintext must not reach the
    * store.
    */
-  readonly #made = new Map<string, Block>()
+  readonly #createdBlocks = new Map<string, Block>()
   readonly #sealedCids = lazy(() => this.#readSealedCids())
 
   constructor(deps: LockedFolderDeps, id: string, options: Abortable) {
@@ -65,7 +66,7 @@ export class LockedFolder implements BlockReader {
     this.states = deps.pool.locks.states(id)
 
     const put = async (block: Block): Promise<void> => {
-      this.#made.set(keyOfBlock(block.cid), block)
+      this.#createdBlocks.set(keyOfBlock(block.cid), block)
     }
     this.nodes = new Nodes({ reader: this, writer: { put } }, options)
   }
@@ -73,8 +74,8 @@ export class LockedFolder implements BlockReader {
   /** Throws VERSION_UNAVAILABLE. */
   async get(cid: CID): Promise<Block> {
     const key = keyOfBlock(cid)
-    const known = impliedBytes(cid) ?? this.#made.get(key)?.bytes
-    if (known) return Block.known(cid, known)
+    const bytesInMemory = impliedBytes(cid) ?? this.#createdBlocks.get(key)?.bytes
+    if (bytesInMemory) return Block.known(cid, bytesInMemory)
 
     // A private folder's block is stored under the CID of a sealed block. There may be several, or none.
     let storedCids = [cid]
@@ -84,7 +85,7 @@ export class LockedFolder implements BlockReader {
     }
 
     for (const storedCid of storedCids) {
-      const block = await this.#open(storedCid, cid.code)
+      const block = await this.#plainBlock(storedCid, cid.code)
       if (block && keyOfBlock(block.cid) === key) return Block.known(cid, block.bytes)
     }
 
@@ -95,7 +96,7 @@ export class LockedFolder implements BlockReader {
 
   /** Reads a locked state. Undefined if its block is unavailable, cannot be decrypted or is not a state. */
   async read({ subject, seenMs }: LockedState): Promise<Seen | undefined> {
-    const block = await this.#open(subject, codecs.dagCbor)
+    const block = await this.#plainBlock(subject, codecs.dagCbor)
     try {
       return block && { state: decodeState(block.bytes), seenMs }
     } catch {
@@ -140,6 +141,7 @@ export class LockedFolder implements BlockReader {
       const next = await this.read(locked)
       if (!next) continue
 
+      // Stop at the first state with a change after `cutMs`. Take an earlier one only if it has newer changes.
       const changedMs = changedMsOf(next)
       if (changedMs > cutMs && found.length > 0) break
       if (found.every((earlier) => changedMsOf(earlier) < changedMs)) found.push(next)
@@ -150,11 +152,11 @@ export class LockedFolder implements BlockReader {
     const [oldest, ...others] = latest.sort((a, b) => a.seenMs - b.seenMs)
     if (!oldest) return undefined
 
-    let joined = oldest
+    let merged = oldest
     for (const { state, seenMs } of others) {
-      if (!includes(joined.state, state)) joined = { state: await joinStates(this, joined.state, state), seenMs }
+      if (!includes(merged.state, state)) merged = { state: await joinStates(this, merged.state, state), seenMs }
     }
-    return joined
+    return merged
   }
 
   /** The content at `how.atMs`. A state that arrived later is rolled back to that time using its versions. */
@@ -182,7 +184,7 @@ export class LockedFolder implements BlockReader {
   }
 
   /** The plaintext of a block that this machine or another member has. */
-  async #open(cid: CID, code: number): Promise<Block | undefined> {
+  async #plainBlock(cid: CID, code: number): Promise<Block | undefined> {
     const { readable, keys } = this.#deps
     const block = await readable.get(cid, this.#options).catch(() => this.#fetch(cid))
     if (!block || !isSealed(cid)) return block
@@ -218,8 +220,8 @@ export class LockedFolder implements BlockReader {
         if (!digest) continue
 
         const key = keyOfBlock(plainCid(digest))
-        const known = sealedCids.get(key) ?? []
-        if (!known.some((other) => other.equals(cid))) sealedCids.set(key, [...known, cid])
+        const earlierCids = sealedCids.get(key) ?? []
+        if (!earlierCids.some((other) => other.equals(cid))) sealedCids.set(key, [...earlierCids, cid])
       }
     }
     return sealedCids

@@ -22,8 +22,8 @@ export function mayHaveLocks(state: State): boolean {
 
 /** The locks that are in `now` but not in `before`, including expired ones. */
 export async function* stateLocksSince(nodes: Nodes, before: State | undefined, now: State): AsyncGenerator<StateLock> {
-  const known = new Set(before?.snapshots?.map(idOf))
-  const added = snapshotsOf(now).filter((snapshot) => !known.has(idOf(snapshot)))
+  const earlierIds = new Set(before?.snapshots?.map(idOf))
+  const added = snapshotsOf(now).filter((snapshot) => !earlierIds.has(idOf(snapshot)))
   yield* added.flatMap((snapshot) => lockOf(snapshot) ?? [])
 
   for await (const { retention, isHeld, sizeBytes } of locksSince(nodes, before?.bucket, now.bucket)) {
@@ -47,16 +47,17 @@ export function isInForce({ mode, forMs, untilMs }: Term, { wallMs, maxMs }: Pic
 /** True if `now` lacks a compliance lock in force that `before` had. No honest machine removes or shortens one. */
 export async function hasBrokenLock(nodes: Nodes, before: State, now: State, when: Now): Promise<boolean> {
   const added = await Array.fromAsync(stateLocksSince(nodes, before, now))
-  const extended = Map.groupBy(added, ({ sizeBytes }) => sizeBytes)
+  const unmatchedBySize = Map.groupBy(added, ({ sizeBytes }) => sizeBytes)
 
   // Each lock that is gone must be matched by a new one for the same size that lasts at least as long.
+  // With the states swapped, the same function lists the locks that are gone.
   for await (const lock of stateLocksSince(nodes, now, before)) {
     if (lock.mode !== 'compliance' || !isInForce(lock, when)) continue
 
-    const others = extended.get(lock.sizeBytes) ?? []
-    const at = others.findIndex(({ mode, untilMs }) => mode === lock.mode && untilMs >= lock.untilMs)
+    const candidates = unmatchedBySize.get(lock.sizeBytes) ?? []
+    const at = candidates.findIndex(({ mode, untilMs }) => mode === lock.mode && untilMs >= lock.untilMs)
     if (at < 0) return true
-    others.splice(at, 1)
+    candidates.splice(at, 1)
   }
   return false
 }

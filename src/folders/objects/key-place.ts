@@ -15,9 +15,11 @@ const longSegmentsMax = 3
  * returned path never adds a long name to the map.
  */
 export async function placeOfKey(nodes: Nodes, top: Directory | undefined, key: string): Promise<Place> {
-  const long = longNamesIn(key).filter(isName).slice(0, longSegmentsMax)
+  const longNames = longNamesIn(key).filter(isName).slice(0, longSegmentsMax)
+
+  // Each long segment may be stored either way, so try every subset of them as the verbatim ones.
   const subsets: string[][] = [[]]
-  for (const name of long) subsets.push(...subsets.map((subset) => [...subset, name]))
+  for (const name of longNames) subsets.push(...subsets.map((subset) => [...subset, name]))
 
   const places: Place[] = []
   for (const unescaped of subsets) {
@@ -30,5 +32,8 @@ export async function placeOfKey(nodes: Nodes, top: Directory | undefined, key: 
   }
 
   if (places.length === 1) return places[0]!
-  return places.find(({ row }) => objectIn(key, row)) ?? places.find(({ row }) => row) ?? places.at(-1)!
+
+  const withObject = places.find(({ row }) => objectIn(key, row))
+  const withRow = places.find(({ row }) => row)
+  return withObject ?? withRow ?? places.at(-1)!
 }

@@ -1,7 +1,9 @@
-// Maps the keys of objects to paths in a folder, and back. Nearly every key is its own path. A segment that cannot be a file's name is
-// escaped, so that every key is stored faithfully and none leads out of the folder. Pure; the mapping is part of the stored format.
+// Maps the keys of objects to paths in a folder, and back. Nearly every key is its own path. A segment that cannot be a
+// file's name is escaped, so that every key is stored faithfully and none leads out of the folder. Pure; the mapping is
+// part of the stored format.
 import { isLongName, isName } from '../map/names.ts'
 
+/** The prefix of a name that holds an escaped segment, or the last part of one. */
 const mark = '=s3='
 /** The prefix of a directory name that holds a leading part of a long segment. */
 const longMark = '=s3+'
@@ -13,15 +15,23 @@ export const markerName: string = mark
 export function pathOfKey(key: string, unescaped: readonly string[] = []): string[] {
   return key.split('/').flatMap((segment) => {
     const fits = isName(segment) && (!isLongName(segment) || unescaped.includes(segment))
-    if (fits && !segment.startsWith(mark) && !segment.startsWith(longMark)) return [segment]
-
-    const parts = ['']
-    for (const character of segment.replaceAll('%', '%25').replaceAll('\0', '%00')) {
-      if (Buffer.byteLength(parts.at(-1) + character) > partBytes) parts.push('')
-      parts[parts.length - 1] += character
-    }
-    return parts.map((part, at) => (at < parts.length - 1 ? longMark : mark) + part)
+    const looksEscaped = segment.startsWith(mark) || segment.startsWith(longMark)
+    return fits && !looksEscaped ? [segment] : escapeSegment(segment)
   })
+}
+
+/** The names that store a segment: one for each part of at most `partBytes`. */
+function escapeSegment(segment: string): string[] {
+  const leadingParts: string[] = []
+  let part = ''
+  for (const character of segment.replaceAll('%', '%25').replaceAll('\0', '%00')) {
+    if (Buffer.byteLength(part + character) > partBytes) {
+      leadingParts.push(longMark + part)
+      part = ''
+    }
+    part += character
+  }
+  return [...leadingParts, mark + part]
 }
 
 function unescapeSegment(escaped: string): string {
@@ -34,18 +44,19 @@ export function keyOfPath(names: readonly string[]): string | undefined {
   if (!path.includes('=s3')) return path
 
   const segments: string[] = []
-  let begun = ''
+  let leadingParts = ''
   for (const name of names) {
     if (name.startsWith(longMark)) {
-      begun += name.slice(longMark.length)
+      leadingParts += name.slice(longMark.length)
       continue
     }
 
-    const segment = name.startsWith(mark) ? unescapeSegment(begun + name.slice(mark.length)) : name
+    const segment = name.startsWith(mark) ? unescapeSegment(leadingParts + name.slice(mark.length)) : name
     segments.push(segment)
-    begun = ''
+    leadingParts = ''
   }
 
+  // Only the path that the key maps back to counts.
   const key = segments.join('/')
   return key !== '' && pathOfKey(key, names).join('/') === path ? key : undefined
 }

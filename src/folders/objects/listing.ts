@@ -1,5 +1,5 @@
-// Walks sorted keys as a listing does: within a prefix, after a marker, and with all keys below a delimiter rolled up into one prefix.
-// It seeks past each such prefix, so a page costs the same however many keys there are. Pure.
+// Walks sorted keys as a listing does: within a prefix, after a marker, and with all keys below a delimiter rolled up
+// into one prefix. It seeks past each such prefix, so a page costs the same however many keys there are. Pure.
 
 export interface ListQuery {
   prefix: string
@@ -25,28 +25,29 @@ export function* walkKeys<T extends Keyed>(
   { prefix, delimiter, after }: Omit<ListQuery, 'limit'>,
   { isInclusive = false } = {},
 ): Generator<T | string> {
-  const least = Buffer.from(prefix)
+  const prefixBytes = Buffer.from(prefix)
   const marker = Buffer.from(after)
 
-  let first: Buffer | undefined = least.compare(marker) > 0 ? least : marker
-  while (first) {
-    const keys = seek(first)
-    first = undefined
+  // Each round reads keys from `seekKey` on, until a common prefix makes it seek again.
+  let seekKey: Buffer | undefined = prefixBytes.compare(marker) > 0 ? prefixBytes : marker
+  while (seekKey) {
+    const keys = seek(seekKey)
+    seekKey = undefined
 
     for (const entry of keys) {
       if (!entry.key.startsWith(prefix)) return
 
-      const at = delimiter === '' ? -1 : entry.key.indexOf(delimiter, prefix.length)
-      if (at < 0) {
+      const delimiterAt = delimiter === '' ? -1 : entry.key.indexOf(delimiter, prefix.length)
+      if (delimiterAt < 0) {
         if (isInclusive || entry.key !== after) yield entry
         continue
       }
 
-      const common = entry.key.slice(0, at + delimiter.length)
-      if (Buffer.from(common).compare(marker) > 0) yield common
+      const commonPrefix = entry.key.slice(0, delimiterAt + delimiter.length)
+      if (Buffer.from(commonPrefix).compare(marker) > 0) yield commonPrefix
 
       // Seek past every key with this prefix: 0xff never occurs in UTF-8.
-      first = Buffer.concat([Buffer.from(common), Buffer.of(0xff)])
+      seekKey = Buffer.concat([Buffer.from(commonPrefix), Buffer.of(0xff)])
       break
     }
   }

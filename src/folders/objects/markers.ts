@@ -48,25 +48,26 @@ export async function withoutEmptied(
   puts: readonly Put[],
   author: Author,
 ): Promise<State> {
-  const above = new Set<string>()
+  const ancestorPaths = new Set<string>()
   for (const { names, item } of puts) {
     if (item) continue
-    for (let length = 1; length < names.length; length++) above.add(names.slice(0, length).join('/'))
+    for (let length = 1; length < names.length; length++) ancestorPaths.add(names.slice(0, length).join('/'))
   }
-  if (above.size === 0) return state
+  if (ancestorPaths.size === 0) return state
 
-  const shown = await deps.nodes.shownAtAll(state.top, [...above])
-  const goneBelow = new Map<string, number>()
+  const ancestors = await deps.nodes.shownAtAll(state.top, [...ancestorPaths])
+  const removedCountBelow = new Map<string, number>()
   const removals: Put[] = []
 
   // Longest paths first, so that a directory is handled after its subdirectories.
-  for (const [path, directory] of [...shown].sort(([a], [b]) => b.length - a.length)) {
-    const gone = goneBelow.get(path) ?? 0
-    if (directory.item.type !== 'folder' || (directory.below?.items ?? 0) > gone) continue
+  for (const [path, directory] of [...ancestors].sort(([a], [b]) => b.length - a.length)) {
+    const removedCount = removedCountBelow.get(path) ?? 0
+    const keepsItems = (directory.below?.items ?? 0) > removedCount
+    if (directory.item.type !== 'folder' || keepsItems) continue
 
     const names = path.split('/')
     const parent = names.slice(0, -1).join('/')
-    goneBelow.set(parent, (goneBelow.get(parent) ?? 0) + gone + 1)
+    removedCountBelow.set(parent, (removedCountBelow.get(parent) ?? 0) + removedCount + 1)
     removals.push({ names, item: undefined, before: tagOf(directory) })
   }
 

@@ -1,5 +1,6 @@
 // Manages the folders that this machine uses as buckets: the committer and the index of each, and their background
-// workers. Other folders cost nothing here.
+// workers. Other folders cost nothing here. A commit is first *staged* (stored provisionally on a majority), and is
+// *settled* once the folder's replicated groups have proven copies of its blocks.
 
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -27,11 +28,9 @@ export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'sto
   roots: NamedRoots
 }
 
-/**
- * `indexMs`: the delay before indexes are updated after a change. It is short, so that a listing has little to catch up
- * on. `idleMs`: how often idle workers run, and so how often the indexes of closed folders are removed.
- */
+/** The delay before indexes are updated after a change. It is short, so that a listing has little to catch up on. */
 const indexMs = 2_000
+/** How often idle workers run, and so how often the indexes of closed folders are removed. */
 const idleMs = 600_000
 
 export class ObjectFolders implements AsyncDisposable {
@@ -69,12 +68,12 @@ export class ObjectFolders implements AsyncDisposable {
   }
 
   committerOf(folder: OpenFolder): Committer {
-    const known = this.#committers.get(folder)
-    if (known) return known
+    const existing = this.#committers.get(folder)
+    if (existing) return existing
 
-    const own = { stopped: this.#stop.signal, onStaged: () => this.#noteStaged(folder) }
+    const hooks = { stopped: this.#stop.signal, onStaged: () => this.#noteStaged(folder) }
     const committer = new Committer(
-      { ...this.#deps, ...own, requireCurrent: this.#deps.folders.requireCurrent },
+      { ...this.#deps, ...hooks, requireCurrent: this.#deps.folders.requireCurrent },
       folder,
     )
     this.#committers.set(folder, committer)
@@ -83,8 +82,8 @@ export class ObjectFolders implements AsyncDisposable {
 
   /** Returns a folder's index. After its first use, the index is kept up to date while the folder is open here. */
   indexOf(folder: OpenFolder): ObjectIndex {
-    const known = this.#indexes.get(folder)
-    if (known) return known
+    const existing = this.#indexes.get(folder)
+    if (existing) return existing
 
     const index = new ObjectIndex(this.#deps.table, folder)
     this.#indexes.set(folder, index)
@@ -103,6 +102,7 @@ export class ObjectFolders implements AsyncDisposable {
   lockContext(): LockContext {
     const { clock, passed, lockMaxMs } = this.#deps
     const hasPassed = ({ sinceMs, untilMs }: Span): boolean => {
+      // The clock may have jumped, so the last `doubtMs` of the period must have passed in proven time as well.
       const doubtMs = Math.max(0, Math.min(untilMs - sinceMs, bucketLimits.clockDoubtMs))
       return untilMs - doubtMs <= passed.expiredBeforeMs(doubtMs)
     }
@@ -125,17 +125,18 @@ export class ObjectFolders implements AsyncDisposable {
 
     // The register of a private folder has no name.
     if (name === undefined) {
-      const own = folders.private.all().find((folder) => folder.id === id)
-      if (own?.access !== 'write') return true
+      const privateFolder = folders.private.all().find((folder) => folder.id === id)
+      if (privateFolder?.access !== 'write') return true
     } else {
       const isNeeded = await folders.conversions.needsStaged(id, name, { signal })
       if (isNeeded !== undefined) return isNeeded
     }
 
     try {
+      // If a private folder has the same name, the plain one must be opened by its ID.
       const isNameTaken = name !== undefined && folders.get(name)?.isPrivate
-      const typed = isNameTaken ? typedIdOf(id) : (name ?? id)
-      const folder = await folders.attach(typed, signal)
+      const nameOrId = isNameTaken ? typedIdOf(id) : (name ?? id)
+      const folder = await folders.attach(nameOrId, signal)
       if (folder.ids.includes(id)) this.#noteStaged(folder)
       return folder.ids.includes(id)
     } catch (error) {
@@ -167,14 +168,14 @@ export class ObjectFolders implements AsyncDisposable {
       if (!folders.all().includes(folder) || folder.options.isPaused) continue
 
       // No retry is needed here: the members that keep the manifests will request settling again.
-      const isLeft = await this.committerOf(folder)
+      const needsAnotherRound = await this.committerOf(folder)
         .settle(signal)
         .catch((error: unknown) =>
           log.debug(
             `could not confirm that the groups of '${folder.options.name}' have its recent commits: ${sentenceOf(error)}`,
           ),
         )
-      if (isLeft) this.#unsettled.add(folder)
+      if (needsAnotherRound) this.#unsettled.add(folder)
     }
     return { next: 'now' }
   }

@@ -1,5 +1,7 @@
 // The keys of a folder's objects in byte order. The map is ordered by hash, so listings read this table instead. It is
 // updated from the differences between the last indexed state and the current one, and can be rebuilt at any time.
+// Two roots in the store track the progress: `done` is the last indexed state, and `next` the one being indexed. A
+// key's *stem* is the encoding of its first bytes, by which the table sorts it.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -98,9 +100,9 @@ export class ObjectIndex {
     let stem = ''
     const group: Indexed[] = []
     for (const [row, value] of this.#table.range({ from: `${space}/${stemOf(first)}`, to: `${space}0` })) {
-      const [own = ''] = row.split(' ')
-      if (own !== stem) yield* sorted(group.splice(0))
-      stem = own
+      const [rowStem = ''] = row.split(' ')
+      if (rowStem !== stem) yield* sorted(group.splice(0))
+      stem = rowStem
 
       const { key, object } = entries.decode(value)
       group.push({ key, bytes: Buffer.from(key), object: () => ({ ...object!, key, cid: CID.decode(object!.cid) }) })
@@ -114,10 +116,10 @@ export class ObjectIndex {
       store.pins.keep(this.#rootName(name), root, { metadataOnly: true, ...more })
 
     // Finish an interrupted pass first. It has written some rows of its target state, which no other diff would
-    // correct.
-    for (const target of [() => this.#root('next'), () => state.cid]) {
+    // correct. The targets are functions, so that the current state is read only after that pass.
+    for (const readTarget of [() => this.#root('next'), () => state.cid]) {
       const done = this.#root('done')
-      const next = target()
+      const next = readTarget()
       if (!next || done?.equals(next)) continue
 
       await keep('next', next)
@@ -138,7 +140,7 @@ export class ObjectIndex {
     const { nodes } = this.#folder.state
     yield* this.#changes(before?.top, now.top, [], now.top)
     for await (const [key, hasVersions] of changedKeys(nodes, before?.bucket, now.bucket)) {
-      const row = rowOf(key)
+      const row = tableKeyOf(key)
       yield hasVersions
         ? { put: `versioned/${row}`, value: entries.encode({ key, object: undefined }) }
         : { delete: `versioned/${row}` }
@@ -166,7 +168,7 @@ export class ObjectIndex {
         // marker before the directory's entries are indexed, and add one after them.
         const oldMarker = markerOf(names, oldRow)
         const newMarker = markerOf(names, newRow)
-        if (oldMarker && !newMarker) yield { delete: `live/${rowOf(oldMarker.key)}` }
+        if (oldMarker && !newMarker) yield { delete: `live/${tableKeyOf(oldMarker.key)}` }
         if (oldRow?.below || newRow?.below) yield* this.#changes(oldRow?.below, newRow?.below, names, top)
         if (newMarker) yield putOf(newMarker)
 
@@ -176,7 +178,7 @@ export class ObjectIndex {
         // A key with a long segment can correspond to several paths, so look up the row that the key resolves to.
         const place = longNamesIn(key).length > 0 ? await placeOfKey(nodes, top, key) : undefined
         const current = place ? place.row : newRow
-        const row = rowOf(key)
+        const row = tableKeyOf(key)
 
         const object = objectIn(key, current)
         if (object) yield putOf(object)
@@ -198,7 +200,7 @@ export class ObjectIndex {
 }
 
 function putOf({ key, cid, ...rest }: ObjectInfo): TableOperation {
-  return { put: `live/${rowOf(key)}`, value: entries.encode({ key, object: { ...rest, cid: cid.bytes } }) }
+  return { put: `live/${tableKeyOf(key)}`, value: entries.encode({ key, object: { ...rest, cid: cid.bytes } }) }
 }
 
 /** The object that an empty directory implies. */
@@ -226,17 +228,18 @@ export async function clearIndex(table: Table, roots: NamedRoots, id: string): P
 const stemBytes = 630
 const base64 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 const ordered = '-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz'
-const digits = Buffer.alloc(128)
-for (const [at, digit] of [...base64].entries()) digits[digit.charCodeAt(0)] = ordered.charCodeAt(at)
+/** Maps the character code of a digit in `base64` to that of the same digit in `ordered`. */
+const orderedDigits = Buffer.alloc(128)
+for (const [at, digit] of [...base64].entries()) orderedDigits[digit.charCodeAt(0)] = ordered.charCodeAt(at)
 
 /** Base64 with an alphabet in ASCII order, which sorts as the bytes do. */
 function stemOf(key: Buffer): string {
   const encoded = Buffer.from(key.subarray(0, stemBytes).toString('base64url'))
-  for (const [at, digit] of encoded.entries()) encoded[at] = digits[digit]!
+  for (const [at, digit] of encoded.entries()) encoded[at] = orderedDigits[digit]!
   return encoded.toString('latin1')
 }
 
-function rowOf(key: string): string {
+function tableKeyOf(key: string): string {
   const bytes = Buffer.from(key)
   return bytes.byteLength > stemBytes ? `${stemOf(bytes)} ${sha256Text(bytes, 'hex').slice(0, 32)}` : stemOf(bytes)
 }

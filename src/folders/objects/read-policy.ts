@@ -31,6 +31,7 @@ export async function readPolicyOf({ ids, records }: Folder, { signal }: Abortab
 
 export async function setReadPolicy({ ids, records }: Folder, policy: ReadPolicy, options: Abortable): Promise<void> {
   for (const id of ids) {
+    // `context` names the values that this write replaces. If the record cannot be read, it replaces none.
     const { context } = await records.get(prefix + id, options).then(acceptPartial, () => ({ context: 'none' }))
     await records.put(prefix + id, Buffer.from(policy), { ...options, context })
   }

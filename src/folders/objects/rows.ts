@@ -1,5 +1,7 @@
 // Presents a row of a folder's map as an S3 object, and builds the puts that write one. A row can have a file and a
 // directory at once, as the keys `a` and `a/b` need. Conflict copies and symbolic links are not objects.
+// A *row* has the `live` and `past` entries of one name. A *put* writes one path; its `before` is the *tag* that
+// identifies what it replaces, or null if nothing is there.
 
 import type { CID } from 'multiformats/cid'
 import { sha256Text } from '../../core/block.ts'
@@ -95,16 +97,16 @@ export async function putsFor(
   }
 
   const name = names.at(-1)!
-  const [first, ...others] = filesIn(name, row)
+  const [first, ...conflicting] = filesIn(name, row)
   const stored = item?.type === 'file' && first ? { ...item, mode: modeAfter(first.item) } : item
   const put: Put = { names, item: stored, before: first ? tagOf(first) : null }
   if (item) return [put]
-  if (others.length === 0) return objectIn(name, row) ? [put] : []
+  if (conflicting.length === 0) return objectIn(name, row) ? [put] : []
 
   // Move conflict copies to their own rows first, or one would take over the name and the object would still exist.
-  const losers = new Set(others.map(tagOf))
+  const conflictingTags = new Set(conflicting.map(tagOf))
   const related = await nodes.related.shown(directory!, [name])
-  const copies = related.filter((shown) => losers.has(tagOf(shown)))
+  const copies = related.filter((shown) => conflictingTags.has(tagOf(shown)))
   const moves = copies.map((copy) => ({
     names: [...names.slice(0, -1), copy.name],
     item: copy.item,
