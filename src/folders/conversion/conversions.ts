@@ -22,8 +22,9 @@ import { PlainCopies } from './plain-copies.ts'
 import { announce, copyFirst, futureReaders } from './prepare.ts'
 import { Successor } from './successor.ts'
 
-interface Running {
+interface Conversion {
   job: Job
+  /** False until the job has been written to the table. */
   isStored: boolean
   obstacle: Obstacle
   readonly copies: PlainCopies
@@ -34,7 +35,7 @@ interface Running {
 
 const isMoved = ({ stage }: Job): boolean => stage !== 'preparing' && stage !== 'moving'
 
-function unsubscribe({ stops }: Running): void {
+function unsubscribe({ stops }: Conversion): void {
   for (const stop of stops.splice(0)) stop()
 }
 
@@ -42,10 +43,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   readonly name = 'conversions of folders'
   readonly #deps: ConversionDeps
   /** All conversions, including finished ones, by the ID of the private folder. */
-  readonly #all = new Map<string, Running>()
+  readonly #all = new Map<string, Conversion>()
   readonly #starting = new Turns()
   readonly #scope = new Scope()
-  #hasLooked = false
+  #hasReadRecords = false
   #attempts = 0
 
   constructor(deps: ConversionDeps) {
@@ -53,7 +54,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     this.#deps = deps
     for (const job of storedJobs(deps.table)) this.#add(job, { isStored: true })
 
-    deps.plain.names.onConverted = (known) => this.#heard(known)
+    deps.plain.names.onConverted = (definition) => this.#addJobsFor(definition)
     this.#scope.defer(() => {
       for (const stop of [...this.#all.values()].flatMap(({ stops }) => stops)) stop()
     })
@@ -61,7 +62,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     runWorkers(this.#scope, deps, [this])
   }
 
-  get #pending(): Running[] {
+  get #unfinished(): Conversion[] {
     return [...this.#all.values()].filter(({ job }) => job.stage !== 'done')
   }
 
@@ -74,13 +75,13 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
    * What a conversion waits for, by the ID of the plain or the private folder. Undefined if nothing is left to do here.
    */
   obstacleOf(id: string): Obstacle | undefined {
-    const running = this.#of(id)
-    return running?.job.stage === 'done' ? undefined : running?.obstacle
+    const conversion = this.#find(id)
+    return conversion?.job.stage === 'done' ? undefined : conversion?.obstacle
   }
 
   /** The ID of the private folder that has taken the place of a plain one on this machine. */
   successorOf(id: string): string | undefined {
-    const { job } = this.#of(id) ?? {}
+    const { job } = this.#find(id) ?? {}
     return job && isMoved(job) ? job.to : undefined
   }
 
@@ -95,7 +96,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
       signal?.throwIfAborted()
       return []
     })
-    const own = this.#pending.filter(({ job }) => isMoved(job)).flatMap(({ job }) => job.ids)
+    const own = this.#unfinished.filter(({ job }) => isMoved(job)).flatMap(({ job }) => job.ids)
     return [...new Set([...own, ...listed])].filter((id) => !openPlain(this.#deps, { ids: [id] }))
   }
 
@@ -115,16 +116,16 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return this.#starting.run(async () => {
       plain.guard.requireRight('makePrivate')
 
-      const known = await records.get(name, options)
-      if (known) this.#heard(known)
-      const plainId = plain.get(name)?.options.id ?? known?.ids[0] ?? ''
-      const running = this.#of(plainId)
-      if (running && running.job.stage !== 'done') return running.job.to
-      if (!known || known.isEnded) throw unknownFolder(name)
+      const definition = await records.get(name, options)
+      if (definition) this.#addJobsFor(definition)
+      const plainId = plain.get(name)?.options.id ?? definition?.ids[0] ?? ''
+      const conversion = this.#find(plainId)
+      if (conversion && conversion.job.stage !== 'done') return conversion.job.to
+      if (!definition || definition.isEnded) throw unknownFolder(name)
 
       const folder = await plain.attach(name, options.signal)
       folder.requireRunning()
-      if (known.rivals.length > 0 || !known.ids.includes(folder.options.id))
+      if (definition.rivals.length > 0 || !definition.ids.includes(folder.options.id))
         throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {
           retryable: true,
         })
@@ -134,7 +135,13 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
       await copyFirst(this.#deps, folder, {
         ...options,
         commit: async ({ id }) => {
-          const job = { name: known.name, ids: known.ids, to: id, stage: 'preparing', wasClosed: false } as const
+          const job = {
+            name: definition.name,
+            ids: definition.ids,
+            to: id,
+            stage: 'preparing',
+            wasClosed: false,
+          } as const
           await storeJob(table, job)
           to = this.#add(job, { isStored: true }).job.to
         },
@@ -145,8 +152,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
   /** Resumes a conversion that this machine had no part in, for example after the admin's machine was lost. */
   async resume({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
-    const known = await this.#deps.records.get(name, options)
-    if (known) this.#heard(known, id)
+    const definition = await this.#deps.records.get(name, options)
+    if (definition) this.#addJobsFor(definition, id)
   }
 
   /**
@@ -154,10 +161,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
    * converted.
    */
   async needsStaged(id: string, name: string, options: Abortable): Promise<boolean | undefined> {
-    const known = this.#of(id) ? undefined : await this.#deps.records.get(name, options)
-    if (known) this.#heard(known, id)
+    const definition = this.#find(id) ? undefined : await this.#deps.records.get(name, options)
+    if (definition) this.#addJobsFor(definition, id)
 
-    const stage = this.#of(id)?.job.stage
+    const stage = this.#find(id)?.job.stage
     if (stage === undefined || stage === 'preparing') return undefined
     return stage !== 'done'
   }
@@ -167,25 +174,25 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
    * errors.
    */
   async move(id: string, signal: AbortSignal): Promise<Obstacle | undefined> {
-    const running = this.#of(id)
-    if (!running || isMoved(running.job)) return undefined
+    const conversion = this.#find(id)
+    if (!conversion || isMoved(conversion.job)) return undefined
 
-    await this.#advance(running, signal, isMoved)
-    return this.#of(id) !== running || isMoved(running.job) ? undefined : running.obstacle
+    await this.#advance(conversion, signal, isMoved)
+    return this.#find(id) !== conversion || isMoved(conversion.job) ? undefined : conversion.obstacle
   }
 
   /** Advances a conversion as far as possible. An error is recorded as its obstacle instead of being thrown. */
   async finish(id: string, signal: AbortSignal): Promise<void> {
-    const running = this.#of(id)
-    if (!running) return
-    await this.#advance(running, signal, ({ stage }) => stage === 'done').catch((error: unknown) => {
+    const conversion = this.#find(id)
+    if (!conversion) return
+    await this.#advance(conversion, signal, ({ stage }) => stage === 'done').catch((error: unknown) => {
       signal.throwIfAborted()
-      this.#deps.log.debug(`making '${running.job.name}' private has to wait: ${sentenceOf(error)}`)
+      this.#deps.log.debug(`making '${conversion.job.name}' private has to wait: ${sentenceOf(error)}`)
     })
   }
 
   status(): string {
-    return `${counted(this.#pending.length, 'folder is', 'folders are')} being made private`
+    return `${counted(this.#unfinished.length, 'folder is', 'folders are')} being made private`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -193,19 +200,19 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
     // On the first step, read the records of all open and closed folders. A conversion may have been announced before
     // this worker subscribed, and nothing else reads a closed folder's record.
-    if (!this.#hasLooked) {
+    if (!this.#hasReadRecords) {
       const open = plain.all().map(({ options }) => options)
       for (const { name } of [...open, ...closedRows(table)]) {
-        const known = await records.get(name, { signal })
-        if (known) this.#heard(known)
+        const definition = await records.get(name, { signal })
+        if (definition) this.#addJobsFor(definition)
       }
-      this.#hasLooked = true
+      this.#hasReadRecords = true
     }
 
-    for (const { job } of this.#pending) await this.finish(job.to, signal)
+    for (const { job } of this.#unfinished) await this.finish(job.to, signal)
 
     const { retry, search } = conversionLimits
-    if (this.#pending.length === 0) return { next: 'later', delayMs: search.mostMs }
+    if (this.#unfinished.length === 0) return { next: 'later', delayMs: search.mostMs }
     this.#attempts++
     return { next: 'later', delayMs: backOffMs(this.#attempts, retry) }
   }
@@ -214,74 +221,77 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return this.#scope.close()
   }
 
-  #of(id: string): Running | undefined {
+  /** Finds a conversion by the ID of its private or plain folder, preferring an unfinished one. */
+  #find(id: string): Conversion | undefined {
     const all = [...this.#all.values()]
-    return this.#all.get(id) ?? [...this.#pending, ...all].find(({ job }) => job.ids.includes(id))
+    return this.#all.get(id) ?? [...this.#unfinished, ...all].find(({ job }) => job.ids.includes(id))
   }
 
   #hurry(): void {
     this.#attempts = 0
-    if (this.#pending.length > 0) this.wake()
+    if (this.#unfinished.length > 0) this.wake()
   }
 
-  #add(job: Job, { isStored }: { isStored: boolean }): Running {
+  #add(job: Job, { isStored }: { isStored: boolean }): Conversion {
     const stops = job.stage === 'done' ? [] : job.ids.map((id) => this.#deps.records.onHead(id, () => this.#hurry()))
     const obstacle: Obstacle = { waitingFor: isMoved(job) ? 'copies' : 'move' }
-    const running = { job, isStored, obstacle, copies: new PlainCopies(this.#deps, job), turns: new Turns(), stops }
-    this.#all.set(job.to, running)
+    const conversion = { job, isStored, obstacle, copies: new PlainCopies(this.#deps, job), turns: new Turns(), stops }
+    this.#all.set(job.to, conversion)
     this.#hurry()
-    return running
+    return conversion
   }
 
   /**
-   * Adds a job for each announced conversion that affects this machine. `asked`: the plain or private ID of a folder
-   * that gets a job even if this machine has none of its data.
+   * Adds a job for each announced conversion that affects this machine. `requestedId`: the plain or private ID of a
+   * folder that gets a job even if this machine has none of its data.
    */
-  #heard({ name, converted }: Definition, asked = ''): void {
+  #addJobsFor({ name, converted }: Definition, requestedId = ''): void {
     for (const { ids, to } of converted) {
       const isOpen = openPlain(this.#deps, { ids }) !== undefined
       const isKept = !isOpen && ids.some((id) => keptState(this.#deps.store.pins, id))
-      const isAsked = to === asked || ids.includes(asked)
+      const isAsked = to === requestedId || ids.includes(requestedId)
       if (!isAsked && !isOpen && !isKept) continue
-      if (ids.some((id) => this.#of(id))) continue
+      if (ids.some((id) => this.#find(id))) continue
 
       const wasClosed = isKept && !this.#deps.private.all().some(({ id, folders }) => id === to && folders.get(name))
       this.#add({ name, ids, to, stage: 'moving', wasClosed }, { isStored: false })
     }
   }
 
-  #advance(running: Running, signal: AbortSignal, isEnough: (job: Job) => boolean): Promise<void> {
-    return running.turns.run(async () => {
+  /** Runs stage after stage until `isEnough` holds or a stage meets an obstacle, which is then recorded. */
+  #advance(conversion: Conversion, signal: AbortSignal, isEnough: (job: Job) => boolean): Promise<void> {
+    return conversion.turns.run(async () => {
       try {
-        if (!running.isStored) await this.#store(running, running.job.stage)
-        while (!isEnough(running.job) && this.#all.get(running.job.to) === running) {
+        if (!conversion.isStored) await this.#store(conversion, conversion.job.stage)
+        while (!isEnough(conversion.job) && this.#all.get(conversion.job.to) === conversion) {
           signal.throwIfAborted()
-          const next = await this.#attempt(running, signal)
+          const next = await this.#attempt(conversion, signal)
           if (typeof next === 'object') {
-            running.obstacle = next
+            conversion.obstacle = next
             return
           }
 
-          running.obstacle = { waitingFor: next === 'moving' ? 'move' : 'copies' }
-          await this.#store(running, next)
+          conversion.obstacle = { waitingFor: next === 'moving' ? 'move' : 'copies' }
+          await this.#store(conversion, next)
         }
       } catch (error) {
-        if (!signal.aborted) running.obstacle = { waitingFor: running.obstacle.waitingFor, why: sentenceOf(error) }
+        if (!signal.aborted)
+          conversion.obstacle = { waitingFor: conversion.obstacle.waitingFor, why: sentenceOf(error) }
         throw error
       }
     })
   }
 
-  async #store(running: Running, stage: Job['stage']): Promise<void> {
-    await storeJob(this.#deps.table, { ...running.job, stage })
-    running.job = { ...running.job, stage }
-    running.isStored = true
-    if (stage === 'done') unsubscribe(running)
+  async #store(conversion: Conversion, stage: Job['stage']): Promise<void> {
+    await storeJob(this.#deps.table, { ...conversion.job, stage })
+    conversion.job = { ...conversion.job, stage }
+    conversion.isStored = true
+    if (stage === 'done') unsubscribe(conversion)
   }
 
   /** Runs the current stage. Returns the next stage if it has completed, otherwise the obstacle. */
-  async #attempt(running: Running, signal: AbortSignal): Promise<Job['stage'] | Obstacle> {
-    const { job, copies } = running
+  async #attempt(conversion: Conversion, signal: AbortSignal): Promise<Job['stage'] | Obstacle> {
+    const { job, copies } = conversion
     const { plain, membership, private: folders } = this.#deps
     const current = await folders.current()
     const target = current.find(({ id }) => id === job.to)
@@ -297,7 +307,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     if (!target || target.access === 'none') return { waitingFor: 'access' }
 
     const successor = new Successor(this.#deps, target, signal)
-    if (job.stage === 'preparing') return await this.#prepare(running, successor, signal)
+    if (job.stage === 'preparing') return await this.#prepare(conversion, successor, signal)
 
     const definition = await target.records.get(target.name, { signal })
     if (definition?.isEnded) return await this.#end(job, successor)
@@ -322,17 +332,17 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return 'done'
   }
 
-  async #prepare(running: Running, successor: Successor, signal: AbortSignal): Promise<'moving' | Obstacle> {
-    const { job } = running
+  async #prepare(conversion: Conversion, successor: Successor, signal: AbortSignal): Promise<'moving' | Obstacle> {
+    const { job } = conversion
     const { target } = successor
     const { records, plain, table } = this.#deps
-    const known = await records.find(job.name, { signal })
-    if (known === 'unreached') return { waitingFor: 'move' }
-    if (known?.converted.some(({ to }) => to === job.to)) return 'moving'
+    const definition = await records.find(job.name, { signal })
+    if (definition === 'unreached') return { waitingFor: 'move' }
+    if (definition?.converted.some(({ to }) => to === job.to)) return 'moving'
 
-    const isUnchanged = known?.ids.join() === job.ids.join()
+    const isUnchanged = definition?.ids.join() === job.ids.join()
     if (isUnchanged && plain.guard.may('makePrivate')) {
-      const obstacle = await announce(this.#deps, successor, { job, known, signal })
+      const obstacle = await announce(this.#deps, successor, { job, known: definition, signal })
       return obstacle ?? 'moving'
     }
 
@@ -345,9 +355,9 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
     await successor.dropRoots()
     await deleteJob(table, job)
-    unsubscribe(running)
+    unsubscribe(conversion)
     this.#all.delete(job.to)
-    if (known) this.#heard(known)
+    if (definition) this.#addJobsFor(definition)
     return { waitingFor: 'move' }
   }
 

@@ -95,22 +95,25 @@ class Copier {
     this.#parts = parts
   }
 
-  async walk(root: CID, take: (nodes: CID[], leaves: CID[]) => Promise<void>): Promise<void> {
-    const hidden = this.#target.store
-    const plain = this.#deps.store.readable
+  /**
+   * Passes the blocks below `root` to `onBatch`. Nodes that neither store has are copied first, to follow their links.
+   */
+  async walk(root: CID, onBatch: (nodes: CID[], leaves: CID[]) => Promise<void>): Promise<void> {
+    const privateStore = this.#target.store
+    const plainStore = this.#deps.store.readable
     const { signal } = this.#parts
 
     const fetch = (nodes: CID[]): Promise<void> => this.copy(nodes)
     const get = async (cid: CID): Promise<Block> => {
-      const store = hidden.has(cid) ? hidden : plain
-      const here = await store.get(cid, { signal }).catch(missingBlock)
-      return here ?? (await fetch([cid]).then(() => hidden.get(cid, { signal })))
+      const store = privateStore.has(cid) ? privateStore : plainStore
+      const stored = await store.get(cid, { signal }).catch(missingBlock)
+      return stored ?? (await fetch([cid]).then(() => privateStore.get(cid, { signal })))
     }
-    const readable = { has: (cid: CID) => hidden.has(cid) || plain.has(cid), get }
+    const readable = { has: (cid: CID) => privateStore.has(cid) || plainStore.has(cid), get }
 
     const nodes: CID[] = []
     const leaves: CID[] = []
-    const flush = (): Promise<void> => take(nodes.splice(0), leaves.splice(0))
+    const flush = (): Promise<void> => onBatch(nodes.splice(0), leaves.splice(0))
     const visit = (cid: CID, kind: string): Promise<void> | undefined => {
       if (kind === 'data') leaves.push(cid)
       else nodes.push(cid)

@@ -57,8 +57,8 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
   }
 
   // Give the private folder the directory, or the selection, that the plain folder had.
-  const moving = prefixed(table, movingPrefix(job))
-  for (const options of openRows(moving)) {
+  const movingTable = prefixed(table, movingPrefix(job))
+  for (const options of openRows(movingTable)) {
     // Skip this if the user has opened the private folder in a directory meanwhile.
     const open = await successor.open()
     if (open.options.path === undefined) {
@@ -66,7 +66,7 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
       else await successor.target.folders.configure(successor.target.name, { only: options.only })
     }
 
-    await deleteRows(moving)
+    await deleteRows(movingTable)
     await deleteRows(indexOf(table, options))
     await table.write([{ delete: pendingKey(options.writer) }, setRelocation(options.writer, undefined)])
   }
@@ -83,11 +83,12 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
     if (other !== open) requireApart(options, other.options)
   }
 
-  const into = privateTable(table, target.id)
-  await copyRows(indexOf(table, options), indexOf(into, options))
-  const pending = table.get(pendingKey(writer))
-  const pendingPuts = pending ? [{ put: pendingKey(writer), value: pending }] : []
-  await into.write([...pendingPuts, setRelocation(writer, relocationOf(table, writer))])
+  // Carry over the file index, with the rows that mark a pending first comparison (baseline) or relocation.
+  const targetTable = privateTable(table, target.id)
+  await copyRows(indexOf(table, options), indexOf(targetTable, options))
+  const pendingRow = table.get(pendingKey(writer))
+  const pendingPuts = pendingRow ? [{ put: pendingKey(writer), value: pendingRow }] : []
+  await targetTable.write([...pendingPuts, setRelocation(writer, relocationOf(table, writer))])
 
   // Drop the locations of plain blocks in these files. The private folder records them again under its own local names
   // for the blocks.
@@ -137,6 +138,7 @@ async function copyRows(from: Table, to: Table): Promise<void> {
     if (rows.length === 0) return
 
     await to.write(rows)
+    // The smallest key after the last one that was copied.
     after = `${rows.at(-1)!.put}\u0001`
   }
 }

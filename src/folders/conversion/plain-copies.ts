@@ -1,6 +1,6 @@
 // Releases the plain copies of a folder that was made private: first this machine's plain state, then the plain groups
 // on all machines. Each is released only when the private folder includes its content and the encrypted copies are
-// proven.
+// proven. A *group* is a list of blocks that members replicate as a unit; a copy is *proven* by an audit of its holder.
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
@@ -23,6 +23,7 @@ import type { Successor } from './successor.ts'
 export class PlainCopies {
   readonly #deps: ConversionDeps
   readonly #job: Pick<Job, 'ids' | 'to'>
+  /** The backoff between searches for blocks that the private folder lacks. */
   #search = { attempts: 0, dueMs: 0 }
 
   constructor(deps: ConversionDeps, job: Pick<Job, 'ids' | 'to'>) {
@@ -34,8 +35,8 @@ export class PlainCopies {
     const { store, records, membership } = this.#deps
     const { ids } = this.#job
 
-    const own = ids.flatMap((id) => keptState(store.pins, id) ?? [])
-    const obstacle = own.length > 0 ? await this.#secure(successor, own, signal) : undefined
+    const ownStates = ids.flatMap((id) => keptState(store.pins, id) ?? [])
+    const obstacle = ownStates.length > 0 ? await this.#mergeAndProve(successor, ownStates, signal) : undefined
     if (obstacle) return obstacle
 
     for (const id of ids) {
@@ -50,21 +51,21 @@ export class PlainCopies {
     const { records, pins } = this.#deps
     const { ids } = this.#job
 
-    const peers = await this.#awaited(signal)
+    const peers = await this.#awaitedPeers(signal)
     if (peers.length > 0) return { waitingFor: 'machines', peers }
 
-    const roots = await this.#roots(successor, signal)
-    const obstacle = roots.length > 0 ? await this.#secure(successor, roots, signal) : undefined
+    const roots = await this.#requiredStates(successor, signal)
+    const obstacle = roots.length > 0 ? await this.#mergeAndProve(successor, roots, signal) : undefined
     if (obstacle) return obstacle
 
     // Check again before releasing, since a machine that did not know of the conversion may have written meanwhile.
     const secured = new Set(roots.map(String))
-    const rootsNow = await this.#roots(successor, signal)
+    const rootsNow = await this.#requiredStates(successor, signal)
     if (!rootsNow.every((root) => secured.has(`${root}`))) return { waitingFor: 'copies' }
-    const awaitedNow = await this.#awaited(signal)
+    const awaitedNow = await this.#awaitedPeers(signal)
     if (awaitedNow.length > 0) return { waitingFor: 'copies' }
 
-    // Groups without a known state were not covered by `#secure`, so check the private folder's copies here.
+    // Groups without a known state were not covered by `#mergeAndProve`, so check the private folder's copies here.
     if (roots.length === 0 && (await this.#hasGroups(signal))) {
       const unproven = await successor.unproven()
       if (unproven) return unproven
@@ -85,18 +86,22 @@ export class PlainCopies {
   /**
    * Merges these states into the private folder. Returns undefined once its copies are proven, otherwise the obstacle.
    */
-  async #secure(successor: Successor, roots: readonly CID[], signal: AbortSignal): Promise<Obstacle | undefined> {
+  async #mergeAndProve(
+    successor: Successor,
+    roots: readonly CID[],
+    signal: AbortSignal,
+  ): Promise<Obstacle | undefined> {
     const { clock } = this.#deps
     for (const root of roots) {
-      const state = await this.#read(root, signal)
-      if (Array.isArray(state)) {
+      const stateOrPeers = await this.#read(root, signal)
+      if (Array.isArray(stateOrPeers)) {
         // Wait for absent members. If all are online and none has the state, it is lost, and waiting does not help.
-        if (state.length > 0) return { waitingFor: 'machines', peers: state }
+        if (stateOrPeers.length > 0) return { waitingFor: 'machines', peers: stateOrPeers }
         continue
       }
 
       const open = await successor.open()
-      if (!includes(open.state.state, state)) await successor.mergePlain(root)
+      if (!includes(open.state.state, stateOrPeers)) await successor.mergePlain(root)
     }
 
     const obstacle = await successor.unproven()
@@ -132,7 +137,7 @@ export class PlainCopies {
    * The plain states that the private folder must include: each state that the plain groups were made for, and the
    * state of each staged commit that the private folder has not merged.
    */
-  async #roots(successor: Successor, signal: AbortSignal): Promise<CID[]> {
+  async #requiredStates(successor: Successor, signal: AbortSignal): Promise<CID[]> {
     const { records } = this.#deps
     const roots = requireConclusive(await records.kept(this.#job.ids, { signal }))
     for (const id of this.#job.ids) {
@@ -154,7 +159,8 @@ export class PlainCopies {
     return false
   }
 
-  async #awaited(signal: AbortSignal): Promise<PeerId[]> {
+  /** The machines that must finish their part before the plain groups may be released. */
+  async #awaitedPeers(signal: AbortSignal): Promise<PeerId[]> {
     const { records, membership, pins } = this.#deps
     const readers = this.#deps.private.deps.ledger.state.folders.get(this.#job.to)?.readers
     const unreached = new Set<PeerId>()

@@ -92,16 +92,17 @@ export async function announce(
     if (!state.cid) await successor.mergePlain(plain.state.cid)
   }
 
-  const open = await successor.open()
-  const isTakenOver = await open.takeOver(signal)
+  const privateFolder = await successor.open()
+  // `takeOver` waits for a state to be encrypted and added to the private folder's groups.
+  const isTakenOver = await privateFolder.takeOver(signal)
   if (!isTakenOver) {
-    const { cause, why } = await open.replication.status({ signal })
+    const { cause, why } = await privateFolder.replication.status({ signal })
     if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `the folder's blocks cannot be encrypted: ${why}`)
     return { waitingFor: 'move' }
   }
 
   // Publish the head before announcing. If this machine is then lost, the head is how other readers find the state.
-  await open.publishNow(signal)
+  await privateFolder.publishNow(signal)
 
   deps.plain.guard.requireRight('makePrivate')
   const rights = deps.private.deps
@@ -117,21 +118,21 @@ export async function announce(
 
 async function copySettings(
   plain: OpenFolder,
-  open: OpenFolder,
+  privateFolder: OpenFolder,
   { folders, name }: PrivateFolder,
   signal: AbortSignal,
 ): Promise<void> {
   await plain.retention.refresh(plain.ids, { signal })
   const { keepMs, historyMaxBytes } = plain.retention
-  if (keepMs !== open.retention.keepMs || historyMaxBytes !== open.retention.historyMaxBytes)
+  if (keepMs !== privateFolder.retention.keepMs || historyMaxBytes !== privateFolder.retention.historyMaxBytes)
     await folders.setRetention(name, { keepMs, historyMaxBytes: historyMaxBytes ?? 0 }, { signal })
 
   const reads = await readPolicyOf(plain, { signal })
-  if (reads !== (await readPolicyOf(open, { signal }))) await setReadPolicy(open, reads, { signal })
+  if (reads !== (await readPolicyOf(privateFolder, { signal }))) await setReadPolicy(privateFolder, reads, { signal })
 
   // Copy the list of removed snapshots, or the state of an offline machine would bring them back.
   await plain.kept.snapshots.removals.refresh({ signal })
   const { removed, dismissedMs } = plain.kept.snapshots.removals
-  const { removals } = open.kept.snapshots
+  const { removals } = privateFolder.kept.snapshots
   if (!removed.isSubsetOf(removals.removed)) await removals.add([...removed], { dismissedMs, signal })
 }

@@ -1,5 +1,5 @@
 // Grants and revokes access to a private folder, and adds recovery keys. Each change is recorded as a statement in the
-// ledger; then the folder's keys are distributed or rotated to match.
+// ledger (the signed history of readers and keys); then the folder's keys are distributed or rotated to match.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
@@ -23,12 +23,12 @@ export interface Reader {
 export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, folder: string): Reader[] {
   const validKits = [...state.kits.values()].filter((kit) => !kit.isRevoked)
   const sponsors = validKits.flatMap((kit) => kit.sponsors)
-  const owners = new Set([...(state.folders.get(folder)?.recovery.values() ?? []), ...sponsors])
+  const recoveryKeyOwners = new Set([...(state.folders.get(folder)?.recovery.values() ?? []), ...sponsors])
 
   return readersIn(state, folder).map((peer) => ({
     peer,
     access: levelIn(state, folder, peer) === 'write' ? 'write' : 'read',
-    hasRecoveryKey: owners.has(peer),
+    hasRecoveryKey: recoveryKeyOwners.has(peer),
   }))
 }
 
@@ -52,6 +52,7 @@ export async function setAccess(
   await ledger.record(() => content, { isPushed: false })
   if (folder.access !== 'none') {
     await keys.handOut(id)
+    // Asking for the current key creates a new one if a reader has been revoked.
     await keys.current(id)
   }
   await ledger.links?.push()

@@ -1,6 +1,9 @@
 // Fetches the blocks of a private folder by their plaintext CIDs, without sending those CIDs. Each block is looked up
 // in the folder's index, requested by its sealed name (the CID of its ciphertext), verified, decrypted and verified
 // again. Blocks that are kept go into the folder's `HiddenStore`.
+//
+// A request passes through `#want`, `#lookUpAndRequest`, `#requestNextName`, `#onSealedBlock` and `#deliver`, or ends
+// in `#giveUp`.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { missingBlock } from '../../base/failures.ts'
@@ -80,16 +83,17 @@ class DecryptingSession implements FetchSession {
   readonly #permission: Permission
   readonly #store: BlockStore
   readonly #writer: BlockWriter
+  /** Fetches the sealed blocks. */
   readonly #inner: Session
   readonly #signal: AbortSignal | undefined
   readonly #arrivals = new Arrivals()
-  /**
-   * The pending requests, by the multihash of the plaintext. `#awaited` finds the same requests by the multihash of the
-   * sealed block that was asked for.
-   */
-  readonly #wanted = new Map<string, Wanted>()
-  readonly #awaited = new Map<string, Wanted[]>()
+  /** The pending requests, by the multihash of the plaintext. */
+  readonly #byPlainHash = new Map<string, Wanted>()
+  /** The same requests, by the multihash of the sealed block that was asked for. */
+  readonly #bySealedHash = new Map<string, Wanted[]>()
+  /** Requests whose sealed names have not been looked up yet. */
   #unnamed: Wanted[] = []
+  /** Set while `#nameAll` runs. */
   #naming: Promise<void> | undefined
   #isClosed = false
 
@@ -107,21 +111,22 @@ class DecryptingSession implements FetchSession {
     this.#writer = { ...writer, flush }
 
     // The session waits for `put`, so a slow disk slows the network down.
-    const opening: BlockWriter = {
+    const decryptingWriter: BlockWriter = {
       ...discardingWriter(this.#store),
       lend: (sizeBytes) => writer.lend?.(sizeBytes),
-      put: (block) => this.#take(block),
+      put: (block) => this.#onSealedBlock(block),
       flush: () => this.#writer.flush(),
     }
 
     const hints = options.hints?.length ? options.hints : groups.reachable()
-    this.#inner = exchange.sessionInto(opening, sealedCid(new Uint8Array(32)), { ...options, hints })
+    // A session needs a root. It gets a dummy, since the plaintext root must not be sent.
+    this.#inner = exchange.sessionInto(decryptingWriter, sealedCid(new Uint8Array(32)), { ...options, hints })
     permission.sessions.add(this)
   }
 
   /** Ends the transfer, if there is one. */
   refuse(refusal: Error): void {
-    if (this.#wanted.size === 0) return
+    if (this.#byPlainHash.size === 0) return
 
     this.#isClosed = true
     this.#inner.abort(refusal)
@@ -189,14 +194,14 @@ class DecryptingSession implements FetchSession {
 
   #want(cid: CID, listener: Listener, how: Awaiting, fail: (error: unknown) => void): void {
     this.#arrivals.add(cid, listener, how)
-    const known = this.#wanted.get(keyOfBlock(cid))
-    if (known) {
-      known.fail.push(fail)
+    const existing = this.#byPlainHash.get(keyOfBlock(cid))
+    if (existing) {
+      existing.fail.push(fail)
       return
     }
 
     const wanted = { cid, others: [], fail: [fail] }
-    this.#wanted.set(keyOfBlock(cid), wanted)
+    this.#byPlainHash.set(keyOfBlock(cid), wanted)
 
     const { refusal } = this.#permission
     if (refusal) {
@@ -214,14 +219,14 @@ class DecryptingSession implements FetchSession {
     while (this.#unnamed.length > 0 && !this.#isClosed) {
       const batch = this.#unnamed
       this.#unnamed = []
-      await this.#name(batch).catch((error: unknown) => {
+      await this.#lookUpAndRequest(batch).catch((error: unknown) => {
         for (const wanted of batch) this.#giveUp(wanted, error)
       })
     }
     this.#naming = undefined
   }
 
-  async #name(batch: readonly Wanted[]): Promise<void> {
+  async #lookUpAndRequest(batch: readonly Wanted[]): Promise<void> {
     const { sealing, groups, held } = this.#deps
     const options = { signal: this.#signal }
     const cids = batch.map(({ cid }) => cid)
@@ -238,18 +243,18 @@ class DecryptingSession implements FetchSession {
     for (const [at, wanted] of batch.entries()) {
       wanted.others = names[at]!.toSorted((a, b) => Number(absent.has(a)) - Number(absent.has(b)))
       if (wanted.others[0] && held.has(wanted.others[0])) local.push(wanted)
-      else this.#ask(wanted, unavailable)
+      else this.#requestNextName(wanted, unavailable)
     }
 
     await eachOf(local, privateLimits.blocksAtOnce, async (wanted) => {
       const sealed = await held.get(wanted.others[0]!, options).catch(missingBlock)
       if (this.#isClosed) return
       const isDelivered = sealed !== undefined && (await this.#deliver(wanted, sealed))
-      if (!isDelivered) this.#ask(wanted, unavailable)
+      if (!isDelivered) this.#requestNextName(wanted, unavailable)
     })
   }
 
-  #ask(wanted: Wanted, errorOf: (cid: CID) => Error): void {
+  #requestNextName(wanted: Wanted, errorOf: (cid: CID) => Error): void {
     const name = wanted.others.shift()
     if (!name) {
       this.#giveUp(wanted, errorOf(wanted.cid))
@@ -257,19 +262,19 @@ class DecryptingSession implements FetchSession {
     }
 
     const key = keyOfBlock(name)
-    const waiting = this.#awaited.get(key) ?? []
-    this.#awaited.set(key, [...waiting, wanted])
+    const waiting = this.#bySealedHash.get(key) ?? []
+    this.#bySealedHash.set(key, [...waiting, wanted])
     this.#inner.want(name, () => {}, { onLacking: () => this.#arrivals.lacking(wanted.cid) })
   }
 
-  async #take(sealed: Block): Promise<void> {
+  async #onSealedBlock(sealed: Block): Promise<void> {
     const key = keyOfBlock(sealed.cid)
-    const waiting = this.#awaited.get(key) ?? []
-    this.#awaited.delete(key)
+    const waiting = this.#bySealedHash.get(key) ?? []
+    this.#bySealedHash.delete(key)
 
     for (const wanted of waiting) {
       const isDelivered = await this.#deliver(wanted, sealed)
-      if (!isDelivered) this.#ask(wanted, undecryptable)
+      if (!isDelivered) this.#requestNextName(wanted, undecryptable)
     }
   }
 
@@ -279,15 +284,15 @@ class DecryptingSession implements FetchSession {
 
     using _held = { [Symbol.dispose]: () => block.memory?.release() }
     if (this.#arrivals.isKept(cid)) await this.#writer.put(block)
-    this.#wanted.delete(keyOfBlock(cid))
+    this.#byPlainHash.delete(keyOfBlock(cid))
     this.#arrivals.deliver(block)
     return true
   }
 
   #giveUp(wanted: Wanted, error: unknown): void {
-    if (this.#wanted.get(keyOfBlock(wanted.cid)) !== wanted) return
+    if (this.#byPlainHash.get(keyOfBlock(wanted.cid)) !== wanted) return
 
-    this.#wanted.delete(keyOfBlock(wanted.cid))
+    this.#byPlainHash.delete(keyOfBlock(wanted.cid))
     this.#arrivals.lacking(wanted.cid)
     for (const fail of wanted.fail) fail(error)
   }

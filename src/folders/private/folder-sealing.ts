@@ -1,5 +1,6 @@
-// Encrypts and decrypts the blocks of one private folder, and connects its plaintext CIDs with the sealed ones in its groups.
-// Every such block gets an alias (sealed CID to stored plaintext), so that the store can recreate its ciphertext.
+// Encrypts (*seals*) and decrypts the blocks of one private folder, and connects its plaintext CIDs with the sealed
+// ones in its groups. Every such block gets an alias (sealed CID to stored plaintext), so that the store can recreate
+// its ciphertext. A sealed block's *name* is its CID; its *label* is its header, the encrypted hash of the plaintext.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -49,6 +50,7 @@ export class FolderSealing implements Sealing, Disposable {
     this.index[Symbol.dispose]()
   }
 
+  /** The group entries of the sealed blocks, in the given order. Blocks that cannot be read are left out. */
   async seal(entries: readonly Entry[], { signal }: Abortable): Promise<Entry[]> {
     const { keys, aliases, store } = this.#deps
     const sealed: (Entry | undefined)[] = []
@@ -124,6 +126,7 @@ export class FolderSealing implements Sealing, Disposable {
     return this.#deps.keys.open(this.#id, sealed)
   }
 
+  /** The plaintext CID of the sealed state `subject`. The manifests in `earlier` are added to the index on the way. */
   async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
     const { fetcher, pool } = this.#deps
     await using session = fetcher.session(subject, undefined, { ...options, hints: pool.groups.reachable() })

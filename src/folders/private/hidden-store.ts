@@ -1,6 +1,7 @@
-// The store as one private folder sees it. Its blocks are kept under hidden names that contain a secret of this machine, so the
-// exchange, the gateway and pins cannot find them by their CIDs. Everything else works as for a plain folder: clones, references
-// to the user's files, repair and garbage collection. Sealed CIDs pass through unchanged.
+// The store as one private folder sees it. Its blocks are kept under hidden names that contain a secret of this
+// machine, so the exchange, the gateway and pins cannot find them by their CIDs. Everything else works as for a plain
+// folder: clones, references to the user's files, repair and garbage collection. Sealed (encrypted) CIDs pass through
+// unchanged.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -61,6 +62,7 @@ class HiddenBlocks implements BlockStore {
       putReference: (block, reference, options) => writer.putReference(hidden(block), reference, options),
       touch: (cid) => writer.touch(this.hide(cid)),
       flush: (options) => writer.flush(options),
+      // Offer only the optional methods that the underlying writer has.
       ...(lend && { lend: lend.bind(writer) }),
       ...(clone && { clone: clone.bind(writer) }),
       ...(putCloned && { putCloned: (cid, ...rest) => putCloned.call(writer, this.hide(cid), ...rest) }),
@@ -128,6 +130,7 @@ export class HiddenStore extends HiddenBlocks {
     return this.#store.onLost((cid) => {
       if (!cid) return listener()
 
+      // Report only the losses of this folder's hidden blocks, and of sealed blocks, which may belong to any folder.
       const secret = secretIn(cid)
       const mayBeOwn = secret ? sameBytes(secret, this.#secret) : isSealed(cid)
       if (mayBeOwn) listener(reveal(cid))

@@ -25,7 +25,11 @@ const charactersMax = 4_000
  * within a key, since no key has a comma.
  */
 const restOfPage = /torestore,.*/
+/** The first part has seven groups of eight characters. */
 const firstCharacters = 7 * 8
+/** Captures the text before and after the dot. The `1` of the prefix may have been read as an `l`. */
+const keyPattern = /potluckkit[1l]([^.]*)(?:\.(.*))?/
+const base32Groups = /^(?:[a-z2-7]{8})+$/
 
 const checksumOf = (body: Uint8Array): Uint8Array => hashOf('kit checksum', body).subarray(0, groupBytes)
 
@@ -37,7 +41,7 @@ function partOf(pieces: readonly Uint8Array[]): string {
 
 function bodyOf(part: string): Uint8Array | undefined {
   const letters = lettersOf(part)
-  if (!/^(?:[a-z2-7]{8})+$/.test(letters)) return undefined
+  if (!base32Groups.test(letters)) return undefined
 
   const bytes = base32.baseDecode(letters)
   const body = bytes.subarray(0, -groupBytes)
@@ -52,6 +56,8 @@ export function formatKitKey({ secret, id, addresses }: KitKey): string {
   const isFramed = addresses.every(({ byteLength }) => byteLength > 0 && byteLength <= addressBytesMax)
   if (!isFramed || key.length > charactersMax)
     throw new FoldersError('RECOVERY_KEY_INVALID', 'these addresses do not fit into the key of a kit')
+
+  // Parsing throws if the key could not be read back.
   parseKitKey(key)
   return key
 }
@@ -60,30 +66,30 @@ export function formatKitKey({ secret, id, addresses }: KitKey): string {
 export function parseKitKey(typed: string): KitKey {
   const invalid = (why: string): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
   const compact = compactOf(typed, charactersMax)
-  const [, first, second = ''] = /potluckkit[1l]([^.]*)(?:\.(.*))?/.exec(compact.replace(restOfPage, '')) ?? []
-  if (compact.includes('potluckkey') && first === undefined)
+  const [, beforeDot, afterDot = ''] = keyPattern.exec(compact.replace(restOfPage, '')) ?? []
+  if (compact.includes('potluckkey') && beforeDot === undefined)
     throw invalid(`this is the recovery key of one folder; ${recoveryAdvice.useFolderKey}`)
-  if (first === undefined)
+  if (beforeDot === undefined)
     throw invalid(`this is not the key of a kit: such a key starts with '${prefix}', and ${recoveryAdvice.printKitKey}`)
 
   // The first part has a fixed length, so the dot may be left out.
-  const hasDot = second !== ''
-  const secretPart = hasDot ? first : first.slice(0, firstCharacters)
-  const addressPart = hasDot ? second : first.slice(firstCharacters)
+  const hasDot = afterDot !== ''
+  const secretPart = hasDot ? beforeDot : beforeDot.slice(0, firstCharacters)
+  const addressPart = hasDot ? afterDot : beforeDot.slice(firstCharacters)
 
   const body = bodyOf(secretPart)
-  const rest = addressPart === '' ? new Uint8Array(0) : bodyOf(addressPart)
+  const addressBytes = addressPart === '' ? new Uint8Array(0) : bodyOf(addressPart)
   if (body?.byteLength !== secretBytes + kitIdBytes)
     throw invalid(
       'this key is mistyped or incomplete before its dot; that part has seven groups of eight characters after its prefix',
     )
-  if (!rest)
+  if (!addressBytes)
     throw invalid(
       'this key is mistyped or incomplete after its dot, where the addresses are; correct that part, or leave it out and give --from',
     )
 
   const id = base32.baseEncode(body.subarray(secretBytes))
-  return { secret: body.slice(0, secretBytes), id, addresses: addressesIn(rest) }
+  return { secret: body.slice(0, secretBytes), id, addresses: addressesIn(addressBytes) }
 }
 
 /** Each address follows a byte with its length. A length of 0 starts the padding. */

@@ -1,6 +1,6 @@
 // One private folder on a machine that has its keys. It runs an ordinary `Folders` instance with a single folder, on
 // dependencies that hide and encrypt: its own view of the store, its own fetcher and records, and the pins of the
-// vault.
+// vault (the instance of records and pins that has only encrypted content).
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { chore, runWorkers, type Worker } from '../../base/worker.ts'

@@ -1,6 +1,6 @@
-// Manages the private folders whose keys this machine has. Each is opened as soon as the ledger supplies a key, and
-// reopened when the machine's access changes. Aliases, which map sealed CIDs to stored plaintext, are removed once that
-// plaintext is gone.
+// Manages the private folders whose keys this machine has. Each is opened as soon as the ledger (the signed history of
+// readers and keys) supplies a key, and reopened when the machine's access changes. Aliases, which map the CIDs of
+// encrypted blocks to stored plaintext, are removed once that plaintext is gone.
 import type { CID } from 'multiformats/cid'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -49,12 +49,13 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     runWorkers(folders.#scope, deps, [folders, folders.#aliasSweeper()])
     folders.#scope.defer(ledger.onChange(() => folders.wake()))
 
-    // Forgetting a machine that has left shortens the member list, but does not change the view.
-    let listed = membership.members().length
+    // Wake the worker when the view of the members changes, or when a machine that has left is forgotten. The latter
+    // only shortens the member list.
+    let memberCount = membership.members().length
     const onMembers = ({ view }: { view: boolean }): void => {
-      const before = listed
-      listed = membership.members().length
-      if ((view || listed < before) && !ledger.isEmpty) folders.wake()
+      const previousCount = memberCount
+      memberCount = membership.members().length
+      if ((view || memberCount < previousCount) && !ledger.isEmpty) folders.wake()
     }
     folders.#scope.defer(membership.onChange(onMembers))
     return folders
@@ -82,10 +83,10 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
       if (this.#isClosed) return
 
       for (const id of ledger.state.folders.keys()) {
-        const known = this.#open.get(id)
+        const openFolder = this.#open.get(id)
         const name = keys.nameOf(id)
-        if (known) {
-          await known.follow()
+        if (openFolder) {
+          await openFolder.follow()
         } else if (name) {
           const { records, pins } = await openVault()
           this.#open.set(id, await PrivateFolder.open({ ...this.deps, records, pins }, { id, name }))
@@ -126,6 +127,7 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     const isUseless = (sealed: CID): boolean => !store.readable.has(store.aliases.get(sealed)?.hidden ?? sealed)
     const step = chore({ firstMs: privateLimits.sweepMs / 24, everyMs: privateLimits.sweepMs }, async (signal) => {
       const found = await store.aliases.where(isUseless, { signal })
+      // An alias is added just before its plaintext is stored, so wait and check again.
       if (found.length > 0) await sleep(clock, privateLimits.aliasGraceMs, signal)
       for (const batch of chunksOf(found, limits.tableBatchMax)) await store.aliases.remove(batch.filter(isUseless))
     })

@@ -1,6 +1,8 @@
 // The records of one private folder. They are kept in the vault with encrypted values, under keys that do not reveal
 // the folder's name, and count only if an authorized machine has signed them. The newest head of each machine is
 // remembered, so that a holder cannot roll a reader back by offering an older one.
+// A *head* announces a machine's state. Its `sequence` grows with each publication, and `grouped` is the state to
+// merge.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -56,15 +58,15 @@ export class PrivateRecords extends FolderRecords {
     const { self, log } = this.#deps
     // Copy the known heads first. Otherwise a newer head that arrives while the list is read would make the listed one
     // look like a rollback.
-    const before = new Map(this.#newest)
+    const newestBefore = new Map(this.#newest)
     const read = await super.heads(id, options)
     const listed = new Map(acceptPartial(read).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)
 
-    const isSetBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(before.get(peer))
-    const own = this.#newest.get(self)
-    if (own && isSetBack(self) && this.#counts(self)) await this.publishHead(id, own, options)
-    const heads = [...this.#newest.values()].filter(({ peer }) => this.#counts(peer))
+    const isSetBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(newestBefore.get(peer))
+    const ownHead = this.#newest.get(self)
+    if (ownHead && isSetBack(self) && this.#isReaderOrAuthor(self)) await this.publishHead(id, ownHead, options)
+    const heads = [...this.#newest.values()].filter(({ peer }) => this.#isReaderOrAuthor(peer))
 
     // A head that is out of reach is no evidence of a rollback.
     if (read instanceof Inconclusive) return mapRead(read, () => heads.map((head) => this.#authorized(head)))
@@ -77,7 +79,7 @@ export class PrivateRecords extends FolderRecords {
 
   override onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
     const notify = (head: Head): void =>
-      listener(head.peer, this.#counts(head.peer) ? this.#authorized(head) : undefined)
+      listener(head.peer, this.#isReaderOrAuthor(head.peer) ? this.#authorized(head) : undefined)
     const stops = [
       super.onHead(id, (_peer, head) => {
         if (!head || sequenceOf(head) < sequenceOf(this.#newest.get(head.peer))) return
@@ -120,7 +122,7 @@ export class PrivateRecords extends FolderRecords {
   }
 
   override async hasClosed(_id: string, peer: PeerId): Promise<boolean> {
-    return !this.#counts(peer)
+    return !this.#isReaderOrAuthor(peer)
   }
 
   /**
@@ -129,8 +131,8 @@ export class PrivateRecords extends FolderRecords {
    * group's record.
    */
   override async kept(): Promise<CID[]> {
-    const own = this.#newest.get(this.#deps.self)
-    const grouped = own && this.#authorized(own).grouped
+    const ownHead = this.#newest.get(this.#deps.self)
+    const grouped = ownHead && this.#authorized(ownHead).grouped
     return grouped ? [grouped] : []
   }
 
@@ -145,11 +147,12 @@ export class PrivateRecords extends FolderRecords {
     return folder.readers.keys().every((peer) => isAuthorIn(state, this.#id, peer))
   }
 
-  #counts(peer: PeerId): boolean {
+  #isReaderOrAuthor(peer: PeerId): boolean {
     const { state } = this.#deps.ledger
     return levelIn(state, this.#id, peer) !== 'none' || isAuthorIn(state, this.#id, peer)
   }
 
+  /** Sets `grouped` to null unless the head's machine may write, so that nobody merges its state. */
   #authorized(head: Head): Head {
     const isAuthor = isAuthorIn(this.#deps.ledger.state, this.#id, head.peer)
     return { ...head, grouped: (isAuthor && head.grouped) || null }
@@ -167,12 +170,13 @@ const sequenceOf = (head: Head | undefined): number => head?.sequence ?? 0
 /** A view of the vault's records that shows only this folder, and encrypts and decrypts values transparently. */
 function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; name: string }): RecordAccess {
   const { records, keys, ledger } = deps
-  const shown = `folder/${name}`
-  const stored = `folder/${id}`
-  const keyOf = (key: string): string => (key.startsWith('folder/') ? stored : key)
+  const keyByName = `folder/${name}`
+  const keyById = `folder/${id}`
+  const keyOf = (key: string): string => (key.startsWith('folder/') ? keyById : key)
+  // Listing the definitions or removals of all folders lists only those of this one.
   const prefixOf = (prefix: string): string => (/^folder(-ended)?\/$/.test(prefix) ? prefix + id : prefix)
 
-  const opened = <T extends Found>(found: T): T => {
+  const decrypt = <T extends Found>(found: T): T => {
     const siblings = found.siblings.flatMap((sibling) => {
       // Accept former readers too, so that a revoked writer's definition stays valid. Heads are authorized separately.
       if (!ledger.state.folders.get(id)?.readers.has(sibling.author)) return []
@@ -181,14 +185,14 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
       return isUndecryptable ? [] : [{ ...sibling, value }]
     })
 
-    return { ...found, key: found.key === stored ? shown : found.key, siblings, winner: undefined }
+    return { ...found, key: found.key === keyById ? keyByName : found.key, siblings, winner: undefined }
   }
 
   return {
     async get(key, options) {
-      const isOtherFolder = key.startsWith('folder/') && key !== shown
+      const isOtherFolder = key.startsWith('folder/') && key !== keyByName
       const read = await records.get(keyOf(key), options)
-      return mapRead(read, (found) => (isOtherFolder ? { ...opened(found), key, siblings: [] } : opened(found)))
+      return mapRead(read, (found) => (isOtherFolder ? { ...decrypt(found), key, siblings: [] } : decrypt(found)))
     },
     async put(key, value, options) {
       const folderKey = await keys.current(id)
@@ -200,10 +204,10 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
       // The list of this folder's definition or removal has one record at most.
       const isWhole = prefixOf(prefix) !== prefix && acceptPartial(read).entries.length > 0
       const concluded = isWhole ? acceptPartial(read) : read
-      return mapRead(concluded, (page) => ({ ...page, entries: page.entries.map(opened) }))
+      return mapRead(concluded, (page) => ({ ...page, entries: page.entries.map(decrypt) }))
     },
     isOwner: (key) => records.isOwner(keyOf(key)),
     beforeListing: (prefix, prepare) => records.beforeListing(prefixOf(prefix), prepare),
-    watch: (prefix, listener) => records.watch(prefixOf(prefix), (found) => listener(opened(found))),
+    watch: (prefix, listener) => records.watch(prefixOf(prefix), (found) => listener(decrypt(found))),
   }
 }

@@ -50,6 +50,7 @@ export function groupsOf(bytes: Uint8Array): string {
 
 /** Normalizes a typed key to lower case, without spaces and dashes. Returns '' if the input is too long. */
 export function compactOf(typed: string, lengthMax: number): string {
+  // \p{Pd} matches all kinds of dashes, and \p{Cf} the invisible characters that copying from a document can add.
   return typed.length > lengthMax ? '' : typed.toLowerCase().replace(/[\s\p{Pd}\p{Cf}]/gu, '')
 }
 
@@ -71,6 +72,7 @@ export function parseRecoveryKey(typed: string): RecoveryKey {
     )
 
   const letters = lettersOf(text)
+  // Malformed letters become no bytes, which fail the checksum.
   const bytes = /^[a-z2-7]{64}$/.test(letters) ? base32.baseDecode(letters) : new Uint8Array(0)
   const body = bytes.subarray(0, -checksumBytes)
   if (!sameBytes(checksumOf(body), bytes.subarray(-checksumBytes)))

@@ -1,5 +1,6 @@
 // Collects the settings and heads of a private folder that holders send during a recovery. It also notes records that
-// the recovering machine cannot decrypt ("locked"), which means that the holders have newer data. Pure.
+// the recovering machine cannot decrypt ("locked"), which means that the holders have newer data. A *head* announces a
+// writer's state, and a *label* is the encrypted hash of a block. Pure.
 
 import type { CID } from 'multiformats/cid'
 import { codecs } from '../../core/block.ts'
@@ -18,16 +19,16 @@ export class RecoveredRecords {
   isRemoved = false
   /** Every state that a writer has published, even if another holder has a newer head of that writer. */
   readonly states: CID[] = []
-  readonly #open: (sealed: Uint8Array) => Uint8Array | undefined
+  readonly #decrypt: (sealed: Uint8Array) => Uint8Array | undefined
   readonly #digestIn: (label: Uint8Array) => Uint8Array | undefined
   readonly #ungrouped = new Map<PeerId, readonly Uint8Array[]>()
   readonly #heads = new Map<PeerId, Head>()
   #definitions: Uint8Array[] = []
   #retentions: Uint8Array[] = []
-  #reads: Uint8Array[] | undefined
+  #readPolicies: Uint8Array[] | undefined
 
   constructor(ring: KeyRing, id: string) {
-    this.#open = (sealed) => ring.open(id, sealed)
+    this.#decrypt = (sealed) => ring.open(id, sealed)
     this.#digestIn = (label) => ring.keyFor(id, label)?.digestIn(label)
   }
 
@@ -60,7 +61,7 @@ export class RecoveredRecords {
       .flatMap((value) => decoded(retentionSettings, value))
       .map(({ historyMaxBytes }) => historyMaxBytes ?? Number.POSITIVE_INFINITY)
     const budget = Math.max(...budgets)
-    const reads = this.#reads ?? []
+    const reads = this.#readPolicies ?? []
 
     return {
       keepMs: keepMsIn(this.#definitions, this.#retentions) ?? times.folderKeepMs,
@@ -74,8 +75,8 @@ export class RecoveredRecords {
     if (frame.kind === 'head') this.#takeHead(frame.head)
     if (frame.kind !== 'records') return
 
-    const open = (values: readonly Uint8Array[]): Uint8Array[] => {
-      const opened = values.map(this.#open).filter((value) => value !== undefined)
+    const decryptAll = (values: readonly Uint8Array[]): Uint8Array[] => {
+      const opened = values.map(this.#decrypt).filter((value) => value !== undefined)
       this.hasLockedSettings ||= opened.length < values.length
       return opened
     }
@@ -84,14 +85,15 @@ export class RecoveredRecords {
     this.isDefined ||= frame.definitions.length > 0
     this.isRemoved ||= frame.isRemoved
 
-    if (this.#definitions.length === 0) this.#definitions = open(frame.definitions)
-    const retentions = open(frame.retentions)
+    // Keep the first definitions and read policies that arrive, and the retention settings that were changed last.
+    if (this.#definitions.length === 0) this.#definitions = decryptAll(frame.definitions)
+    const retentions = decryptAll(frame.retentions)
     if (changedMs(retentions) > changedMs(this.#retentions)) this.#retentions = retentions
-    if (frame.reads?.length) this.#reads ??= open(frame.reads)
+    if (frame.reads?.length) this.#readPolicies ??= decryptAll(frame.reads)
   }
 
   #takeHead({ peer, sealed }: { peer: PeerId; sealed: Uint8Array }): void {
-    const bytes = this.#open(sealed)
+    const bytes = this.#decrypt(sealed)
     this.hasLockedHead ||= !bytes
     if (!bytes) return
 
@@ -102,6 +104,7 @@ export class RecoveredRecords {
   }
 }
 
+/** The time of the latest of these settings; -1 if there is none. */
 function changedMs(retentions: readonly Uint8Array[]): number {
   return Math.max(-1, ...retentions.flatMap((value) => decoded(retentionSettings, value)).map(({ atMs }) => atMs))
 }

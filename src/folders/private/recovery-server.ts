@@ -1,6 +1,6 @@
 // Sends a private folder's ciphertext to a visitor: a peer that has proven possession of a recovery key or kit. Serving
 // needs no folder key, so a storage machine can do it alone. Missing blocks are fetched from other members, if any are
-// left.
+// left. The *ledger* is the signed history of a cluster's readers and keys, and consists of *statements*.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -44,23 +44,23 @@ export interface RecoveryServerDeps extends Omit<UngroupedDeps, 'folders'> {
 }
 
 /** Chooses the newest ledger that knows the visitor. */
-function servingBy(deps: RecoveryServerDeps, find: (ledger: Ledger) => unknown): RecoveryServerDeps {
+function depsForVisitor(deps: RecoveryServerDeps, find: (ledger: Ledger) => unknown): RecoveryServerDeps {
   const former = find(deps.ledger) ? undefined : deps.formerLedgers.find(find)
   return former ? { ...deps, ledger: former, isMember: false } : deps
 }
 
-function lockedIn({ pins, ledger }: RecoveryServerDeps): string[] {
+function lockedFolderIds({ pins, ledger }: RecoveryServerDeps): string[] {
   const ids = pins.pool.locks.sets().map(({ set }) => set)
   return ids.filter((id) => ledger.state.folders.has(id))
 }
 
-function servedBy(deps: RecoveryServerDeps): string[] {
-  return deps.isMember ? [...deps.ledger.state.folders.keys()] : lockedIn(deps)
+function servedFolderIds(deps: RecoveryServerDeps): string[] {
+  return deps.isMember ? [...deps.ledger.state.folders.keys()] : lockedFolderIds(deps)
 }
 
 /** The folders that a revoked key may still fetch. */
-function rescuedBy(deps: RecoveryServerDeps): string[] {
-  return deps.rescues ? lockedIn(deps) : []
+function rescuedFolderIds(deps: RecoveryServerDeps): string[] {
+  return deps.rescues ? lockedFolderIds(deps) : []
 }
 
 function send(channel: Channel, frame: RecoveryFrame): Promise<void> {
@@ -69,23 +69,25 @@ function send(channel: Channel, frame: RecoveryFrame): Promise<void> {
 }
 
 /** Serves a visitor that has a folder's recovery key. `accept` is called once the visitor is authorized. */
-export async function serveRecovery(all: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
+export async function serveRecovery(allDeps: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
   const folderIn = ({ state }: Ledger) => state.folders.entries().find(([, { recovery }]) => recovery.has(channel.peer))
-  const deps = servingBy(all, folderIn)
+  const deps = depsForVisitor(allDeps, folderIn)
   const [id, folder] = folderIn(deps.ledger) ?? []
-  if (!id || !folder || !servedBy(deps).includes(id)) return await send(channel, { kind: 'refused', isRevoked: false })
+  if (!id || !folder || !servedFolderIds(deps).includes(id))
+    return await send(channel, { kind: 'refused', isRevoked: false })
 
   // Refuse the key of a revoked machine. The key of a lost machine stays valid, since it exists for that case.
   const owner = folder.recovery.get(channel.peer)!
   const isRevoked = folder.readers.get(owner)?.level === 'none'
-  if (isRevoked && !rescuedBy(deps).includes(id)) return await send(channel, { kind: 'refused', isRevoked: true })
+  if (isRevoked && !rescuedFolderIds(deps).includes(id))
+    return await send(channel, { kind: 'refused', isRevoked: true })
 
   accept()
   await sendFolder(deps, channel, id)
 }
 
 /** Like `serveRecovery`, for a visitor with a kit, which asks for one folder or for a survey of all. */
-export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
+export async function serveKit(allDeps: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
   const options = { signal: channel.gone }
   const request = await new ByteReader((options) => channel.read(options)).frame(kitRequestBytesMax, options)
   const { kit: kitId, folder, isDrill } = kitRequests.decode(request ?? new Uint8Array(0))
@@ -93,17 +95,18 @@ export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept
   // Match the kit's ID too: another member could name the same key in a kit of its own, and revoke that kit.
   const kitIn = ({ state }: Ledger) =>
     state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId)?.[1]
-  const deps = servingBy(all, kitIn)
+  const deps = depsForVisitor(allDeps, kitIn)
   const { ledger, pins, isMember } = deps
   const kit = kitIn(ledger)
   const isRevoked = kit?.isRevoked === true
-  const ids = isRevoked ? rescuedBy(deps) : servedBy(deps)
+  const ids = isRevoked ? rescuedFolderIds(deps) : servedFolderIds(deps)
   const servesOnlyLocked = isRevoked || !isMember
   if (!kit || (servesOnlyLocked && ids.length === 0)) return await send(channel, { kind: 'refused', isRevoked })
 
   const statements = [...ledger.all()]
-  const opened = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
-  if (folder !== undefined && !opened.has(folder)) return await send(channel, { kind: 'refused', isRevoked: false })
+  const idsOpenedByKit = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
+  if (folder !== undefined && !idsOpenedByKit.has(folder))
+    return await send(channel, { kind: 'refused', isRevoked: false })
 
   accept()
   if (folder !== undefined) return await sendFolder(deps, channel, folder)
@@ -120,34 +123,39 @@ export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept
   }
 
   for (const id of ids) {
-    const ungrouped = opened.has(id) ? await sendRecords(deps, channel, id, options) : undefined
+    const ungrouped = idsOpenedByKit.has(id) ? await sendRecords(deps, channel, id, options) : undefined
     if (ungrouped) await sendLabels(deps, channel, await ungrouped.labels(ungrouped.state, options))
 
-    const surveying = { ...options, confirm: isDrill && opened.has(id) ? confirm : undefined }
+    const surveying = { ...options, confirm: isDrill && idsOpenedByKit.has(id) ? confirm : undefined }
     const held = isMember
       ? await pins.pool.survey(id, surveying)
       : { groups: [], keyIds: [], hasTrash: false, hasGaps: false }
     if (deps.isLettingGo) {
       for (const group of held.groups) group.isHeld = false
     }
-    await send(channel, { kind: 'holding', folder: id, hasLocks: lockedIn(deps).includes(id), ...held })
+    await send(channel, { kind: 'holding', folder: id, hasLocks: lockedFolderIds(deps).includes(id), ...held })
   }
 
   // Computing the labels may have created a folder key, so send the statements that were added meanwhile.
-  const known = new Set(statements)
+  const sentStatements = new Set(statements)
   for (const statement of ledger.all()) {
-    if (!known.has(statement)) await send(channel, { kind: 'statement', statement: statement.bytes })
+    if (!sentStatements.has(statement)) await send(channel, { kind: 'statement', statement: statement.bytes })
   }
   await send(channel, { kind: 'end', absent: 0 })
 }
 
-/** Sends the folder keys that are sealed for the visitor, and adds their IDs to `sent`. */
-async function sendKeys({ ledger }: RecoveryServerDeps, channel: Channel, id: string, sent: Set<string | undefined>) {
+/** Sends the folder keys that are sealed for the visitor, and adds their IDs to `sentKeyIds`. */
+async function sendKeys(
+  { ledger }: RecoveryServerDeps,
+  channel: Channel,
+  id: string,
+  sentKeyIds: Set<string | undefined>,
+) {
   for (const { content } of ledger.all()) {
     if (content.kind !== 'keys' || content.folder !== id) continue
     const own = content.envelopes.find(({ to }) => to === channel.peer)
     if (!own) continue
-    for (const keyId of content.ids) sent.add(keyId)
+    for (const keyId of content.ids) sentKeyIds.add(keyId)
     await send(channel, { kind: 'envelope', sealed: own.sealed })
   }
 }

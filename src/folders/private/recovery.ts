@@ -101,8 +101,8 @@ export function recoveredAt(folders: AllFolders, id: string, path: string): Priv
 }
 
 /**
- * A second recovery into the same directory adds to the first. Throws FOLDER_EXISTS, FOLDER_INVALID, RECOVERY_INCOMPLETE if nothing
- * could be recovered, and what the channels and the store throw.
+ * A second recovery into the same directory adds to the first. Throws FOLDER_EXISTS, FOLDER_INVALID,
+ * RECOVERY_INCOMPLETE if nothing could be recovered, and what the channels and the store throw.
  */
 export async function recoverFolder(
   folders: AllFolders,
@@ -116,14 +116,17 @@ export async function recoverFolder(
     const { roots, ungrouped, ...outcome } = await new Download(folders, source, target).run(lease)
 
     const open = target.folders.get(target.name)
-    const folder = open ?? (await begin(folders, source, target, roots[0], chosen))
+    const folder = open ?? (await createFolder(folders, source, target, roots[0], chosen))
     // A new folder begins with the first root. The others are merged into it.
     const unmerged = open ? roots : roots.slice(1)
     for (const root of [...unmerged, ...ungrouped]) await folder.state.join(root, { signal })
 
     const { table, clock } = folders.private.deps
-    const given = await joinOf(target.store, lease, [...roots, ...ungrouped], { signal })
-    const substituted = await substituteEarlier({ folder, table: privateTable(table, target.id), clock, signal }, given)
+    const deliveredState = await joinOf(target.store, lease, [...roots, ...ungrouped], { signal })
+    const substituted = await substituteEarlier(
+      { folder, table: privateTable(table, target.id), clock, signal },
+      deliveredState,
+    )
     return { folder, substituted, ...outcome }
   }
 
@@ -148,7 +151,7 @@ async function joinOf(
   return joined
 }
 
-async function begin(
+async function createFolder(
   folders: AllFolders,
   { id: sourceId, records }: Source,
   target: PrivateFolder,
@@ -177,7 +180,7 @@ async function begin(
 type Lease = Parameters<PrivateFolder['store']['writer']>[0]
 type Found = { root: CID; state: State }
 
-/** What the holders have delivered so far. `found` includes `ungrouped`. */
+/** What the holders have delivered so far. `found` includes `ungrouped`, the states that no head names. */
 interface Delivered {
   found: Found[]
   ungrouped: Found[]
@@ -191,13 +194,15 @@ class Download {
   readonly #source: Source
   readonly #store: PrivateFolder['store']
   /** The last block of each group. Each may be a state, since a group that has a state lists it last. */
-  readonly #lasts = new Map<string, CID>()
+  readonly #lastBlocks = new Map<string, CID>()
   readonly #lockedStates: { root: CID; seenMs: number }[] = []
   #doneBytes = 0
-  #altered = 0
-  #locked = 0
+  /** Blocks that failed authentication. */
+  #alteredCount = 0
+  /** Blocks that were encrypted with a key that this recovery lacks. */
+  #undecryptableCount = 0
   /** The number of blocks that the last holder could not send. */
-  #absent = 0
+  #absentCount = 0
 
   constructor(folders: AllFolders, source: Source, { store }: PrivateFolder) {
     this.#deps = folders.private.deps
@@ -216,7 +221,7 @@ class Download {
     let failure: unknown
 
     for (const holder of holders) {
-      const alteredBefore = this.#altered
+      const alteredBefore = this.#alteredCount
       try {
         await holder((next) => this.#receive(next, lease))
       } catch (error) {
@@ -228,16 +233,16 @@ class Download {
       if (this.#source.atMs !== undefined) {
         const locked = await this.#statesAt(this.#source.atMs)
         const roots = locked.map(({ root }) => root)
-        if (roots.length > 0) return { roots, ungrouped: [], behind: [], altered: this.#altered, isLocked: false }
+        if (roots.length > 0) return { roots, ungrouped: [], behind: [], altered: this.#alteredCount, isLocked: false }
         failure = this.#nothingLocked()
         continue
       }
 
-      const ungrouped = await this.#complete(records.ungrouped.flatMap(({ root }) => root ?? []))
+      const ungrouped = await this.#withCompleteMaps(records.ungrouped.flatMap(({ root }) => root ?? []))
       const found = [...(await this.#states()), ...ungrouped]
-      result = { found, ungrouped, behind: await this.#behind(found) }
+      result = { found, ungrouped, behind: await this.#machinesBehind(found) }
 
-      const lacksNothing = result.behind.length + this.#absent === 0 && this.#altered === alteredBefore
+      const lacksNothing = result.behind.length === 0 && this.#absentCount === 0 && this.#alteredCount === alteredBefore
       if (found.length > 0 && lacksNothing) break
     }
 
@@ -252,11 +257,12 @@ class Download {
 
     // Heads are republished even without changes, so an undecryptable head alone does not prove that data is missing.
     const isLocked =
-      this.#locked > 0 ||
+      this.#undecryptableCount > 0 ||
       records.ungrouped.some(({ root }) => !root) ||
       records.hasLockedSettings ||
-      (records.hasLockedHead && this.#absent > 0)
-    const isEmpty = records.isDefined && !records.hasFiles && this.#doneBytes + this.#absent + this.#altered === 0
+      (records.hasLockedHead && this.#absentCount > 0)
+    const hasNoBlocks = this.#doneBytes === 0 && this.#absentCount === 0 && this.#alteredCount === 0
+    const isEmpty = records.isDefined && !records.hasFiles && hasNoBlocks
 
     if (result.found.length === 0 && isLocked)
       throw new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${lockedText}`)
@@ -265,7 +271,7 @@ class Download {
 
     const ungrouped = result.ungrouped.map(({ root }) => root)
     const roots = result.found.map(({ root }) => root).filter((root) => !ungrouped.includes(root))
-    return { roots, ungrouped, behind: result.behind, altered: this.#altered, isLocked }
+    return { roots, ungrouped, behind: result.behind, altered: this.#alteredCount, isLocked }
   }
 
   async #receive(next: NextFrame, lease: Lease): Promise<void> {
@@ -276,7 +282,7 @@ class Download {
       if (frame.kind === 'refused')
         throw new FoldersError('RECOVERY_REFUSED', 'the machine that stores the folder no longer accepts this key')
       if (frame.kind === 'end') {
-        this.#absent = frame.absent
+        this.#absentCount = frame.absent
         return await writer.flush({ signal })
       }
 
@@ -288,15 +294,15 @@ class Download {
       const opened = key?.open(frame.sealed)
       if (!opened) {
         const keyId = keyIdIn(frame.sealed)
-        if (key) this.#altered++
-        else if (keyId && !rejected?.has(keyId)) this.#locked++
+        if (key) this.#alteredCount++
+        else if (keyId && !rejected?.has(keyId)) this.#undecryptableCount++
         continue
       }
 
       await writer.put(Block.known(plainCid(opened.digest), opened.plain), { signal })
       if (frame.isLast) {
         const last = plainCid(opened.digest, codecs.dagCbor)
-        this.#lasts.set(`${last}`, last)
+        this.#lastBlocks.set(`${last}`, last)
       }
       if (frame.lockedMs !== undefined)
         this.#lockedStates.push({ root: plainCid(opened.digest, codecs.dagCbor), seenMs: frame.lockedMs })
@@ -312,25 +318,26 @@ class Download {
    */
   async #states(): Promise<Found[]> {
     const { states, hasLockedHead } = this.#source.records
-    const published = await this.#complete(states)
+    const published = await this.#withCompleteMaps(states)
     // A writer's last published state may not have reached this holder. In that case, also look for earlier states
     // among the last blocks of the groups.
     const isWhole = published.length > 0 && published.length === states.length && !hasLockedHead
-    if (isWhole) return this.#latest(published)
+    if (isWhole) return this.#withoutSuperseded(published)
 
-    const earlier = await this.#complete(this.#lasts.values())
-    return this.#latest([...published, ...earlier])
+    const earlier = await this.#withCompleteMaps(this.#lastBlocks.values())
+    return this.#withoutSuperseded([...published, ...earlier])
   }
 
+  /** Like `#states`, for the locked states that the holder had received by `atMs`. */
   async #statesAt(atMs: number): Promise<Found[]> {
     const earlier = this.#lockedStates.filter(({ seenMs }) => seenMs <= atMs).sort((a, b) => b.seenMs - a.seenMs)
     const found: Found[] = []
     for (const { root } of earlier) {
       const state = await this.#stateAt(root)
       if (!state || found.some((later) => includes(later.state, state))) continue
-      found.push(...(await this.#complete([root])))
+      found.push(...(await this.#withCompleteMaps([root])))
     }
-    return this.#latest(found)
+    return this.#withoutSuperseded(found)
   }
 
   #nothingLocked(): FoldersError {
@@ -343,7 +350,7 @@ class Download {
     return new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${why}`)
   }
 
-  #latest(all: Found[]): Found[] {
+  #withoutSuperseded(all: Found[]): Found[] {
     const writes = ({ vector }: State): number => vector.values().reduce((sum, count) => sum + count, 0)
     all.sort((a, b) => writes(b.state) - writes(a.state))
 
@@ -352,7 +359,7 @@ class Download {
     return all.filter(isNew)
   }
 
-  async #complete(roots: Iterable<CID>): Promise<Found[]> {
+  async #withCompleteMaps(roots: Iterable<CID>): Promise<Found[]> {
     const { signal } = this.#source
     const { linksOf, ...deps } = this.#deps
     const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
@@ -373,7 +380,8 @@ class Download {
     return found
   }
 
-  async #behind(found: readonly Found[]): Promise<string[]> {
+  /** The machines that have writes which none of the `found` states includes. */
+  async #machinesBehind(found: readonly Found[]): Promise<string[]> {
     const { heads, hasLockedHead, ungrouped } = this.#source.records
     const latestMs = Math.max(...heads.map(({ atMs }) => atMs))
 
@@ -387,7 +395,7 @@ class Download {
       // A missing state need not mean lost changes: the state of a machine that has long been offline is dropped from
       // the groups once the others have merged it. Assume so if the holder lacked no block, and another head is newer
       // or cannot be decrypted.
-      const isReplaced = this.#absent === 0 && (atMs < latestMs || hasLockedHead)
+      const isReplaced = this.#absentCount === 0 && (atMs < latestMs || hasLockedHead)
       const isRecovered = state ? [...state.vector].every(hasWrites) : isReplaced
       if (!isRecovered) machines.add(machine)
     }

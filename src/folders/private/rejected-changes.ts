@@ -36,14 +36,15 @@ export class RejectedChanges implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { folders } = this.#folder
     const [open] = folders.all()
-    const isDue = open?.access === 'read' && !open.options.isPaused && (await this.#isDue(open, { signal }))
+    const isDue =
+      open?.access === 'read' && !open.options.isPaused && (await this.#hasRejectedChanges(open, { signal }))
 
     if (isDue && this.#suspect === open) await folders.startOver(open)
     this.#suspect = isDue ? open : undefined
     return whileActive(privateLimits.rejectedMs, { unless: isDue })
   }
 
-  async #isDue({ state: shared, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {
+  async #hasRejectedChanges({ state: shared, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {
     const { cid, state } = shared
     if (!cid || mergeable(others).some(({ root }) => root.equals(cid))) return false
 
@@ -54,6 +55,7 @@ export class RejectedChanges implements Worker {
     if (heads.length === 0 || heads.some(({ root }) => root.equals(cid))) return false
 
     const accepted = await Promise.all(heads.map(({ root }) => readState(shared.reader, root, { signal })))
+    // A state's `vector` counts the writes that it has from each writer ID.
     const rejected = [...state.vector].filter(([writer, count]) =>
       accepted.every(({ vector }) => (vector.get(writer) ?? 0) < count),
     )

@@ -60,7 +60,9 @@ export class SealedBlocks implements BlockStore {
     })
 
     try {
-      return Block.known(cid, source.key.seal(plain.bytes, source.hidden.multihash.digest.subarray(-32)))
+      // A hidden CID ends with the SHA-256 of the plaintext.
+      const plainDigest = source.hidden.multihash.digest.subarray(-32)
+      return Block.known(cid, source.key.seal(plain.bytes, plainDigest))
     } finally {
       plain.memory?.release()
     }
@@ -140,15 +142,15 @@ export class SealedBlocks implements BlockStore {
  * encryption.
  */
 function ownedMemory(bytes: Uint8Array): LentMemory {
-  let holders = 1
+  let holderCount = 1
   return {
     bytes,
     hold() {
-      holders++
+      holderCount++
     },
     release() {
-      holders--
-      if (holders === 0) free(bytes)
+      holderCount--
+      if (holderCount === 0) free(bytes)
     },
   }
 }

@@ -1,5 +1,6 @@
-// When a recovery lacks the content of a file, the newest earlier version that arrived stands in for it. That is an edit of the
-// recovered folder, and is recorded, so that a later recovery replaces it with the newest version unless the user has changed the file.
+// When a recovery lacks the content of a file, the newest earlier version that arrived stands in for it. That is an
+// edit of the recovered folder, and is recorded, so that a later recovery replaces it with the newest version unless
+// the user has changed the file. A *row* has the `live` and `past` entries of a path; a *dot* identifies one write.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
@@ -49,26 +50,26 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
   const { folder, table, signal } = deps
   const tableRows = table.range({ from: 'substitute/', to: 'substitute0' })
   const stored = Array.from(tableRows, ([, value]) => substitutes.decode(value))
-  const standing = new Map(stored.map((substitute) => [substitute.path, substitute]))
-  const paths = new Set([...standing.keys(), ...(await lackingPaths(deps))])
+  const substitutesByPath = new Map(stored.map((substitute) => [substitute.path, substitute]))
+  const paths = new Set([...substitutesByPath.keys(), ...(await lackingPaths(deps))])
   if (paths.size === 0) return []
 
-  const theirs = await rowsAt(folder.state.nodes, source.top, paths)
-  const best = new Map<string, readonly Entry[]>()
-  for (const path of paths) best.set(path, await bestOf(deps, theirs.get(path)))
+  const sourceRows = await rowsAt(folder.state.nodes, source.top, paths)
+  const bestEntries = new Map<string, readonly Entry[]>()
+  for (const path of paths) bestEntries.set(path, await bestOf(deps, sourceRows.get(path)))
 
   await folder.state.update(
     async (parts, state, { writer, nowMs }) => {
-      let written = state.vector.get(writer) ?? 0
-      const next = (): Dot => ({ writer, count: ++written })
+      let writeCount = state.vector.get(writer) ?? 0
+      const next = (): Dot => ({ writer, count: ++writeCount })
 
       const changeRow = (path: string, row: Row): Row => {
-        const { own = [], replaced = [] } = standing.get(path) ?? {}
+        const { own = [], replaced = [] } = substitutesByPath.get(path) ?? {}
         const isOwn = (entry: Entry): boolean => own.some((dot) => isSameDot(dot, entry.dot))
 
         // The substitute is no longer current, so the user has changed or deleted the file. Leave it alone.
         if (own.length > 0 && !row.live.some(isOwn)) {
-          standing.delete(path)
+          substitutesByPath.delete(path)
           return row
         }
 
@@ -77,26 +78,26 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
         const isKnown = [...replaced, ...otherDots].every((dot) => hasSeen(source.vector, dot))
         if (!isKnown) return row
 
-        const wanted = best.get(path)!
+        const wanted = bestEntries.get(path)!
         const changed = withContents(row, wanted, { next, nowMs })
 
-        const newest = theirs.get(path)?.live ?? []
+        const newest = sourceRows.get(path)?.live ?? []
         const earlier = wanted.filter((entry) => !newest.includes(entry))
         const standIns = changed.live.filter((entry) => earlier.some((old) => isAlike(old, entry)))
-        if (standIns.length > 0) standing.set(path, { path, own: dotsOf(standIns), replaced: dotsOf(newest) })
-        else standing.delete(path)
+        if (standIns.length > 0) substitutesByPath.set(path, { path, own: dotsOf(standIns), replaced: dotsOf(newest) })
+        else substitutesByPath.delete(path)
         return changed
       }
 
       const top = await changeRows({ ...parts, form: state.form }, state.top, paths, changeRow)
-      await storeSubstitutes(table, stored, standing)
+      await storeSubstitutes(table, stored, substitutesByPath)
       if (top === state.top) return state
-      return { ...state, vector: new Map(state.vector).set(writer, written), top }
+      return { ...state, vector: new Map(state.vector).set(writer, writeCount), top }
     },
     { signal },
   )
 
-  return [...standing.keys()].sort()
+  return [...substitutesByPath.keys()].sort()
 }
 
 const dotsOf = (entries: readonly Entry[]): Dot[] => entries.map(({ dot }) => dot)
@@ -153,14 +154,16 @@ async function bestOf(deps: SubstitutesDeps, row: Row | undefined): Promise<read
   return found ? [{ ...found, isCopy: row.live[0]!.isCopy }] : row.live
 }
 
+/** Makes the live entries of a row have the contents of `wanted`. `next` supplies a new dot for each write. */
 function withContents(row: Row, wanted: readonly Entry[], { next, nowMs }: { next: () => Dot; nowMs: number }): Row {
-  const coming = wanted.filter((entry) => !row.live.some((live) => isAlike(live, entry)))
-  const isOver = (live: Entry): boolean => !wanted.some((entry) => isAlike(entry, live))
-  if (coming.length === 0 && !row.live.some(isOver)) return row
+  const missingEntries = wanted.filter((entry) => !row.live.some((live) => isAlike(live, entry)))
+  const isUnwanted = (live: Entry): boolean => !wanted.some((entry) => isAlike(entry, live))
+  if (missingEntries.length === 0 && !row.live.some(isUnwanted)) return row
 
+  // One write both ends the unwanted entries and adds the first new one.
   const first = next()
-  let changed = endEntries(row, isOver, first, nowMs)
-  for (const [at, { item, isCopy }] of coming.entries()) {
+  let changed = endEntries(row, isUnwanted, first, nowMs)
+  for (const [at, { item, isCopy }] of missingEntries.entries()) {
     const dot = at === 0 ? first : next()
     changed = addEntry(changed, { dot, item, atMs: nowMs, isCopy })
   }

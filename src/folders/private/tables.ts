@@ -12,11 +12,14 @@ export function privateTable(folders: Table, id: string): Table {
 export function privateTables(folders: Table): Table[] {
   const tables: Table[] = []
   const all = prefixed(folders, prefix)
-  // '0' is the character after '/', so seeking to the ID followed by '0' skips all rows of that folder.
-  for (let from = ''; ; ) {
+
+  let from = ''
+  for (;;) {
     const [id] = Array.from(all.range({ from, limit: 1 }), ([key]) => key.split('/')[0]!)
     if (id === undefined) return tables
     tables.push(privateTable(folders, id))
+
+    // '0' is the character after '/', so seeking to the ID followed by '0' skips all rows of that folder.
     from = `${id}0`
   }
 }

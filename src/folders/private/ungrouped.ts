@@ -34,7 +34,7 @@ export class Ungrouped {
    * The folder, if this machine has write access and no head names its state. A read-only machine's state is not sent,
    * since no other machine would accept it.
    */
-  readonly #writer: PrivateFolder | undefined
+  readonly #writableFolder: PrivateFolder | undefined
   /** The blocks that have been sent, by their plaintext CIDs. */
   readonly #sent: BlockIndex
 
@@ -47,13 +47,13 @@ export class Ungrouped {
     const isAuthor = (id: string, peer: PeerId): boolean => isAuthorIn(ledger.state, id, peer)
     this.#register = registerIn({ isAuthor }, votes.readVoted(registerPrefix + id))
 
-    const writer = folders.all().find((folder) => folder.id === id && folder.access === 'write')
-    const state = writer && keptState(writer.store.pins, id)
+    const writableFolder = folders.all().find((folder) => folder.id === id && folder.access === 'write')
+    const state = writableFolder && keptState(writableFolder.store.pins, id)
     const isNamed = heads.some(({ peer, sealed }) => {
-      const bytes = state && writer.sealing.openBytes(sealed)
+      const bytes = state && writableFolder.sealing.openBytes(sealed)
       return bytes && decodeHead(peer, bytes).grouped?.equals(state)
     })
-    this.#writer = isNamed ? undefined : writer
+    this.#writableFolder = isNamed ? undefined : writableFolder
   }
 
   /** The manifests of the commits that are staged here. Like a group's manifest, each lists sealed blocks. */
@@ -66,17 +66,17 @@ export class Ungrouped {
    * reads.
    */
   get state(): CID | undefined {
-    return this.#writer && keptState(this.#writer.store.pins, this.#id)
+    return this.#writableFolder && keptState(this.#writableFolder.store.pins, this.#id)
   }
 
   noteSent(sealed: Uint8Array): void {
-    const plain = this.#writer?.sealing.plainOf({ label: sealed })
+    const plain = this.#writableFolder?.sealing.plainOf({ label: sealed })
     if (plain) this.#sent.set(plain)
   }
 
   /** Sends the blocks of `state` that are stored here and were not sent yet, encrypted under the current key. */
   async sendRest(state: CID, send: (sealed: Uint8Array) => Promise<void>, options: Abortable): Promise<void> {
-    const { store, sealing } = this.#writer!
+    const { store, sealing } = this.#writableFolder!
     const visit = async (cid: CID): Promise<void> => {
       const plain = plainCid(cid.multihash.digest)
       if (this.#sent.has(plain)) return
@@ -99,7 +99,7 @@ export class Ungrouped {
     }
 
     for (const { staged } of this.#register.writers) {
-      // A commit can have several manifests, which share its count.
+      // Find the last commit whose final manifest is stored here. The manifests of one commit share its count.
       const last = staged.findLast(({ count, manifest }, at) => staged[at + 1]?.count !== count && store.has(manifest))
       const label = last && (await pins.pool.lastLabel(last.manifest, options))
       if (label) labels.push(label)
