@@ -11,8 +11,9 @@ export interface Differing {
   path: string
   before: Row | undefined
   now: Row | undefined
-  /** One entry for each content that only `before` has. `come` is the same for `now`. */
+  /** One entry for each content that only `before` has. */
   gone: FileEntry[]
+  /** One entry for each content that only `now` has. */
   come: FileEntry[]
 }
 
@@ -50,8 +51,8 @@ export function filesOf(row: Row | undefined): FileEntry[] {
 /** The files of `row` whose content `other` lacks, one for each content. */
 function onlyIn(row: Row | undefined, other: Row | undefined): FileEntry[] {
   return filesOf(row).filter(({ item }, at, all) => {
-    const known = [...all.slice(0, at), ...filesOf(other)]
-    return !known.some((entry) => isSameContent(entry.item, item))
+    const alreadySeen = [...all.slice(0, at), ...filesOf(other)]
+    return !alreadySeen.some((entry) => isSameContent(entry.item, item))
   })
 }
 
@@ -73,8 +74,9 @@ export async function changedSinceSnapshot(
   for await (const files of differingFiles(nodes, { before: top, now })) {
     for (const { path, before, now } of files) {
       const what = kindOfChange(before, now)
-      const known = now ? newestFirst(changesOf(path, now)) : []
-      const last = known.find((change) => (change.what === 'deleted') === (what === 'deleted'))
+      const recordedChanges = now ? newestFirst(changesOf(path, now)) : []
+      // Take the time and machine from the newest recorded change that matches: a deletion, or else any write.
+      const last = recordedChanges.find((change) => (change.what === 'deleted') === (what === 'deleted'))
       changes.push({ path, atMs, machine: '', cid: undefined, sizeBytes: 0, ...last, what })
     }
   }

@@ -1,6 +1,7 @@
 // Decides which lost files belong to a mass change (a mass deletion or rewrite): the files lost before it was noticed,
 // and any that follow without a long pause. Later losses are ordinary work, or another mass change. All times come from
-// the writers' clocks, so every machine reaches the same result.
+// the writers' clocks, so every machine reaches the same result. A `Version` is a past entry of a file, which the write
+// `by` ended at `untilMs`; a `Dot` identifies one write.
 import { isSameContent } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { successorOf } from '../map/renames.ts'
@@ -31,8 +32,9 @@ export const isUndo = ({ undos }: Pick<Extent, 'undos'>, dot: Dot | undefined, a
 /** The extent of a mass change when it was noticed. The slower its losses, the longer the pause that ends it. Pure. */
 export function firstExtent({ label, atMs, loss }: Pick<MassSnapshot, 'label' | 'atMs' | 'loss'>): Extent {
   const endMs = Math.max(atMs, noticedMsOf(label) ?? atMs)
-  const pauseMs = (massLimits.endPauses * (endMs - atMs)) / Math.max(1, lostOf(loss))
-  return { endMs, pauseMs: Math.min(massLimits.windowMs, Math.max(massLimits.endPauseLeastMs, pauseMs)) }
+  const meanIntervals = (massLimits.endPauses * (endMs - atMs)) / Math.max(1, lostOf(loss))
+  const pauseMs = Math.min(massLimits.windowMs, Math.max(massLimits.endPauseLeastMs, meanIntervals))
+  return { endMs, pauseMs }
 }
 
 /** The extent after files were lost at these times. Pure. */
@@ -59,6 +61,7 @@ export async function extentOf(nodes: Nodes, snapshot: MassSnapshot, top: Direct
   const undos = new Set<string>()
   const isLater = ({ latestMs }: Summary): boolean => latestMs > first.endMs
 
+  // Gathers the files of the snapshot that were lost after it was noticed, and the restores made since then.
   const collect = (row: Row): void => {
     const lost = row.past.filter(({ atMs, untilMs }) => atMs < snapshot.atMs && untilMs > first.endMs)
     losses.push(...lost.filter((version) => !isReturn(row, successorOf(row, version))))
@@ -70,6 +73,7 @@ export async function extentOf(nodes: Nodes, snapshot: MassSnapshot, top: Direct
   }
 
   const visit = async (directory: Directory | undefined): Promise<void> => {
+    // Skip directories without earlier versions (`oldestMs`) or without changes since then.
     if (!directory || directory.oldestMs === undefined || !isLater(directory)) return
     for await (const rows of nodes.groupsWhere(directory.names, isLater)) {
       for (const [, row] of rows) {

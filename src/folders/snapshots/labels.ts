@@ -32,6 +32,7 @@ export function parseLabel(typed: unknown): string {
 
 /** The label of an automatic snapshot, such as `monthly-2026-12`. Dates are in UTC. */
 export function automaticLabel(kind: Exclude<Snapshot['kind'], 'named'>, nowMs: number): string {
+  // The ISO form of a year after 9999 starts with a plus sign and zeros.
   const [day = '', time = ''] = new Date(nowMs).toISOString().replace(/^\+0*/, '').split('T')
   if (kind === 'massChange') return `mass-change-${day}-${time.slice(0, 8).replaceAll(':', '')}`
 
@@ -41,6 +42,7 @@ export function automaticLabel(kind: Exclude<Snapshot['kind'], 'named'>, nowMs: 
 
 /** The end of the second in which a mass change was noticed. That time is stored only in its snapshot's label. */
 export function noticedMsOf(label: string): number | undefined {
+  // Turns `mass-change-2026-12-31-235959` into `2026-12-31T23:59:59.999Z`.
   const atMs = Date.parse(label.replace(/^mass-change-(.+)-(\d\d)(\d\d)(\d\d)$/, '$1T$2:$3:$4.999Z'))
   return Number.isNaN(atMs) ? undefined : atMs
 }
@@ -62,8 +64,8 @@ export function listed(snapshots: readonly Snapshot[]): Listed[] {
   const byLabel = Map.groupBy(all, ({ snapshot }) => snapshot.label)
   return all.map((entry) => {
     const { label, kind } = entry.snapshot
-    const rivals = byLabel.get(label)!
-    const isPlain = rivals.length === 1 || (kind !== 'named' && rivals[0] === entry)
+    const namesakes = byLabel.get(label)!
+    const isPlain = namesakes.length === 1 || (kind !== 'named' && namesakes[0] === entry)
     return { ...entry, name: isPlain ? label : withSuffix(label, entry.ids[0]!) }
   })
 }
@@ -76,11 +78,11 @@ export function findListed<T extends Listed>(all: readonly T[], typed: string): 
   )
   if (found) return found
 
-  const rivals = all.filter(({ snapshot }) => snapshot.label === name).map((entry) => entry.name)
-  if (rivals.length > 0)
+  const namesakes = all.filter(({ snapshot }) => snapshot.label === name).map((entry) => entry.name)
+  if (namesakes.length > 0)
     throw new FoldersError(
       'SNAPSHOT_INVALID',
-      `several machines took a snapshot '${name}'; choose one: ${rivals.join(', ')}`,
+      `several machines took a snapshot '${name}'; choose one: ${namesakes.join(', ')}`,
     )
   throw new FoldersError('SNAPSHOT_UNKNOWN', `there is no snapshot '${name}'; ${historyAdvice.listSnapshots}`)
 }

@@ -1,5 +1,6 @@
-// Finds where the files of a mass change have been moved since, so that its undo repairs them there. Renames that were part of the
-// change, as by ransomware, are undone with it.
+// Finds where the files of a mass change (a mass deletion or rewrite) have been moved since, so that its undo repairs
+// them there. Renames that were part of the change, as by ransomware, are undone with it. A *departure* is an entry
+// that has left its path, and its *destination* is where it turned up.
 import { posix } from 'node:path'
 import { isSameContent } from '../map/entries.ts'
 import { directoryDestinations, movedPath, withAncestors } from '../map/moved-directories.ts'
@@ -37,9 +38,9 @@ export async function laterMoves(
   const destinations = await destinationsOf(nodes, top, departures)
 
   const undamaged = onlyMoved(destinations)
-  let damagedMs = snapshot.atMs
+  let lastDamageMs = snapshot.atMs
   for (const { version } of ended) {
-    if (belongsTo(extent, version) && !undamaged.has(version)) damagedMs = Math.max(damagedMs, version.untilMs)
+    if (belongsTo(extent, version) && !undamaged.has(version)) lastDamageMs = Math.max(lastDamageMs, version.untilMs)
   }
 
   // A move counts as later work only if it came after the last damage. If it also changed the file's name, it must have
@@ -48,17 +49,18 @@ export async function laterMoves(
   const moves = new Map<string, string>()
   for (const [{ path, atMs }, to] of destinations) {
     const pauseMs = keepsName(path, to.path) ? 0 : extent.pauseMs
-    if (atMs > damagedMs + pauseMs) moves.set(path, to.path)
+    if (atMs > lastDamageMs + pauseMs) moves.set(path, to.path)
   }
 
-  const directories = await directoryMoves({ nodes, top }, ended, damagedMs)
+  // Then add everything below the moved directories, starting from the outermost ones.
+  const directories = await directoryMoves({ nodes, top }, ended, lastDamageMs)
   const withDirectory = (path: string): string | undefined => movedPath(path, (above) => directories.get(above))
   for (const directory of directories.keys()) {
     const isInMovedDirectory = withDirectory(posix.dirname(directory)) !== undefined
     if (isInMovedDirectory) continue
 
-    for (const [end, { past }] of await rowsWithin(nodes, top, directory)) {
-      const path = directory + end
+    for (const [suffix, { past }] of await rowsWithin(nodes, top, directory)) {
+      const path = directory + suffix
       const hasEndedSince = past.some(({ untilMs }) => untilMs >= snapshot.atMs)
       if (hasEndedSince && !moves.has(path)) moves.set(path, withDirectory(path)!)
     }

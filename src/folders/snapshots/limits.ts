@@ -29,8 +29,8 @@ export const snapshotLimits = {
   /** How often the schedule is checked. */
   upkeepMs: hourMs,
   /**
-   * Each machine waits this long, and as long again for each machine with a lower peer ID, so that usually only one
-   * takes a scheduled snapshot.
+   * Before it takes a scheduled snapshot, a machine waits this long, plus this long for each machine with a lower peer
+   * ID. Usually only one machine therefore takes it.
    */
   turnMs: 30_000,
 } as const
@@ -71,8 +71,8 @@ export const massLimits = {
   /** A deleted file is no loss if a copy of it was written within this time, as by a client that moves by copying. */
   copiedMs: dayMs,
   /**
-   * A mass change ends with a pause of `endPauses` times its mean interval between losses, and at least
-   * `endPauseLeastMs`.
+   * A mass change has ended when no file was lost for `endPauses` times the mean interval between its losses, and for
+   * at least `endPauseLeastMs`.
    */
   endPauses: 10,
   endPauseLeastMs: 15_000,

@@ -15,7 +15,7 @@ export interface Checkpoint extends Stored {
   /** When the first loss after this state was noticed. `lastMs` is the same for the latest loss. */
   firstMs: number
   lastMs: number
-  /** The dots of the entries that were replaced, deleted or moved between this checkpoint and the next. */
+  /** The IDs (dots) of the writes that were replaced, deleted or moved between this checkpoint and the next. */
   lost: Dot[]
 }
 
@@ -27,15 +27,8 @@ export class LossWindow {
   /** Records the losses of one change. `before` is the state in which the `lost` writes were still current. */
   add(before: Stored, lost: readonly Dot[], nowMs: number): void {
     const last = this.checkpoints.at(-1)
-    const continues =
-      last &&
-      nowMs - last.lastMs < massLimits.pauseMs &&
-      nowMs - last.firstMs < massLimits.checkpointMs &&
-      filesIn(before) <= filesIn(last) &&
-      // Start a new checkpoint if several of the lost files were written after the last one, as by a rename. That
-      // checkpoint does not have them, so it could not count their loss.
-      lost.filter((dot) => !hasSeen(last.state.vector, dot)).length < massLimits.buildingFiles
-    if (!continues) this.checkpoints.push({ ...before, firstMs: nowMs, lastMs: nowMs, lost: [] })
+    if (!last || !belongsToCheckpoint(last, { before, lost, nowMs }))
+      this.checkpoints.push({ ...before, firstMs: nowMs, lastMs: nowMs, lost: [] })
 
     const newest = this.checkpoints.at(-1)!
     extend(newest, { lastMs: nowMs, lost: lost.filter((dot) => hasSeen(newest.state.vector, dot)) })
@@ -62,15 +55,16 @@ export class LossWindow {
    */
   get start(): Checkpoint | undefined {
     const all = this.checkpoints
-    const scores = this.#scores
-    const best = Math.max(...scores)
+    const lostCounts = this.#lostCounts
+    const mostLost = Math.max(...lostCounts)
     const pauses = all.map((_, at) => this.#pauseBefore(at))
 
     const isStart = (checkpoint: Checkpoint, at: number): boolean => {
+      // A checkpoint after a pause much longer than all later ones may have a few losses less than the maximum.
       const longestLaterMs = Math.max(...pauses.slice(at + 1))
       const isApart = pauses[at]! > Math.max(massLimits.pauseMs, 4 * longestLaterMs)
-      const leastScore = isApart ? best - Math.max(2, best / 10) : best
-      return scores[at]! >= Math.max(leastScore, massThreshold(filesIn(checkpoint)))
+      const leastLost = isApart ? mostLost - Math.max(2, mostLost / 10) : mostLost
+      return lostCounts[at]! >= Math.max(leastLost, massThreshold(filesIn(checkpoint)))
     }
     return all.findLast(isStart)
   }
@@ -78,11 +72,11 @@ export class LossWindow {
   /** True while several files are being lost, which may become a mass change. */
   isBuilding(nowMs: number): boolean {
     const isRecent = this.checkpoints.some(({ lastMs }) => nowMs - lastMs < massLimits.buildingMs)
-    return isRecent && Math.max(...this.#scores) >= massLimits.buildingFiles
+    return isRecent && Math.max(...this.#lostCounts) >= massLimits.buildingFiles
   }
 
   /** How many of its files each checkpoint has lost. */
-  get #scores(): number[] {
+  get #lostCounts(): number[] {
     const all = this.checkpoints
     return all.map(({ state }, at) => {
       const countKnown = (lost: Dot[]): number => lost.filter((dot) => hasSeen(state.vector, dot)).length
@@ -101,6 +95,7 @@ export class LossWindow {
   #thin(): void {
     const all = this.checkpoints
 
+    // The cost of merging a checkpoint into its predecessor. The merged one may span at most a quarter of the window.
     const weightOf = (at: number): number => {
       const before = all[at - 1]!
       const checkpoint = all[at]!
@@ -114,6 +109,7 @@ export class LossWindow {
     const weights = all.slice(1, -1).map((_, at) => weightOf(at + 1))
     const lightest = Math.min(...weights)
     if (!Number.isFinite(lightest)) {
+      // No merge is allowed, so drop the oldest checkpoint.
       all.shift()
       return
     }
@@ -122,6 +118,21 @@ export class LossWindow {
     const [dropped] = all.splice(at, 1)
     extend(all[at - 1]!, dropped!)
   }
+}
+
+/** True if new losses continue those of the last checkpoint, and need none of their own. */
+function belongsToCheckpoint(
+  last: Checkpoint,
+  { before, lost, nowMs }: { before: Stored; lost: readonly Dot[]; nowMs: number },
+): boolean {
+  const isSoon = nowMs - last.lastMs < massLimits.pauseMs && nowMs - last.firstMs < massLimits.checkpointMs
+  const hasGrown = filesIn(before) > filesIn(last)
+  if (!isSoon || hasGrown) return false
+
+  // Start a new checkpoint if several of the lost files were written after the last one, as by a rename. That
+  // checkpoint does not have them, so it could not count their loss.
+  const writtenSince = lost.filter((dot) => !hasSeen(last.state.vector, dot))
+  return writtenSince.length < massLimits.buildingFiles
 }
 
 function extend(checkpoint: Checkpoint, { lastMs, lost }: Pick<Checkpoint, 'lastMs' | 'lost'>): void {

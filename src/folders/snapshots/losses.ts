@@ -20,11 +20,9 @@ export interface LossesDeps {
 }
 
 export interface Measured extends Loss {
-  /**
-   * The number of files whose content is under another name now. `restored` counts the files that a restore has brought
-   * back.
-   */
+  /** The number of files whose content is under another name now. */
   moved: number
+  /** The number of files that a restore has brought back. */
   restored: number
   /** The writer that caused most losses. */
   writer: string
@@ -74,6 +72,7 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
   // reported, since they may be deleted next, a few at a time.
   const filesLeast = massThreshold(before?.files ?? 0)
   const emptied: Pair[] = []
+  // Besides steering the walk, this sets the emptied directories aside.
   const enters: Pair['enters'] = (name, before, now) => {
     if (!mayHaveEnded(name, before, now)) return false
     const isEmptied = now!.files === 0 && before!.files >= filesLeast
@@ -96,6 +95,7 @@ async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise
   const byContent = Map.groupBy(emptied, ({ before }) => `${before!.unixfsRoot}`)
   const enters: Pair['enters'] = (name, before, now) => {
     if (!isWatched(name) || !now?.files) return false
+    // A new directory removes one emptied directory with its content from `byContent`, and is then not entered.
     const source = before?.files ? undefined : byContent.get(`${now.unixfsRoot}`)?.pop()
     return source === undefined
   }
@@ -111,35 +111,35 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
   const { nodes, clock, random } = deps
   const breaks = new Breaks(clock)
   const pair = { before, now, enters: isWatched }
-  const gained = new BlockIndex(random)
-  const found = { deleted: 0, rewritten: 0, added: 0, moved: 0, restored: 0, firstMs: undefined as number | undefined }
+  const gainedCounts = new BlockIndex(random)
+  const totals = { deleted: 0, rewritten: 0, added: 0, moved: 0, restored: 0, firstMs: undefined as number | undefined }
 
   // Count the content that has appeared, by CID. It accounts for files that were moved.
   for await (const files of differingFiles(nodes, pair)) {
     await breaks.due(how)
     for (const { come, before } of files) {
       for (const { item, dot } of come) {
-        increment(gained, item.cid)
-        if (filesOf(before).length === 0) found.added++
-        if (isRestore(dot) && before?.past.some((version) => isSameContent(version.item, item))) found.restored++
+        increment(gainedCounts, item.cid)
+        if (filesOf(before).length === 0) totals.added++
+        if (isRestore(dot) && before?.past.some((version) => isSameContent(version.item, item))) totals.restored++
       }
     }
   }
 
-  const deleted = new BlockIndex(random)
-  let copies: BlockIndex | undefined
+  const deletedCounts = new BlockIndex(random)
+  let copyCounts: BlockIndex | undefined
   // Count the copies only on first use: that may read the whole map, and a plain move does not need it.
   const isCopied = async ({ item }: FileEntry): Promise<boolean> => {
-    copies ??= await countWritten(deps, now, how)
-    return deleted.get(item.cid)! <= (copies.get(item.cid) ?? 0)
+    copyCounts ??= await countWritten(deps, now, how)
+    return deletedCounts.get(item.cid)! <= (copyCounts.get(item.cid) ?? 0)
   }
 
-  const writers = new Map<string, number>()
+  const lossesByWriter = new Map<string, number>()
   const noteLoss = (kind: 'deleted' | 'rewritten', version: Version | undefined): void => {
-    found[kind]++
+    totals[kind]++
     if (!version?.by) return
-    found.firstMs = Math.min(found.firstMs ?? version.untilMs, version.untilMs)
-    writers.set(version.by.writer, (writers.get(version.by.writer) ?? 0) + 1)
+    totals.firstMs = Math.min(totals.firstMs ?? version.untilMs, version.untilMs)
+    lossesByWriter.set(version.by.writer, (lossesByWriter.get(version.by.writer) ?? 0) + 1)
   }
 
   // Classify the content that is gone as moved or lost.
@@ -149,18 +149,18 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
       for (const entry of file.gone) {
         const version = versionOf(entry, file.now)
         const isDeleted = filesOf(file.now).length === 0
-        if (isDeleted) increment(deleted, entry.item.cid)
+        if (isDeleted) increment(deletedCounts, entry.item.cid)
 
-        const isMoved = take(gained, entry) || (isDeleted && (await isCopied(entry)))
-        if (isMoved) found.moved++
+        const isMoved = decrement(gainedCounts, entry) || (isDeleted && (await isCopied(entry)))
+        if (isMoved) totals.moved++
         else if (how.counts?.(version, file) !== false) noteLoss(isDeleted ? 'deleted' : 'rewritten', version)
       }
     }
   }
 
-  const mostLossesFirst = [...writers].sort(([, a], [, b]) => b - a)
+  const mostLossesFirst = [...lossesByWriter].sort(([, a], [, b]) => b - a)
   const [writer = ''] = mostLossesFirst[0] ?? []
-  return { ...found, added: Math.max(0, found.added - found.moved), writer, machine: machineOf({ writer }) }
+  return { ...totals, added: Math.max(0, totals.added - totals.moved), writer, machine: machineOf({ writer }) }
 }
 
 function increment(counts: BlockIndex, cid: CID): void {
@@ -168,7 +168,7 @@ function increment(counts: BlockIndex, cid: CID): void {
 }
 
 /** Decrements the count of an entry's content. False if none was left. */
-function take(counts: BlockIndex, { item }: FileEntry): boolean {
+function decrement(counts: BlockIndex, { item }: FileEntry): boolean {
   const left = counts.get(item.cid) ?? 0
   if (left > 0) counts.set(item.cid, left - 1)
   return left > 0

@@ -1,5 +1,9 @@
-// Watches a folder for mass deletions and rewrites, and keeps the state before one. It compares successive states, so it sees
-// changes from disks, S3, WebDAV and other machines alike, and it needs no correct clock for those made here.
+// Watches a folder for mass deletions and rewrites, and keeps the state before one. It compares successive states, so
+// it sees changes from disks, S3, WebDAV and other machines alike, and it needs no correct clock for those made here.
+//
+// Each check has two steps. `#examine` adds the files lost between the queued states to a window of recent losses, with
+// a *checkpoint*: a state from before them. If they are many, `#judge` measures them exactly. They remain a *suspicion*
+// while they may be a move, and otherwise become a reported mass change with a snapshot of the checkpoint.
 import * as historyAdvice from '../../advice/history.ts'
 import { logged, loggedUnlessAborted } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
@@ -53,10 +57,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
    * The state in which a mass change was found to be undone. Only losses after it count, because the undo rewrites many
    * files and would itself look like a mass change.
    */
-  #undone: Stored | undefined
+  #undoneIn: Stored | undefined
   #changedMs = Number.NEGATIVE_INFINITY
   #examinedMs = Number.NEGATIVE_INFINITY
+  /** Since when `allowsRemoval` has been refusing. */
   #delaysSinceMs: number | undefined
+  /** True while the worker sits out the pause between examinations. Changes do not wake it then. */
   #isWaiting = false
 
   constructor(
@@ -75,7 +81,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#states = cid ? [{ cid, state }] : []
     if (!folder.options.isView && !folder.options.isPaused) folder.state.onChange(() => this.#noteChange())
     parts.reports.onUndone = (stored) => {
-      this.#undone = stored
+      this.#undoneIn = stored
     }
   }
 
@@ -100,7 +106,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     return { next: 'later', delayMs: isBusy ? massLimits.pauseMs : idleMs }
   }
 
-  /** Examines the changes so far. `isComplete`: the disk has just been scanned, so no move of this machine is half done. */
+  /** Examines the changes so far. `isComplete`: the disk was just scanned, so no move of this machine is half done. */
   check(signal: AbortSignal, { isComplete = false } = {}): Promise<void> {
     return this.#turns.run(async () => {
       if (!this.#isLoaded) await this.#load()
@@ -117,10 +123,10 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   async allowsRemoval(signal: AbortSignal): Promise<boolean> {
     await this.check(signal)
     const nowMs = this.#deps.clock.monotonicMs()
-    const isOpen = this.#suspicion !== undefined || this.#window.isBuilding(nowMs)
+    const isUndecided = this.#suspicion !== undefined || this.#window.isBuilding(nowMs)
 
     const sinceMs = this.#delaysSinceMs ?? nowMs
-    const delays = isOpen && nowMs - sinceMs < massLimits.delayMs
+    const delays = isUndecided && nowMs - sinceMs < massLimits.delayMs
     this.#delaysSinceMs = delays ? sinceMs : undefined
     return !delays
   }
@@ -140,6 +146,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const states = this.#states
 
     const [before, last] = states.slice(-2)
+    // `last` is a peak if the number of files rose up to it and rises no further. Otherwise the new state replaces it.
     const isPeak = last && filesIn(last) > filesIn(before!) && filesIn(now) <= filesIn(last)
     if (last && (!isPeak || states.length > massLimits.checkpointsMax)) states.pop()
     states.push(now)
@@ -148,6 +155,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (!this.#isWaiting) this.wake()
   }
 
+  /** Queues the checkpoints of the previous run before the state with which the folder was opened. */
   async #load(): Promise<void> {
     const [opened] = this.#states
     const kept = await this.#snapshots.local.checkpoints()
@@ -157,12 +165,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
   async #examine(): Promise<void> {
     const { clock } = this.#deps
-    const undone = this.#undone
+    const undone = this.#undoneIn
     let states = this.#states
     if (undone) {
       states = [undone, ...states.filter(({ state }) => includes(state, undone.state))]
       this.#window.checkpoints = []
-      this.#undone = undefined
+      this.#undoneIn = undefined
     }
     this.#states = states.slice(-1)
     if (states.length > 1) this.#examinedMs = clock.monotonicMs()
@@ -177,10 +185,11 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     await this.#keepCheckpoints()
   }
 
+  /** Adds the losses between two states to the reported mass change if they continue it, otherwise to the window. */
   async #compare(before: Stored, now: State): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
-    const known = massSnapshots(before.state).map(idOf)
-    const noticed = massSnapshots(now).findLast((snapshot) => !known.includes(idOf(snapshot)))
+    const earlierIds = massSnapshots(before.state).map(idOf)
+    const noticed = massSnapshots(now).findLast((snapshot) => !earlierIds.includes(idOf(snapshot)))
     if (noticed) this.#noteReported(before.state.vector, firstExtent(noticed))
     if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
 
@@ -196,7 +205,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
       if (ended.some((version) => this.#isReported(version))) this.#reported.lastMs = nowMs
     }
 
-    const lost = ended.filter((version) => this.#counts(version)).map(({ dot }) => dot)
+    const lost = ended.filter((version) => this.#isNewLoss(version)).map(({ dot }) => dot)
     if (lost.length === 0) return
     this.#window.add(before, lost, nowMs)
     this.#hasNewLosses = true
@@ -205,7 +214,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   /** Measures the recent losses if they may be a mass change, and keeps the state before them if they are one. */
   async #judge(signal: AbortSignal, isComplete: boolean): Promise<void> {
     if (this.#hasNewLosses && this.#window.start) await this.#reports.current({ signal })
-    if (this.#undone) await this.#examine()
+    if (this.#undoneIn) await this.#examine()
 
     const isWorthMeasuring = this.#hasNewLosses || this.#suspicion !== undefined
     const start = isWorthMeasuring ? this.#window.start : undefined
@@ -216,14 +225,14 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (!start) return
 
     // After a first measurement, wait until the next is due or the change has ended.
-    const last = this.#suspicion
+    const lastSuspicion = this.#suspicion
     const isOver = (isOwn: boolean): boolean => (isComplete && isOwn) || this.#isAtRest(isOwn)
-    const isLate = last !== undefined && nowMs - last.atMs >= massLimits.measureMs
-    if (last && !isLate && !isOver(last.isOwn)) return
+    const isLate = lastSuspicion !== undefined && nowMs - lastSuspicion.atMs >= massLimits.measureMs
+    if (lastSuspicion && !isLate && !isOver(lastSuspicion.isOwn)) return
 
     // Record the suspicion before measuring, so that a failed measurement is retried.
-    this.#suspicion = last ?? { atMs: nowMs, moved: 0, isOwn: true }
-    if (!last)
+    this.#suspicion = lastSuspicion ?? { atMs: nowMs, moved: 0, isOwn: true }
+    if (!lastSuspicion)
       await this.#snapshots.removals
         .refresh({ signal })
         .catch(loggedUnlessAborted(this.#deps.log, 'read the removals of snapshots', signal))
@@ -239,13 +248,14 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     }
 
     const isOwn = isOwnWriter(this.#folder.options, loss.writer)
+    // An unfinished move looks like deletions alone. Rewrites, or deletions with additions of other content, are none.
     const isNoMove = loss.rewritten + Math.min(loss.deleted, loss.added) >= threshold
-    const hasStalled = isLate && loss.moved <= last.moved && !(isOwn && this.#isDiskBusy)
+    const hasStalled = isLate && loss.moved <= lastSuspicion.moved && !(isOwn && this.#isDiskBusy)
     this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
 
     // Report the change once it is clearly no move, has ended or has stalled. Another machine's ongoing change waits
     // for a second measurement, so that its author reports it first and it usually gets only one snapshot.
-    const isConfirmed = isNoMove && (isOwn || last !== undefined)
+    const isConfirmed = isNoMove && (isOwn || lastSuspicion !== undefined)
     if (!isConfirmed && !isOver(isOwn) && !hasStalled) return
 
     const { deleted, rewritten, added, machine, firstMs = 0 } = loss
@@ -258,10 +268,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
       `${lostOf(loss)} files of the folder '${this.#folder.options.name}' were deleted or rewritten; ${historyAdvice.undoMassChange}`,
     )
 
+    // Examine the states that arrived meanwhile. Then start afresh, with the extent that they have added.
     await this.#examine()
     this.#noteReported(start.state.vector, this.#reported!.extent)
   }
 
+  /** Measures the losses since a checkpoint. `purged` and `lost` are collected as each lost file is counted. */
   async #measure(
     start: Checkpoint,
     signal: AbortSignal,
@@ -272,7 +284,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
     const counts = (version: Version | undefined, { path, now }: Differing): boolean => {
       if (!version && now?.purged.length) purged.push({ names: path.split('/'), item: filesOf(now)[0]?.item })
-      const isCounted = version !== undefined && this.#counts(version)
+      const isCounted = version !== undefined && this.#isNewLoss(version)
       if (isCounted && lost.size < massLimits.lossesMax) lost.add(keyOfDot(version.dot))
       return isCounted
     }
@@ -286,7 +298,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
    * True if an ended version counts as a new loss. Another machine's change counts only if it is recent and has not
    * been dismissed, since an older backlog may be weeks of ordinary work.
    */
-  #counts(version: Version): boolean {
+  #isNewLoss(version: Version): boolean {
     const { by, untilMs } = version
     if (!by || this.#isReported(version)) return false
     if (isOwnWriter(this.#folder.options, by.writer)) return true

@@ -30,11 +30,11 @@ export class SnapshotParts implements AsyncDisposable {
   /** Returns another machine's state without the snapshots that have been removed. */
   admit(other: State): State {
     const { state } = this.#folder.state
-    const lacks = withoutEntries(state, new Set(other.snapshots?.map(idOf))).snapshots
+    const snapshotsOnlyHere = withoutEntries(state, new Set(other.snapshots?.map(idOf))).snapshots
 
     // The other state has all our writes but lacks a snapshot. This machine may have missed the notification of a
     // removal, so have the removals read again.
-    if (lacks && includes(other, state)) this.upkeep.wake()
+    if (snapshotsOnlyHere && includes(other, state)) this.upkeep.wake()
     return this.snapshots.withoutRemoved(other)
   }
 

@@ -1,5 +1,6 @@
-// Which snapshots have been removed. States are not signed, so a removal is a record that only admins can write, and every
-// machine applies it to its own state. What a machine has read is cached on disk, with what it has observed of each snapshot.
+// Which snapshots have been removed. States are not signed, so a removal is a record that only admins can write, and
+// every machine applies it to its own state. What a machine has read is cached on disk, together with its
+// *observations*: when it first saw each snapshot, and whether the mass change after it has been undone.
 
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
@@ -28,8 +29,8 @@ const removal = {
   /** When a mass change was last dismissed, by that admin's clock. */
   dismissedMs: count('time'),
 }
-const values = message(map('removals', removal), { bytesMax: limits.recordValueBytesMax, refuse: invalid })
-type Removal = ReturnType<typeof values.decode>
+const recordValues = message(map('removals', removal), { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+type Removal = ReturnType<typeof recordValues.decode>
 
 /** `sinceMs`: the elapsed time by `PassedTime` when this machine first saw the snapshot. */
 const observation = row('observation', { id, sinceMs: count('time'), isUndone: flag })
@@ -127,7 +128,7 @@ export class Removals {
     const removals: Removal[] = []
     for (const { value, author } of siblings) {
       try {
-        if (value && may(rights, author, 'removeSnapshot')) removals.push(values.decode(value))
+        if (value && may(rights, author, 'removeSnapshot')) removals.push(recordValues.decode(value))
       } catch {
         // A malformed value is ignored.
       }
@@ -137,7 +138,7 @@ export class Removals {
 
   async #publish(removal: Removal, options: Abortable): Promise<void> {
     for (const id of this.#folder.ids)
-      await this.#deps.records.access.put(recordPrefix + id, values.encode(removal), options)
+      await this.#deps.records.access.put(recordPrefix + id, recordValues.encode(removal), options)
   }
 
   async #save(change: Partial<Row>): Promise<void> {

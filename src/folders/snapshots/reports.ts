@@ -1,6 +1,6 @@
 // Reports the mass changes (mass deletions and rewrites) of a folder that have been neither undone nor dismissed. Each
 // is measured against the present state, so its report grows while it continues, and ends when few of its files are
-// still lost.
+// still lost. Each mass change has a snapshot (`Kept`) of the state before it.
 
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
@@ -39,7 +39,7 @@ export class MassReports {
    */
   readonly #measured = new Map<string, { loss: Measured; unixfsRoot: string; nextMs: number }>()
   /** Caches the pairs of snapshots in which the later one lacks files of the earlier. */
-  readonly #distinct = new Set<string>()
+  readonly #distinctPairs = new Set<string>()
   /** Called with the state in which a mass change was found to be undone. */
   onUndone = (_: Stored): void => {}
 
@@ -86,9 +86,9 @@ export class MassReports {
 
     const all = await this.#snapshots.list()
     for (const kept of all.filter(isMassChange)) {
-      let inside = 0
+      let insideCount = 0
       const counts = (_: unknown, { path }: { path: string }): boolean => {
-        if (`${path}/`.startsWith(within)) inside++
+        if (`${path}/`.startsWith(within)) insideCount++
         return true
       }
       const loss = await this.#snapshots
@@ -97,7 +97,7 @@ export class MassReports {
           measureLoss({ ...this.#deps, nodes }, { before: top, now: state.top }, { ...options, counts }),
         )
         .catch(unmeasured(options))
-      if (loss && inside > 0 && inside === lostOf(loss)) purged.push(kept)
+      if (loss && insideCount > 0 && insideCount === lostOf(loss)) purged.push(kept)
     }
 
     await this.#snapshots.remove(purged, options)
@@ -118,12 +118,12 @@ export class MassReports {
     const deps = { ...this.#deps, nodes: this.#folder.state.nodes }
     for (const other of later) {
       const key = `${ids[0]} ${other.ids[0]}`
-      if (this.#distinct.has(key)) continue
+      if (this.#distinctPairs.has(key)) continue
 
       const pair = { before: snapshot.top, now: other.snapshot.top }
       const loss = await measureLoss(deps, pair, options).catch(unmeasured(options))
       if (loss && lostOf(loss) === 0) return true
-      if (loss) this.#distinct.add(key)
+      if (loss) this.#distinctPairs.add(key)
     }
     return false
   }
@@ -136,22 +136,23 @@ export class MassReports {
     ])
   }
 
+  /** A list with the report of a mass change. It is empty if the change has been undone, which is then recorded. */
   async #report(kept: Kept, options: Abortable & { isFresh?: boolean }): Promise<Report[]> {
     const { snapshot } = kept
     const { cid, state } = this.#folder.state
     if (snapshot.kind !== 'massChange') return []
 
     const threshold = massThreshold(snapshot.top.files)
-    const now = await this.#measure({ ...kept, snapshot }, options).catch(unmeasured(options))
-    if (now && lostOf(now) < threshold / 2) {
+    const currentLoss = await this.#measure({ ...kept, snapshot }, options).catch(unmeasured(options))
+    if (currentLoss && lostOf(currentLoss) < threshold / 2) {
       await this.#markUndone(kept)
       this.onUndone({ cid: cid!, state })
       return []
     }
 
-    const first = snapshot.loss
-    const loss = { ...(now ?? first), machine: first.machine }
-    const isDeletion = first.rewritten + first.added === 0 && loss.rewritten < threshold
+    const initialLoss = snapshot.loss
+    const loss = { ...(currentLoss ?? initialLoss), machine: initialLoss.machine }
+    const isDeletion = initialLoss.rewritten + initialLoss.added === 0 && loss.rewritten < threshold
     return [{ kept, loss, isDeletion }]
   }
 
@@ -172,17 +173,17 @@ export class MassReports {
     // Only a view (a folder opened just for reading) fetches the snapshot's map here. Others do so in the background.
     if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
     const extent = await extentOf(nodes, snapshot, state.top)
-    let compared = 0
+    let comparedCount = 0
     const counts = (version: Version | undefined, { now }: Differing): boolean => {
-      compared++
+      comparedCount++
       return belongsTo(extent, version) && !isRolledBack(snapshot, extent, now)
     }
 
     const pair = { before: snapshot.top, now: state.top }
     const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts, signal })
 
-    const files = compared + loss.moved + loss.added
-    const nextMs = clock.monotonicMs() + Math.max(0, files - massLimits.cheapFiles) * massLimits.msPerFile
+    const fileCount = comparedCount + loss.moved + loss.added
+    const nextMs = clock.monotonicMs() + Math.max(0, fileCount - massLimits.cheapFiles) * massLimits.msPerFile
     this.#measured.set(ids[0]!, { loss, unixfsRoot, nextMs })
     return loss
   }

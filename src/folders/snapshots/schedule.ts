@@ -1,5 +1,5 @@
-// Which scheduled snapshots are due, and which automatic ones have expired. The wall clock only decides when one is taken and
-// what it is called; expiry goes by ages that this machine has measured itself. Pure.
+// Which scheduled snapshots are due, and which automatic ones have expired. The wall clock only decides when one is
+// taken and what it is called; expiry goes by ages that this machine has measured itself. Pure.
 import type { Schedule, SnapshotEntry, State } from '../map/types.ts'
 import { automaticLabel, type Listed } from './labels.ts'
 import { massLimits, snapshotLimits } from './limits.ts'

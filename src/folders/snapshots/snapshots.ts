@@ -97,6 +97,8 @@ export class FolderSnapshots {
 
     await this.refresh(options)
     requireTakeable(this.#current, label)
+    // Snapshots need format version 3 of the state. `secureContent` copies content that exists only in files into the
+    // store, where an edit cannot destroy it.
     await this.#folder.state.requireForm3('taking a snapshot', options)
     await this.#folder.replication.secureContent(options.signal)
     await this.#requireRestorable(options)
@@ -115,7 +117,7 @@ export class FolderSnapshots {
     }, options)
 
     // Copy unproven content into the store again, since a file may have been saved after the first pass.
-    await this.#secureIfPossible(options)
+    await this.#copyUnprovenIfPossible(options)
     return findListed(await this.list(), label)
   }
 
@@ -142,7 +144,7 @@ export class FolderSnapshots {
       return next
     }, options)
 
-    await this.#secureIfPossible(options)
+    await this.#copyUnprovenIfPossible(options)
   }
 
   /**
@@ -160,8 +162,8 @@ export class FolderSnapshots {
 
     await shared.update(async (deps, state, author) => {
       const upgraded = await upgradeState(deps, before, state.form)
-      const left = await putState(deps, upgraded, facts.purged, author)
-      const top = await withoutVersions({ ...deps, form: left.form }, left.top)
+      const withoutPurged = await putState(deps, upgraded, facts.purged, author)
+      const top = await withoutVersions({ ...deps, form: withoutPurged.form }, withoutPurged.top)
       if (!top) return state
 
       const { loss, atMs } = facts
@@ -174,7 +176,7 @@ export class FolderSnapshots {
       const others = local.sort((a, b) => a.dot.count - b.dot.count)
       const dot = { writer: author.writer, count: (others.at(-1)?.dot.count ?? 0) + 1 }
       const kept = [...others.slice(0, massLimits.keptMax - 1), make(dot)]
-      await this.local.keepSnapshots(kept, deps.writer, this.#scope)
+      await this.local.keepSnapshots(kept, deps.writer, this.#rootOptions)
       return state
     }, options)
   }
@@ -200,8 +202,8 @@ export class FolderSnapshots {
     if (shared.length === ids.size) return
     await this.#folder.state.update(async ({ writer }, state) => {
       const current = await this.local.snapshots()
-      const left = current.filter((snapshot) => !ids.has(idOf(snapshot)))
-      await this.local.keepSnapshots(left, writer, this.#scope)
+      const remaining = current.filter((snapshot) => !ids.has(idOf(snapshot)))
+      await this.local.keepSnapshots(remaining, writer, this.#rootOptions)
       return state
     }, options)
   }
@@ -242,15 +244,15 @@ export class FolderSnapshots {
     const { nodes, state } = this.#folder.state
     const found: string[] = []
     for (const { name } of await this.list()) {
-      const has = await this.open(name, options)
+      const hasContent = await this.open(name, options)
         .then(({ top }) => hasOtherContent(nodes, { before: top, now: state.top }, names))
         .catch(() => options.signal?.throwIfAborted())
-      if (has !== false) found.push(name)
+      if (hasContent !== false) found.push(name)
     }
     return found
   }
 
-  get #scope(): { metadataOnly: boolean } {
+  get #rootOptions(): { metadataOnly: boolean } {
     return { metadataOnly: this.#folder.state.roots.keeps !== 'all' }
   }
 
@@ -279,7 +281,7 @@ export class FolderSnapshots {
     throw new FoldersError('VERSION_UNAVAILABLE', why)
   }
 
-  async #secureIfPossible({ signal }: Signaled): Promise<void> {
+  async #copyUnprovenIfPossible({ signal }: Signaled): Promise<void> {
     await this.#folder.replication.secureContent(signal).catch((error: unknown) => {
       signal.throwIfAborted()
       const what = `the files of a new snapshot of the folder '${this.#folder.options.name}' could not all be copied into the store; until other machines have them, editing one can destroy its content in the snapshot`

@@ -14,6 +14,7 @@ import { versionOf } from './losses.ts'
 
 interface Undo {
   allows: (step: RestoreStep) => boolean
+  /** Entries to restore at a path other than their own, by that path. */
   redirects: Map<string, readonly Entry[]>
   /** Maps old paths to present ones. */
   moves: Map<string, string>
@@ -62,33 +63,33 @@ export async function planUndo(
   const damaged = new Set<string>()
   const kept: string[] = []
   const redirects = new Map<string, readonly Entry[]>()
-  for (const { path, gone, before, now: own } of lost) {
+  for (const { path, gone, before, now: rowAtOldPath } of lost) {
     const to = moves.get(path)
-    const now = moves.has(path) ? movedRow(path) : own
+    const now = moves.has(path) ? movedRow(path) : rowAtOldPath
     if (gone.every((entry) => hasContent(now?.live ?? [], entry))) continue
 
     const versions = gone.map((entry) => versionOf(entry, now)).filter((version) => belongsTo(extent, version))
     // If the version has expired or was purged, the time of the loss is unknown, so treat the file as damaged.
     const isLossUndated = versions.includes(undefined)
-    const isLostInIt = versions.length > 0
-    if (isLossUndated || (isLostInIt && isDamaged(now!, spans))) {
+    const isLostInMassChange = versions.length > 0
+    if (isLossUndated || (isLostInMassChange && isDamaged(now!, spans))) {
       if (to === undefined) damaged.add(path)
       else redirects.set(to, before!.live)
-    } else if (isLostInIt && !isRolledBack(snapshot, extent, now)) {
+    } else if (isLostInMassChange && !isRolledBack(snapshot, extent, now)) {
       kept.push(to ?? path)
     }
   }
 
   // At moved paths that had no file in the snapshot, restore a directory that the mass change deleted, or remove
   // something that it added.
-  const saved = await rowsAt(nodes, snapshot.top, moves.keys())
-  const movedFiles = moves.entries().filter(([from]) => filesOf(saved.get(from)).length > 0)
+  const snapshotRows = await rowsAt(nodes, snapshot.top, moves.keys())
+  const movedFiles = moves.entries().filter(([from]) => filesOf(snapshotRows.get(from)).length > 0)
   const hadFile = new Set(movedFiles.map(([, to]) => to))
   for (const [from, to] of moves) {
     if (hadFile.has(to)) continue
 
     const { live } = movedRow(from)
-    const entries = saved.get(from)?.live ?? []
+    const entries = snapshotRows.get(from)?.live ?? []
     if (entries.length > 0) {
       if (live.length === 0) redirects.set(to, entries)
       continue
@@ -96,19 +97,20 @@ export async function planUndo(
 
     const { past } = rows.get(from)!
     const added = past.filter((version) => version.untilMs >= snapshot.atMs && isAddedBy(extent, version))
-    const hadItems = Boolean(saved.get(from)?.below?.items)
+    const hadItems = Boolean(snapshotRows.get(from)?.below?.items)
     if (!hadItems && live.every((entry) => hasContent(added, entry))) redirects.set(to, entries)
   }
 
-  const arrivals = withAncestors(moves.values())
+  const movedToPaths = withAncestors(moves.values())
+  // Of the remaining steps, allow those that bring back a directory or remove what the mass change added.
   const allows = ({ path, coming, going, isFile }: RestoreStep): boolean => {
     if (redirects.has(path)) return true
-    if (moves.has(path) || arrivals.has(path)) return false
+    if (moves.has(path) || movedToPaths.has(path)) return false
     if (damaged.has(path)) return true
     return coming.length > 0 ? !isFile : going.every((entry) => isAddedBy(extent, entry))
   }
 
-  kept.push(...damaged.intersection(arrivals))
+  kept.push(...damaged.intersection(movedToPaths))
   return { allows, redirects, moves, kept }
 }
 

@@ -1,5 +1,5 @@
-// The background work on a folder's snapshots: applying removals, taking scheduled snapshots, and removing automatic ones that
-// have expired. Only an admin removes shared ones, by the ages that it has measured itself.
+// The background work on a folder's snapshots: applying removals, taking scheduled snapshots, and removing automatic
+// ones that have expired. Only an admin removes shared ones, by the ages that it has measured itself.
 import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
@@ -17,7 +17,7 @@ export class SnapshotUpkeep extends WakeableWorker {
   readonly #folder: SnapshotsFolder
   readonly #snapshots: FolderSnapshots
   /** A fingerprint that wakes the worker when the snapshot entries change or the folder gets its first file. */
-  #mark = ''
+  #fingerprint = ''
   /** Monotonic time since when a scheduled snapshot has been due. */
   #dueSinceMs: number | undefined
 
@@ -30,9 +30,9 @@ export class SnapshotUpkeep extends WakeableWorker {
 
     folder.state.onChange(() => {
       const { snapshots: entries, top } = folder.state.state
-      const mark = entries ? `${entries.map(idOf)} ${Boolean(top?.files)}` : ''
-      if (mark !== this.#mark) this.wake()
-      this.#mark = mark
+      const fingerprint = entries ? `${entries.map(idOf)} ${Boolean(top?.files)}` : ''
+      if (fingerprint !== this.#fingerprint) this.wake()
+      this.#fingerprint = fingerprint
     })
   }
 
@@ -82,6 +82,7 @@ export class SnapshotUpkeep extends WakeableWorker {
     if (waitMs > 0) return waitMs
 
     const { scanning } = await this.#folder.mergeHeads(signal)
+    // Wait for running scans, so that the snapshot is not partial, but not indefinitely.
     const isImporting = scanning.length > 0 || disk.status().state === 'scanning'
     const overdueMs = -waitMs
     if (isImporting && overdueMs < times.folderForgetEveryMs) return folderLimits.headsEveryMs
@@ -100,7 +101,7 @@ export class SnapshotUpkeep extends WakeableWorker {
     return undefined
   }
 
-  /** The expired snapshots that this machine may remove. */
+  /** The expired snapshots that this machine may remove. It first records when it saw each new snapshot. */
   async #expired(): Promise<Listed[]> {
     const { removals, schedule } = this.#snapshots
     const all = await this.#snapshots.list()
@@ -109,15 +110,15 @@ export class SnapshotUpkeep extends WakeableWorker {
     const ids = all.flatMap(({ ids }) => ids)
 
     await removals.observe((observed) => {
-      const known = new Map(observed.map((observation) => [observation.id, observation]))
+      const observations = new Map(observed.map((observation) => [observation.id, observation]))
       // `sinceMs` is when this machine first saw the snapshot. A value ahead of the elapsed time was recorded during a
       // clock jump that no other machine has confirmed, and is replaced.
-      const isStamped = (id: string): boolean => known.has(id) && known.get(id)!.sinceMs <= stampMs
-      if (known.size === ids.length && ids.every(isStamped)) return observed
+      const isStamped = (id: string): boolean => observations.has(id) && observations.get(id)!.sinceMs <= stampMs
+      if (observations.size === ids.length && ids.every(isStamped)) return observed
 
       return ids.map((id) => {
-        if (isStamped(id)) return known.get(id)!
-        return { id, sinceMs: stampMs, isUndone: known.get(id)?.isUndone ?? false }
+        if (isStamped(id)) return observations.get(id)!
+        return { id, sinceMs: stampMs, isUndone: observations.get(id)?.isUndone ?? false }
       })
     })
 

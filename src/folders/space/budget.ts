@@ -15,7 +15,9 @@ export class HistoryBudget implements Worker {
   readonly name: string
   readonly #folder: OwningFolder
   readonly #deps: ReplicationDeps
+  /** The state and budget of the last completed check. */
   #checked: { state: State; budgetBytes: number } | undefined
+  /** The monotonic time before which no further measurement begins. */
   #dueMs = 0
 
   constructor(folder: OwningFolder, deps: ReplicationDeps) {
@@ -50,11 +52,12 @@ export class HistoryBudget implements Worker {
     if (startMs < this.#dueMs) return { next: 'later', delayMs: this.#dueMs - startMs }
 
     const history = await historyOfFolder(this.#folder, { signal })
-    const going = overBudget(history, budgetBytes)
+    const idsToPurge = overBudget(history, budgetBytes)
     const endMs = clock.monotonicMs()
     this.#dueMs = endMs + Math.max(folderLimits.echoMs, (endMs - startMs) / timeShare)
 
-    if (going.size > 0) {
+    if (idsToPurge.size > 0) {
+      // Wait while a mass deletion may be under way, since undoing it needs these versions.
       const mayRemove = await this.#folder.kept.watch.allowsRemoval(signal)
       if (!mayRemove) return { next: 'later', delayMs: folderLimits.retryMs }
 
@@ -63,7 +66,8 @@ export class HistoryBudget implements Worker {
       if (!isCertain) return idle
       if (retention.historyMaxBytes !== budgetBytes) return { next: 'now' }
 
-      await state.purge([], { only: ({ dot }) => going.has(keyOfDot(dot)), signal })
+      await state.purge([], { only: ({ dot }) => idsToPurge.has(keyOfDot(dot)), signal })
+      // Let the holders give up the purged content instead of keeping it for the retention period.
       if (rights.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
     }
 

@@ -54,7 +54,7 @@ export class Headroom {
   readonly #log: Log
   readonly #clock: Clock
   readonly #store: Pick<Store, 'garbage' | 'gc'>
-  readonly #pending: PendingWrites
+  readonly #pendingWrites: PendingWrites
   #collecting: Promise<unknown> | undefined
   /** The total size of the open claims. */
   #claimedBytes = 0
@@ -62,7 +62,7 @@ export class Headroom {
   #estimate = { spareBytes: 0, atMs: Number.NEGATIVE_INFINITY }
 
   constructor({ space, collect, store, pendingWrites, clock, log }: HeadroomDeps) {
-    this.#pending = pendingWrites
+    this.#pendingWrites = pendingWrites
     this.#store = store
     this.collect = collect
     this.space = space
@@ -82,7 +82,7 @@ export class Headroom {
   ): Promise<Disposable> {
     let bytes = mostBytes
     const isFresh = this.#clock.monotonicMs() - this.#estimate.atMs < times.spaceKnownMs
-    if (!isFresh || bytes > this.#spareBytes / 2) await this.#read()
+    if (!isFresh || bytes > this.#spareBytes / 2) await this.#measureSpace()
 
     // If the estimate does not fit, try in turn the exact size, waiting for replicas, and a garbage collection.
     if (bytes > this.#spareBytes) bytes = await exactBytes()
@@ -100,7 +100,7 @@ export class Headroom {
 
     this.#estimate.spareBytes -= bytes
     this.#claimedBytes += bytes
-    const pending = this.#pending.add(bytes)
+    const pending = this.#pendingWrites.add(bytes)
     const release = (): void => {
       this.#claimedBytes -= bytes
       pending[Symbol.dispose]()
@@ -112,8 +112,9 @@ export class Headroom {
     return bytes <= Math.max(0, this.#spareBytes)
   }
 
+  /** The pending writes that are not claims: copies that this machine is fetching as a holder. */
   get #replicaBytes(): number {
-    return this.#pending.bytes - this.#claimedBytes
+    return this.#pendingWrites.bytes - this.#claimedBytes
   }
 
   get #spareBytes(): number {
@@ -122,11 +123,11 @@ export class Headroom {
 
   async #awaitReplicas(): Promise<void> {
     const wait = async (signal: AbortSignal): Promise<void> => {
-      while (this.#replicaBytes > 0) await this.#pending.nextEnd({ signal })
+      while (this.#replicaBytes > 0) await this.#pendingWrites.nextEnd({ signal })
     }
     // After a timeout, the space is measured as it is.
     await withDeadline(this.#clock, replicasWaitMs, 'fetching replicas', wait).catch(() => {})
-    await this.#read()
+    await this.#measureSpace()
   }
 
   /**
@@ -141,14 +142,14 @@ export class Headroom {
       this.#collecting = undefined
     })
     await this.#collecting.catch(logged(this.#log, 'collect garbage'))
-    await this.#read()
+    await this.#measureSpace()
   }
 
   /**
    * Measures the spare space. If the disk does not report it, no limit applies, and the write itself fails when it is
    * full.
    */
-  async #read(): Promise<void> {
+  async #measureSpace(): Promise<void> {
     const spareBytes = await this.space().then(spareOf, () => Number.POSITIVE_INFINITY)
     this.#estimate = { spareBytes: spareBytes - this.#claimedBytes, atMs: this.#clock.monotonicMs() }
   }

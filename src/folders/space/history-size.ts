@@ -27,18 +27,18 @@ interface Source {
   readonly state: { nodes: Nodes; reader: BlockReader; state: State }
 }
 
-const known = new WeakMap<State, HistorySize>()
+const sizeCache = new WeakMap<State, HistorySize>()
 
 export async function historyOfFolder({ state: shared }: Source, options: Abortable): Promise<HistorySize> {
   const { nodes, reader, state } = shared
-  if (known.has(state)) return known.get(state)!
+  if (sizeCache.has(state)) return sizeCache.get(state)!
 
   const sinceMs = state.top?.oldestMs ?? Number.POSITIVE_INFINITY
   const rows = await Array.fromAsync(rowsSince(nodes, state.top, sinceMs))
 
   // Do not count content that is still current. A rename or a restore leaves a version whose content is current under
   // another name, or in a later entry.
-  const counted = new Set(rows.flatMap(([, { live }]) => live.flatMap(contentOf)))
+  const countedContents = new Set(rows.flatMap(([, { live }]) => live.flatMap(contentOf)))
 
   // Also count the S3 versions that clients have deleted, which are still kept as history.
   const bucketSinceMs = state.bucket?.oldestMs ?? Number.POSITIVE_INFINITY
@@ -50,15 +50,15 @@ export async function historyOfFolder({ state: shared }: Source, options: Aborta
   const files: FileHistory[] = []
   for (const [path, row] of rows) {
     options.signal?.throwIfAborted()
-    if (row.past.every((version) => contentOf(version).every((key) => counted.has(key)))) continue
+    if (row.past.every((version) => contentOf(version).every((key) => countedContents.has(key)))) continue
 
-    const versions = await versionsOf(reader, row, counted, options)
+    const versions = await versionsOf(reader, row, countedContents, options)
     files.push({ path, bytes: versions.reduce((sum, { bytes }) => sum + bytes, 0), versions })
   }
   files.sort((a, b) => b.bytes - a.bytes || (a.path < b.path ? -1 : 1))
 
   const size = { bytes: files.reduce((sum, { bytes }) => sum + bytes, 0), files }
-  known.set(state, size)
+  sizeCache.set(state, size)
   return size
 }
 
@@ -67,22 +67,25 @@ export async function historyOfFolder({ state: shared }: Source, options: Aborta
  * largest. Pure.
  */
 export function overBudget({ bytes, files }: HistorySize, budgetBytes: number): Set<string> {
-  const going = new Set<string>()
-  const left = files.map((file) => ({ bytes: file.bytes, versions: file.versions.filter(({ bytes }) => bytes > 0) }))
+  const keysToDrop = new Set<string>()
+  const largestFirst = files.map((file) => ({
+    bytes: file.bytes,
+    versions: file.versions.filter(({ bytes }) => bytes > 0),
+  }))
 
   let totalBytes = bytes
   while (totalBytes > budgetBytes) {
-    const largest = left.shift()!
+    const largest = largestFirst.shift()!
     const oldest = largest.versions.pop()!
-    going.add(oldest.key)
+    keysToDrop.add(oldest.key)
     totalBytes -= oldest.bytes
     largest.bytes -= oldest.bytes
 
     // Put the file back, so that the largest history stays first.
-    const at = left.findIndex((other) => other.bytes <= largest.bytes)
-    left.splice(at < 0 ? left.length : at, 0, largest)
+    const at = largestFirst.findIndex((other) => other.bytes <= largest.bytes)
+    largestFirst.splice(at < 0 ? largestFirst.length : at, 0, largest)
   }
-  return going
+  return keysToDrop
 }
 
 const contentOf = ({ item }: Entry): string[] => (item.type === 'file' ? [keyOfBlock(item.cid)] : [])
@@ -110,13 +113,14 @@ function addNew(keys: Set<string>, key: string): boolean {
   return keys.size > before
 }
 
+/** The size that each earlier version of a row adds. It records their contents in `countedContents`. */
 async function versionsOf(
   reader: BlockReader,
   { live, past }: Row,
-  counted: Set<string>,
+  countedContents: Set<string>,
   options: Abortable,
 ): Promise<FileHistory['versions']> {
-  const seen = new Set<string>()
+  const seenLeaves = new Set<string>()
   const newBytes = async ({ item }: Entry): Promise<number> => {
     if (item.type !== 'file') return 0
     const whole = [{ cid: item.cid, length: item.sizeBytes }]
@@ -124,15 +128,17 @@ async function versionsOf(
 
     let bytes = 0
     for await (const { cid, length } of leaves) {
-      if (addNew(seen, keyOfBlock(cid))) bytes += length
+      if (addNew(seenLeaves, keyOfBlock(cid))) bytes += length
     }
     return bytes
   }
 
+  // Mark the leaves of the current content as seen, so that versions are not charged for them.
   for (const entry of live) await newBytes(entry)
+
   const versions: FileHistory['versions'] = []
   for (const version of past) {
-    const isNew = contentOf(version).some((key) => addNew(counted, key))
+    const isNew = contentOf(version).some((key) => addNew(countedContents, key))
     const bytes = isNew ? await newBytes(version) : 0
     versions.push({ key: keyOfDot(version.dot), bytes })
   }

@@ -1,6 +1,6 @@
-// Keeps current files synchronizing when earlier versions fill the store's disk. The folder then becomes lean on this
-// machine until there is room again. As with any lean folder, its blocks are released only after other machines have
-// proven their copies.
+// Keeps current files synchronizing when earlier versions fill the store's disk. The folder then becomes *lean* on this
+// machine (kept only as files, without a copy in the store) until there is room again; `isShort` marks such a folder.
+// As with any lean folder, its blocks are released only after other machines have proven their copies.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -47,13 +47,14 @@ export class SpaceWatch implements Worker {
    * The spare bytes at each folder's last retry, by folder ID. The next retry waits until more than that is free.
    * Otherwise freeing the blocks of a failed attempt would trigger retries forever.
    */
-  readonly #triedWith = new Map<string, number>()
+  readonly #spareBytesAtRetry = new Map<string, number>()
+  /** The folders that were open at the last step. */
   #ids = new Set<string>()
   /**
    * The number of garbage collections requested since a folder became lean or the worker started. The delay between
    * them grows with it.
    */
-  #collections = 0
+  #collectionCount = 0
   #isIdle = true
 
   constructor(folders: Folders, { headroom, log }: { headroom: Headroom; log: Log }) {
@@ -98,9 +99,9 @@ export class SpaceWatch implements Worker {
     // Request garbage collection repeatedly: blocks are released group by group as proofs arrive, and a disk that
     // still has its reserve does not trigger one itself.
     this.#headroom.collect()
-    this.#collections++
+    this.#collectionCount++
     const waits = { firstMs: times.collectSoonMs, mostMs: 6 * folderLimits.spaceRecheckMs }
-    return { next: 'later', delayMs: backOffMs(this.#collections, waits) }
+    return { next: 'later', delayMs: backOffMs(this.#collectionCount, waits) }
   }
 
   /**
@@ -112,19 +113,19 @@ export class SpaceWatch implements Worker {
     spareBytes: number,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { failure, missing, pending, state: doing } = disk.status()
-    const isSettled = doing !== 'scanning' && !pending && failure === undefined && missing.files === 0
+    const { failure, missing, pending, state: diskState } = disk.status()
+    const isSettled = diskState !== 'scanning' && !pending && failure === undefined && missing.files === 0
     if (state.roots.keeps !== 'all' || isSettled) {
       this.#headroom.refused.delete(id)
-      this.#triedWith.delete(id)
+      this.#spareBytesAtRetry.delete(id)
       return true
     }
 
     const neededBytes = this.#headroom.refused.get(id)!
-    const triedBytes = this.#triedWith.get(id) ?? 0
+    const triedBytes = this.#spareBytesAtRetry.get(id) ?? 0
     if (spareBytes < neededBytes || spareBytes < triedBytes + limits.blockBytesMax) return false
 
-    this.#triedWith.set(id, spareBytes)
+    this.#spareBytesAtRetry.set(id, spareBytes)
     await disk.scan({ signal })
     return true
   }
@@ -136,6 +137,7 @@ export class SpaceWatch implements Worker {
     if (refused.has(id) && (await this.#retryIfRoom(folder, spareOf(space), signal))) return
 
     const currentBytes = folder.state.state.top?.bytes ?? 0
+    // Measuring the history is costly, so skip it if not even the current files fit.
     if (isShort && !fitsAgain({ currentBytes, historyBytes: 0 }, space)) return
 
     const history = await historyOfFolder(folder, { signal })
@@ -144,7 +146,7 @@ export class SpaceWatch implements Worker {
       if (fitsAgain(sizes, space)) await this.#folders.configure(name, { lean: false, isShort: false }, { signal })
     } else if (isHistoryToBlame(sizes, space) && (await folder.replication.isOnAnotherMachine())) {
       await this.#folders.configure(name, { lean: true, isShort: true }, { signal })
-      this.#collections = 0
+      this.#collectionCount = 0
       this.#log.warn(
         `the store's disk is full, so the folder '${name}' relies on other machines to store its earlier versions`,
       )

@@ -1,5 +1,6 @@
-// Removes versions that are older than a folder's retention period from its state, once a day. The removal spreads to all machines,
-// so it goes only by time that has demonstrably passed here, and another machine's removal is accepted only if it is plausible.
+// Removes versions that are older than a folder's retention period from its state, once a day. The removal spreads to
+// all machines, so it goes only by time that has demonstrably passed here, and another machine's removal is accepted
+// only if it is plausible. A state's `forgottenMs` is its cutoff: versions that ended before it have been removed.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
@@ -53,6 +54,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     folder.state.onChange(() => this.wake())
   }
 
+  /** Notes that a version which ended at `endMs` has arrived. One that arrives late is kept for a whole period. */
   async noteArrival(endMs: number): Promise<void> {
     if (endMs < this.#deps.clock.nowMs() - times.folderClockSlackMs)
       await this.#lateVersions.note(endMs, this.#folder.retention.keepMs)
@@ -64,6 +66,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { state } = this.#folder
+    // Reset a cutoff that lies in the future. Then adopt another machine's cutoff if it has become plausible.
     if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
     if (this.#offeredMs > state.state.forgottenMs && this.accepts(this.#offeredMs))
       await state.forget(this.#offeredMs, { signal })
@@ -90,7 +93,11 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     return isAccepted
   }
 
-  /** Expires versions whose end a wrong clock dated in the future. They would otherwise stay until that date. */
+  /**
+   * Expires versions whose end a wrong clock dated in the future. They would otherwise stay until that date. It notes
+   * the time and the writes seen so far, and one retention period later purges the misdated versions among those
+   * writes.
+   */
   async #expireMisdated(signal: AbortSignal): Promise<void> {
     const { table, clock, pins } = this.#deps
     const { state, options, retention } = this.#folder
@@ -105,16 +112,16 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
       return
     }
 
-    const [atMs, seen] = stored ? decode<Misdated>(stored) : []
+    const [notedAtMs, storedVector] = stored ? decode<Misdated>(stored) : []
     const { elapsedMs, elapsedAtMostMs } = pins.passed
     const hasPassed = (): boolean =>
-      elapsedMs - atMs! >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
-    if (stored && atMs! <= elapsedAtMostMs) {
+      elapsedMs - notedAtMs! >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
+    if (stored && notedAtMs! <= elapsedAtMostMs) {
       if (!hasPassed()) return
       const isCertain = await this.#folder.refresh(signal)
       if (!isCertain || !hasPassed()) return
 
-      const vector = new Map(seen)
+      const vector = new Map(storedVector)
       const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
       await state.purge([], { only, signal })
     }
@@ -122,6 +129,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     await table.write([{ put: key, value: encode([elapsedAtMostMs, [...state.state.vector]] satisfies Misdated) }])
   }
 
+  /** Tells the holders the retention period, and lets them give up what a shortened period has removed. */
   async #announceRetention(signal: AbortSignal): Promise<void> {
     const { retention, ids } = this.#folder
     const keepMs = retention.enforcedMs(this.#deps.clock.nowMs())

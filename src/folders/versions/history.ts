@@ -45,6 +45,7 @@ export class FolderHistory {
     const { guard } = this.#folders
     guard.requireRight('purgeVersions')
     return await this.#folders.write(name, signal, async ({ state, options }) => {
+      // Called only to throw FOLDER_PATH_UNKNOWN if the path has no history.
       await historyWithBucket(state.nodes, state.state, { most: 1, names })
       const purged = await state.purge(names, { signal })
       if (guard.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
@@ -59,8 +60,8 @@ export class FolderHistory {
     if (pins.pool.locks.maxMs === 0) return
 
     const open = this.#folders.get(name)
-    const known = open ?? (await records.get(name, { signal }))
-    const ids = known?.ids ?? []
+    const definition = open ?? (await records.get(name, { signal }))
+    const ids = definition?.ids ?? []
     const announced = await Promise.all(ids.map((id) => pins.pool.hasNotices(id, { signal })))
     const mayBeLocked = announced.includes(true) || (open !== undefined && mayHaveLocks(open.state.state))
     if (!mayBeLocked) return
@@ -96,14 +97,17 @@ export class FolderHistory {
     }
 
     const { before = [], after = [] } = Object.groupBy(found, ({ sinceMs }) => (sinceMs <= atMs ? 'before' : 'after'))
-    return (await this.#before(folder, before, atMs, options)) ?? (await this.#after(folder, after, atMs, options))
+    return (
+      (await this.#evidenceUpTo(folder, before, atMs, options)) ??
+      (await this.#evidenceAfter(folder, after, atMs, options))
+    )
   }
 
   /**
    * Collects evidence from snapshots up to `atMs`, starting with the most trusted source. A less trusted one is used
    * only if the more trusted ones were offline at that time or lack a group.
    */
-  async #before(
+  async #evidenceUpTo(
     folder: OpenFolder,
     found: readonly Found[],
     atMs: number,
@@ -111,25 +115,29 @@ export class FolderHistory {
   ): Promise<Evidence | undefined> {
     const holdsAll = folder.state.roots.keeps === 'all' && !folder.options.isPaused
     const states: State[] = []
-    const keys = new Set<string>()
-    const readable = new Map<string, boolean>()
+    const coveredKeys = new Set<string>()
+    const isReadableBySubject = new Map<string, boolean>()
+    // The latest time up to which the sources read so far are known to have had the current state.
     let knownMs = Number.NEGATIVE_INFINITY
 
     for (const source of sources) {
       const isCurrent = knownMs >= atMs - folderLimits.snapshotLagMs
       if (isCurrent && (holdsAll || source === 'member')) break
 
-      const usable = found.filter((snapshot) => snapshot.source === source && !(isCurrent && keys.has(snapshot.key)))
+      const usable = found.filter(
+        (snapshot) => snapshot.source === source && !(isCurrent && coveredKeys.has(snapshot.key)),
+      )
       const latest = usable.sort((a, b) => b.sinceMs - a.sinceMs).slice(0, folderLimits.snapshotsRead)
-      let newest: string | undefined
+      let newestSubject: string | undefined
       for (const snapshot of latest) {
         const { key, subject } = snapshot
-        keys.add(key)
-        if (!readable.has(subject)) readable.set(subject, await this.#add(folder, snapshot, states, signal))
-        if (!readable.get(subject)) continue
+        coveredKeys.add(key)
+        if (!isReadableBySubject.has(subject))
+          isReadableBySubject.set(subject, await this.#addStateOf(folder, snapshot, states, signal))
+        if (!isReadableBySubject.get(subject)) continue
 
-        newest ??= subject
-        if (subject === newest) knownMs = Math.max(knownMs, snapshot.knownMs)
+        newestSubject ??= subject
+        if (subject === newestSubject) knownMs = Math.max(knownMs, snapshot.knownMs)
       }
     }
 
@@ -140,7 +148,7 @@ export class FolderHistory {
    * Collects evidence from the first readable snapshot after `atMs`. Its state has the earlier versions too, whereas
    * the states of later snapshots may be damaged already.
    */
-  async #after(
+  async #evidenceAfter(
     folder: OpenFolder,
     found: readonly Found[],
     atMs: number,
@@ -152,14 +160,14 @@ export class FolderHistory {
     )
 
     for (const snapshot of inOrder.slice(0, folderLimits.snapshotsRead)) {
-      const isReadable = await this.#add(folder, snapshot, states, signal)
+      const isReadable = await this.#addStateOf(folder, snapshot, states, signal)
       if (isReadable) return { states, completeMs: atMs - folderLimits.snapshotLagMs }
     }
     return undefined
   }
 
   /** Adds the state of a snapshot to the others, unless one of them includes it. False if it cannot be read. */
-  async #add(
+  async #addStateOf(
     folder: OpenFolder,
     { id, subject, manifests }: Found,
     states: State[],

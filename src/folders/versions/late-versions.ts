@@ -22,13 +22,15 @@ export function withArrival(
   periodMs: number,
 ): LateArrival[] {
   const stepOf = (ms: number): number => Math.floor(ms / Math.max(1, periodMs * resolution))
-  const lower = before.filter(([, otherMs]) => otherMs < endMs)
+  // An entry whose end is no earlier than the new one is redundant: the new entry keeps as much, and for longer.
+  const withEarlierEnd = before.filter(([, otherEndMs]) => otherEndMs < endMs)
 
-  const sameStep = lower.findIndex(([otherMs]) => stepOf(otherMs) >= stepOf(atMs))
-  if (sameStep < 0) return [...lower, [atMs, endMs]]
+  // Entries of the same step merge into one, with the latest arrival and the earliest end.
+  const sameStepAt = withEarlierEnd.findIndex(([otherMs]) => stepOf(otherMs) >= stepOf(atMs))
+  if (sameStepAt < 0) return [...withEarlierEnd, [atMs, endMs]]
 
-  const [, earliestEndMs] = lower[sameStep]!
-  return [...lower.slice(0, sameStep), [atMs, earliestEndMs]]
+  const [, earliestEndMs] = withEarlierEnd[sameStepAt]!
+  return [...withEarlierEnd.slice(0, sameStepAt), [atMs, earliestEndMs]]
 }
 
 export class LateVersions {
@@ -55,7 +57,11 @@ export class LateVersions {
     if (recent.some(([atMs]) => atMs > mostMs))
       await this.#write(recent.map(([atMs, endMs]) => [Math.min(atMs, mostMs), endMs]))
 
-    return recent[0]?.[1] ?? Number.POSITIVE_INFINITY
+    const [oldest] = recent
+    if (!oldest) return Number.POSITIVE_INFINITY
+
+    const [, earliestEndMs] = oldest
+    return earliestEndMs
   }
 
   #recent(periodMs: number): LateArrival[] {

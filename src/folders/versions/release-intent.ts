@@ -1,6 +1,6 @@
 // An admin's durable note that the next compaction (rewrite) of a folder's groups follows a purge or a shortened
-// retention period. Only such a compaction ends the holders' custody of the dropped blocks: any other may result from a
-// state that a member has forged.
+// retention period. Holders normally keep dropped blocks for the retention period (*custody*). Only such a compaction
+// ends that custody, because any other may result from a state that a member has forged.
 import type { Clock } from '../../base/clock.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, maybe, message, row, type TypeOf } from '../../core/shapes.ts'
@@ -42,12 +42,14 @@ export class ReleaseIntent {
     return this.#read(this.#waitingKey, 2 * folderLimits.releaseIntentMs)?.keepMs
   }
 
+  /** Records a shortened period whose older versions have yet to be removed. `setDue` follows once they are. */
   async awaitExpiry(keepMs: number): Promise<void> {
     await this.#deps.table.write([{ put: this.#waitingKey, value: rows.encode({ atMs: this.#nowMs(), keepMs }) }])
   }
 
   /** Records that versions were just removed. `isExpiry`: a shortened retention period removed them. */
   async setDue({ isExpiry = false } = {}): Promise<void> {
+    // The time must differ from that of an earlier intent, so that `fulfil` can tell them apart.
     const atMs = Math.max(this.#nowMs(), (this.dueMs ?? 0) + 1)
     const put = { put: this.#dueKey, value: rows.encode({ atMs, keepMs: undefined }) }
     await this.#deps.table.write(isExpiry ? [put, { delete: this.#waitingKey }] : [put])

@@ -1,5 +1,6 @@
-// How long a folder keeps earlier versions. A changed period is stored in a record of its own, because rewriting the folder's
-// definition could undo a concurrent `folder rm`. The last value read is cached on disk for when the record is unreachable.
+// How long a folder keeps earlier versions. A changed period is stored in a record of its own, because rewriting the
+// folder's definition could undo a concurrent `folder rm`. The last value read is cached on disk for when the record is
+// unreachable.
 
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
@@ -41,14 +42,14 @@ export function chooseRetention(
 ): RetentionSetting | undefined {
   const mayShorten = ({ author }: AuthoredRetention): boolean =>
     !rights.isRestricted || may(rights, author, 'shortenRetention')
-  const counting = settings.filter((setting) => setting.keepMs >= presentMs || mayShorten(setting))
-  const [longest] = counting.sort((a, b) => b.keepMs - a.keepMs)
+  const validSettings = settings.filter((setting) => setting.keepMs >= presentMs || mayShorten(setting))
+  const [longest] = validSettings.sort((a, b) => b.keepMs - a.keepMs)
   if (!longest) return undefined
 
   const unlimited = Number.POSITIVE_INFINITY
   const budgetOf = (setting: AuthoredRetention): number =>
     mayShorten(setting) ? (setting.historyMaxBytes ?? unlimited) : unlimited
-  const budget = Math.max(...counting.map(budgetOf))
+  const budget = Math.max(...validSettings.map(budgetOf))
   return { ...longest, historyMaxBytes: Number.isFinite(budget) ? budget : undefined }
 }
 
