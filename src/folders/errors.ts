@@ -1,4 +1,5 @@
-// The errors of shared folders. A failure to read or write a single file is not among them: the folder's status reports it.
+// The errors of shared folders. A failure to read or write a single file is not among them: the folder's status reports
+// it.
 import * as folderAdvice from '../advice/folders.ts'
 import * as historyAdvice from '../advice/history.ts'
 import { CodedError } from '../base/errors.ts'

@@ -1,4 +1,8 @@
 // Limits, timeouts and intervals that several parts of the folder code share, each with its reason.
+//
+// A *state* is a folder's tree of names (its *map*) with a version vector, and a *head* announces a machine's state. A
+// *writer ID* is the ID under which a machine counts its edits. *Groups* are the lists of blocks by which a folder is
+// replicated, and a *holder* is a member that keeps one.
 
 import { MiB } from '../base/quantities.ts'
 
@@ -23,7 +27,7 @@ export const folderLimits = {
   ownWritersMax: 256,
   /**
    * A clock jump of this size counts as a restart when a writer ID is chosen. After a shorter jump, the versions in the
-   * map reveal a repeated dot.
+   * map still show whether the ID of a write was used twice.
    */
   writerJumpMs: 86_400_000,
   /** States of this machine's earlier runs that wait to be merged. Each rollback leaves one. */
@@ -82,8 +86,8 @@ export const folderLimits = {
   /** The most locked states in a listing. */
   lockedStatesListed: 10_000,
   /**
-   * For this long after an admin's purge, compacting the groups also ends the holders' custody of what it drops. A
-   * later state may include another member's malicious deletions.
+   * For this long after an admin's purge, the holders also give up what a compaction of the groups drops, instead of
+   * keeping it for the retention period. The time is limited because a later state may include malicious deletions.
    */
   releaseIntentMs: 3_600_000,
   /** How long a change may take to reach the holders, including the skew between their clocks. */
@@ -97,7 +101,7 @@ export const folderLimits = {
   comparisonMs: 10_000,
   /** How long the comparison with existing files waits for the first file list of a newly shared folder. */
   firstHeadMs: 60_000,
-  /** A map with this many items is upgraded from form 1 of the format, so that an edit costs the same at any size. */
+  /** A map with this many items is upgraded from format version 1, so that an edit costs the same at any size. */
   upgradedItems: 500,
   /** The deepest nesting of directories in a folder. A deeper path is longer than any operating system accepts. */
   levelsMax: 2_048,
@@ -131,11 +135,13 @@ export const folderLimits = {
   smallEditsAtOnce: 8_000,
   /** Possibly changed paths that are tracked individually. Beyond that, checking the whole folder is cheaper. */
   changedPathsMax: 10_000,
-  /** How often a folder that is lean for lack of space checks whether it fits again. */
+  /**
+   * How often a folder that is kept only as files (*lean*) for lack of space checks whether it fits the store again.
+   */
   spaceRecheckMs: 600_000,
   /**
-   * Legacy replication: how often members are asked to keep the current state of a changing folder. Each time they
-   * compare its whole map.
+   * Legacy replication (without groups): how often members are asked to keep the current state of a changing folder.
+   * Each time they compare its whole map.
    */
   copiesEveryMs: 30_000,
   /**

@@ -1,5 +1,5 @@
-// The interface between a folder's shared state, which has all versions from all machines, and its disk, which manages the local
-// directory. Types only.
+// The interface between a folder's shared state, which has all versions from all machines, and its disk, which manages
+// the local directory. Types only.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
@@ -106,8 +106,8 @@ export interface FolderState {
   /** Records that a state is fully applied, so a file that is missing later was deleted. Durable when it resolves. */
   written(root: string): Promise<void>
   /**
-   * Records local changes. The blocks of new content must be durable and leased until it resolves; then the state keeps them. Returns
-   * the new tag of each path, in order; undefined for a path that has no entry.
+   * Records local changes. The blocks of new content must be durable and leased until it resolves; then the state keeps
+   * them. Returns the new tag of each path, in order; undefined for a path that has no entry.
    */
   edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]>
   /** Makes the state able to store dates before 1970; false while a member's version of potluck would drop them. */
@@ -116,7 +116,7 @@ export interface FolderState {
   mayUpgrade?(): boolean
   /** Makes the state able to store these paths. Returns those that it cannot store now, with the reasons. */
   admitPaths?(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>>
-  /** The present paths of these directories, which may have been moved. Those that the folder does not have are left out. */
+  /** The present paths of these directories, which may have been moved. Those that the folder lacks are left out. */
   locateDirectories?(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
   /** The present paths of those directories that were moved, given their last tags at their old paths. */
   locateDeparted?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
@@ -162,7 +162,7 @@ export interface SharedLookup {
    * the caller's copy of a file's content, which then need not be read.
    */
   ruleFiles(options: Abortable & { saved?: (cid: CID) => Uint8Array | undefined }): Promise<SharedRuleFile[]>
-  /** Resolves when the states that can be reached are merged, and the machine that shares the folder has listed its files. */
+  /** Resolves when the reachable states are merged, and the machine that shares the folder has listed its files. */
   untilListed(options: Abortable): Promise<void>
   /** The retained versions of some names in a directory, newest first. */
   versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
@@ -260,8 +260,8 @@ export interface Deselecting {
   files: number
   bytes: number
   /**
-   * `scan`: local changes are being looked for or read. `copies`: other machines have not proven enough copies yet. `removal`: the
-   * files are being removed; `missing.why` names one that cannot be.
+   * `scan`: local changes are being looked for or read. `copies`: other machines have not proven enough copies yet.
+   * `removal`: the files are being removed; `missing.why` names one that cannot be.
    */
   waitingFor: 'scan' | 'copies' | 'removal'
 }
@@ -342,7 +342,7 @@ export interface FolderDisk extends AsyncDisposable {
   scan(options?: Abortable & { rehash?: boolean }): Promise<void>
   /** Resolves when the deletions that have been noticed are in the state. Throws FOLDER_PAUSED. */
   shareDeletions?(options?: Abortable): Promise<void>
-  /** Resolves when every file of the state is on the disk or has failed to get there, or when the disk cannot be used. */
+  /** Resolves when every file of the state is on the disk or has failed to get there, or the disk cannot be used. */
   untilWritten?(options?: Abortable): Promise<void>
   /** Why a selected file of the state is not in the directory; undefined if it is. */
   whyUnwritten?(path: string): string | undefined
@@ -361,7 +361,7 @@ export interface FolderDisk extends AsyncDisposable {
 }
 
 export interface EditOptions extends Abortable {
-  /** True for a stored path that the editing disk has yet to write. It then follows a directory that the edits replace. */
+  /** True for a stored path that the editing disk has yet to write. It follows a directory that the edits replace. */
   isUnwritten?: ((path: string) => boolean) | undefined
   /** A `BlockWriter` that still buffers content of the edits. It is flushed with the new state, if there is one. */
   unflushed?: BlockWriter | undefined

@@ -1,6 +1,9 @@
 // Publishes this machine's head for a folder: which state it has, and what its disk lacks. A head that would only
 // repeat a state that other machines have is withheld until somebody lists the heads, the members change, the folder
 // stops changing, or `checkpointMs` has passed.
+//
+// A head's *facts* are its fields apart from its states. In a private folder, a head also names the `grouped` state:
+// the last one that was added to the folder's replicated groups, and so the last one that other machines can fetch.
 
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
@@ -43,6 +46,7 @@ interface Folder {
     untilFetchable(signal: AbortSignal): Promise<void>
   }
   readonly others: readonly Head[]
+  /** Whether the cluster knows the folder. */
   readonly isKnown: boolean | undefined
   /** True if the head must be published once a day even if it has not changed. */
   readonly needsDailyHead: boolean
@@ -55,10 +59,11 @@ export class HeadPublisher extends WakeableWorker {
   readonly #turns = new Turns()
   #isClosed = false
   /** The fingerprint (state and facts) of the last published head; empty before the first. */
-  #published = ''
+  #publishedFingerprint = ''
   /** The fingerprint at the last step, and the monotonic time at which it changed. */
-  #noted = ''
+  #notedFingerprint = ''
   #notedAtMs = 0
+  /** The day number that is part of the facts. */
   #day = 0
   /** The latest of this machine's states that is known to be published, by this machine or another. */
   #publishedRoot: CID | undefined
@@ -66,6 +71,7 @@ export class HeadPublisher extends WakeableWorker {
   #publishedAtMs = Number.NEGATIVE_INFINITY
   /** When a change that is not urgent began to wait. */
   #waitingSinceMs: number | undefined
+  /** When a head that only repeats a published state began to be withheld. */
   #withheldSinceMs: number | undefined
   /** The fields of the last head, apart from its states. */
   #publishedFacts = ''
@@ -90,14 +96,16 @@ export class HeadPublisher extends WakeableWorker {
   }
 
   status(): string {
-    return this.#published === '' ? 'no state has been published yet' : 'publishes changes to the other machines'
+    return this.#publishedFingerprint === ''
+      ? 'no state has been published yet'
+      : 'publishes changes to the other machines'
   }
 
   step(signal: AbortSignal, { isUrgent = false } = {}): Promise<StepResult> {
     return this.#turns.run(() => this.#publish(signal, isUrgent))
   }
 
-  /** Publishes a change at once, so that the next read on another machine finds it. If that fails, the worker retries. */
+  /** Publishes a change at once, so that the next read on another machine finds it. On failure, the worker retries. */
   async flush(): Promise<void> {
     const publish = async (signal: AbortSignal): Promise<void> => {
       await this.#folder.replication.untilFetchable(signal)
@@ -127,19 +135,24 @@ export class HeadPublisher extends WakeableWorker {
   }
 
   get #hasGroupedNews(): boolean {
-    return this.#published !== '' && this.#folder.replication.head().grouped?.equals(this.#publishedGrouped) === false
+    return (
+      this.#publishedFingerprint !== '' &&
+      this.#folder.replication.head().grouped?.equals(this.#publishedGrouped) === false
+    )
   }
 
   /** Publishes a withheld head now. Never throws; after a failure, the worker retries. */
   async #publishWithheld(): Promise<void> {
     const { replication, state, isKnown } = this.#folder
 
-    // Treat this run's first head as withheld, since the previous process may have exited while withholding it. The
-    // test of `#noted` excludes views (folders opened only for reading), which never run this worker and have no head.
-    const isFirst = this.#noted !== '' && this.#published === '' && state.cid !== undefined && isKnown === true
+    // Treat this run's first head as withheld, since the previous process may have exited while withholding it. A view
+    // (a folder opened only for reading) has no head: it never runs this worker, so it has noted no fingerprint.
+    const isFirst =
+      this.#notedFingerprint !== '' && this.#publishedFingerprint === '' && state.cid !== undefined && isKnown === true
     const isWithheld = this.#withheldSinceMs !== undefined || replication.pushes.delaysHead
     if (!isFirst && !isWithheld && !this.#hasGroupedNews) return
 
+    // Make the head overdue, so that any further step publishes it too.
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)
@@ -157,7 +170,7 @@ export class HeadPublisher extends WakeableWorker {
     const root = state.cid
 
     const diskStatus = disk.status()
-    const { files, bytes, why } = diskStatus.missing
+    const { files: missingFileCount, bytes: missingBytes, why } = diskStatus.missing
     const trouble = diskStatus.why ?? diskStatus.failure
     const replica = {
       ...this.#folder.replication.head(),
@@ -166,9 +179,10 @@ export class HeadPublisher extends WakeableWorker {
     }
 
     // The day is part of the facts, so that a head that must be published daily counts as changed.
-    if (this.#published === '' || this.#folder.needsDailyHead)
+    if (this.#publishedFingerprint === '' || this.#folder.needsDailyHead)
       this.#day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
-    const facts = JSON.stringify([files, bytes, why, trouble, { ...replica, grouped: !replica.grouped }, this.#day])
+    const replicaFacts = { ...replica, grouped: !replica.grouped }
+    const facts = JSON.stringify([missingFileCount, missingBytes, why, trouble, replicaFacts, this.#day])
     const fingerprint = `${root} ${replica.grouped} ${facts}`
 
     this.#note(fingerprint)
@@ -179,19 +193,29 @@ export class HeadPublisher extends WakeableWorker {
     const pollMs = isDiskQuiet ? folderLimits.rootMs : folderLimits.echoMs
 
     // Reveal nothing to a cluster that does not know the folder.
-    if (root && fingerprint !== this.#published && this.#folder.isKnown) {
+    if (root && fingerprint !== this.#publishedFingerprint && this.#folder.isKnown) {
       const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#publishedFacts)
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
 
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
-      const head = { root, machine, atMs, files, bytes, why, trouble, edits: editsIn(state.state.vector), ...replica }
+      const head = {
+        root,
+        machine,
+        atMs,
+        files: missingFileCount,
+        bytes: missingBytes,
+        why,
+        trouble,
+        edits: editsIn(state.state.vector),
+        ...replica,
+      }
       const { authored } = state
       const isQuiet = facts === this.#publishedFacts && this.#isEcho(head)
       await records.publishHead(options.id, { peer: membership.self, ...head }, { signal, isQuiet })
 
       this.#publishedAuthored = authored
-      this.#published = fingerprint
+      this.#publishedFingerprint = fingerprint
       this.#publishedFacts = facts
       this.#publishedGrouped = replica.grouped
       this.#publishedAtMs = clock.monotonicMs()
@@ -201,18 +225,18 @@ export class HeadPublisher extends WakeableWorker {
     this.#waitingSinceMs = undefined
     this.#withheldSinceMs = undefined
 
-    const isUnpublished = fingerprint !== this.#published && root !== undefined
+    const isUnpublished = fingerprint !== this.#publishedFingerprint && root !== undefined
     return whileActive(isUnpublished ? folderLimits.echoMs : pollMs, { unless: isUnpublished })
   }
 
   /** Reports a change of the state or the facts to those who follow the folder's activity. */
   #note(fingerprint: string): void {
-    if (fingerprint !== this.#noted) {
+    if (fingerprint !== this.#notedFingerprint) {
       this.#notedAtMs = this.#deps.clock.monotonicMs()
       this.#folder.activity?.note()
       this.#deps.onNews?.()
     }
-    this.#noted = fingerprint
+    this.#notedFingerprint = fingerprint
   }
 
   /**
@@ -239,9 +263,9 @@ export class HeadPublisher extends WakeableWorker {
       this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
 
     if (others.some((head) => head.root.equals(root))) this.#publishedRoot = root
-    const isKnown = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
+    const isPublishedAlready = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
     const nowMs = this.#deps.clock.monotonicMs()
-    if (!isKnown) {
+    if (!isPublishedAlready) {
       if (!this.#folder.state.isCommitted) return 0
       return this.#publishedAtMs + committedHeadIntervalMs(others.length) - nowMs
     }

@@ -1,4 +1,7 @@
-// Follows the heads that other machines publish for a folder, and merges their states into this machine's.
+// Follows the heads that other machines publish for a folder, and merges (*joins*) their states into this machine's.
+// A *head* names a machine's latest state (`root`). In a private folder it also names the last state that can be
+// fetched (`grouped`). Heads arrive as notifications, and are listed now and then in case one was missed. If a head's
+// state cannot be fetched, the fallback is the states that members keep for the folder's replication.
 
 import type { CID } from 'multiformats/cid'
 import { SharedWork, withDeadline } from '../../base/abort.ts'
@@ -79,7 +82,7 @@ export class HeadSubscriber extends WakeableWorker {
   readonly #heads: Map<PeerId, Head>
   readonly #ids: ReadonlySet<string>
   /** By machine, the last state that was merged. */
-  readonly #joined = new Map<PeerId, string>()
+  readonly #mergedRoots = new Map<PeerId, string>()
   /**
    * By machine, the last state that `catchUp` could not fetch. While that machine is offline, `catchUp` leaves retries
    * to the worker, unless the folder has no state here yet.
@@ -88,12 +91,13 @@ export class HeadSubscriber extends WakeableWorker {
   /** By former member, the monotonic time at which its state is looked for again. */
   readonly #formerDueMs = new Map<PeerId, number>()
   /** The machines whose last merged state is from the middle of their first scan. */
-  readonly #partlyJoined = new Set<PeerId>()
+  readonly #mergedMidScan = new Set<PeerId>()
   /** Merges in progress, by state. */
-  readonly #joining = new Map<string, SharedWork<void>>()
+  readonly #runningMerges = new Map<string, SharedWork<void>>()
   readonly #earlier: EarlierStates
-  #keptAtMs = Number.NEGATIVE_INFINITY
-  #isAskDue = false
+  /** When `#joinKept` last ran. */
+  #keptMergedAtMs = Number.NEGATIVE_INFINITY
+  #isListingDue = false
   /** True once `Writers.confirm` was called, which requires a listing by the worker itself. */
   #isConfirmed = false
   /** When the worker last read any heads, and when it last listed them all. */
@@ -117,7 +121,7 @@ export class HeadSubscriber extends WakeableWorker {
   }
 
   status(): string {
-    return this.#failure ?? `has merged the changes of ${counted(this.#joined.size, 'other machine')}`
+    return this.#failure ?? `has merged the changes of ${counted(this.#mergedRoots.size, 'other machine')}`
   }
 
   /**
@@ -129,7 +133,7 @@ export class HeadSubscriber extends WakeableWorker {
 
     // A scan may end without a further change of the state.
     const hasEndedScan = head !== undefined && !head.isFirstScan
-    if (hasEndedScan && this.#joined.get(peer) === `${head.grouped ?? head.root}`) this.#partlyJoined.delete(peer)
+    if (hasEndedScan && this.#mergedRoots.get(peer) === `${head.grouped ?? head.root}`) this.#mergedMidScan.delete(peer)
 
     if (head) this.#heads.set(peer, head)
     else this.#heads.delete(peer)
@@ -140,18 +144,18 @@ export class HeadSubscriber extends WakeableWorker {
   get firstScanner(): Head | undefined {
     return this.#folder.others.find(({ peer, root, grouped, isFirstScan }) => {
       if (isFirstScan) return true
-      return this.#partlyJoined.has(peer) && this.#joined.get(peer) !== `${grouped ?? root}`
+      return this.#mergedMidScan.has(peer) && this.#mergedRoots.get(peer) !== `${grouped ?? root}`
     })
   }
 
-  #noteJoined({ peer, root, isFirstScan }: Head): void {
-    this.#joined.set(peer, root.toString())
-    if (isFirstScan) this.#partlyJoined.add(peer)
-    else this.#partlyJoined.delete(peer)
+  #noteMerged({ peer, root, isFirstScan }: Head): void {
+    this.#mergedRoots.set(peer, root.toString())
+    if (isFirstScan) this.#mergedMidScan.add(peer)
+    else this.#mergedMidScan.delete(peer)
   }
 
   refreshSoon(): void {
-    this.#isAskDue = true
+    this.#isListingDue = true
     this.wake()
   }
 
@@ -160,15 +164,15 @@ export class HeadSubscriber extends WakeableWorker {
     const { records, membership, clock } = this.#deps
     const events = this.#folder.activity?.parentEvents
 
-    let own: Head | undefined
-    const silent = new Set(this.#heads.keys())
+    let ownHead: Head | undefined
+    const unlistedPeers = new Set(this.#heads.keys())
     let doubt: Error | undefined
     for (const id of this.#ids) {
       const listed = await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })
       if (listed instanceof Inconclusive) doubt = listed.error
       for (const head of acceptPartial(listed)) {
-        silent.delete(head.peer)
-        if (head.peer === membership.self) own ??= head
+        unlistedPeers.delete(head.peer)
+        if (head.peer === membership.self) ownHead ??= head
         this.recordHead(head.peer, head, wake)
       }
     }
@@ -176,10 +180,10 @@ export class HeadSubscriber extends WakeableWorker {
     this.hasListedAll ||= doubt === undefined
 
     this.isOwnHeadWrong =
-      !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
+      !ownHead?.root.equals(this.#folder.state.cid) || ownHead.atMs > clock.nowMs() + times.folderClockSlackMs
 
     // Drop a head that was not listed only if its machine has closed the folder. It may just be unreachable.
-    for (const peer of silent) {
+    for (const peer of unlistedPeers) {
       for (const id of this.#ids) {
         if (await records.hasClosed(id, peer, { signal })) this.recordHead(peer, undefined, wake)
       }
@@ -215,14 +219,14 @@ export class HeadSubscriber extends WakeableWorker {
     let hasFailed = false
     for (const head of heads) {
       const { peer, root } = head
-      const text = root.toString()
+      const rootText = root.toString()
       const isAway = this.#isAway(peer)
-      if (this.#joined.get(peer) === text) continue
-      if (isAway && state.cid && this.#unavailable.get(peer) === text) continue
+      if (this.#mergedRoots.get(peer) === rootText) continue
+      if (isAway && state.cid && this.#unavailable.get(peer) === rootText) continue
 
       const isJoined = await this.#tryJoin(root, { isAway, signal })
-      if (isJoined) this.#noteJoined(head)
-      else this.#unavailable.set(peer, text)
+      if (isJoined) this.#noteMerged(head)
+      else this.#unavailable.set(peer, rootText)
       hasFailed ||= !isJoined
     }
 
@@ -268,7 +272,7 @@ export class HeadSubscriber extends WakeableWorker {
   #gapsOf(heads: readonly Head[], silent: ReadonlySet<PeerId>): MergeGaps {
     const { membership } = this.#deps
     const isMissed = ({ peer, root }: Head): boolean =>
-      this.#unavailable.get(peer) === `${root}` && this.#joined.get(peer) !== `${root}` && !this.#hasLeft(peer)
+      this.#unavailable.get(peer) === `${root}` && this.#mergedRoots.get(peer) !== `${root}` && !this.#hasLeft(peer)
 
     return {
       unreached: [...silent].filter((peer) => this.doubt || membership.member(peer)?.liveness !== 'dead'),
@@ -296,13 +300,13 @@ export class HeadSubscriber extends WakeableWorker {
 
   #join(root: CID, signal: AbortSignal): Promise<void> {
     const key = root.toString()
-    const running = this.#joining.get(key)
+    const running = this.#runningMerges.get(key)
     const work =
       running?.isOver === false ? running : new SharedWork((signal) => this.#folder.state.join(root, { signal }))
-    this.#joining.set(key, work)
+    this.#runningMerges.set(key, work)
 
     return work.wait({ signal }).finally(() => {
-      if (work.isOver && this.#joining.get(key) === work) this.#joining.delete(key)
+      if (work.isOver && this.#runningMerges.get(key) === work) this.#runningMerges.delete(key)
     })
   }
 
@@ -319,6 +323,7 @@ export class HeadSubscriber extends WakeableWorker {
     return mergeable(this.#heads.values()).sort((a, b) => Number(this.#isAway(a.peer)) - Number(this.#isAway(b.peer)))
   }
 
+  /** Runs one round of merges. Until the folder's first state has arrived (`arrival`), rounds follow more quickly. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { arrival, state, options } = this.#folder
     if (options.isPaused) {
@@ -333,8 +338,8 @@ export class HeadSubscriber extends WakeableWorker {
     if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
 
     // List the heads again only if none is known. Each listed head wakes this worker, which would then loop forever.
-    this.#isAskDue ||= this.#heads.size === 0
-    this.#keptAtMs = Number.NEGATIVE_INFINITY
+    this.#isListingDue ||= this.#heads.size === 0
+    this.#keptMergedAtMs = Number.NEGATIVE_INFINITY
     return { next: 'later', delayMs: isExpected ? folderLimits.retryMs : folderLimits.firstStateMs }
   }
 
@@ -354,11 +359,12 @@ export class HeadSubscriber extends WakeableWorker {
     return others.every((head) => head.keeps === 'nothing' || isInStep(head))
   }
 
+  /** Whether it is time to list all heads, or to read a single one as a sample. */
   #duePoll(): 'listing' | 'sample' | undefined {
     const { activity, others, mayLag } = this.#folder
     const nowMs = this.#deps.clock.monotonicMs()
     const sinceMs = nowMs - this.#askedAtMs
-    if (this.#isAskDue) return 'listing'
+    if (this.#isListingDue) return 'listing'
     if (!this.#isCalm) return sinceMs >= folderLimits.retryMs ? 'listing' : undefined
 
     const mayHaveMissed = !activity || activity.parentEvents !== this.#listedEvents
@@ -384,7 +390,7 @@ export class HeadSubscriber extends WakeableWorker {
   /** Lists all heads, and returns the members that did not answer. */
   async #list(signal: AbortSignal): Promise<Set<PeerId>> {
     const events = this.#folder.activity?.parentEvents
-    this.#isAskDue = false
+    this.#isListingDue = false
 
     // Wake this worker only after the listing has succeeded. A step that woke its own worker and then failed would be
     // repeated without a pause.
@@ -413,12 +419,12 @@ export class HeadSubscriber extends WakeableWorker {
       const { peer, root, machine } = head
       // Let the first scan begin now, instead of after the slow search for an offline machine's state.
       if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
-      if (this.#joined.get(peer) === root.toString()) continue
+      if (this.#mergedRoots.get(peer) === root.toString()) continue
       if (clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0) && this.#hasLeft(peer)) continue
 
       try {
         await this.#join(root, signal)
-        this.#noteJoined(head)
+        this.#noteMerged(head)
       } catch (error) {
         signal.throwIfAborted()
         this.#failure = `the changes from ${machine} cannot be fetched now: ${sentenceOf(error)}`
@@ -429,6 +435,7 @@ export class HeadSubscriber extends WakeableWorker {
 
     if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
     await this.#earlier.merge(this.#folder.state, signal)
+    // Every member's state is merged, so this machine knows all writes that were made under its writer IDs.
     if (unreached?.size === 0 && this.#hasMergedAll()) {
       this.#folder.writers.confirm()
       this.#isConfirmed = true
@@ -458,7 +465,7 @@ export class HeadSubscriber extends WakeableWorker {
   async #heldStates(signal: AbortSignal): Promise<CID[]> {
     const { state, replication } = this.#folder
     const heads = this.#headsInOrder()
-    const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && this.#joined.get(peer) !== `${root}`)
+    const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && this.#mergedRoots.get(peer) !== `${root}`)
 
     // If there is no state here and all writers have left, accept the holders' states even if they are not trusted. As
     // in a restore from a recovery kit, an unsigned state is better than none.
@@ -475,7 +482,7 @@ export class HeadSubscriber extends WakeableWorker {
   async #joinKept(signal: AbortSignal): Promise<void> {
     const { records, clock, log } = this.#deps
     // Limit how often this runs: each unavailable state costs a full search, which delays merging new heads.
-    if (clock.monotonicMs() - this.#keptAtMs < folderLimits.headsEveryMs) return
+    if (clock.monotonicMs() - this.#keptMergedAtMs < folderLimits.headsEveryMs) return
 
     const held = await this.#heldStates(signal)
     const kept = acceptPartial(await records.kept(this.#ids, { signal }))
@@ -485,6 +492,6 @@ export class HeadSubscriber extends WakeableWorker {
         log.debug(`the folder state that members store cannot be fetched now: ${sentenceOf(error)}`)
       })
     }
-    this.#keptAtMs = clock.monotonicMs()
+    this.#keptMergedAtMs = clock.monotonicMs()
   }
 }

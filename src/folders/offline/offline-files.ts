@@ -46,7 +46,9 @@ export class OfflineFiles implements FolderDisk {
   readonly #id: string
   #only: readonly string[] | undefined
   readonly #stops: ((() => void) | undefined)[]
-  #followed: { root: string; top: Directory | undefined; roots: OfflineRoots } | undefined
+  /** The state whose selected files are listed in `roots`. */
+  #appliedState: { root: string; top: Directory | undefined; roots: OfflineRoots } | undefined
+  /** True if all files must be checked, instead of only the differences from `#appliedState`. */
   #needsCheck = true
   /** The sizes of the selected files that are not known to be completely stored, by path. */
   readonly #missing = new Map<string, number>()
@@ -100,7 +102,7 @@ export class OfflineFiles implements FolderDisk {
   }
 
   get #isBehind(): boolean {
-    return this.#needsCheck || this.#followed?.root !== this.#deps.state.root
+    return this.#needsCheck || this.#appliedState?.root !== this.#deps.state.root
   }
 
   #checkAll(): void {
@@ -133,22 +135,23 @@ export class OfflineFiles implements FolderDisk {
     return { next: 'now' }
   }
 
+  /** Brings the roots and the missing files up to date with the folder's current state. */
   async #follow(signal: AbortSignal): Promise<void> {
     const { nodes, root, cid, state } = this.#deps.state
     await this.#followRenames()
     const selection = new Selection(this.#only)
-    const before = this.#needsCheck ? undefined : this.#followed
+    const previous = this.#needsCheck ? undefined : this.#appliedState
 
     // Unset until the end, so that everything is checked again after a failure.
-    this.#followed = undefined
+    this.#appliedState = undefined
     this.#needsCheck = false
-    if (!before) {
+    if (!previous) {
       for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
     }
 
-    const roots = before?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
+    const roots = previous?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
     const enters = (path: string): boolean => selection.has(path)
-    for await (const { path, item } of wantedBetween(nodes, before?.top, state.top, enters)) {
+    for await (const { path, item } of wantedBetween(nodes, previous?.top, state.top, enters)) {
       signal.throwIfAborted()
       const isKept = selection.relation(path) === 'selected'
       const kept = isKept && item?.type !== 'folder' ? item : undefined
@@ -157,10 +160,11 @@ export class OfflineFiles implements FolderDisk {
     }
 
     await roots.save(cid)
-    this.#followed = { root, top: state.top, roots }
+    this.#appliedState = { root, top: state.top, roots }
     this.#writeError = undefined
   }
 
+  /** Adds the new names of renamed paths to the selection. */
   async #followRenames(): Promise<void> {
     const { keeper, store } = this.#deps
     const only = this.#only ?? []
@@ -175,6 +179,7 @@ export class OfflineFiles implements FolderDisk {
     this.#needsCheck = true
   }
 
+  /** Marks a file as missing and due. An undefined size means that it is stored, or no longer wanted. */
   #setMissing(path: string, sizeBytes: number | undefined): void {
     this.#missingBytes += (sizeBytes ?? 0) - (this.#missing.get(path) ?? 0)
     if (sizeBytes === undefined) {
@@ -192,7 +197,8 @@ export class OfflineFiles implements FolderDisk {
     using lease = store.lease('files for offline use')
     await using writer = store.writer(lease)
 
-    // `touch` protects a block from a garbage collection that began before the block's root was saved.
+    // Returns at least 1 for an incomplete file, even an empty one. `touch` tells whether a block is stored, and
+    // protects it from a garbage collection that began before the block's root was saved.
     const lackingBytes = async (cid: CID, sizeBytes: number): Promise<number> => {
       signal.throwIfAborted()
       if (store.isReference?.(cid) || !writer.touch(cid)) return Math.max(1, sizeBytes)
@@ -207,13 +213,13 @@ export class OfflineFiles implements FolderDisk {
 
     /** Marks the complete files as stored, and returns the others with the sizes that they lack. */
     const check = async (candidates: Missing[]): Promise<Missing[]> => {
-      const rest: Missing[] = []
+      const incomplete: Missing[] = []
       for (const file of candidates) {
         const sizeBytes = await lackingBytes(file.cid, file.sizeBytes).catch(() => file.sizeBytes || 1)
-        if (sizeBytes > 0) rest.push({ ...file, sizeBytes })
+        if (sizeBytes > 0) incomplete.push({ ...file, sizeBytes })
         else this.#setMissing(file.path, undefined)
       }
-      return rest
+      return incomplete
     }
 
     const lacking = await check(files)
@@ -228,6 +234,8 @@ export class OfflineFiles implements FolderDisk {
         this.#fetchError = error
       }
     }
+
+    // Files that are still incomplete wait for the next retry.
     for (const { path } of await check(lacking)) this.#due.delete(path)
     await writer.flush({ signal })
   }
@@ -239,7 +247,7 @@ export class OfflineFiles implements FolderDisk {
       const sizeBytes = this.#missing.get(path)!
       bytes += sizeBytes
       if (files.length > 0 && bytes > offlineLimits.batchBytes) break
-      files.push({ path, sizeBytes, cid: this.#followed!.roots.get(path) })
+      files.push({ path, sizeBytes, cid: this.#appliedState!.roots.get(path) })
     }
     return files
   }

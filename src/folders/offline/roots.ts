@@ -23,7 +23,7 @@ export class OfflineRoots {
   readonly #prefix: string
   /** Each list maps paths to CIDs. The CIDs are base64 strings, which take far less memory than CID objects. */
   readonly #lists = Array.from({ length: offlineLimits.lists }, () => new Map<string, string>())
-  readonly #changed = new Set(this.#lists.keys())
+  readonly #changedLists = new Set(this.#lists.keys())
 
   constructor(store: Store, id: string) {
     this.#store = store
@@ -31,15 +31,18 @@ export class OfflineRoots {
   }
 
   get(path: string): CID {
-    return cidOf(this.#lists[listOf(path)]!.get(path)!)
+    return cidOf(this.#lists[listIndexOf(path)]!.get(path)!)
   }
 
   set(path: string, cid: CID | undefined): void {
-    const at = listOf(path)
-    const list = this.#lists[at]!
+    const listIndex = listIndexOf(path)
+    const list = this.#lists[listIndex]!
+
+    if (!cid && !list.has(path)) return
+
     if (cid) list.set(path, Buffer.from(cid.bytes).toString('base64'))
-    else if (!list.delete(path)) return
-    this.#changed.add(at)
+    else list.delete(path)
+    this.#changedLists.add(listIndex)
   }
 
   /** Stores the changed lists as roots. It also keeps the map of `state`, to compare the next state with. */
@@ -49,21 +52,22 @@ export class OfflineRoots {
     await using writer = this.#store.writer(lease)
 
     const roots = new Map([['state', state]])
-    for (const at of this.#changed) {
-      const cids = [...this.#lists[at]!.values()].sort().map(cidOf)
+    for (const listIndex of this.#changedLists) {
+      const cids = [...this.#lists[listIndex]!.values()].sort().map(cidOf)
       const block = cids.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(cids)) : undefined
       if (block) await writer.put(block)
-      roots.set(`${at}`, block?.cid)
+      roots.set(`${listIndex}`, block?.cid)
     }
     await writer.flush()
 
     const changed = [...roots].filter(([name, cid]) => `${pins.kept(this.#prefix + name)}` !== `${cid}`)
     const edits = changed.map(([name, root]) => ({ name: this.#prefix + name, root, metadataOnly: name === 'state' }))
     if (edits.length > 0) await pins.change({ edits, reason: { kind: 'cache' } })
-    this.#changed.clear()
+    this.#changedLists.clear()
   }
 }
 
-const listOf = (path: string): number =>
+/** Hashes a path to the index of its list. */
+const listIndexOf = (path: string): number =>
   Buffer.from(path).reduce((sum, byte) => (sum * 31 + byte) % offlineLimits.lists, 0)
 const cidOf = (text: string): CID => CID.decode(Buffer.from(text, 'base64'))

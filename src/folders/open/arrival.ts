@@ -1,5 +1,6 @@
-// Holds back the first scan of a newly opened folder until its shared state has arrived. The scan needs that state to know what
-// to ignore, and which existing files are merely out of date.
+// Holds back the first scan of a newly opened folder until its shared state has arrived. The scan needs that state to
+// know what to ignore, and which existing files are merely out of date. A *head* announces a machine's state. The
+// `authors` of a folder's definition are the machines that shared it.
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { Worker } from '../../base/worker.ts'
@@ -74,9 +75,9 @@ export class Arrival {
   ): Promise<PeerId[]> {
     if (this.#waitedMs >= folderLimits.firstHeadMs) return []
 
-    const known = await records.get(name, { signal }).catch(unlessAborted(signal))
-    if (!known?.origin?.hasEntries || known.authors.includes(membership.self)) return []
-    return known.authors.filter((peer) => membership.member(peer)?.liveness === 'alive')
+    const definition = await records.get(name, { signal }).catch(unlessAborted(signal))
+    if (!definition?.origin?.hasEntries || definition.authors.includes(membership.self)) return []
+    return definition.authors.filter((peer) => membership.member(peer)?.liveness === 'alive')
   }
 
   get #waitedMs(): number {
@@ -100,8 +101,8 @@ export async function untilListed(
   folder: Listing,
   { signal = new AbortController().signal }: Abortable,
 ): Promise<void> {
-  const known = await records.get(folder.options.name, { signal }).catch(unlessAborted(signal))
-  const { authors = [], origin } = known ?? {}
+  const definition = await records.get(folder.options.name, { signal }).catch(unlessAborted(signal))
+  const { authors = [], origin } = definition ?? {}
   const isOnline = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'alive'
 
   // The sharing machine has no head until it has read its first files, and never has one if all are ignored.

@@ -48,6 +48,7 @@ export class Completeness extends WakeableWorker {
   readonly #deps: Deps
   readonly #folder: Folder
   readonly #openedMs: number
+  /** `scanned`: this machine's first scan has ended, but others may not be able to fetch its result yet. */
   #stage: 'scanning' | 'scanned' | 'done'
   /** The monotonic time at which the scan was first seen to have visited every file. */
   #visitedMs: number | undefined
@@ -73,7 +74,7 @@ export class Completeness extends WakeableWorker {
     return gap?.why
   }
 
-  /** Waits briefly for the whole list, unless there is a file at `names`. Returns the error to throw if it is not whole. */
+  /** Waits briefly for the whole list, unless a file is at `names`. Returns the error to throw if it is not whole. */
   doubt(signal: AbortSignal, names: readonly string[] = []): Promise<Error | undefined> {
     return this.#wait(this.#deps.clock.monotonicMs(), signal, names)
   }
@@ -120,6 +121,7 @@ export class Completeness extends WakeableWorker {
     return { next: 'never' }
   }
 
+  /** True while this machine's first scan runs. When it finds the scan ended, it advances `#stage`. */
   #isScanning(): boolean {
     if (this.#stage !== 'scanning') return false
     const { state, pending } = this.#folder.disk.status()
@@ -139,12 +141,12 @@ export class Completeness extends WakeableWorker {
     // After a revocation the list is final, however far it had got.
     if (access === 'none') return undefined
 
-    const lacks = `the folder '${options.name}' does not list all its files yet`
+    const incompleteText = `the folder '${options.name}' does not list all its files yet`
     if (this.#isScanning())
-      return { why: `${lacks}: its first scan has not finished`, isClosing: disk.status().state !== 'paused' }
+      return { why: `${incompleteText}: its first scan has not finished`, isClosing: disk.status().state !== 'paused' }
     if (firstScanner) {
       const isClosing = !options.isPaused && !this.#folder.isAway(firstScanner.peer)
-      return { why: `${lacks}: its first scan on ${firstScanner.machine} has not arrived in full`, isClosing }
+      return { why: `${incompleteText}: its first scan on ${firstScanner.machine} has not arrived in full`, isClosing }
     }
     if (state.cid) return undefined
 
@@ -153,7 +155,7 @@ export class Completeness extends WakeableWorker {
       const authors = await this.#folder.awaitedAuthors(signal)
       if (authors.length === 0) return undefined
     }
-    return { why: `${lacks}: the list has not arrived on this machine`, isClosing: !options.isPaused }
+    return { why: `${incompleteText}: the list has not arrived on this machine`, isClosing: !options.isPaused }
   }
 
   async #hasFile(names: readonly string[]): Promise<boolean> {

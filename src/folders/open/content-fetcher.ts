@@ -1,5 +1,5 @@
-// Fetches a folder's content from the machines that may have it. Requests share one session, which opens with the first and closes
-// after an idle period.
+// Fetches a folder's content from the machines that may have it. Requests share one session, which opens with the first
+// and closes after an idle period.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -16,7 +16,7 @@ export interface ContentFetcherDeps {
   clock: Clock
 }
 
-interface Open {
+interface SharedSession {
   session: FetchSession
   lease: Lease
   users: number
@@ -24,7 +24,7 @@ interface Open {
 
 export class ContentFetcher implements BlockReader {
   readonly #deps: ContentFetcherDeps
-  #open: Open | undefined
+  #shared: SharedSession | undefined
   #cancelClose: (() => void) | undefined
 
   constructor(deps: ContentFetcherDeps) {
@@ -33,22 +33,22 @@ export class ContentFetcher implements BlockReader {
 
   /** One block, from the store or from other machines. Throws what fetching throws. */
   async get(cid: CID, options: Abortable = {}): Promise<Block> {
-    const here = await this.#here(cid, options)
-    return here ?? (await this.#use(cid, (session) => session.get(cid, options)))
+    const local = await this.#readLocal(cid, options)
+    return local ?? (await this.#withSession(cid, (session) => session.get(cid, options)))
   }
 
   async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
-    const here = await this.#here(cid, options)
-    if (here) return await work(here)
+    const local = await this.#readLocal(cid, options)
+    if (local) return await work(local)
 
-    await this.#use(cid, async (session) => {
+    await this.#withSession(cid, async (session) => {
       if (session.use) await session.use(cid, work, options)
       else await work(await session.get(cid, options))
     })
   }
 
   /** Reads a block locally. Undefined if it is missing, is corrupt, or refers to a file that has changed. */
-  async #here(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
+  async #readLocal(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
     const { readable = this.#deps.store } = this.#deps.store
     if (!readable.has(cid)) return undefined
 
@@ -75,7 +75,7 @@ export class ContentFetcher implements BlockReader {
     if (cids.length === 0) return
 
     const copiesReferences = options.isKept !== false
-    await this.#use(cids[0]!, (session) => session.fetchAll(cids, { ...options, copiesReferences }))
+    await this.#withSession(cids[0]!, (session) => session.fetchAll(cids, { ...options, copiesReferences }))
   }
 
   /** Like `fetchAll`, but tries every content before it throws the first error. */
@@ -100,43 +100,44 @@ export class ContentFetcher implements BlockReader {
     if (failure) throw failure
   }
 
-  async #use<T>(cid: CID, work: (session: FetchSession) => Promise<T>): Promise<T> {
+  async #withSession<T>(cid: CID, work: (session: FetchSession) => Promise<T>): Promise<T> {
     this.#cancelClose?.()
-    const open = this.#open ?? this.#begin(cid)
-    this.#open = open
-    open.users++
+    const shared = this.#shared ?? this.#begin(cid)
+    this.#shared = shared
+    shared.users++
 
     try {
-      return await work(open.session)
+      return await work(shared.session)
     } catch (error) {
       // Stop sharing this session: once it has failed, it would fail all later requests too.
-      if (this.#open === open) this.#open = undefined
+      if (this.#shared === shared) this.#shared = undefined
       throw error
     } finally {
-      open.users--
-      if (open.users === 0) {
-        const isShared = this.#open === open
+      shared.users--
+      // The last user closes the session: after the idle period if it is still shared, otherwise at once.
+      if (shared.users === 0) {
+        const isShared = this.#shared === shared
         if (isShared) this.#cancelClose = this.#deps.clock.timer(folderLimits.sessionMs, () => void this.close())
-        else await end(open)
+        else await end(shared)
       }
     }
   }
 
   async close(): Promise<void> {
     this.#cancelClose?.()
-    const open = this.#open
-    this.#open = undefined
-    if (open?.users === 0) await end(open)
+    const shared = this.#shared
+    this.#shared = undefined
+    if (shared?.users === 0) await end(shared)
   }
 
-  #begin(cid: CID): Open {
+  #begin(cid: CID): SharedSession {
     const { store, fetcher, sources } = this.#deps
     const lease = store.lease('content of a folder')
     return { session: fetcher.session(cid, lease, { hints: sources() }), lease, users: 0 }
   }
 }
 
-async function end({ session, lease }: Open): Promise<void> {
+async function end({ session, lease }: SharedSession): Promise<void> {
   await session[Symbol.asyncDispose]()
   lease[Symbol.dispose]()
 }

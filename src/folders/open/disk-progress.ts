@@ -11,6 +11,10 @@ import { isMarker } from '../objects/markers.ts'
 import type { StateRoots } from '../state/roots.ts'
 import type { Changes, ChangesOptions, Wanted } from '../types.ts'
 
+/**
+ * Of the `roots`, `state` is the current state, `done` the last one fully written, and `next` the one being written.
+ */
+
 interface Deps {
   nodes: Nodes
   roots: StateRoots
@@ -32,17 +36,17 @@ export class DiskProgress {
    * the last fully written state.
    */
   readonly #listed = new Set<string>()
-  #isUnsure: boolean
+  #needsFullComparison: boolean
 
   constructor(deps: Deps) {
     this.#deps = deps
-    this.#isUnsure = deps.roots.done?.toString() !== (deps.roots.state?.toString() ?? '')
+    this.#needsFullComparison = deps.roots.done?.toString() !== (deps.roots.state?.toString() ?? '')
   }
 
   changes({ cid, top }: { cid: CID | undefined; top: State['top'] }, options: ChangesOptions): Changes {
     this.target = cid
     const hasOverflowed = Math.max(this.#edited.size, this.#listed.size) >= folderLimits.changedPathsMax
-    const isAll = this.#isUnsure || hasOverflowed || options.isAll === true
+    const isAll = this.#needsFullComparison || hasOverflowed || options.isAll === true
     return { root: cid?.toString() ?? '', isAll, wanted: this.#wanted(top, { ...options, isAll }) }
   }
 
@@ -54,16 +58,16 @@ export class DiskProgress {
   /** Records that the state `root` has been completely written to the disk. */
   async written(root: string, present: CID | undefined): Promise<void> {
     const { roots } = this.#deps
-    const known = [present, roots.next].find((cid) => cid?.toString() === root)
-    if (!known) return
+    const writtenCid = [present, roots.next].find((cid) => cid?.toString() === root)
+    if (!writtenCid) return
 
-    await roots.keepDone(known)
-    this.#isUnsure = false
-    if (known.equals(this.target)) this.#listed.clear()
+    await roots.keepDone(writtenCid)
+    this.#needsFullComparison = false
+    if (writtenCid.equals(this.target)) this.#listed.clear()
 
     // Forget the edited paths only if the written state is still the present one. Otherwise some of the edits may
     // belong to a later state.
-    if (known === present) this.#edited.clear()
+    if (writtenCid === present) this.#edited.clear()
   }
 
   async *#wanted(top: State['top'], { isAll, enters, signal }: ChangesOptions): AsyncGenerator<Wanted> {
@@ -82,7 +86,7 @@ export class DiskProgress {
     } catch (error) {
       // The lost block may belong to a superseded state, and those are never repaired. Make the next pass a full
       // comparison, which does not read that state.
-      if (codeOf(error) === 'NOT_FOUND' || codeOf(error) === 'CORRUPT') this.#isUnsure = true
+      if (codeOf(error) === 'NOT_FOUND' || codeOf(error) === 'CORRUPT') this.#needsFullComparison = true
       throw error
     }
   }

@@ -1,6 +1,7 @@
 // Lets a member that forwards its writes to a bucket (commits/preference.ts) fall behind during a series of commits.
 // Otherwise every member behind a load balancer would merge each head, read each new manifest and publish a head in
-// turn. S3 reads do not depend on that, since they read the register. Any other use of the folder ends the lag.
+// turn. S3 reads do not depend on that, since they read the register, the record that orders commits. Any other use of
+// the folder ends the lag. While the folder lags, each of its workers runs only once in `periodMs`.
 
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -41,19 +42,20 @@ export class Lag implements Disposable {
   readonly #folder: Folder
   readonly #wakes: (() => void)[] = []
   readonly #stopListening: () => void
+  /** The last forwarded write, until `end` merges it. */
   #forwarded: Forwarded | undefined
   #merging: Promise<unknown> | undefined
-  #untilMs = Number.NEGATIVE_INFINITY
-  /** This member's place in the `mergeWindowMs`. */
+  #lagEndMs = Number.NEGATIVE_INFINITY
+  /** The delay that is added for this member, so that members do not all merge at the same moment. */
   #offsetMs = 0
-  /** The value of `state.authored` when the groups last covered a state. */
-  #grouped = 0
+  /** The count of this machine's own changes (`state.authored`) when the folder's groups last covered a state. */
+  #authoredWhenGrouped = 0
 
   constructor(deps: { clock: Clock; log: Log }, folder: Folder, set: Pick<FolderSet, 'onCovered'>) {
     this.#deps = deps
     this.#folder = folder
     this.#stopListening = set.onCovered(() => {
-      this.#grouped = folder.state.authored
+      this.#authoredWhenGrouped = folder.state.authored
     })
   }
 
@@ -110,10 +112,11 @@ export class Lag implements Disposable {
       },
       step: (signal) => {
         const period = Math.floor((clock.nowMs() - this.#offsetMs) / lagTimes.periodMs)
-        const delayMs = this.#untilMs - clock.monotonicMs()
-        const hasOwnChanges = this.#folder.state.authored > this.#grouped
+        const delayMs = this.#lagEndMs - clock.monotonicMs()
+        const hasOwnChanges = this.#folder.state.authored > this.#authoredWhenGrouped
         const isLagging = delayMs > 0 && !hasOwnChanges
-        const isDue = !isLagging || period !== (lastPeriod ?? period)
+        const isNewPeriod = lastPeriod !== undefined && period !== lastPeriod
+        const isDue = !isLagging || isNewPeriod
 
         lastPeriod = isLagging ? period : undefined
         return isDue ? worker.step(signal) : Promise.resolve({ next: 'later', delayMs })
@@ -126,11 +129,11 @@ export class Lag implements Disposable {
     const rank = others.filter(({ peer }) => peer < self).length
 
     this.#offsetMs = isCrowd(others.length) ? (mergeWindowMs(others.length) * rank) / others.length : 0
-    this.#untilMs = this.#deps.clock.monotonicMs() + lagTimes.quietMs + this.#offsetMs
+    this.#lagEndMs = this.#deps.clock.monotonicMs() + lagTimes.quietMs + this.#offsetMs
   }
 
   #resume(): void {
-    this.#untilMs = Number.NEGATIVE_INFINITY
+    this.#lagEndMs = Number.NEGATIVE_INFINITY
     for (const wake of this.#wakes) wake()
   }
 }

@@ -1,5 +1,5 @@
-// A folder that is open on this machine: its state, its disk and its workers. Each machine publishes the CID of its state in a head
-// record; the others fetch the differences and merge them.
+// A folder that is open on this machine: its state, its disk and its workers. Each machine publishes the CID of its
+// state in a head record; the others fetch the differences and merge them.
 
 import type { CID } from 'multiformats/cid'
 import * as syncAdvice from '../../advice/sync.ts'
@@ -82,10 +82,14 @@ export class OpenFolder implements AsyncDisposable {
   /** Synchronizes the local directory. For a folder without one, it keeps the selected files in the store. */
   readonly disk: FolderDisk
   readonly retention: Retention
+  /** Holds back the first scan until the other machines' state has arrived. */
   readonly arrival: Arrival
+  /** Tells whether the file list is whole yet. */
   readonly completeness: Completeness
+  /** Chooses the ID under which this machine counts its edits. */
   readonly writers: Writers
   readonly replication: FolderReplication
+  /** Lets the workers fall behind while this machine forwards its writes to another. */
   readonly lag: Lag
   /** Snapshots and mass changes. */
   readonly kept: SnapshotParts
@@ -148,6 +152,7 @@ export class OpenFolder implements AsyncDisposable {
   ): Promise<OpenFolder> {
     await using scope = new Scope()
     const heads = new Map(before?.others.map((head) => [head.peer, head]))
+    // The parts below are built before the folder. Their callbacks reach it through this variable once it exists.
     let folder: OpenFolder | undefined
     const sources = () => peersOf(deps.membership, folder?.lag.likelySources([...heads.values()]) ?? heads.values())
     const isSafe = async (state: State) => (await folder?.replication.isSafe(state)) ?? false
@@ -278,7 +283,7 @@ export class OpenFolder implements AsyncDisposable {
     return fetcher.session(root, lease, { ...options, hints: peersOf(membership, this.#heads.values()) })
   }
 
-  /** Reads the other machines' heads and the retention period again. False if too few members answered to rely on them. */
+  /** Reads the other machines' heads and the retention period again. False if too few members answered. */
   refresh(signal: AbortSignal): Promise<boolean> {
     return this.#subscriber.refresh(signal)
   }
@@ -300,12 +305,12 @@ export class OpenFolder implements AsyncDisposable {
 
     // A view first merges the state that was kept when the folder was closed here. If this machine was the last to
     // close the folder, it may have the only copy of that state.
-    const closed = isView ? keptState(this.#deps.store.pins, id) : undefined
-    if (closed) await this.state.join(closed, { signal })
+    const closedState = isView ? keptState(this.#deps.store.pins, id) : undefined
+    if (closedState) await this.state.join(closedState, { signal })
     await this.#subscriber.catchUp(signal)
 
     const { doubt, hasListedAll } = this.#subscriber
-    const hasOwnState = isView ? closed !== undefined : this.#isLocal || hasListedAll
+    const hasOwnState = isView ? closedState !== undefined : this.#isLocal || hasListedAll
     if (doubt && !hasOwnState) throw doubt
   }
 
@@ -405,20 +410,22 @@ export class OpenFolder implements AsyncDisposable {
   #start(diskActivity: Activity | undefined): void {
     const { name, mode, path, isPaused } = this.options
     const repairsGit = mode !== 'receive' && this.access === 'write' && path !== undefined
-    const repairing = repairsGit ? [new GitRepairer({ ...this.#deps, state: this.state }, name)] : []
-    const ofDisk = this.disk.workers.map((worker) =>
+    const gitWorkers = repairsGit ? [new GitRepairer({ ...this.#deps, state: this.state }, name)] : []
+    const diskWorkers = this.disk.workers.map((worker) =>
       this.#reporting(path === undefined ? worker : this.arrival.delaying(worker)),
     )
 
     const firstScan = this.completeness.isFirstScan ? [this.completeness] : []
-    const active = isPaused ? [] : [...firstScan, ...this.replication.workers, ...this.kept.workers, ...repairing]
-    const workers = [this.#subscriber, this.#publisher, ...active]
+    const activeWorkers = isPaused
+      ? []
+      : [...firstScan, ...this.replication.workers, ...this.kept.workers, ...gitWorkers]
+    const workers = [this.#subscriber, this.#publisher, ...activeWorkers]
     const paced = this.disk === noDisk ? workers.map((worker) => this.lag.pacing(worker)) : workers
     runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, paced)
     if (isPaused) return
 
     const activity = path === undefined ? this.activity : diskActivity
-    runWorkers(this.#scope, { ...this.#deps, activity }, ofDisk)
+    runWorkers(this.#scope, { ...this.#deps, activity }, diskWorkers)
   }
 }
 

@@ -23,6 +23,7 @@ export function selectionKeeper(
   return {
     renamed: (paths, since) => renamedSinceWritten(store, shared, paths, since),
     async keep(only) {
+      // Only the open instance of the folder may change its stored options.
       const row = openRows(table).find(({ name }) => name === options.name)
       if (row?.writer !== options.writer || !sameLocalOptions(row, options))
         throw new FoldersError(
@@ -52,6 +53,7 @@ async function renamedSinceWritten(
   const written = await readState(store, since).catch(() => undefined)
   if (!written) return []
 
+  // A departure is an entry that has left its path. Each destination pairs one with the path where it turned up.
   const paths = selected.flatMap(spellingsOf)
   const rows = await rowsAt(nodes, state.top, new Set(paths.flatMap(prefixesOf)))
   const departures = [...rows].flatMap(([path, row]) => unseenDepartures(path, row, written.vector))
@@ -66,6 +68,7 @@ async function renamedSinceWritten(
     for (const [, to] of moved.get(nearest)!) renamed.push(to.path + path.slice(nearest.length))
   }
 
+  // Keep one spelling of each path.
   const spellings = Map.groupBy(renamed, (path) => path.normalize())
   return Array.from(spellings.values(), ([first]) => first!)
 }
@@ -88,10 +91,14 @@ function unseenDepartures(path: string, row: Row, seen: Vector): (Departure & { 
 const spellingsMax = 16
 
 function spellingsOf(path: string): string[] {
-  const [first, ...rest] = path.split('/').map(formsOf)
-  const extend = (all: string[], forms: string[]): string[] =>
-    all.flatMap((above) => forms.map((name) => `${above}/${name}`)).slice(0, spellingsMax)
-  return [...new Set([...formsOf(path), ...rest.reduce(extend, first!)])]
+  const [firstForms, ...laterForms] = path.split('/').map(formsOf)
+
+  let spellings = firstForms!
+  for (const forms of laterForms) {
+    const extended = spellings.flatMap((above) => forms.map((name) => `${above}/${name}`))
+    spellings = extended.slice(0, spellingsMax)
+  }
+  return [...new Set([...formsOf(path), ...spellings])]
 }
 
 function prefixesOf(path: string): string[] {

@@ -1,4 +1,5 @@
 // The status of an open folder: whether all machines are in sync, and otherwise which machine lacks what, and why.
+// What other machines have is known from their *heads*, the records in which they announce their states.
 import type { CID } from 'multiformats/cid'
 import type { Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -49,22 +50,23 @@ export interface FolderStatus {
   replication: Replication
 }
 
-const unknown =
+const unknownFolderText =
   'the members of this cluster know no folder of this name: to add the folder to the cluster, close it on this machine and share it again'
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
-  const { state, disk, options: opened, self } = folder
+  const { state, disk, options: folderOptions, self } = folder
   await folder.lag.end(options.signal)
 
+  // A machine may hold back its latest head. If one seems behind, ask all to publish theirs first.
   const mayBeWithheld = ({ peer, root, acceptsPushes }: Head): boolean =>
     acceptsPushes !== undefined && !root.equals(state.cid) && !folder.isAway(peer)
   if (folder.others.some(mayBeWithheld)) await folder.replication.requestCheckpoint(options)
 
   const others = folder.others.filter(({ keeps }) => keeps !== 'nothing')
   const { top } = state.state
-  const checks = disk.status()
+  const diskStatus = disk.status()
 
-  const here = behindHere(folder, checks)
+  const here = behindHere(folder, diskStatus)
   const behind = here ? [here] : []
   for (const head of others) {
     const there = await behindOf(folder, head, options)
@@ -74,25 +76,25 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   const conflicts = await copiesIn(state.nodes, top, folderLimits.conflictsShown)
 
   const isBehind = (machine: PeerId | undefined): boolean => behind.some(({ peer }) => peer === machine)
-  const keepsAll = opened.path !== undefined && !opened.only && !opened.lean
+  const keepsAll = folderOptions.path !== undefined && !folderOptions.only && !folderOptions.lean
   const holders = others.filter(({ peer, keeps }) => keeps !== 'files' && !isBehind(peer)).map(({ peer }) => peer)
   if (keepsAll && !isBehind(undefined)) holders.unshift(self)
 
   return {
-    name: opened.name,
-    path: opened.path,
-    mode: folder.access === 'write' ? opened.mode : 'receive',
+    name: folderOptions.name,
+    path: folderOptions.path,
+    mode: folder.access === 'write' ? folderOptions.mode : 'receive',
     cid: top?.unixfsRoot,
-    state: syncStateOf(folder, checks, { isAnyBehind: behind.length > 0, hasConflicts: conflicts.length > 0 }),
-    why: reasonOf(folder, checks),
+    state: syncStateOf(folder, diskStatus, { isAnyBehind: behind.length > 0, hasConflicts: conflicts.length > 0 }),
+    why: reasonOf(folder, diskStatus),
     files: top?.files ?? 0,
     bytes: top?.bytes ?? 0,
-    extraBytes: checks.extraBytes,
-    machines: others.length + (opened.path === undefined ? 0 : 1),
+    extraBytes: diskStatus.extraBytes,
+    machines: others.length + (folderOptions.path === undefined ? 0 : 1),
     holders,
     behind,
-    problems: [...checks.problems, ...heldProblems(checks.held)],
-    checks,
+    problems: [...diskStatus.problems, ...heldProblems(diskStatus.held)],
+    checks: diskStatus,
     conflicts,
     changes: await changesIn(state.nodes, top, { most: folderLimits.changesShown }),
     replication: await folder.replication.status(options),
@@ -114,7 +116,7 @@ function reasonOf({ isKnown, options }: OpenFolder, disk: DiskStatus): string | 
   const trouble = disk.why ?? disk.failure
   if (trouble !== undefined) return trouble
 
-  if (isKnown === false) return unknown
+  if (isKnown === false) return unknownFolderText
   if (disk.isDeleting) return 'files were deleted here; the deletions are shared once no more files are being deleted'
   if (disk.pending) return 'files that changed here are still being written or read'
   return disk.held && heldSummary(options.name, disk.held)
@@ -148,6 +150,7 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
   const { machine, peer, root, files, bytes, why, trouble } = head
   if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
 
+  // The machine that pushed the latest edits has the present state, even if its head does not say so yet.
   const hasPresentState = root.toString() === state.root || peer === folder.replication.pushes.author
   if (hasPresentState)
     return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing the files to its disk' } : undefined
@@ -156,15 +159,16 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
   if (folder.options.isPaused || folder.access === 'none') return undefined
 
   try {
+    // Throws if that state was found to be invalid.
     state.remote.requireSound(root)
     const theirs = await readState(state.reader, root, options)
     // Compare writes, not CIDs: machines with different software or clocks may keep different earlier versions.
     const hasSameWrites = includes(theirs, state.state) && includes(state.state, theirs)
     if (hasSameWrites && files === 0) return undefined
 
-    const lacks = await difference(state, theirs.top)
+    const lacking = await difference(state, theirs.top)
     const away = folder.isAway(peer) ? 'is offline, and ' : ''
-    return { machine, peer, ...lacks, why: why ?? `it ${away}has not received the latest changes yet` }
+    return { machine, peer, ...lacking, why: why ?? `it ${away}has not received the latest changes yet` }
   } catch {
     options.signal?.throwIfAborted()
     return { machine, peer, files: undefined, bytes: undefined, why: why ?? 'its state is not known here' }
@@ -175,11 +179,11 @@ async function difference(
   { nodes, state }: OpenFolder['state'],
   theirs: Directory | undefined,
 ): Promise<{ files: number; bytes: number }> {
-  const lacks = { files: 0, bytes: 0 }
+  const lacking = { files: 0, bytes: 0 }
   for await (const { item } of wantedBetween(nodes, theirs, state.top)) {
     if (item?.type === 'folder') continue
-    lacks.files++
-    lacks.bytes += item?.sizeBytes ?? 0
+    lacking.files++
+    lacking.bytes += item?.sizeBytes ?? 0
   }
-  return lacks
+  return lacking
 }

@@ -1,5 +1,5 @@
-// What a folder costs on this machine's disk besides its files: the store keeps their content for others, and that of earlier versions.
-// Where the disk can clone files, the store shares their bytes.
+// What a folder costs on this machine's disk besides its files: the store keeps their content for others, and that of
+// earlier versions. Where the disk can clone files, the store shares their bytes.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { leavesOf } from '../../content/files/read/read.ts'
@@ -33,12 +33,12 @@ export async function costOf(
     for (const [, row] of rows) {
       options.signal?.throwIfAborted()
 
-      const counted = new Set<string>()
+      const countedCids = new Set<string>()
       for (const entry of row.live) {
-        for await (const { cid, length } of blocksOf(store, entry, counted)) cost[kindOf(store, cid)] += length
+        for await (const { cid, length } of blocksOf(store, entry, countedCids)) cost[kindOf(store, cid)] += length
       }
       for (const entry of row.past) {
-        for await (const { cid, length } of blocksOf(store, entry, counted)) {
+        for await (const { cid, length } of blocksOf(store, entry, countedCids)) {
           if (!store.isReference?.(cid)) cost.versionsBytes += length
         }
       }
@@ -60,7 +60,7 @@ export async function snapshotBytes(
   now: Directory | undefined,
   options: Abortable = {},
 ): Promise<number> {
-  const counted = new Set<string>()
+  const countedCids = new Set<string>()
   let bytes = 0
   for (const snapshot of snapshots) {
     try {
@@ -69,9 +69,9 @@ export async function snapshotBytes(
 
         // Mark the blocks of the path's own files and versions as counted, so that only the others add to the sum.
         const others = present ? [...present.live, ...present.past] : []
-        for (const other of others) await Array.fromAsync(blocksOf(store, other, counted))
+        for (const other of others) await Array.fromAsync(blocksOf(store, other, countedCids))
 
-        for await (const { cid, length } of blocksOf(store, entry, counted)) {
+        for await (const { cid, length } of blocksOf(store, entry, countedCids)) {
           if (!store.isReference?.(cid)) bytes += length
         }
       }
@@ -87,11 +87,11 @@ function kindOf(store: CostStore, cid: CID): keyof Cost {
   return store.sharesBytes(cid) ? 'sharedBytes' : 'copiedBytes'
 }
 
-/** The locally stored leaves of a file that have not been counted yet. */
+/** The locally stored leaves of a file that are not in `countedCids`. It adds them to that set. */
 async function* blocksOf(
   store: CostStore,
   { item }: Entry,
-  counted: Set<string>,
+  countedCids: Set<string>,
 ): AsyncGenerator<{ cid: CID; length: number }> {
   if (item.type !== 'file' || !store.has(item.cid)) return
 
@@ -99,8 +99,8 @@ async function* blocksOf(
   try {
     const leaves = item.cid.code === codecs.raw ? whole : leavesOf(store, item.cid, { skipRaw: true })
     for await (const leaf of leaves) {
-      if (counted.has(leaf.cid.toString()) || !store.has(leaf.cid)) continue
-      counted.add(leaf.cid.toString())
+      if (countedCids.has(leaf.cid.toString()) || !store.has(leaf.cid)) continue
+      countedCids.add(leaf.cid.toString())
       yield leaf
     }
   } catch {

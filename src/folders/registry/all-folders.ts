@@ -1,5 +1,6 @@
-// The plain and the private folders of this machine behind one set of names. A name means the folder that is open here, or else
-// the only one of that name that this machine knows; a folder can also be named by its ID.
+// The plain and the private folders of this machine behind one set of names. A name means the folder that is open here,
+// or else the only one of that name that this machine knows; a folder can also be named by its ID. One `Folders`
+// instance (a *set*) manages all plain folders, and each private folder has its own. *Namesakes* share a name.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -22,6 +23,7 @@ import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
 import type { EndOptions } from './trash.ts'
 import type { Unopened } from './unopened.ts'
 
+/** The result of resolving a name or ID: the set that manages the folder, and the folder's name in it. */
 interface Route {
   folders: Folders
   name: string
@@ -70,9 +72,10 @@ export class AllFolders implements AsyncDisposable {
     return this.get(name) ?? this.plain.need(name)
   }
 
-  readonly read: Folders['read'] = (name, signal, options) => this.#on(name, { signal }, 'read', [signal, options])
+  readonly read: Folders['read'] = (name, signal, options) =>
+    this.#delegate(name, { signal }, 'read', [signal, options])
   readonly requireNotClosed: Folders['requireNotClosed'] = (name, options) =>
-    this.#on(name, options, 'requireNotClosed', [options])
+    this.#delegate(name, options, 'requireNotClosed', [options])
   readonly attach: Folders['attach'] = async (name, signal) => {
     const route = await this.#route(name, { signal })
     this.#requireNameStays(route)
@@ -80,11 +83,12 @@ export class AllFolders implements AsyncDisposable {
   }
   readonly convertedNames: FolderRecords['convertedNames'] = (options) => this.#records.convertedNames(options)
   readonly configure: Folders['configure'] = (name, changes, options = {}) =>
-    this.#on(name, options, 'configure', [changes, options])
-  readonly relocate: Folders['relocate'] = (name, ...rest) => this.#on(name, {}, 'relocate', rest)
-  readonly unixfsRoot: Folders['unixfsRoot'] = (name, options = {}) => this.#on(name, options, 'unixfsRoot', [options])
-  readonly top: Folders['top'] = (name, options = {}) => this.#on(name, options, 'top', [options])
-  readonly close: Folders['close'] = (name, options) => this.#on(name, {}, 'close', [options])
+    this.#delegate(name, options, 'configure', [changes, options])
+  readonly relocate: Folders['relocate'] = (name, ...rest) => this.#delegate(name, {}, 'relocate', rest)
+  readonly unixfsRoot: Folders['unixfsRoot'] = (name, options = {}) =>
+    this.#delegate(name, options, 'unixfsRoot', [options])
+  readonly top: Folders['top'] = (name, options = {}) => this.#delegate(name, options, 'top', [options])
+  readonly close: Folders['close'] = (name, options) => this.#delegate(name, {}, 'close', [options])
 
   async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
     const route = await this.#writable(name, { signal })
@@ -112,22 +116,22 @@ export class AllFolders implements AsyncDisposable {
       this.#requireNameStays(route)
       return await route.folders.history.purge(route.name, names, signal)
     },
-    evidence: (folder, ...rest) => this.#withId(folder.options.id).history.evidence(folder, ...rest),
+    evidence: (folder, ...rest) => this.#setWithId(folder.options.id).history.evidence(folder, ...rest),
   }
 
   readonly ended: Pick<Folders['ended'], 'list' | 'restore'> = {
     list: async (options) => {
-      const sets = await this.#sets()
+      const sets = await this.#readableSets()
       const lists = await Promise.all(sets.map(({ ended }) => ended.list(options)))
       return mapRead(joinReads(lists), (all) => all.sort((a, b) => b.atMs - a.atMs))
     },
     restore: async (ended: Ended, options) => {
-      await this.#withId(ended.ids[0]!).ended.restore(ended, options)
+      await this.#setWithId(ended.ids[0]!).ended.restore(ended, options)
     },
   }
 
   async known(options: Abortable = {}): Promise<Concluded<Definition[]>> {
-    const sets = await this.#sets()
+    const sets = await this.#readableSets()
     return joinReads(await Promise.all(sets.map((folders) => folders.known(options))))
   }
 
@@ -149,14 +153,14 @@ export class AllFolders implements AsyncDisposable {
    * FOLDER_PAUSED if it was replaced or is being made private.
    */
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
-    if (this.#withId(id) !== this.plain) return
-    const known = acceptPartial(await this.#records.read(name, { signal }))
-    if (!known) return
+    if (this.#setWithId(id) !== this.plain) return
+    const definition = acceptPartial(await this.#records.read(name, { signal }))
+    if (!definition) return
 
-    this.plain.names.applyDefinition(known)
-    if (known.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
-    if (known.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
-    if (!known.ids.includes(id))
+    this.plain.names.applyDefinition(definition)
+    if (definition.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
+    if (definition.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
+    if (!definition.ids.includes(id))
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
   }
 
@@ -193,6 +197,7 @@ export class AllFolders implements AsyncDisposable {
       const mayBePrivate = folders === this.plain && this.private.awaitsKeys
       if (mayBePrivate && !(await this.isPlain(name, request))) throw unknownFolder(name)
 
+      // A folder of this name may be open already. That is fine if it is this very folder and has no directory yet.
       const taken = this.get(name)?.options
       if (taken && (taken.path !== undefined || !folders.get(name))) {
         const namesakes = await this.#namesakes(name, request)
@@ -215,8 +220,8 @@ export class AllFolders implements AsyncDisposable {
   }
 
   /** The name of the plain folder with this name or ID; undefined if the members know none. */
-  async plainName(typed: string, options: Abortable): Promise<string | undefined> {
-    return requireConclusive(await this.#plainDefinition(typed, options))?.name
+  async plainName(nameOrId: string, options: Abortable): Promise<string | undefined> {
+    return requireConclusive(await this.#plainDefinition(nameOrId, options))?.name
   }
 
   /** The private folder with this name or ID. Undefined for a plain or unknown folder. */
@@ -238,23 +243,24 @@ export class AllFolders implements AsyncDisposable {
     await this.plain[Symbol.asyncDispose]()
   }
 
-  async #on<K extends 'read' | 'requireNotClosed' | 'configure' | 'relocate' | 'unixfsRoot' | 'top' | 'close'>(
-    typed: string,
+  /** Resolves a name or ID, and calls `method` of its set with the folder's name followed by `rest`. */
+  async #delegate<K extends 'read' | 'requireNotClosed' | 'configure' | 'relocate' | 'unixfsRoot' | 'top' | 'close'>(
+    nameOrId: string,
     options: Abortable,
     method: K,
     rest: unknown[],
   ): Promise<Awaited<ReturnType<Folders[K]>>> {
-    const { folders, name } = await this.#route(typed, options)
+    const { folders, name } = await this.#route(nameOrId, options)
     return await Reflect.apply(folders[method], folders, [name, ...rest])
   }
 
-  async #sets(): Promise<Folders[]> {
+  async #readableSets(): Promise<Folders[]> {
     const current = await this.private.current()
     const readable = current.filter(({ access, id }) => access !== 'none' && !this.conversions.isHidden(id))
     return [this.plain, ...readable.map(({ folders }) => folders)]
   }
 
-  #withId(id: string): Folders {
+  #setWithId(id: string): Folders {
     return this.private.all().find((folder) => folder.id === id)?.folders ?? this.plain
   }
 
@@ -262,13 +268,13 @@ export class AllFolders implements AsyncDisposable {
    * Finds a plain folder by name or ID. It lists all plain folders, since a lookup by name could reveal a private
    * folder's name.
    */
-  async #plainDefinition(typed: string, options: Abortable): Promise<Concluded<Definition | undefined>> {
-    const id = plainIdIn(typed)
+  async #plainDefinition(nameOrId: string, options: Abortable): Promise<Concluded<Definition | undefined>> {
+    const id = plainIdIn(nameOrId)
     const read = await this.#records.list(options)
     const all = acceptPartial(read)
 
     const withId = all.find(({ ids }) => id !== undefined && ids.includes(id))
-    const found = withId ?? all.find(({ name }) => name === typed.normalize('NFC'))
+    const found = withId ?? all.find(({ name }) => name === nameOrId.normalize('NFC'))
     return found ?? mapRead(read, () => undefined)
   }
 
@@ -314,16 +320,16 @@ export class AllFolders implements AsyncDisposable {
     return routes.find((route) => route.folders.get(route.name)?.options.path !== undefined) ?? routes[0]
   }
 
-  /** Throws FOLDER_EXISTS for an ambiguous name, and ROLE_REFUSED for a folder that this machine may not read any more. */
+  /** Throws FOLDER_EXISTS for an ambiguous name, and ROLE_REFUSED if this machine may no longer read the folder. */
   async #route(name: string, options: Abortable): Promise<Route> {
-    const all = await this.private.current()
+    const privateFolders = await this.private.current()
     const plain = { folders: this.plain, name }
     if (plainIdIn(name)) {
-      const byId = this.#openRoute(name)?.name ?? (await this.plainName(name, options))
-      if (byId && byId !== name) return { ...plain, name: byId }
+      const plainNameOfId = this.#openRoute(name)?.name ?? (await this.plainName(name, options))
+      if (plainNameOfId && plainNameOfId !== name) return { ...plain, name: plainNameOfId }
     }
 
-    const named = all.filter((folder) => folder.id === name || folder.name === name.normalize('NFC'))
+    const named = privateFolders.filter((folder) => folder.id === name || folder.name === name.normalize('NFC'))
     if (named.length === 0) return plain
     const open = this.#openRoute(name)
     if (open) return open

@@ -35,7 +35,7 @@ import type { FoldersDeps } from './folders-deps.ts'
 import type { Ended } from './records.ts'
 import { restorableMs } from './trash.ts'
 
-const left = row('left folder', {
+const closedFolderShape = row('left folder', {
   id: text('id', limits.folderWriterCharactersMax),
   name: text('name', Number.POSITIVE_INFINITY),
   atMs: count('time'),
@@ -45,8 +45,8 @@ const left = row('left folder', {
    */
   hasEnded: flag,
 })
-type ClosedFolder = TypeOf<typeof left>
-const rows = message(left, { refuse: invalid })
+type ClosedFolder = TypeOf<typeof closedFolderShape>
+const rows = message(closedFolderShape, { refuse: invalid })
 const prefix = 'left/'
 
 /** The table operation that records a folder as closed. */
@@ -117,6 +117,7 @@ export class ClosedFolders extends WakeableWorker {
     return { next: 'later', delayMs: isDone ? folderLimits.leftEveryMs : folderLimits.headsEveryMs }
   }
 
+  /** Takes the steps that are due for one closed folder. Later calls take the rest. */
   async #release(
     { id, name, atMs, hasEnded: hadEnded }: ClosedFolder,
     allEnded: () => Promise<Ended[]>,
@@ -129,6 +130,7 @@ export class ClosedFolders extends WakeableWorker {
 
     const endedFolders = hasEnded ? await allEnded() : []
     const ended = endedFolders.find(({ ids }) => ids.includes(id))
+    // A removal can grant a grace period (`sparedMs`), during which all copies stay.
     if (ended?.sparedMs && ended.atMs > pins.passed.expiredBeforeMs(ended.sparedMs)) return
 
     // Stop holding the folder's groups.
@@ -166,19 +168,19 @@ export class ClosedFolders extends WakeableWorker {
    */
   async #proofElsewhere(id: string, name: string, options: Abortable): Promise<Reason | undefined> {
     const { store, records, fetcher, membership, pins } = this.#deps
-    const kept = keptState(store.pins, id)
-    if (!kept) return { kind: 'leftover' }
+    const keptRoot = keptState(store.pins, id)
+    if (!keptRoot) return { kind: 'leftover' }
 
     using set = pins.pool.open(id)
     await set.refresh(options)
     const isGrouped = await set.makesRedundant(options)
     const states = await set.states(options)
     const grouped: Reason = { kind: 'grouped', provers: proversOf(states) }
-    if (isGrouped && set.covered?.equals(kept)) return grouped
+    if (isGrouped && set.covered?.equals(keptRoot)) return grouped
 
-    const own = await readState(store, kept, options)
-    const known = await records.get(name, options)
-    const ids = known?.ids ?? [id]
+    const ownState = await readState(store, keptRoot, options)
+    const definition = await records.get(name, options)
+    const ids = definition?.ids ?? [id]
     const reads = await Promise.all(ids.map((id) => records.heads(id, options)))
 
     for (const { peer, root, isWhole } of reads.flatMap(acceptPartial)) {
@@ -189,13 +191,13 @@ export class ClosedFolders extends WakeableWorker {
       if (pins.awayMs(peer) > 0) continue
 
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
-      const theirs = await readState(session, root, options).catch(
+      const theirState = await readState(session, root, options).catch(
         logged(this.#deps.log, 'confirm a copy before a deletion', options.signal),
       )
 
       // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
       // required as well.
-      if (!theirs || !includes(theirs, own)) continue
+      if (!theirState || !includes(theirState, ownState)) continue
       if (isInGroups) return grouped
       if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
     }

@@ -1,6 +1,6 @@
-// The record that maps a folder's name to its ID. Partitioned machines can write it concurrently. If every sibling has
-// an `origin`, they are unrelated directories, and the earliest keeps the name. Otherwise, as with potluck 0.2.0 or
-// after a merge, all IDs belong to one folder. Pure.
+// The record that maps a folder's name to its ID. Partitioned machines can write it concurrently, which leaves several
+// values (*siblings*). If every sibling has an `origin`, they are unrelated directories, and the earliest keeps the
+// name. Otherwise, as with potluck 0.2.0 or after a merge, all IDs belong to one folder. Pure.
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { count, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
@@ -116,17 +116,18 @@ export function definitionOf(
   if (values.length === 0 && !isEnded) return undefined
 
   const ordered = values.toSorted(earliestFirst)
-  const areApart = values.every(({ origin }) => origin !== undefined)
-  const own = areApart ? ordered.filter(({ id }) => id === ordered[0]!.id) : ordered
-  const others = ordered.filter((defined) => !own.includes(defined))
+  const areUnrelated = values.every(({ origin }) => origin !== undefined)
+  const nameOwners = areUnrelated ? ordered.filter(({ id }) => id === ordered[0]!.id) : ordered
+  const others = ordered.filter((defined) => !nameOwners.includes(defined))
+  const rivals = others.filter(({ id }, at) => others.findIndex((other) => other.id === id) === at) // One for each ID.
 
   return {
     name: key.slice(folderPrefix.length),
-    ids: [...new Set(own.map(({ id }) => id))].sort(),
-    keepMs: Math.max(0, ...own.map(({ keepMs }) => keepMs)),
-    origin: own[0]?.origin,
-    createdMs: creationOf(own),
-    rivals: others.filter(({ id }, at) => others.findIndex((other) => other.id === id) === at),
+    ids: [...new Set(nameOwners.map(({ id }) => id))].sort(),
+    keepMs: Math.max(0, ...nameOwners.map(({ keepMs }) => keepMs)),
+    origin: nameOwners[0]?.origin,
+    createdMs: creationOf(nameOwners),
+    rivals,
     isEnded,
     converted,
     version: context,
@@ -159,8 +160,8 @@ export function idsMeantAt(madeMs: number, folder: Definition | undefined): stri
  * The version of the record that sharing a new folder of this name overwrites. Undefined, so that nothing is
  * overwritten, if the record says that a folder was made private: offline machines have yet to learn that.
  */
-export function replacedBySharing(known: Definition | undefined): string | undefined {
-  return known?.converted.length ? undefined : known?.version
+export function replacedBySharing(existing: Definition | undefined): string | undefined {
+  return existing?.converted.length ? undefined : existing?.version
 }
 
 /** A list with the decoded value, or an empty list if the value cannot be decoded. */

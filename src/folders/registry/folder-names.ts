@@ -1,5 +1,6 @@
 // Keeps the folders that are open here in agreement with the members' definitions: it follows a rename or a merge, and
 // closes a removed folder. Unrelated folders that share a name after a join or a partition get distinct names here.
+// A *definition* is the record that maps a name to a folder's IDs; its `rivals` are unrelated folders of that name.
 
 import * as folderAdvice from '../../advice/folders.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -44,12 +45,13 @@ export class FolderNames implements Worker {
   readonly #deps: FoldersDeps
   readonly #folders: Folders
   readonly #turns = new Turns()
-  /**
-   * The members at the last step. When one of them is gone, `#found` is emptied, so that all records are checked again.
-   * `#found` has the IDs of the folders checked since then, and is undefined before the first loss or check.
-   */
+  /** The members at the last step. */
   #members: ReadonlySet<string> = new Set()
-  #found: Set<string> | undefined
+  /**
+   * The IDs of the folders whose records were checked since a member was last lost. Undefined before the first loss or
+   * check.
+   */
+  #checkedIds: Set<string> | undefined
 
   constructor(deps: FoldersDeps, folders: Folders) {
     this.#deps = deps
@@ -76,12 +78,12 @@ export class FolderNames implements Worker {
     const all = this.#folders.all()
     for (const folder of all) {
       const { name } = folder.options
-      const known = await records.find(name, { signal })
+      const definition = await records.find(name, { signal })
       // Skip a folder that was shared again meanwhile: the definition just read is outdated, and would close it.
-      if (this.#folders.get(name) !== folder || known === 'unreached' || isWithdrawn(table, name)) continue
+      if (this.#folders.get(name) !== folder || definition === 'unreached' || isWithdrawn(table, name)) continue
 
-      if (known) {
-        this.applyDefinition(known)
+      if (definition) {
+        this.applyDefinition(definition)
         continue
       }
       const followed = await this.#turns.run(() => this.#followRename(folder, { signal }))
@@ -106,11 +108,12 @@ export class FolderNames implements Worker {
   async #restoreLost(options: Abortable): Promise<void> {
     const { records, membership, pins } = this.#deps
     const members = new Set<string>(membership.view().members.map(({ peer }) => peer))
-    if (!this.#members.isSubsetOf(members)) this.#found = new Set()
+    if (!this.#members.isSubsetOf(members)) this.#checkedIds = new Set()
     this.#members = members
 
     for (const { id, name, by } of pins.pool.coordinatedFolders()) {
-      const needsNoCheck = this.#found ? this.#found.has(id) : members.has(by)
+      // Before any loss or check, trust a folder whose groups name a current member (`by`).
+      const needsNoCheck = this.#checkedIds ? this.#checkedIds.has(id) : members.has(by)
       if (needsNoCheck) continue
 
       const found = (await records.find(name, options)) ?? (await records.renamed(id, options))
@@ -121,8 +124,8 @@ export class FolderNames implements Worker {
         if (!ended.some(({ ids }) => ids.includes(id))) await this.restore({ id, name }, options)
       }
 
-      this.#found ??= new Set()
-      this.#found.add(id)
+      this.#checkedIds ??= new Set()
+      this.#checkedIds.add(id)
     }
   }
 
@@ -137,11 +140,11 @@ export class FolderNames implements Worker {
 
     const origin = { ...this.origin(true), machine: 'restored' }
     const isTaken = all.some((other) => other.name === name)
-    const to = isTaken ? await this.#freeName(name, { id, keepMs: 0, origin }, options) : name
+    const newName = isTaken ? await this.#freeName(name, { id, keepMs: 0, origin }, options) : name
 
-    log.warn(`the record of the folder '${to}' was lost; it is written again`)
-    const replaced = await records.get(to, options)
-    await records.set(to, { id, keepMs: unknownKeepMs }, replaced?.version, options)
+    log.warn(`the record of the folder '${newName}' was lost; it is written again`)
+    const replaced = await records.get(newName, options)
+    await records.set(newName, { id, keepMs: unknownKeepMs }, replaced?.version, options)
   }
 
   /** Applies a folder's current definition. */
@@ -214,6 +217,7 @@ export class FolderNames implements Worker {
     })
   }
 
+  /** Publishes one withdrawn definition. False if too few members answered to choose its name. */
   async #relist({ name, ids, keepMs }: Withdrawn, options: Abortable): Promise<boolean> {
     const { records, table } = this.#deps
     const found = await records.find(name, options)
@@ -225,33 +229,33 @@ export class FolderNames implements Worker {
     // This machine may be returning to a cluster that knows the folder, or has removed it. In both cases, no definition
     // is written.
     const isOwn = (other: { ids: readonly string[] }): boolean => ids.some((id) => other.ids.includes(id))
-    let to = all.find(isOwn)?.name
-    if (to === undefined && found?.isEnded) {
+    let newName = all.find(isOwn)?.name
+    if (newName === undefined && found?.isEnded) {
       const ended = requireConclusive(await records.ended(options))
-      if (ended.some(isOwn)) to = name
+      if (ended.some(isOwn)) newName = name
     }
 
-    if (to === undefined) {
+    if (newName === undefined) {
       const origin = this.origin(false)
       const isFree = !all.some((other) => other.name === name && !other.isEnded)
-      to = isFree ? name : await this.#freeName(name, { id: ids[0]!, keepMs, origin }, options)
-      if (to !== name) {
-        for (const id of ids) await records.setRenamed(id, { name: to, isMerged: false }, options)
+      newName = isFree ? name : await this.#freeName(name, { id: ids[0]!, keepMs, origin }, options)
+      if (newName !== name) {
+        for (const id of ids) await records.setRenamed(id, { name: newName, isMerged: false }, options)
       }
       for (const id of ids) {
         const defined = ids.length === 1 ? { id, keepMs, origin } : { id, keepMs }
-        await records.set(to, defined, undefined, options)
+        await records.set(newName, defined, undefined, options)
       }
     }
 
     const folder = this.#folders.get(name)
-    if (to !== name) {
-      await this.#beforeRename(name, to)
-      if (folder && ids.includes(folder.options.id)) await this.#folders.rename(folder, to)
+    if (newName !== name) {
+      await this.#beforeRename(name, newName)
+      if (folder && ids.includes(folder.options.id)) await this.#folders.rename(folder, newName)
     }
 
     await table.write([relisted(name)])
-    const listed = this.#folders.get(to) && (await records.get(to, options))
+    const listed = this.#folders.get(newName) && (await records.get(newName, options))
     if (listed) this.applyDefinition(listed)
     return true
   }
@@ -263,9 +267,9 @@ export class FolderNames implements Worker {
     if (!found?.rivals[0]) return
 
     for (const { author, ...rival } of found.rivals) {
-      const before = await records.renamed(rival.id)
-      const hasNewName = typeof before === 'object' && before.name !== name
-      const to = hasNewName ? before.name : await this.#freeName(name, rival, {})
+      const earlierRename = await records.renamed(rival.id)
+      const hasNewName = typeof earlierRename === 'object' && earlierRename.name !== name
+      const to = hasNewName ? earlierRename.name : await this.#freeName(name, rival, {})
       await records.set(to, rival, undefined)
       await records.setRenamed(rival.id, { name: to, isMerged: false })
       if (author === membership.self) await this.#beforeRename(name, to)
@@ -284,6 +288,7 @@ export class FolderNames implements Worker {
     }
   }
 
+  /** Handles an open folder whose ID is missing from its name's definition: it was renamed, merged or removed. */
   async #followOrClose(folder: OpenFolder, found: Definition): Promise<void> {
     const { guard } = this.#folders
     const { name, id } = folder.options
@@ -302,7 +307,7 @@ export class FolderNames implements Worker {
     await this.#folders.close(name, { hasEnded: found.isEnded && folder.isKnown === true })
   }
 
-  /** Makes one folder of two on all machines. It can be repeated after an interruption. Throws FOLDER_UNKNOWN and FOLDER_PAUSED. */
+  /** Makes one folder of two on all machines. It can be repeated. Throws FOLDER_UNKNOWN and FOLDER_PAUSED. */
   merge(name: string, into: string, options: Abortable): Promise<void> {
     const { records } = this.#deps
     return this.#turns.run(async () => {
@@ -326,6 +331,7 @@ export class FolderNames implements Worker {
     })
   }
 
+  /** Applies a rename or merge of an open folder. False if there was none; `unreached` if it must be tried again. */
   async #followRename(folder: OpenFolder, options: Abortable): Promise<boolean | 'unreached'> {
     const { records } = this.#deps
     const { name, id, path } = folder.options

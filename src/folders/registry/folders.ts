@@ -56,7 +56,7 @@ export class Folders implements AsyncDisposable {
   readonly #deps: FoldersDeps
   readonly #open = new Map<string, OpenFolder>()
   readonly #scope = new Scope()
-  readonly #names: WorkerLoop
+  readonly #namesWorker: WorkerLoop
   readonly #closed: ClosedFolders
   readonly #views: FolderViews
   /** Serializes each folder's API writes and its reopening with other options. Acquired before `#turns`. */
@@ -69,13 +69,13 @@ export class Folders implements AsyncDisposable {
     this.#deps = deps
     const { records } = deps
     this.names = new FolderNames(deps, this)
-    this.#names = new WorkerLoop({ ...deps, worker: this.names })
+    this.#namesWorker = new WorkerLoop({ ...deps, worker: this.names })
     this.#views = this.#scope.use(new FolderViews(deps))
     this.guard = new FolderGuard(deps)
     this.history = new FolderHistory(deps, this)
     this.ended = new FolderTrash(deps, this.guard)
     this.#closed = new ClosedFolders(deps, this.#turns)
-    this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#names })
+    this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#namesWorker })
 
     runWorkers(this.#scope, deps, [this.#closed])
     this.#scope.defer(() =>
@@ -87,7 +87,7 @@ export class Folders implements AsyncDisposable {
 
     const space = deps.headroom ? [new SpaceWatch(this, { ...deps, headroom: deps.headroom })] : []
     runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this)), ...space])
-    this.#scope.defer(() => this.#names.stop())
+    this.#scope.defer(() => this.#namesWorker.stop())
     this.#scope.defer(records.onFolder((folder) => this.names.applyDefinition(folder)))
   }
 
@@ -96,7 +96,7 @@ export class Folders implements AsyncDisposable {
     const folders = new Folders(deps)
     await folders.#views.recover()
     await folders.unopened.openAll()
-    folders.#names.start()
+    folders.#namesWorker.start()
     if (folders.unopened.all().length > 0) runWorkers(folders.#scope, deps, [folders.unopened])
     return folders
   }
@@ -119,7 +119,7 @@ export class Folders implements AsyncDisposable {
     throw new FoldersError('FOLDER_UNKNOWN', why)
   }
 
-  /** Any folder of the cluster in the newest state that can be reached. Throws FOLDER_UNKNOWN, FOLDER_PAUSED and UPGRADE_NEEDED. */
+  /** Any folder of the cluster in its newest reachable state. Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED. */
   async read(name: string, signal: AbortSignal, { isKnown }: ViewOptions = {}): Promise<FolderHandle> {
     const open = this.get(name)
     const handle = open ? { folder: open, [Symbol.dispose]: () => {} } : await this.#view(name, signal)
@@ -134,9 +134,9 @@ export class Folders implements AsyncDisposable {
   }
 
   async #view(name: string, signal: AbortSignal): Promise<FolderHandle> {
-    const known = await this.#definition(name, { signal })
+    const definition = await this.#definition(name, { signal })
     await requireUpgraded(this.#deps.pins, { path: undefined }, { signal })
-    return await this.#views.acquire(known)
+    return await this.#views.acquire(definition)
   }
 
   /** Throws FOLDER_UNKNOWN for a folder that was closed on this machine, for as long as its last state is kept. */
@@ -146,6 +146,7 @@ export class Folders implements AsyncDisposable {
 
     // During a rename or a merge, the folder is still open under its former name, so it does not count as closed.
     if (this.all().some(({ options }) => ids.includes(options.id))) return
+    // `need` throws here, since the folder is not open.
     if (ids.some((id) => keptState(this.#deps.store.pins, id))) this.need(name)
   }
 
@@ -171,8 +172,11 @@ export class Folders implements AsyncDisposable {
     return result
   }
 
-  /** Stores other options for a folder that is open here, and applies them. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
+  /**
+   * Stores other options for a folder that is open here, and applies them. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED.
+   */
   async configure(name: string, changes: LocalOptions, options: Abortable = {}): Promise<OpenFolder> {
+    // The dummy path skips the check for folders without a directory, so that only `changes` are checked.
     await requireUpgraded(this.#deps.pins, { path: '', ...changes }, options)
     return await this.#exclusively(name, async () => {
       const folder = this.need(name)
@@ -181,7 +185,9 @@ export class Folders implements AsyncDisposable {
     })
   }
 
-  /** Gives a folder another directory. `whileClosed` runs before anything is recorded; if it throws, nothing changes. */
+  /**
+   * Gives a folder another directory. `whileClosed` runs before anything is recorded; if it throws, nothing changes.
+   */
   relocate(name: string, move: Omit<Relocation, 'step'>, whileClosed?: () => Promise<void>): Promise<OpenFolder> {
     return this.#exclusively(name, async () => {
       const folder = this.need(name)
@@ -196,7 +202,7 @@ export class Folders implements AsyncDisposable {
     })
   }
 
-  /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws as `top` does. */
+  /** The current UnixFS directory of a folder, open here or not; undefined if there is none. Throws as `top` does. */
   async unixfsRoot(name: string, options: TopOptions = {}): Promise<CID | undefined> {
     const open = this.get(name)
     if (open && open.options.path === undefined && !open.state.cid) {
@@ -214,10 +220,10 @@ export class Folders implements AsyncDisposable {
   /** Like `unixfsRoot`, for the top of the map. Throws FOLDER_PAUSED, FOLDER_INCOMPLETE and QUORUM_UNAVAILABLE. */
   async top(name: string, { path, signal = new AbortController().signal }: TopOptions = {}): Promise<State['top']> {
     const open = this.get(name)
-    const known = open ? undefined : await this.#deps.records.get(name, { signal })
-    if (!open && (!known || known.isEnded)) return undefined
+    const definition = open ? undefined : await this.#deps.records.get(name, { signal })
+    if (!open && (!definition || definition.isEnded)) return undefined
 
-    const published = known && (await publishedStates(this.#deps, known.ids, { signal }))
+    const published = definition && (await publishedStates(this.#deps, definition.ids, { signal }))
     const [first, ...others] = published?.states ?? []
     let top = first?.top
 
@@ -229,6 +235,7 @@ export class Folders implements AsyncDisposable {
         // If the states cannot be merged, the newest of them is still a whole state of the folder.
         return undefined
       })
+      // `doubt` is the error to throw if the file list is not complete yet.
       const doubt = await handle?.folder.completeness.doubt(signal, path)
       top = handle?.folder.state.state.top ?? top
       if (top && doubt) throw doubt
@@ -251,8 +258,8 @@ export class Folders implements AsyncDisposable {
     return this.#turns.run(async () => {
       await requireUpgraded(this.#deps.pins, request, { signal })
       // Sharing works offline. If the name turns out to be taken, one of the two folders is renamed.
-      const known = acceptPartial(await records.read(name, { signal }))
-      if (known && !known.isEnded) throw nameTaken(request, this.get(name)?.options.path)
+      const definition = acceptPartial(await records.read(name, { signal }))
+      if (definition && !definition.isEnded) throw nameTaken(request, this.get(name)?.options.path)
       // Check that the name and the directory are free here before the definition is published.
       this.#requireFree(request)
 
@@ -260,9 +267,9 @@ export class Folders implements AsyncDisposable {
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
       const origin = request.path === undefined ? undefined : this.names.origin(hasEntries)
       const createdMs = Math.max(0, Math.floor(this.#deps.clock.nowMs()))
-      await records.set(name, { id, keepMs, origin, createdMs }, replacedBySharing(known), { signal })
+      await records.set(name, { id, keepMs, origin, createdMs }, replacedBySharing(definition), { signal })
 
-      return await this.#begin({ ...request, id, keepMs }, [id], { isNew: true })
+      return await this.#openAndRecord({ ...request, id, keepMs }, [id], { isNew: true })
     })
   }
 
@@ -288,21 +295,21 @@ export class Folders implements AsyncDisposable {
   async #join(request: OpenFolderRequest, options: Abortable): Promise<OpenFolder> {
     const { ids, keepMs } = await this.#definition(request.name, options)
     await requireUpgraded(this.#deps.pins, request, options)
-    return await this.#begin({ ...request, id: ids[0]!, keepMs }, ids)
+    return await this.#openAndRecord({ ...request, id: ids[0]!, keepMs }, ids)
   }
 
   async #definition(name: string, options: Abortable): Promise<Definition> {
-    const known = await this.#deps.records.get(name, options)
-    if (!known || known.isEnded) throw unknownFolder(name)
-    return known
+    const definition = await this.#deps.records.get(name, options)
+    if (!definition || definition.isEnded) throw unknownFolder(name)
+    return definition
   }
 
-  /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
+  /** Changes the retention period on all machines, open here or not. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
   async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
-    const known = await this.#definition(name, options)
+    const definition = await this.#definition(name, options)
     const open = this.get(name)
-    const setting = await this.guard.changeRetention(known, change, { ...options, open })
-    await open?.retention.refresh(known.ids, options)
+    const setting = await this.guard.changeRetention(definition, change, { ...options, open })
+    await open?.retention.refresh(definition.ids, options)
     return setting
   }
 
@@ -311,14 +318,16 @@ export class Folders implements AsyncDisposable {
     this.guard.requireRight('removeFolder')
     const { records } = this.#deps
 
+    // A folder is defined in the cluster, or was withdrawn for a join and not published again, or is removed already.
+    // In the last case, removing it again ends its grace period.
     const wasWithdrawn = await this.names.drop(name)
-    const known = wasWithdrawn ? undefined : await records.get(name, { signal })
-    const isDefined = wasWithdrawn || known?.isEnded === false
-    const ids = isDefined ? (known?.ids ?? []) : await this.ended.stopSparing(name, { signal })
+    const definition = wasWithdrawn ? undefined : await records.get(name, { signal })
+    const isDefined = wasWithdrawn || definition?.isEnded === false
+    const ids = isDefined ? (definition?.ids ?? []) : await this.ended.stopSparing(name, { signal })
     if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
 
-    if (known && !known.isEnded) {
-      await this.ended.add(known, { signal, sparedMs })
+    if (definition && !definition.isEnded) {
+      await this.ended.add(definition, { signal, sparedMs })
       await records.end(name, { signal })
     }
 
@@ -391,7 +400,7 @@ export class Folders implements AsyncDisposable {
     return this.#exclusively(options.name, () => this.#reopen(this.need(options.name), options))
   }
 
-  /** Opens a folder again as a new writer without a state. Its files stay, and are compared with the states of others. */
+  /** Reopens a folder as a new writer without a state. Its files stay, and are compared with the others' states. */
   startOver(folder: OpenFolder): Promise<void> {
     const { name } = folder.options
     return this.#exclusively(name, async () => {
@@ -413,7 +422,7 @@ export class Folders implements AsyncDisposable {
     await this.#scope.close()
   }
 
-  async #begin(
+  async #openAndRecord(
     given: Omit<OpenFolderOptions, 'writer' | 'author'>,
     ids: readonly string[],
     { isNew = false } = {},

@@ -45,13 +45,14 @@ export class FolderGuard {
     const { records, pins, clock } = this.#deps
     const local = open?.retention ?? { keepMs: initialMs, historyMaxBytes: undefined }
     const settings = requireConclusive(await records.retention(ids, { signal }))
-    const present = chooseRetention(settings, local.keepMs, this.#rights) ?? local
+    const currentSetting = chooseRetention(settings, local.keepMs, this.#rights) ?? local
 
-    const { keepMs = present.keepMs, historyMaxBytes = present.historyMaxBytes } = change
-    const isShorter = keepMs < present.keepMs
+    const { keepMs = currentSetting.keepMs, historyMaxBytes = currentSetting.historyMaxBytes } = change
+    const isShorter = keepMs < currentSetting.keepMs
     if (this.hasRoles) {
       if (isShorter || change.historyMaxBytes !== undefined) this.requireRight('shortenRetention')
       for (const id of ids) await pins.history.statePeriod(id, keepMs, { signal })
+      // Let the holders give up the versions that expire under the shorter period.
       if (isShorter && open) await new ReleaseIntent(this.#deps, open.options.id).awaitExpiry(keepMs)
     }
 
@@ -77,6 +78,7 @@ export class FolderGuard {
     const { records, pins } = this.#deps
     if (found?.isEnded && found.authors.some((peer) => may(this.#rights, peer, 'removeFolder'))) return true
 
+    // `isReleased` is undefined if the answer is uncertain.
     const isReleased = await pins.history.isFolderReleased(id, options)
     if (isReleased) return true
 

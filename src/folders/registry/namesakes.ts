@@ -1,5 +1,5 @@
-// Folders that have the same name. Only readers know a private folder's name, so the cluster cannot keep it unique, and each folder
-// also has an ID that users can type. Pure.
+// Folders that have the same name. Only readers know a private folder's name, so the cluster cannot keep it unique, and
+// each folder also has an ID that users can type. Pure.
 import * as folderAdvice from '../../advice/folders.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { FoldersError } from '../errors.ts'

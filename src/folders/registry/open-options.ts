@@ -26,7 +26,7 @@ export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'sh
   author: string | undefined
   /** Nothing is scanned, written or fetched. */
   isPaused?: boolean | undefined
-  /** The folder was made lean automatically, because the store's disk was full. */
+  /** The folder was made lean (kept only as files) automatically, because the store's disk was full. */
   isShort?: boolean | undefined
   /** Opened temporarily for reading. It is not reopened after a restart, publishes no head and runs no workers. */
   isView?: boolean | undefined
@@ -45,7 +45,8 @@ export function keepsOf({ path, only, lean }: OpenFolderOptions): Keeps {
 
 export function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
   const flags = ['lean', 'isPaused', 'isShort'] as const
-  return flags.every((name) => !a[name] === !b[name]) && a.only?.join('\0') === b.only?.join('\0')
+  const hasSameFlags = flags.every((name) => Boolean(a[name]) === Boolean(b[name]))
+  return hasSameFlags && a.only?.join('\0') === b.only?.join('\0')
 }
 
 /** Throws FOLDER_EXISTS if an open folder has the same name, or a directory that overlaps. */

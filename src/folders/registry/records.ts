@@ -1,5 +1,7 @@
-// The cluster's records of folders: their definitions, and a head for each machine that has one open, with its state and what it
-// lacks. The keys have reserved prefixes, so users' names cannot collide with them.
+// The cluster's records of folders: their definitions, and a head for each machine that has one open, with its state
+// and what it lacks. The keys have reserved prefixes, so users' names cannot collide with them. Concurrent writes leave
+// several values (*siblings*) in a record; a write's `context` names the values that it replaces. A `Concluded` read is
+// `Inconclusive` if too few members answered.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -115,7 +117,7 @@ export interface Head {
    * the folder open, the others must not delay their heads.
    */
   acceptsPushes?: boolean | undefined
-  /** The `editsIn` the state. Absent before potluck 0.6.0. */
+  /** The result of `editsIn` for the state. Absent before potluck 0.6.0. */
   edits?: number | undefined
   /**
    * Private folders only: the machine's last state that is completely in groups. Other machines merge this state
@@ -138,8 +140,8 @@ export function encodeHead({
   isClosed,
   ...head
 }: Head): Uint8Array {
-  const later = { trouble, keeps, isScanning, grouped: grouped ?? undefined, sequence, isClosed }
-  return heads.encode({ readsRetention: true, ...head, ...later } as TypeOf<typeof headShape>)
+  const optionalFields = { trouble, keeps, isScanning, grouped: grouped ?? undefined, sequence, isClosed }
+  return heads.encode({ readsRetention: true, ...head, ...optionalFields } as TypeOf<typeof headShape>)
 }
 
 /** Throws FOLDER_INVALID. */
@@ -184,7 +186,7 @@ export class FolderRecords {
    * The heads of this peer's earlier runs that `publishHead` has overwritten, by record key. They are kept until
    * `heads` has passed them to `onAny`.
    */
-  readonly #replaced = new Map<string, Head[]>()
+  readonly #replacedHeads = new Map<string, Head[]>()
 
   constructor(records: RecordAccess, mayConvert: MayConvert = () => false) {
     this.#records = records
@@ -286,11 +288,11 @@ export class FolderRecords {
   }
 
   #definitions(options: Abortable): Promise<Concluded<Definition[]>> {
-    return this.#all(folderPrefix, options, (found) => definitionOf(found, this.#mayConvert))
+    return this.#listDecoded(folderPrefix, options, (found) => definitionOf(found, this.#mayConvert))
   }
 
   ended(options: Abortable = {}): Promise<Concluded<Ended[]>> {
-    return this.#all(endedPrefix, options, ({ siblings }) => {
+    return this.#listDecoded(endedPrefix, options, ({ siblings }) => {
       const [first] = siblings.flatMap((sibling) => decodedValue(endings, sibling))
       const isValid = first && first.ids.length > 0 && first.states.length > 0 && first.states.every(isCid)
       return isValid ? first : undefined
@@ -318,11 +320,11 @@ export class FolderRecords {
 
   /** The latest head of each machine that has the folder open. */
   heads(id: string, { onAny, ...options }: HeadsOptions = {}): Promise<Concluded<Head[]>> {
-    return this.#all(`${headPrefix}${id}/`, options, (record) => {
+    return this.#listDecoded(`${headPrefix}${id}/`, options, (record) => {
       const found = headsIn(record)
       if (onAny) {
-        for (const head of [...found, ...(this.#replaced.get(record.key) ?? [])]) onAny(head)
-        this.#replaced.delete(record.key)
+        for (const head of [...found, ...(this.#replacedHeads.get(record.key) ?? [])]) onAny(head)
+        this.#replacedHeads.delete(record.key)
       }
       return found[0]
     })
@@ -363,8 +365,8 @@ export class FolderRecords {
     // a sibling forever.
     const found = acceptPartial(await this.#records.get(key, options))
     const replaced = headsIn(found)
-    const earlier = this.#replaced.get(key) ?? []
-    this.#replaced.set(key, [...replaced, ...earlier].slice(0, limits.recordSiblingsMax))
+    const earlier = this.#replacedHeads.get(key) ?? []
+    this.#replacedHeads.set(key, [...replaced, ...earlier].slice(0, limits.recordSiblingsMax))
 
     const isAlone = await put(found.context)
     if (!isAlone) this.#versions.delete(key)
@@ -404,7 +406,7 @@ export class FolderRecords {
    */
   async kept(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<CID[]>> {
     const statesOf = async (id: string): Promise<Concluded<string[]>> =>
-      joinReads([await this.pinned(id, options), await this.#grouped(id, options)])
+      joinReads([await this.pinned(id, options), await this.#groupedStates(id, options)])
     const all = joinReads(await Promise.all(Array.from(ids, statesOf)))
     return mapRead(all, (texts) => Array.from(new Set(texts), (text) => CID.parse(text)))
   }
@@ -417,8 +419,8 @@ export class FolderRecords {
     return true
   }
 
-  async #grouped(id: string, options: Abortable): Promise<Concluded<string[]>> {
-    return mapRead(await this.#all(prefixOfSet(id), options, pinOf), (pins) => {
+  async #groupedStates(id: string, options: Abortable): Promise<Concluded<string[]>> {
+    return mapRead(await this.#listDecoded(prefixOfSet(id), options, pinOf), (pins) => {
       const kept = pins
         .filter((pin) => pin.pinRequests.length)
         .sort((a, b) => (a.label?.atMs ?? 0) - (b.label?.atMs ?? 0))
@@ -430,7 +432,7 @@ export class FolderRecords {
     await this.#records.put(pinnedPrefix + id, pinned.encode(cids), options)
   }
 
-  /** Calls back for each new head, and without a head when a machine closes the folder. Returns a function that unsubscribes. */
+  /** Calls back for each new head, and without a head when a machine closes the folder. The result unsubscribes. */
   onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
     return this.#records.watch(`${headPrefix}${id}/`, (found) => {
       const [head] = headsIn(found)
@@ -447,7 +449,7 @@ export class FolderRecords {
   }
 
   /** Lists the records below a prefix, without those for which `decode` returns undefined. */
-  async #all<T>(
+  async #listDecoded<T>(
     prefix: string,
     { signal, unreached }: Omit<HeadsOptions, 'onAny'>,
     decode: (found: Found) => T | undefined,
@@ -471,19 +473,19 @@ function decodedValue<T>(format: { decode(bytes: Uint8Array): T }, { value }: Fo
   return value ? decoded(format, value) : []
 }
 
-/** A machine's heads, newest first. Those written by another machine are ignored: they could claim a copy that does not exist. */
+/** A machine's heads, newest first. Those that another machine wrote are ignored: they could claim a false copy. */
 function headsIn(found: Found): Head[] {
   const peer = peerOf(found)
-  const own = ownIn(found).flatMap((sibling) => decodedValue(heads, sibling))
+  const own = siblingsByOwnerIn(found).flatMap((sibling) => decodedValue(heads, sibling))
   return own.map((head) => ({ peer, ...head })).sort((a, b) => b.atMs - a.atMs)
 }
 
 function isClosed(found: Found): boolean {
-  const own = ownIn(found)
+  const own = siblingsByOwnerIn(found)
   return own.length > 0 && own.every(({ value }) => value === undefined)
 }
 
-function ownIn(found: Found): Found['siblings'] {
+function siblingsByOwnerIn(found: Found): Found['siblings'] {
   return found.siblings.filter(({ author }) => author === peerOf(found))
 }
 

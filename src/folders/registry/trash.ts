@@ -73,8 +73,8 @@ export class FolderTrash {
     const { name, ids, keepMs, states, createdMs } = ended
     this.#guard.requireRight('restoreFolder')
 
-    const known = await records.get(name, options)
-    if (known?.ids.some((id) => !ids.includes(id)))
+    const definition = await records.get(name, options)
+    if (definition?.ids.some((id) => !ids.includes(id)))
       throw new FoldersError(
         'FOLDER_EXISTS',
         `another folder is called '${name}' now; remove that folder before restoring this one`,
@@ -83,7 +83,7 @@ export class FolderTrash {
     if (this.#guard.hasRoles) {
       for (const id of ids) await pins.history.retainFolder(id, options)
     }
-    for (const id of ids) await records.set(name, { id, keepMs, createdMs }, known?.version, options)
+    for (const id of ids) await records.set(name, { id, keepMs, createdMs }, definition?.version, options)
 
     // List the last states as pinned, so that any machine that opens the folder merges them, even if it never had the
     // folder.

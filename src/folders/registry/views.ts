@@ -1,5 +1,5 @@
-// Read-only views of folders that are not open on this machine. A view has its own copy of the state, so reading changes nothing
-// that the machine keeps or publishes. It is dropped when it has been idle for a while, and after a restart.
+// Read-only views of folders that are not open on this machine. A view has its own copy of the state, so reading
+// changes nothing that the machine keeps or publishes. It is dropped after an idle period, and after a restart.
 import { sentenceOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
 import { FoldersError } from '../errors.ts'

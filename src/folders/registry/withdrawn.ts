@@ -40,6 +40,7 @@ export function isWithdrawn(table: Table, name: string): boolean {
   return table.get(prefix + name) !== undefined
 }
 
+/** The table operation that marks a withdrawn folder as published again. */
 export function relisted(name: string): TableOperation {
   return { delete: prefix + name }
 }

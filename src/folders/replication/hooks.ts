@@ -1,5 +1,5 @@
 // The callbacks through which the pin layer queries a folder's map and records during replication. `FolderHooks`
-// documents them.
+// documents them. A *group* is a list of blocks that is replicated as a unit.
 
 import { discardingWriter } from '../../content/files/add/add.ts'
 import type { FolderHooks } from '../../content/pins/folder-set.ts'
@@ -34,6 +34,7 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
         stateLocksSince(new Nodes({ reader: store, writer: discardingWriter }, options), before, now),
     },
     copies,
+    // A group's basis is the state that it was made for, without trees and snapshots.
     basisOf: (state: State) => encodeState({ ...withBucket(withEntries(state, []), undefined), top: undefined }),
     includes(state: State, basis) {
       try {
@@ -48,6 +49,7 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
       const dropped = withoutEntries(earlier, new Set(state.snapshots?.map(idOf)))
       if (dropped.snapshots) return true
 
+      // With the states in this order, the walk yields the contents that only `earlier` has. One is enough.
       for await (const _ of contentsSince(folder.state.nodes, state, earlier)) return true
       return false
     },

@@ -1,5 +1,6 @@
-// Decides whether a folder needs whole copies for members whose potluck predates groups, and keeps this machine's copy
-// whole while it does. legacy.ts has the steps: fetching all versions, and pinning states on other members.
+// Decides whether a folder needs whole copies (a state with all its versions) for members whose potluck predates the
+// replication in groups of blocks, and keeps this machine's copy whole while it does. legacy.ts has the steps: fetching
+// all versions, and pinning states on other members.
 
 import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'

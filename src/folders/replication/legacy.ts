@@ -133,36 +133,36 @@ export async function legacyStatus(
   const { membership, pins } = deps
   const { self } = membership
   const { cid, roots } = state
-  const able = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
-  const needed = Math.max(Math.min(2, deps.copies()), Math.min(deps.copies(), able.length))
+  const storageMembers = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
+  const needed = Math.max(Math.min(2, deps.copies()), Math.min(deps.copies(), storageMembers.length))
 
   // A machine that has been offline for days may be lost, and does not count.
-  const expected = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
+  const expectedHeads = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
   const hasAll = ({ isWhole, root }: Head): boolean => isWhole && cid?.equals(root) === true
-  const having = new Set(expected.filter(hasAll).map(({ peer }) => peer))
-  if (roots.isWhole) having.add(self)
+  const peersWithCopy = new Set(expectedHeads.filter(hasAll).map(({ peer }) => peer))
+  if (roots.isWhole) peersWithCopy.add(self)
 
   // Holders that cannot be confirmed do not count as copies.
-  const pin = cid && having.size < needed ? await pins.status(cid, { signal }).catch(() => undefined) : undefined
+  const pin = cid && peersWithCopy.size < needed ? await pins.status(cid, { signal }).catch(() => undefined) : undefined
   signal?.throwIfAborted()
-  for (const peer of pin?.holders ?? []) having.add(peer)
+  for (const peer of pin?.holders ?? []) peersWithCopy.add(peer)
   const asleep = pin && causeOf(pin).cause === 'away' ? pin.places.filter(({ state }) => state === 'away') : []
 
-  const holders = [...having].filter((peer) => pins.awayMs(peer) === 0).sort()
-  const copiesWithAway = having.union(new Set(asleep.map(({ peerId }) => peerId))).size
+  const holders = [...peersWithCopy].filter((peer) => pins.awayMs(peer) === 0).sort()
+  const copiesWithAway = peersWithCopy.union(new Set(asleep.map(({ peerId }) => peerId))).size
   const counts = { wanted: deps.copies(), copies: holders.length, copiesWithAway, holders, groups: 0 }
   if (holders.length >= needed) return { ...counts, state: 'safe' }
 
   // If a member is available, `LegacyStatePinner` will pin the new state on it within half a minute.
-  const isFree = ({ peer, liveness }: (typeof able)[number]): boolean =>
+  const isFree = ({ peer, liveness }: (typeof storageMembers)[number]): boolean =>
     liveness === 'alive' && peer !== self && !others.some((head) => head.peer === peer)
-  const hasCandidate = able.some(isFree) || (others.length === 0 && able.length > 1)
-  const willBePinned = !pin && having.size < needed && hasCandidate
-  const isFetchedElsewhere = expected.some((head) => !hasAll(head) && pins.awayMs(head.peer) === 0)
+  const hasCandidate = storageMembers.some(isFree) || (others.length === 0 && storageMembers.length > 1)
+  const willBePinned = !pin && peersWithCopy.size < needed && hasCandidate
+  const isFetchedElsewhere = expectedHeads.some((head) => !hasAll(head) && pins.awayMs(head.peer) === 0)
   const isCopying = !roots.isWhole || willBePinned || pin?.state === 'copying' || isFetchedElsewhere
   if (isCopying) return { ...counts, state: 'copying' }
 
-  const isAnyAway = expected.some(({ peer }) => pins.awayMs(peer) > 0)
+  const isAnyAway = expectedHeads.some(({ peer }) => pins.awayMs(peer) > 0)
   const cause = isAnyAway ? 'away' : causeOfWaiting(pin)
   return { ...counts, state: 'waiting', ...(cause && { cause }), ...(pin?.why !== undefined && { why: pin.why }) }
 }
@@ -183,7 +183,7 @@ async function releaseStatePins(
   options: Abortable,
 ): Promise<void> {
   const pinned = requireConclusive(await records.pinned(id, options))
-  const left: string[] = []
+  const remaining: string[] = []
   for (const text of pinned) {
     const root = CID.parse(text)
     const pin = await pins.status(root, options)
@@ -193,10 +193,10 @@ async function releaseStatePins(
     const pinnedState = await readState(state.reader, root, options).catch(() => undefined)
     const isIncluded = pinnedState !== undefined && includes(state.state, pinnedState)
     if (isIncluded) await pins.unpin(root, { ...options, isFinal: true, isAutomatic: true })
-    else left.push(text)
+    else remaining.push(text)
   }
 
-  if (left.length < pinned.length) await records.setPinned(id, left, options)
+  if (remaining.length < pinned.length) await records.setPinned(id, remaining, options)
 }
 
 /** The last measured state. `wholeBytes` and `atMs` are the result and the time of the last full measurement. */
@@ -215,7 +215,7 @@ export class LegacyStatePinner implements Worker {
   readonly #folder: KeptFolder
   /** The monotonic time since which all machines that have the folder open have been online. */
   #togetherSinceMs: number | undefined
-  #doing = 'about to count the copies'
+  #statusText = 'about to count the copies'
   #measured: Measured | undefined
 
   constructor(folder: KeptFolder, deps: LegacyReplicationDeps) {
@@ -225,7 +225,7 @@ export class LegacyStatePinner implements Worker {
   }
 
   status(): string {
-    return this.#doing
+    return this.#statusText
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -237,46 +237,49 @@ export class LegacyStatePinner implements Worker {
 
     // There is no complete state to pin yet. Check again soon, so that a newly shared folder gets its copies quickly.
     if (!cid || !state.roots.isWhole) return { next: 'later', delayMs: folderLimits.retryMs }
-    const machines = this.#machines(cid)
-    if (!this.#isFirst(machines)) return later
+    const machines = this.#machinesWithCopy(cid)
+    if (!this.#hasLowestId(machines)) return later
 
     const pinned = await records.pinned(options.id, { signal })
     if (pinned instanceof Inconclusive) return later
     const recent = pinned.slice(-pinnedStatesMax)
-    const kept = await Promise.all(recent.map((root) => pins.status(CID.parse(root), { signal })))
+    const recentPins = await Promise.all(recent.map((root) => pins.status(CID.parse(root), { signal })))
 
     // While machines with the folder tend to sleep, keep as many copies on other members as before, or they would be
     // transferred again each night. Those copies move on to the current state, so that purged content is released.
-    const before = areReliable ? 0 : Math.min(kept.at(-1)?.copies ?? 0, copies() - 1, this.#free())
-    const missing = Math.max(0, copies() - machines.length, before)
-    const asking = missing > 0 ? `; other members are asked to keep ${missing} more` : ''
-    this.#doing = `copies on machines that have the folder open: ${machines.length}${asking}`
+    const formerCopies = areReliable
+      ? 0
+      : Math.min(recentPins.at(-1)?.copies ?? 0, copies() - 1, this.#freeMemberCount())
+    const wantedCopies = Math.max(0, copies() - machines.length, formerCopies)
+    const asking = wantedCopies > 0 ? `; other members are asked to keep ${wantedCopies} more` : ''
+    this.#statusText = `copies on machines that have the folder open: ${machines.length}${asking}`
 
     const current = cid.toString()
-    const currentPin = kept[recent.indexOf(current)]
-    const isMissing = missing > (currentPin?.copies ?? 0)
+    const currentPin = recentPins[recent.indexOf(current)]
+    const isMissing = wantedCopies > (currentPin?.copies ?? 0)
     const isHeld = (pin: PinInfo | undefined) => pin?.state === 'held' || (pin?.state === 'waiting' && pin.held > 0)
 
     // Unpin every state before the newest one that members hold. Do not wait until they hold the current state: in a
     // folder that changes constantly, that may never happen.
-    const held = recent[kept.findLastIndex(isHeld)]
+    const held = recent[recentPins.findLastIndex(isHeld)]
     const beforeHeld = held === undefined ? [] : pinned.slice(0, pinned.indexOf(held))
-    const old = missing === 0 ? [...pinned] : beforeHeld
-    if (isMissing && pinned.length - old.length >= pinnedStatesMax) old.push(pinned.at(-1)!)
-    const left = pinned.filter((root) => !old.includes(root))
+    const obsolete = wantedCopies === 0 ? [...pinned] : beforeHeld
+    // At the limit, the current state takes the place of the newest pinned one.
+    if (isMissing && pinned.length - obsolete.length >= pinnedStatesMax) obsolete.push(pinned.at(-1)!)
+    const remaining = pinned.filter((root) => !obsolete.includes(root))
 
-    for (const root of old) await pins.unpin(CID.parse(root), { isFinal: true, isAutomatic: true, signal })
-    if (old.length > 0) await records.setPinned(options.id, left, { signal })
+    for (const root of obsolete) await pins.unpin(CID.parse(root), { isFinal: true, isAutomatic: true, signal })
+    if (obsolete.length > 0) await records.setPinned(options.id, remaining, { signal })
     if (!isMissing) return later
 
     // Record the pin before making it, so that the machine that continues after a crash can remove it.
-    await records.setPinned(options.id, [...new Set([...left, current])], { signal })
+    await records.setPinned(options.id, [...new Set([...remaining, current])], { signal })
 
     // Exclude the machines that have the folder open: they fetch all of it anyway.
     const others = [...new Set([...machines, ...this.#folder.others.map(({ peer }) => peer)])]
     const series = { name: options.id, others }
     const sizeBytes = await this.#measure(cid, { signal })
-    await pins.pin(cid, { copies: missing, series, label: options.name, sizeBytes, signal })
+    await pins.pin(cid, { copies: wantedCopies, series, label: options.name, sizeBytes, signal })
     return later
   }
 
@@ -312,20 +315,20 @@ export class LegacyStatePinner implements Worker {
    * The machines that have all of this state or soon will, including this one. A machine that has been offline for a
    * while lacks the newer changes. It counts only if no other member could replace it, and not at all after some days.
    */
-  #machines(cid: CID): PeerId[] {
+  #machinesWithCopy(cid: CID): PeerId[] {
     const { membership, pins, copies } = this.#deps
     const { self } = membership
     const counted = this.#folder.others.filter(({ peer, isWhole }) => isWhole && pins.awayMs(peer) < times.folderAwayMs)
     const isLate = ({ peer, root }: Head) => pins.awayMs(peer) >= folderLimits.lateMs && !root.equals(cid)
     const { late = [], prompt = [] } = Object.groupBy(counted, (head) => (isLate(head) ? 'late' : 'prompt'))
 
-    const irreplaceable = Math.max(0, copies() - (1 + prompt.length) - this.#free())
-    const others = [...prompt, ...late.slice(0, irreplaceable)]
+    const irreplaceableCount = Math.max(0, copies() - (1 + prompt.length) - this.#freeMemberCount())
+    const others = [...prompt, ...late.slice(0, irreplaceableCount)]
     return [self, ...others.map(({ peer }) => peer)]
   }
 
   /** How many members could keep a copy and do not have the folder open. */
-  #free(): number {
+  #freeMemberCount(): number {
     const { membership } = this.#deps
     const isOpen = new Set([membership.self, ...this.#folder.others.map(({ peer }) => peer)])
     return membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !isOpen.has(peer)).length
@@ -344,7 +347,7 @@ export class LegacyStatePinner implements Worker {
     return this.#togetherSinceMs !== undefined && nowMs - this.#togetherSinceMs >= times.folderAwayMs
   }
 
-  #isFirst(machines: readonly PeerId[]): boolean {
+  #hasLowestId(machines: readonly PeerId[]): boolean {
     const { membership, pins } = this.#deps
     const here = machines.filter((peer) => peer === membership.self || pins.awayMs(peer) === 0)
     return here.toSorted()[0] === membership.self

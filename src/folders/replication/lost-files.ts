@@ -1,5 +1,6 @@
 // Lists the files, and counts the versions, of a folder that the online members cannot supply completely.
 // It walks the whole map.
+import type { CID } from 'multiformats/cid'
 import type { LostFiles } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
@@ -39,10 +40,12 @@ async function earlierVersions(
   options: Abortable,
 ): Promise<NonNullable<LostFiles['earlier']>> {
   const rows = await rowsAt(nodes, state.top, paths)
-  const versions = [...rows].flatMap(([path, row]) => {
-    const past = row?.past ?? []
-    return past.flatMap(({ item, atMs }) => (item.type === 'file' ? { cid: item.cid, path, atMs } : []))
-  })
+  const versions: { cid: CID; path: string; atMs: number }[] = []
+  for (const [path, row] of rows) {
+    for (const { item, atMs } of row?.past ?? []) {
+      if (item.type === 'file') versions.push({ cid: item.cid, path, atMs })
+    }
+  }
 
   const lost = new Set(await Array.fromAsync(incompleteFiles({ ...losses, reader }, versions, options)))
   const readable = versions.filter((version) => !lost.has(version))

@@ -1,5 +1,6 @@
 // Chooses the machines to which a small edit is pushed (sent directly), and decides whether adding it to the groups may
-// then wait for the next checkpoint, which adds many edits together. Pure.
+// then wait for the next checkpoint, which adds many edits together. *Groups* are the lists of blocks by which a folder
+// is normally replicated, and a *head* announces a machine's state. Pure.
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { folderLimits } from '../limits.ts'
@@ -49,10 +50,10 @@ export function planPush({
     .map(({ peer }) => peer)
   if (targets.length === 0 || targets.length > folderLimits.pushTargetsMax) return undefined
 
-  const missed = others.filter(({ peer }) => !targets.includes(peer))
+  const unreachedMembers = others.filter(({ peer }) => !targets.includes(peer))
   const hasAllHolders = holders.size >= copies && holders.isSubsetOf(new Set([self, ...targets]))
   const mayNeedGroups = (peer: PeerId): boolean => !hasAllHolders || dependent.has(peer)
-  if (missed.some(({ peer, liveness }) => liveness !== 'dead' && mayNeedGroups(peer))) return undefined
+  if (unreachedMembers.some(({ peer, liveness }) => liveness !== 'dead' && mayNeedGroups(peer))) return undefined
 
-  return { targets, reachesAll: missed.length === 0 }
+  return { targets, reachesAll: unreachedMembers.length === 0 }
 }

@@ -23,11 +23,9 @@ import type { OwningFolder, ReplicationDeps } from './types.ts'
 
 /** The pushed edits since the last checkpoint. */
 interface Series {
-  /**
-   * The bytes that this machine has pushed in this series. Having pushed an edit makes it an author (`isAuthor`), which
-   * is responsible for the checkpoint.
-   */
+  /** The bytes that this machine has pushed in this series. */
   sentBytes: number
+  /** This machine has pushed an edit in this series, and so is responsible for the checkpoint. */
   isAuthor: boolean
   /** The number of pushes that still lack a receipt. */
   unanswered: number
@@ -43,6 +41,7 @@ export class Pushes implements AsyncDisposable {
   readonly #scope = new Scope()
   readonly #sending = new Turns()
   #series: Series | undefined
+  /** True if the last push did not go to all members, so that the rest must learn of the edit from the head. */
   #needsHead = false
   #isClosed = false
   /** The last state that was pushed to this machine. */
@@ -56,10 +55,10 @@ export class Pushes implements AsyncDisposable {
     this.due = new Listeners(deps.log, 'the checkpoint of a folder')
 
     this.#scope.defer(folder.state.onChange(() => this.#noteChange()))
-    this.#scope.defer(deps.membership.onChange(() => this.#end()))
+    this.#scope.defer(deps.membership.onChange(() => this.#endSeries()))
     this.#scope.defer(
       set.onCovered(() => {
-        if (set.covered?.equals(folder.state.cid)) this.#end()
+        if (set.covered?.equals(folder.state.cid)) this.#endSeries()
       }),
     )
   }
@@ -121,7 +120,7 @@ export class Pushes implements AsyncDisposable {
     if (this.#isClosed || !edit.state.equals(state.cid)) return undefined
 
     // The author's head may have arrived first, in which case the merge has not started a series.
-    if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extend({ isAuthor: false })
+    if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extendSeries({ isAuthor: false })
     return edit.state
   }
 
@@ -130,6 +129,8 @@ export class Pushes implements AsyncDisposable {
     const { clock } = this.#deps
     const { cid } = this.#folder.state
 
+    // Waits for the groups to have proven copies of `cid`, unless a newer state replaces it. If the author does not
+    // group a private folder's state in time, this machine does.
     const untilProven = async (signal: AbortSignal): Promise<void> => {
       const authorDueMs = clock.monotonicMs() + folderLimits.checkpointAuthorMs
       while (this.#folder.state.cid === cid) {
@@ -142,10 +143,10 @@ export class Pushes implements AsyncDisposable {
       }
     }
 
-    const isDue =
-      this.#series !== undefined || (this.#hasUnreadableState && (this.author !== undefined || this.#isClosed))
+    const mustPassOn = this.#hasUnreadableState && (this.author !== undefined || this.#isClosed)
+    const isDue = this.#series !== undefined || mustPassOn
     if (isDue) {
-      this.#end()
+      this.#endSeries()
       this.#checkpointing = withDeadline(clock, folderLimits.checkpointWaitMs, 'a checkpoint', untilProven).catch(
         logged(this.#deps.log, 'complete a checkpoint'),
       )
@@ -161,7 +162,7 @@ export class Pushes implements AsyncDisposable {
     this.#isClosed = true
     await this.#scope.close()
     if (this.#series?.isAuthor || this.#hasUnreadableState) await this.checkpoint()
-    this.#end()
+    this.#endSeries()
   }
 
   /**
@@ -172,6 +173,9 @@ export class Pushes implements AsyncDisposable {
     return this.#set.isSealed && this.accepts && this.#set.covered?.equals(this.#folder.state.cid) === false
   }
 
+  /**
+   * On each new state: continues the series if the state was pushed here, pushes it if possible, or ends the series.
+   */
   #noteChange(): void {
     const { membership, copies, staging, log } = this.#deps
     const { state, others, options } = this.#folder
@@ -179,7 +183,7 @@ export class Pushes implements AsyncDisposable {
 
     this.#needsHead = false
     if (this.author) {
-      this.#extend({ isAuthor: false })
+      this.#extendSeries({ isAuthor: false })
       return
     }
 
@@ -189,12 +193,12 @@ export class Pushes implements AsyncDisposable {
     const cluster = { self: membership.self, members: membership.members(), copies: copies(), accepting, dependent }
     const plan = edited && this.#mayPush(edited) && planPush({ ...cluster, holders: this.#set.holders() })
     if (!plan) {
-      this.#end()
+      this.#endSeries()
       return
     }
 
     this.#needsHead = !plan.reachesAll
-    const series = this.#extend({ isAuthor: true })
+    const series = this.#extendSeries({ isAuthor: true })
     series.unanswered++
     this.#sending
       .run(() => this.#send(edited, plan.targets, series))
@@ -202,7 +206,7 @@ export class Pushes implements AsyncDisposable {
         log.debug(
           `sending an edit of the folder '${this.#folder.options.name}' directly to the other machines failed, so it is replicated through the groups now: ${sentenceOf(error)}`,
         )
-        this.#end()
+        this.#endSeries()
       })
   }
 
@@ -271,18 +275,18 @@ export class Pushes implements AsyncDisposable {
    * Starts or continues a series. An author's checkpoint timer runs from its first edit. A receiver's restarts with
    * each edit, so that it takes over only if the author is lost.
    */
-  #extend({ isAuthor }: { isAuthor: boolean }): Series {
+  #extendSeries({ isAuthor }: { isAuthor: boolean }): Series {
     this.#series ??= { sentBytes: 0, isAuthor: false, unanswered: 0, cancelTimer: () => {} }
     const series = this.#series
     if (series.isAuthor) return series
 
     series.isAuthor = isAuthor
     series.cancelTimer()
-    series.cancelTimer = this.#deps.clock.timer(folderLimits.checkpointMs, () => this.#end())
+    series.cancelTimer = this.#deps.clock.timer(folderLimits.checkpointMs, () => this.#endSeries())
     return series
   }
 
-  #end(): void {
+  #endSeries(): void {
     if (!this.#series) return
     this.#series.cancelTimer()
     this.#series = undefined

@@ -1,5 +1,7 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
 // legacy.ts and legacy-copies.ts provide the fallback for members that run a potluck without groups.
+// A *group* is a list of blocks that is replicated as a unit, and a folder's groups are its `set`. `set.covered` is the
+// last state whose blocks are all in groups. A private folder's set is *sealed* (encrypted).
 
 import type { Replication } from '../../api/pins.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
@@ -38,6 +40,7 @@ export class FolderReplication implements AsyncDisposable {
   readonly #scope = new Scope()
   /** The monotonic time since which fetching replicas has been waiting for the disk's own fetches. */
   #yieldingSinceMs: number | undefined
+  /** Set once the disk has begun or finished fetching its first files; see `#awaitsFirstFiles`. */
   #hadFiles = false
   /**
    * The last check of other machines' proofs. It is cached, because `isSafe` is called for many replaced files in a
@@ -138,8 +141,8 @@ export class FolderReplication implements AsyncDisposable {
     if (this.#legacy.areNeeded && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
 
     const { covered } = this.set
-    const checked = covered && (await readState(store, covered).catch(missingBlock))
-    if (!checked || !includes(checked, state)) return false
+    const coveredState = covered && (await readState(store, covered).catch(missingBlock))
+    if (!coveredState || !includes(coveredState, state)) return false
 
     const key = covered.toString()
     const atMs = clock.monotonicMs()
