@@ -40,9 +40,12 @@ export class Interrupted extends Error {
   }
 }
 
-const byHand = `'${commands.start()}'`
+const startByHand = `'${commands.start()}'`
 
-/** A suggested command that acts on this machine, up to the program's name. */
+/**
+ * Matches the `'potluck` of a quoted command that acts on this machine. Commands followed by "there" or "on that ..."
+ * are meant for another machine, and do not match.
+ */
 const commandForThisMachine =
   /'potluck(?= (start|doctor|status|join|leave|config|disk|verify|gc)\b[^']*'(?! there| on (that|an?) ))/g
 
@@ -72,6 +75,7 @@ export class Context {
   readonly #isHomeChosen: boolean
   readonly output: Output
   readonly signal: AbortSignal
+  /** The temporary home directory that `readingPeer` uses in place of a missing one. */
   #scratch: ReturnType<typeof scratchHome> | undefined
   #timeout: { limitMs: number; cancel: () => void; abort: () => void } | undefined
   isHomeMissing = false
@@ -87,11 +91,11 @@ export class Context {
 
     if (options.timeout !== undefined) {
       const limitMs = parseTime(options.timeout)
-      const late = (): void => {
+      const abortAsTimedOut = (): void => {
         const message = [`not done after ${options.timeout}`, this.output.lastProgress].filter(Boolean).join(': ')
         controller.abort(new BaseError('TIMED_OUT', message, { retryable: true }))
       }
-      this.#timeout = { limitMs, cancel: systemClock.timer(limitMs, late), abort: late }
+      this.#timeout = { limitMs, cancel: systemClock.timer(limitMs, abortAsTimedOut), abort: abortAsTimedOut }
     }
   }
 
@@ -162,8 +166,8 @@ export class Context {
    * service instead of 'potluck start', because a peer started by hand stops when its terminal closes.
    */
   async adaptAdvice(text: string, verb: 'start' | 'restart' = 'start'): Promise<string> {
-    const command = text.includes(byHand) && (await this.serviceCommand(verb))
-    const advice = command ? text.replaceAll(byHand, () => `'${command}'`) : text
+    const command = text.includes(startByHand) && (await this.serviceCommand(verb))
+    const advice = command ? text.replaceAll(startByHand, () => `'${command}'`) : text
 
     // If this home directory keeps a friend's copies, add `--home` to the commands suggested for this machine. Without
     // it they would act on the user's own home directory.
@@ -177,14 +181,14 @@ export class Context {
    * version, if the caller knows it already.
    */
   async warnOfOlderPeer(running?: string): Promise<void> {
-    const theirs = running ?? (await this.#runningVersion())
-    if (theirs === undefined || theirs === version) return
-    const isNewer = theirs.localeCompare(version, 'en', { numeric: true }) > 0
+    const peerVersion = running ?? (await this.#runningVersion())
+    if (peerVersion === undefined || peerVersion === version) return
+    const isNewer = peerVersion.localeCompare(version, 'en', { numeric: true }) > 0
     if (isNewer) return
 
     const command = await this.serviceCommand('restart')
     const advice = command ? `run '${command}'` : 'restart it'
-    this.output.say(`the running peer (${theirs}) is older than the installed program (${version}): ${advice}`)
+    this.output.say(`the running peer (${peerVersion}) is older than the installed program (${version}): ${advice}`)
   }
 
   async #runningVersion(): Promise<string | undefined> {
@@ -242,8 +246,8 @@ export class Context {
       return await openPeer({ home, online, doing, ...(log && { log }), hasDesktop: true, signal: this.signal })
     } catch (error) {
       // A peer may have started since the check above.
-      const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.peerIfRunning() : undefined
-      if (begun) return begun
+      const startedMeanwhile = codeOf(error) === 'ALREADY_RUNNING' ? await this.peerIfRunning() : undefined
+      if (startedMeanwhile) return startedMeanwhile
       throw error
     }
   }
@@ -256,6 +260,7 @@ export class Context {
     // A peer of an older release does not report machine names.
     const names = await remote.machines({ signal: this.signal }).catch(() => ({}))
     this.output.names = new Map(Object.entries(names))
+    // The command needs no further modules, so the compiled code can be cached now.
     loaded()
     return remote
   }

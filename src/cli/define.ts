@@ -49,6 +49,7 @@ export function define(parent: Command, doc: CommandDoc): void {
   command.addHelpText('after', `${explained}\nExamples:\n${examples}\n${exitHelp}`)
 
   command.action(async (...given: unknown[]) => {
+    // Commander passes the positional arguments first, then the flags and the command itself.
     const [flags, self] = given.slice(-2) as [Record<string, unknown>, Command]
     using context = new Context(self.optsWithGlobals<GlobalOptions>())
     current = context
@@ -96,12 +97,13 @@ function readArguments(command: Command): string[] {
   })
 }
 
+/** Expands the values of the flags that take a local path. */
 function readFlags(command: Command, flags: Record<string, unknown>): Record<string, unknown> {
   const read = { ...flags }
   for (const option of command.options) {
     const value = flags[option.attributeName()]
-    if (/<(path|dir|file)>/.test(option.flags) && typeof value === 'string')
-      read[option.attributeName()] = expandPath(value)
+    const takesPath = /<(path|dir|file)>/.test(option.flags)
+    if (takesPath && typeof value === 'string') read[option.attributeName()] = expandPath(value)
   }
   return read
 }
@@ -150,6 +152,7 @@ export function onAnyPeer(doing: string, action: PeerAction): Action {
   }
 }
 
+/** Parses a positive whole number of `what`. Throws REQUEST_INVALID. */
 export function count(what: string, text: string): number {
   const value = Number(text)
   if (!Number.isInteger(value) || value < 1)

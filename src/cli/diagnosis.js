@@ -42,9 +42,9 @@ export function oldNode() {
  * @param {Error} error
  */
 export function loadFailure(error) {
-  const known = oldGlibc() ?? unbuilt()
-  if (process.env.POTLUCK_DEBUG || (isCheckout && !known)) throw error
-  return known ?? `potluck cannot be loaded (${error.message.split('\n')[0]}): to reinstall potluck, ${reinstall}`
+  const knownCause = oldGlibc() ?? unbuilt()
+  if (process.env.POTLUCK_DEBUG || (isCheckout && !knownCause)) throw error
+  return knownCause ?? `potluck cannot be loaded (${error.message.split('\n')[0]}): to reinstall potluck, ${reinstall}`
 }
 
 /** @param {string} node A downloaded Node.js that does not start. */

@@ -27,6 +27,7 @@ export function returnFreeMemory(clock: Clock, trim: () => unknown = () => mallo
     cancel = clock.timer(quietMs, trim)
     awaitCollection()
   })
+  // The registry serves as its own token for unregistering.
   const awaitCollection = (): void => collections.register({}, undefined, collections)
 
   awaitCollection()

@@ -13,16 +13,17 @@ const { crc32 } = process.getBuiltinModule('node:zlib')
 const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
 
 /**
- * Returns the bundle's exports and `keepCompiled`, which saves the code compiled so far to the file `cache`, unless
+ * Returns the bundle's exports and `keepCompiled`, which saves the code compiled so far to the file `cachePath`, unless
  * that file is valid already.
  */
-export function runJoined(filename, cache) {
+export function runJoined(filename, cachePath) {
   const text = readFileSync(filename)
-  const source = crc32(text)
-  const cachedData = cache && readCache(source, cache)
+  const sourceChecksum = crc32(text)
+  const cachedData = cachePath && readCache(sourceChecksum, cachePath)
   // esbuild escapes non-ASCII characters, so the file can be decoded as Latin-1, which is faster than UTF-8.
   const script = new Script(text.toString('latin1'), { filename, cachedData, importModuleDynamically })
 
+  // The bundle evaluates to a function that takes the arguments of a CommonJS module, followed by `import.meta`.
   const module = { exports: {} }
   const folder = dirname(filename)
   const meta = { url: pathToFileURL(filename).href, filename, dirname: folder, resolve: import.meta.resolve }
@@ -30,29 +31,29 @@ export function runJoined(filename, cache) {
 
   const isCached = cachedData && !script.cachedDataRejected
   const keepCompiled = () => {
-    if (cache && !isCached) writeCache(script.createCachedData(), { source, cache })
+    if (cachePath && !isCached) writeCache(script.createCachedData(), { sourceChecksum, cachePath })
   }
   return { ...module.exports, keepCompiled }
 }
 
 // Returns the cached code if its checksum matches. V8 itself checks only the length of the source, so a cache file that
 // a power cut has truncated would crash the process.
-function readCache(source, cache) {
+function readCache(sourceChecksum, cachePath) {
   try {
-    const kept = readFileSync(cache)
-    const compiled = kept.subarray(checksumBytes)
-    return checksumOf(source, compiled).equals(kept.subarray(0, checksumBytes)) ? compiled : undefined
+    const cacheFile = readFileSync(cachePath)
+    const compiled = cacheFile.subarray(checksumBytes)
+    return checksumOf(sourceChecksum, compiled).equals(cacheFile.subarray(0, checksumBytes)) ? compiled : undefined
   } catch {
     return undefined
   }
 }
 
-function writeCache(compiled, { source, cache }) {
+function writeCache(compiled, { sourceChecksum, cachePath }) {
   try {
-    mkdirSync(dirname(cache), { recursive: true, mode: 0o700 })
-    writeFileSync(`${cache}.new`, checksumOf(source, compiled), { mode: 0o600 })
-    appendFileSync(`${cache}.new`, compiled)
-    renameSync(`${cache}.new`, cache)
+    mkdirSync(dirname(cachePath), { recursive: true, mode: 0o700 })
+    writeFileSync(`${cachePath}.new`, checksumOf(sourceChecksum, compiled), { mode: 0o600 })
+    appendFileSync(`${cachePath}.new`, compiled)
+    renameSync(`${cachePath}.new`, cachePath)
   } catch {
     // Ignore the failure. Without the cache the next start is only slower, and it tries to write the cache again.
   }
@@ -64,6 +65,6 @@ const checksumBytes = 8
  * Detects only accidental damage, since anyone who can write the cache can write its checksum too. SHA-256 would take a
  * tenth of a command's run time.
  */
-function checksumOf(source, compiled) {
-  return Buffer.from(Uint32Array.of(source, crc32(compiled)).buffer)
+function checksumOf(sourceChecksum, compiled) {
+  return Buffer.from(Uint32Array.of(sourceChecksum, crc32(compiled)).buffer)
 }

@@ -10,6 +10,7 @@ const root = new URL('../../', import.meta.url)
 const bundle = 'dist/bundle/main.js'
 const major = Number(process.versions.node.split('.')[0])
 const isWindows = process.platform === 'win32'
+// True for `potluck start`, but not for `potluck service start`, unless `service` is the value of `--home`.
 const startsPeer = process.argv.some(
   (arg, at, all) => arg === 'start' && (all[at - 1] !== 'service' || all[at - 2] === '--home'),
 )
@@ -40,15 +41,17 @@ async function runInThisProcess() {
   if (process.env.POTLUCK_LAUNCHED && process.channel) endWithParent()
 
   const { createRequire, enableCompileCache } = await import('node:module')
-  const compiled = compileCacheDirectory()
-  if (compiled) enableCompileCache(compiled)
+  const cacheDirectory = compileCacheDirectory()
+  if (cacheDirectory) enableCompileCache(cacheDirectory)
 
   // Keep lmdb from loading a second native library. It only speeds up long strings in MessagePack, and we store only
   // numbers in that format.
   process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED ??= 'true'
   diagnoseLmdbFailure(createRequire)
 
-  const { main, keepCompiled } = await load(compiled).catch((error) => fail(({ loadFailure }) => loadFailure(error)))
+  const { main, keepCompiled } = await load(cacheDirectory).catch((error) =>
+    fail(({ loadFailure }) => loadFailure(error)),
+  )
   await main(keepCompiled)
 }
 
@@ -124,13 +127,13 @@ function exitWith(sentence) {
   process.exit(1)
 }
 
-async function load(compiled) {
+async function load(cacheDirectory) {
   const path = await entry()
   if (path !== bundle) return import(new URL(path, root).href)
 
   const { runJoined } = await import('./joined.js')
   // A peer has a separate cache, so that other commands do not read compiled code that only a peer needs.
-  const cache = compiled && `${compiled}/${startsPeer ? 'peer' : 'command'}`
+  const cache = cacheDirectory && `${cacheDirectory}/${startsPeer ? 'peer' : 'command'}`
   return runJoined(fileURLToPath(new URL(bundle, root)), cache)
 }
 

@@ -14,10 +14,12 @@ export function withNames(text: string, names: ReadonlyMap<string, string>): str
     const isUnique = [...names.values()].filter((other) => other === name).length === 1
     if (!isUnique) return `${name} (…${peer.slice(-6)})`
 
+    // Within a suggested command, the name must be quoted for the shell.
     const textBefore = text.slice(Math.max(0, at - 20), at)
     const isArgument = /(potluck forget |--exclude |forget=)$/.test(textBefore)
     return isArgument ? shellWord(name) : name
   })
 }
 
+/** A peer ID in base58 that is not part of a longer word or of an address. */
 const peerId = /(?<![\w/])12D3KooW[1-9A-HJ-NP-Za-km-z]{44}(?![\w/])/g

@@ -17,6 +17,7 @@ export interface OutputOptions {
   verbose: boolean
 }
 
+/** How often progress is printed as a plain line when stderr is not a terminal. */
 const plainEveryMs = 5_000
 
 /** Loaded when first needed: most commands draw no bar. */
@@ -30,8 +31,9 @@ export class Output {
   #bar: SingleBar | undefined
   #phase: string | undefined
   #progress: Progress | undefined
-  #hasTotal = false
+  #hadTotal = false
   #phaseStartedMs = 0
+  /** The amount that was done when the phase began. The rate counts only what came after. */
   #phaseStartDone = 0
   #plainAtMs = systemClock.monotonicMs()
 
@@ -56,7 +58,7 @@ export class Output {
     this.clear()
     if (this.#json) await writeOut(`${JSON.stringify(document)}\n`)
     else if (value !== undefined && !process.stdout.isTTY) await writeOut(`${value}\n`)
-    else await writeOut(`${this.#shown(text)}\n`)
+    else await writeOut(`${this.#forTerminal(text)}\n`)
   }
 
   /** Writes raw content to stdout, with or without `--json`. */
@@ -72,14 +74,14 @@ export class Output {
   /** Prints a message even with `--quiet`, such as one that the user needs to answer a question. */
   warn(sentence: string): void {
     this.clear()
-    process.stderr.write(`${this.#shown(sentence)}\n`)
+    process.stderr.write(`${this.#forTerminal(sentence)}\n`)
   }
 
   /** Prints an error, even with `--quiet`. */
   fail(sentence: string, code: string, details?: object): void {
     this.clear()
     const document = { error: { code, message: sentence, ...details } }
-    process.stderr.write(this.#json ? `${JSON.stringify(document)}\n` : `potluck: ${this.#shown(sentence)}\n`)
+    process.stderr.write(this.#json ? `${JSON.stringify(document)}\n` : `potluck: ${this.#forTerminal(sentence)}\n`)
   }
 
   readonly progress = (progress: Progress): void => {
@@ -88,8 +90,8 @@ export class Output {
 
     const nowMs = systemClock.monotonicMs()
     const hasTotal = progress.total !== undefined
-    if (hasTotal !== this.#hasTotal) this.clear()
-    this.#hasTotal = hasTotal
+    if (hasTotal !== this.#hadTotal) this.clear()
+    this.#hadTotal = hasTotal
 
     if (progress.phase !== this.#phase) {
       this.clear()
@@ -101,7 +103,7 @@ export class Output {
     if (process.stderr.isTTY) this.#draw(progress, nowMs)
     else if (nowMs - this.#plainAtMs >= plainEveryMs) {
       this.#plainAtMs = nowMs
-      process.stderr.write(`${this.#shown(this.#line(progress, nowMs))}\n`)
+      process.stderr.write(`${this.#forTerminal(this.#line(progress, nowMs))}\n`)
     }
   }
 
@@ -116,7 +118,7 @@ export class Output {
     this.#bar = undefined
   }
 
-  #shown(text: string): string {
+  #forTerminal(text: string): string {
     return escapeControls(withNames(text, this.#names))
   }
 
@@ -128,7 +130,7 @@ export class Output {
       return
     }
 
-    const line = this.#shown(this.#line(progress, nowMs))
+    const line = this.#forTerminal(this.#line(progress, nowMs))
     if (!this.#bar) {
       this.#bar = new bars.SingleBar({
         // A bar needs a total; without one, show only the text.
@@ -184,8 +186,8 @@ function rateText(perSecond: number, unit: Progress['unit']): string {
   return unit === 'bytes' ? `${formatSize(perSecond)}/s` : `${Math.round(perSecond)}/s`
 }
 
-// Waits for a slow reader, so that a large `cat` into a pipe uses little memory. If the reader closes the pipe (`|
-// head`), the program exits quietly, as other Unix tools do.
+// Waits for a slow reader, so that a large `cat` into a pipe uses little memory. If the reader closes the pipe, as
+// `head` does, the program exits quietly, like other Unix tools.
 function writeOut(data: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     process.stdout.write(data, (error) => {

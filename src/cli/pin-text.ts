@@ -73,11 +73,12 @@ export function copiesText({ held, copies }: { held: number; copies: number }): 
 export function pinLine(pin: PinInfo, nowMs: number): string {
   const { copies, why, state, open = 0 } = pin
   // A coordinator of an earlier release reports no cause, so derive it from the pin's status.
-  const { cause } = pin.cause || pin.places.length === 0 ? pin : causeOf(pin)
+  const reportsCause = pin.cause || pin.places.length === 0
+  const { cause } = reportsCause ? pin : causeOf(pin)
 
   // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
-  const reachable = state === 'waiting' && cause === 'members' ? pin.held + open : 0
-  const isEverywhere = reachable > 1
+  const lacksOnlyMembers = state === 'waiting' && cause === 'members'
+  const isEverywhere = lacksOnlyMembers && pin.held + open > 1
 
   const showsTarget = state !== 'held' && !isEverywhere && pin.held >= 2
   const where = showsTarget ? `on ${pin.held} of ${copies} machines` : machinesText(pin.held, open)

@@ -12,6 +12,7 @@ import { platform } from '../base/platform.ts'
  */
 const niceness = { main: 8, others: 10 }
 
+/** A timer runs every `checkMs`. If it fires more than `lateMs` late, the normal priority applies for `recoveryMs`. */
 const starvation = { checkMs: 1_000, lateMs: 500, recoveryMs: 600_000 }
 
 /**
@@ -63,6 +64,7 @@ function otherThreads(): number[] {
   }
 }
 
+/** `id` is a process or thread ID; 0 means the calling one. */
 function setPriority(id: number, priority: number): void {
   try {
     os.setPriority(id, priority)

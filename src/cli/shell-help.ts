@@ -25,7 +25,7 @@ export function completionFor(shell: Shell, program: Command): string {
   if (shell === 'fish') return fish(program)
 
   const entries = entriesOf(program)
-  const known = pathsOf(entries).map((path) => `'${path}'`)
+  const quotedPaths = pathsOf(entries).map((path) => `'${path}'`)
   const cases = entries.map(({ path, command }) => {
     const words = [...command.commands.map((child) => child.name()), ...flagsOf(command)]
     return `    '${path}') words='${words.join(' ')}' ;;`
@@ -36,7 +36,7 @@ export function completionFor(shell: Shell, program: Command): string {
   for ((at = 1; at < COMP_CWORD; at++)); do
     word="\${path:+$path }\${COMP_WORDS[at]}"
     case "$word" in
-      ${known.join(' | ')}) path="$word" ;;
+      ${quotedPaths.join(' | ')}) path="$word" ;;
     esac
   done
   case "$path" in

@@ -8,6 +8,7 @@ export function stateOfSources(root) {
   const lines = []
   const folders = ['src']
 
+  // The loop also visits the subdirectories that it appends.
   for (const folder of folders) {
     for (const entry of readdirSync(`${root}/${folder}`, { withFileTypes: true })) {
       const path = `${folder}/${entry.name}`

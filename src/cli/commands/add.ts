@@ -79,11 +79,12 @@ const addPaths: Action = async (context, paths, given) => {
   // Show the copies only if the command has waited for them; otherwise no holder has confirmed one yet.
   const showsCopies = pinOptions.wait !== undefined || flags.offload
 
-  let misnamed = 0
+  let misnamedCount = 0
+  // `follows` is true as long as every earlier path was added.
   for await (const { path, added, follows } of addEach(paths, add, { signal, onProgress: output.progress })) {
-    const before = name === undefined ? null : await valueIfKnown(peer, name, signal)
+    const previousValue = name === undefined ? null : await valueIfKnown(peer, name, signal)
     if (name !== undefined) await peer.names.set(name, added.cid, { signal })
-    misnamed += added.misnamed
+    misnamedCount += added.misnamed
 
     const document = { ...added, path, ...(name !== undefined && { name }) }
     const named = name === undefined ? '' : `  named ${name}`
@@ -93,13 +94,13 @@ const addPaths: Action = async (context, paths, given) => {
     await output.result(document, text, follows ? added.cid : undefined)
 
     if (added.note) output.say(added.note)
-    if (before !== null && before !== added.cid && isCid(before))
-      output.say(`${name} previously pointed to ${before}, ${fateOf(before, pinOptions.replaces)}`)
+    if (previousValue !== null && previousValue !== added.cid && isCid(previousValue))
+      output.say(`${name} previously pointed to ${previousValue}, ${fateOf(previousValue, pinOptions.replaces)}`)
     if (name !== undefined && !pin) output.say(contentAdvice.pinNamed(added.cid))
-    for (const what of leftOut(added, path)) output.say(what)
+    for (const what of leftOutNotes(added, path)) output.say(what)
   }
 
-  if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))
+  if (misnamedCount > 0) throw new NodeError('ADD_INCOMPLETE', misnamedText(misnamedCount))
 }
 
 function peerFor(context: Context, { pin, onlyHash, name }: AddFlags): Promise<Peer> {
@@ -108,6 +109,7 @@ function peerFor(context: Context, { pin, onlyHash, name }: AddFlags): Promise<P
   return onlyHash ? context.readingPeer('add') : context.anyPeer('add')
 }
 
+/** Says what becomes of the content that a name pointed to. `replaced` is the value of `--replaces`. */
 function fateOf(cid: string, replaced: string | undefined): string {
   if (cid === replaced) return 'which this name no longer keeps from being replaced'
   return `which is still stored; '${commands.pinRm(cid)}' unpins it`
@@ -123,7 +125,7 @@ async function valueIfKnown(peer: Pick<Peer, 'names'>, name: string, signal: Abo
   }
 }
 
-function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
+function* leftOutNotes({ hidden, skipped }: Added, path: string): Iterable<string> {
   if (hidden > 0)
     yield `${counted(hidden, 'hidden entry is', 'hidden entries are')} left out of ${path}; --hidden includes them`
   if (skipped > 0)
@@ -143,9 +145,9 @@ function isPinned(added: Added): added is Added & { copies: number; held: number
 }
 
 // The error message for entries with non-UTF-8 names. Unlike skipped pipes they have content, so the command fails.
-function incomplete(misnamed: number): string {
-  const what = counted(misnamed, 'file or directory was', 'files or directories were')
-  return `${what} left out, because names that are not UTF-8 cannot be stored; everything else was added. Rename ${misnamed === 1 ? 'it' : 'them'} and add again`
+function misnamedText(misnamedCount: number): string {
+  const what = counted(misnamedCount, 'file or directory was', 'files or directories were')
+  return `${what} left out, because names that are not UTF-8 cannot be stored; everything else was added. Rename ${misnamedCount === 1 ? 'it' : 'them'} and add again`
 }
 
 function requireNamable(name: string, paths: string[], { onlyHash }: AddFlags): void {

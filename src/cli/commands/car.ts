@@ -40,6 +40,7 @@ export const registerCar: Register = (parent) => {
     action: onAnyPeer('import', async ({ peer, output, signal }, files, flags) => {
       for (const file of files) {
         const source = await sourceAt(file)
+        // The size is unknown for stdin, and for a pipe or device, which reports 0.
         const total = file === '-' ? undefined : (await stat(file)).size || undefined
         const roots = await peer.importCar(source, {
           pin: flags.pin !== false,
@@ -60,6 +61,7 @@ export const registerCar: Register = (parent) => {
 /** Enough bytes to contain the header of a CAR with one root. */
 const headerBytes = 4_096
 
+/** Writes the CAR. The target `place` is an ordinary file, which is written atomically; the others are streams. */
 async function writeCar(
   { signal, output }: Context,
   peer: Peer,

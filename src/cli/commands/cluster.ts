@@ -89,13 +89,14 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
   const { friend, convert, rendezvous } = flags as InviteOptions
   const folders = foldersFlag(flags.folders as string[] | undefined)
 
-  if ((friend ?? convert ?? rendezvous) !== undefined)
+  const isForFriend = (friend ?? convert ?? rendezvous) !== undefined
+  if (isForFriend)
     return await inviteFriend({ peer, output, signal }, { friend, convert, rendezvous, hub, zone, folders, ...terms })
 
   const asksForFolders = !folders && !hub && role !== 'storage'
-  const offered = asksForFolders ? await grantable({ peer, output, signal }) : []
-  if (offered.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
-  const chosen = await choosePrivate(offered, 'the new machine', signal)
+  const offeredFolders = asksForFolders ? await grantableFolders({ peer, output, signal }) : []
+  if (offeredFolders.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
+  const chosen = await choosePrivate(offeredFolders, 'the new machine', signal)
 
   const granted = chosen.length > 0 ? chosen : folders
   const invited = await peer.invite({ signal, hub, zone, ...terms, folders: granted })
@@ -111,7 +112,7 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
     )
 
   await output.result(invited, invited.line)
-  sayInviteNotes(output, invited, { hub, role, zone, once: terms.once, wereFoldersOffered: offered.length > 0 })
+  sayInviteNotes(output, invited, { hub, role, zone, once: terms.once, wereFoldersOffered: offeredFolders.length > 0 })
 }
 
 function sayInviteNotes(
@@ -151,7 +152,8 @@ function foldersFlag(values: readonly string[] | undefined): InviteOptions['fold
  * The private folders that this machine can grant. Errors are ignored, because an invite must also work where folders
  * cannot be listed, as on a hub.
  */
-async function grantable({ peer, output, signal }: OnPeer): Promise<ListedFolder[]> {
+async function grantableFolders({ peer, output, signal }: OnPeer): Promise<ListedFolder[]> {
+  // `untilGap` ends the listing where members did not answer, and passes that error to the callback.
   const listing = untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap)))
   const all = await Array.fromAsync(listing).catch(() => [])
 
@@ -193,10 +195,11 @@ const registerRotate: Register = (parent) =>
       const excluded = exclude as string[]
       const rotated = await peer.rotate({ exclude: excluded, signal })
 
-      const reached = rotated.reached.length
-      const having = reached === 1 ? '1 other member has it' : `${reached} other members have it`
-      await output.result(rotated, `the cluster has a new secret; ${having}`)
+      const reachedCount = rotated.reached.length
+      const reachedText = reachedCount === 1 ? '1 other member has it' : `${reachedCount} other members have it`
+      await output.result(rotated, `the cluster has a new secret; ${reachedText}`)
 
+      // Members that missed the rotation may need a new invite, which depends on their role.
       const needsRoles = rotated.missed.length > 0 && excluded.length > 0
       const members = needsRoles ? await Array.fromAsync(peer.members({ signal })) : undefined
       const roleOf = (id: string): string | undefined => members?.find(({ peerId }) => peerId === id)?.role

@@ -81,10 +81,10 @@ function lineOf({ path, state, why, home, inUse, removing, size, used, free }: D
 async function notesOn(added: DiskInfo & { known: boolean }, peer: Peer, signal: AbortSignal): Promise<string[]> {
   const [home, ...others] = await Array.fromAsync(peer.disks.list({ signal }))
   const capacity = Number((await peer.config('capacity')).capacity)
-  const isFirst = !added.known && !home!.inUse && others.length === 1
+  const isFirstAddedDisk = !added.known && !home!.inUse && others.length === 1
 
   const notes: string[] = []
-  if (isFirst)
+  if (isFirstAddedDisk)
     notes.push(
       `new blocks no longer go to potluck's home directory; existing blocks stay there until '${commands.diskRemove(home!.path)}' moves them`,
     )

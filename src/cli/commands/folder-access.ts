@@ -93,7 +93,7 @@ const registerRecover: Register = (folder) =>
         throw new NodeError('REQUEST_INVALID', 'give the address of a machine that stores the folder: --from ADDRESS')
 
       const atMs = flags.at === undefined ? undefined : pastFlag(output, '--at', String(flags.at))
-      const got = await peer.folders.recover(key, resolve(path), {
+      const recovered = await peer.folders.recover(key, resolve(path), {
         atMs,
         from,
         name,
@@ -101,26 +101,27 @@ const registerRecover: Register = (folder) =>
         onProgress: output.progress,
       })
 
-      const changed = got.changed ? `, last changed ${got.changed.slice(0, 16).replace('T', ' ')} UTC` : ''
+      const changed = recovered.changed ? `, last changed ${recovered.changed.slice(0, 16).replace('T', ' ')} UTC` : ''
       await output.result(
-        got,
-        `${got.name}  ${got.path}  ${counted(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
+        recovered,
+        `${recovered.name}  ${recovered.path}  ${counted(recovered.files, 'file')}, ${formatSize(recovered.size)}${changed}`,
       )
 
       output.say(
-        `the recovered folder is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`,
+        `the recovered folder is a new private folder of this machine's cluster, with a new key; ${keyAdvice(recovered.name)}`,
       )
-      for (const text of leftOutTexts(got)) output.say(oneLine(text))
+      for (const text of leftOutTexts(recovered)) output.say(oneLine(text))
 
-      const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see '${commands.folderStatus()}'`
-      const lost = lossReasons({ ...got, unwritten: undefined })
-      if (got.unwritten !== undefined) {
+      // Files that are only not written yet are reported apart from those that are lost.
+      const unwritten = `not all files are in ${recovered.path} yet: ${recovered.unwritten}. The peer has them and keeps trying; see '${commands.folderStatus()}'`
+      const lost = lossReasons({ ...recovered, unwritten: undefined })
+      if (recovered.unwritten !== undefined) {
         if (lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
         output.say(`warning: ${unwritten}`)
       }
       if (lost.length === 0) return
 
-      const altered = got.altered > 0 ? ` (${counted(got.altered, 'block')} arrived altered)` : ''
+      const altered = recovered.altered > 0 ? ` (${counted(recovered.altered, 'block')} arrived altered)` : ''
       throw new NodeError(
         'FILE_MISSING',
         `${lost.join(' and ')} from this holder${altered}; '${commands.folderStatus()}' names lost files. To try another holder, recover again into the same directory`,

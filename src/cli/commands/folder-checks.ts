@@ -1,4 +1,5 @@
 // `potluck folder scan`, `accept` and `revert`, and the lines of `folder status` about the checks of the local disk.
+// A *held* file is a local file that is neither shared nor overwritten until the user accepts, reverts or changes it.
 import * as commands from '../../advice/commands.ts'
 import type { ExistingFiles } from '../../api/folder-held.ts'
 import type { FolderInfo } from '../../api/folders.ts'
@@ -9,7 +10,7 @@ import { type Output, oneLine } from '../output.ts'
 import { shownTime } from './folder-versions.ts'
 
 /** The maximum number of lines of each kind in a status. `--json` lists more. */
-const linesMost = 20
+const linesMax = 20
 
 export function registerFolderChecks(folder: Parameters<Register>[0], statusText: (info: FolderInfo) => string): void {
   define(folder, {
@@ -46,7 +47,7 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
       await output.result(reverted, `${reverted.name}  ${counted(reverted.files, 'local change')} reverted`)
 
       for (const directory of reverted.savedIn) output.say(`the local files are kept in ${directory}`)
-      for (const { path, why } of reverted.skipped.slice(0, linesMost))
+      for (const { path, why } of reverted.skipped.slice(0, linesMax))
         output.say(oneLine(`not reverted: ${path}: ${why}`))
       if (reverted.skipped.length > 0)
         throw new FilesError('DISK_FAILED', `${counted(reverted.skipped.length, 'local change')} could not be reverted`)
@@ -69,8 +70,8 @@ export function checkLines(
   lines.push(
     ...fileSystems.flatMap(limitLine),
     ...heldLines(held),
-    ...first(warnings.map(({ path, why }) => `warning: ${path}: ${why}`)),
-    ...first(localChanges.map(({ path, change }) => `${change} locally: ${path}`)),
+    ...truncated(warnings.map(({ path, why }) => `warning: ${path}: ${why}`)),
+    ...truncated(localChanges.map(({ path, change }) => `${change} locally: ${path}`)),
   )
   if (localChanges.length > 0) lines.push(`to undo local changes: ${commands.folderRevert(name)}`)
 
@@ -98,7 +99,7 @@ export function sayExisting(
 function heldLines(held: FolderInfo['held']): string[] {
   if (!held) return []
   const whys = new Map(held.reasons.map(({ reason, why }) => [reason, why]))
-  return first(held.paths.map(({ path, reason }) => `held: ${path}: ${whys.get(reason)}`))
+  return truncated(held.paths.map(({ path, reason }) => `held: ${path}: ${whys.get(reason)}`))
 }
 
 function limitLine({ path, probed, modes, symlinks, foldsCase }: NonNullable<Checks['fileSystems']>[number]): string[] {
@@ -113,6 +114,6 @@ function limitLine({ path, probed, modes, symlinks, foldsCase }: NonNullable<Che
   return [`${disk} cannot store: ${lacks.join(', ')}`]
 }
 
-function first(lines: string[]): string[] {
-  return lines.length <= linesMost ? lines : [...lines.slice(0, linesMost), 'and more; --json lists up to 1,000']
+function truncated(lines: string[]): string[] {
+  return lines.length <= linesMax ? lines : [...lines.slice(0, linesMax), 'and more; --json lists up to 1,000']
 }

@@ -19,7 +19,7 @@ const outcomes = {
 
 const restoreHint = `run this again, or use '${commands.folderRestore()}'`
 
-const kept = ['copy', 'file', 'both'] as const
+const keepChoices = ['copy', 'file', 'both'] as const
 
 export const registerFolderFiles: Register = (folder) => {
   define(folder, {
@@ -74,8 +74,9 @@ export const registerFolderFiles: Register = (folder) => {
     ],
     examples: ["potluck folder settle notes 'todo (conflict of ben, 2026-12-24 18.05.11).txt' --keep copy"],
     action: onPeer(async ({ peer, output, signal }, [name = '', copy = ''], flags) => {
-      const keep = kept.find((choice) => choice === (flags.keep ?? 'both'))
-      if (!keep) throw new NodeError('REQUEST_INVALID', `--keep must be one of ${kept.join(', ')}, not '${flags.keep}'`)
+      const keep = keepChoices.find((choice) => choice === (flags.keep ?? 'both'))
+      if (!keep)
+        throw new NodeError('REQUEST_INVALID', `--keep must be one of ${keepChoices.join(', ')}, not '${flags.keep}'`)
 
       const settled = await peer.folders.settle(name, copy, keep, { signal })
       await output.result(settled, `kept as ${settled.file}`)
@@ -108,9 +109,10 @@ const registerPaths: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', ...files]) => {
       const { done, failed, remaining } = await peer.folders.undelete(name, files, { signal })
       for (const file of done) {
-        const left = remaining.find((entry) => entry.file === file)?.files ?? 0
-        const note = left > 0 ? `; ${counted(left, 'file')} deleted earlier not restored: ${restoreHint}` : ''
-        await output.result({ name, file, remaining: left }, `${oneLine(file)}  restored${note}`)
+        const remainingCount = remaining.find((entry) => entry.file === file)?.files ?? 0
+        const note =
+          remainingCount > 0 ? `; ${counted(remainingCount, 'file')} deleted earlier not restored: ${restoreHint}` : ''
+        await output.result({ name, file, remaining: remainingCount }, `${oneLine(file)}  restored${note}`)
       }
 
       reportFailures(output, failed)
@@ -150,7 +152,7 @@ const registerPaths: Register = (folder) => {
   })
 }
 
-/** Prints a line for each path of a batch. If any failed, the last failure is thrown instead of printed. */
+/** Prints a line for each path of a batch, and then reports the failures. */
 async function report(
   output: Output,
   name: string,
@@ -161,6 +163,7 @@ async function report(
   reportFailures(output, failed)
 }
 
+/** Prints all failures but the last. That one is thrown, so that the command fails. */
 function reportFailures(output: Output, failed: FileFailure[]): void {
   for (const { message, code } of failed.slice(0, -1)) output.fail(message, code)
   const last = failed.at(-1)

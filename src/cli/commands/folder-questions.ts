@@ -1,5 +1,5 @@
 // The questions about folders that `setup`, `invite`, `ui --pair` and `folder share` ask on a terminal. The default
-// answer never grants access.
+// answer never grants access. A *hidden* folder is a private one that this machine cannot read.
 
 import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
@@ -86,7 +86,8 @@ export async function offerGranted({ peer, output, signal }: OnPeer): Promise<Se
   const listed = untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap)))
 
   for (const folder of await Array.fromAsync(listed)) {
-    if (!folder.private || folder.files !== null) continue
+    const isOpenHere = folder.files !== null
+    if (!folder.private || isOpenHere) continue
 
     const path = join(homedir(), basename(folder.name))
     // Never offer a dot directory: another machine chose the name, and programs execute files from such directories.

@@ -71,8 +71,9 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
   if (!hasSetting && !isScheduled)
     throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
 
-  const isListed =
-    flags.private === true && !flags.yes && (await confirmPrivate({ folders: peer.folders, output, signal }, name))
+  // If the confirmation has listed the affected keys and links, they are not listed again at the end.
+  const mustConfirm = flags.private === true && !flags.yes
+  const isListed = mustConfirm && (await confirmPrivate({ folders: peer.folders, output, signal }, name))
   const settings = await peer.folders.set(name, {
     keepMs,
     historyMax,

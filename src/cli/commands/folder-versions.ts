@@ -28,7 +28,7 @@ interface Flags {
   skipUnavailable?: boolean
 }
 
-const when = "a duration ago (10m, 2h, 3d), yesterday, a date such as '2026-12-24 18:00', or a snapshot"
+const timeHelp = "a duration ago (10m, 2h, 3d), yesterday, a date such as '2026-12-24 18:00', or a snapshot"
 const snapshotFlag: [string, string] = ['--snapshot <label>', 'select a snapshot, even if its label looks like a time']
 
 export const registerVersions: Register = (folder) => {
@@ -47,7 +47,7 @@ export const registerVersions: Register = (folder) => {
     name: 'diff',
     args: '<name>',
     summary: 'show changes since a given time or snapshot',
-    flags: [['--since <time>', when], snapshotFlag],
+    flags: [['--since <time>', timeHelp], snapshotFlag],
     examples: ['potluck folder diff photos --since 2h', "potluck folder diff photos --since '2026-12-24 18:00'"],
     async action(context, [name = ''], flags) {
       const { output, signal } = context
@@ -97,7 +97,7 @@ const registerRestore: Register = (folder) =>
     args: '<name> [file]',
     summary: 'restore a folder or a path in it to an earlier state; the current state is kept as a version',
     flags: [
-      ['--at <time>', `${when} (default: undo a file's last change, or the folder's last deletions)`],
+      ['--at <time>', `${timeHelp} (default: undo a file's last change, or the folder's last deletions)`],
       snapshotFlag,
       ['--deleted-only', 'only bring back deleted files, and leave all others as they are'],
       ['--affected-only', 'with the snapshot of a mass change: only undo that change, and keep later work'],
@@ -146,6 +146,7 @@ const registerRestore: Register = (folder) =>
         signal,
       }
       const undo = undoesLast && file !== undefined ? true : undefined
+      // An older peer lacks `undo`, so fall back to the plain restore.
       const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
         if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
         return peer.folders.restore(name, atMs, options)
@@ -209,6 +210,7 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
 
   const versions = await Array.fromAsync(peer.folders.versions(name, file, { signal }))
   const changes = versions.filter(({ suspect }) => !suspect)
+  // A rename that kept the content is not the change that the user wants to undo.
   const isOnlyRename = ({ change, renamedFrom, cid }: FolderChange): boolean =>
     change === 'added' && changes.find(({ path }) => path === renamedFrom)?.cid === cid
 
@@ -239,8 +241,8 @@ async function beforeLastDeletions(
 
   // A deletion dated by a slow clock is not listed as the newest change. A restore undoes it whatever time is given,
   // so look for one with a dry run at the current time.
-  const trial = peer.folders.restore(name, nowMs, { deletedOnly: true, dryRun: true, signal })
-  const hasDeletions = await trial.then(
+  const dryRun = peer.folders.restore(name, nowMs, { deletedOnly: true, dryRun: true, signal })
+  const hasDeletions = await dryRun.then(
     ({ files }) => files > 0,
     () => false,
   )
@@ -265,30 +267,33 @@ async function beforeDeletions(
   latestMs: number,
   signal: AbortSignal,
 ): Promise<number | undefined> {
+  // Changes are listed newest first. If the series fills the whole listing, list ten times as many.
   for (let most = 1_000; ; most *= 10) {
-    let firstMs: number | undefined
+    // The time of the earliest deletion found so far, and of the newest change of any kind.
+    let seriesStartMs: number | undefined
     let newestMs: number | undefined
-    let seen = 0
+    let listedCount = 0
 
     for await (const { at, change, suspect } of peer.folders.versions(name, undefined, { most, signal })) {
       const atMs = Date.parse(at)
-      seen++
+      listedCount++
       if (atMs > latestMs || suspect) continue
       newestMs ??= atMs
 
       // All changes from one scan have the same time, so an edit among them does not end the series.
-      if (change !== 'deleted' && atMs === (firstMs ?? newestMs)) continue
-      if (firstMs === undefined && atMs < newestMs) return undefined
+      if (change !== 'deleted' && atMs === (seriesStartMs ?? newestMs)) continue
+      // The newest changes had no deletion.
+      if (seriesStartMs === undefined && atMs < newestMs) return undefined
 
       // This change precedes the series. Go back as far as this change, but at most `deletionGapMs` before the first
       // deletion: the series may have begun with deletions of empty directories, which are not listed.
-      const endsSeries = change !== 'deleted' || (firstMs ?? atMs) - atMs > deletionGapMs
-      if (endsSeries) return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - deletionGapMs))
+      const endsSeries = change !== 'deleted' || (seriesStartMs ?? atMs) - atMs > deletionGapMs
+      if (endsSeries) return seriesStartMs && Math.min(seriesStartMs - 1, Math.max(atMs, seriesStartMs - deletionGapMs))
 
-      firstMs = atMs
+      seriesStartMs = atMs
     }
 
-    if (seen < most) return firstMs && firstMs - 1
+    if (listedCount < most) return seriesStartMs && seriesStartMs - 1
   }
 }
 
@@ -300,7 +305,7 @@ export function changeLine({ at, machine, change, path, size, renamedFrom, suspe
   return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${sizeText}${note}`
 }
 
-/** Formats a time as `2026-12-24 18:00:00`, in the local time zone. */
+/** Formats a time as `2026-12-24 18:00:00`, in the local time zone. The Swedish locale has exactly that format. */
 export function shownTime(atMs: number): string {
   return new Date(atMs).toLocaleString('sv')
 }

@@ -209,6 +209,7 @@ const registerListings: Register = (folder) => {
         return
       }
 
+      // If members did not answer, print the partial list first, and throw that error afterwards.
       const gaps: unknown[] = []
       const folders = await Array.fromAsync(untilGap(peer.folders.list(options), (gap) => gaps.push(gap)))
       const byName = Map.groupBy(folders, (listed) => listed.name)

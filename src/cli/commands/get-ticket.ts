@@ -1,4 +1,5 @@
-// `potluck get TICKET`. The command is the guest itself, so it needs no peer. Only following is passed to a running one.
+// `potluck get TICKET`. A ticket lets another person's potluck, a *guest*, use one link. The command is the guest
+// itself, so it needs no peer. Only following (keeping the directory current) is passed to a running one.
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { GetOptions } from '../../api/content.ts'
@@ -49,7 +50,8 @@ async function follow(context: Context, deps: GuestDeps, ticket: string, options
   const { clock } = deps
   const log = countingLog({ ...silentLog, info: (text) => output.say(text), warn: (text) => output.warn(text) }, clock)
 
-  // Without a peer, only the time for which this command has run is certain to have passed.
+  // The time before which things count as expired after `periodMs`. Without a peer, only the time for which this
+  // command has run is certain to have passed.
   const start = { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() }
   const expiredBeforeMs = (periodMs: number): number => {
     const beyondMs = clock.monotonicMs() - start.monotonicMs - periodMs

@@ -28,8 +28,8 @@ export async function pointInHistory(
 
   // Ignore errors: the operation that follows reports problems with the folder, and an older peer has no snapshots.
   const snapshots = await Array.fromAsync(peer.folders.snapshots(name, { signal })).catch(() => signal.throwIfAborted())
-  const bare = (text: string): string => text.normalize('NFC').replace(/@.*/, '')
-  const isLabel = snapshots?.some((snapshot) => bare(snapshot.label) === bare(typed))
+  const withoutIdSuffix = (text: string): string => text.normalize('NFC').replace(/@.*/, '')
+  const isLabel = snapshots?.some((snapshot) => withoutIdSuffix(snapshot.label) === withoutIdSuffix(typed))
 
   // Warnings about the time would mislead if the text is meant as a label.
   const messages = isLabel ? { say: () => {} } : output

@@ -25,7 +25,7 @@ export const registerJoin: Register = (parent) =>
       if (flags.dryRun) {
         await using peer = await context.readingPeer('join')
         const visible = await peer.joinPreview({ signal, ...(hasRendezvous && { line }) })
-        if (visible.disclosure) output.say(`${turnsOn} ${visible.disclosure}`)
+        if (visible.disclosure) output.say(`${rendezvousNotice} ${visible.disclosure}`)
         const text = visibleLines(visible).join('\n') || 'this machine has no data that the members could read'
         return await output.result(visible, text)
       }
@@ -47,10 +47,11 @@ export async function agreeToRendezvous({ peer, output, signal }: OnPeer, line: 
   const { disclosure } = await peer.joinPreview({ line, signal })
   if (!disclosure) return
 
-  output.say(`${turnsOn} ${disclosure}`)
+  output.say(`${rendezvousNotice} ${disclosure}`)
   if ((await agrees('use the rendezvous?', signal)) === false) await peer.config('rendezvous', 'off')
 }
 
+/** Reports the effects of a join. `home` is a non-default home directory, which the suggested commands must name. */
 export async function sayJoined({ peer, output }: OnPeer, joined: Joined, home?: string): Promise<void> {
   if (joined.rendezvous)
     output.say(`the rendezvous is on; '${commands.inHome(home, commands.configRendezvous('off'))}' turns it off`)
@@ -74,7 +75,8 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, home?:
     output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), home))
 }
 
-const turnsOn = 'this invite turns on the rendezvous, which connects machines in different houses without an open port:'
+const rendezvousNotice =
+  'this invite turns on the rendezvous, which connects machines in different houses without an open port:'
 
 function visibleLines({ folders, pins, names, keys }: Visible, members: readonly string[] = []): string[] {
   const current = members.length > 0 ? ` (now ${members.join(', ')})` : ''

@@ -117,7 +117,7 @@ const registerCheck: Register = (kit) =>
           : `it is not private; see '${commands.folderSetPrivate(name)}'`
         output.say(`warning: this machine's folder ${oneLine(name)} is not in the kit: ${advice}`)
       }
-      sayRest(output, checked)
+      sayNotIncluded(output, checked)
     }),
   })
 
@@ -158,7 +158,7 @@ const registerRestore: Register = (kit) =>
       for (const folder of restored.folders) {
         for (const text of leftOutTexts(folder)) output.say(oneLine(`${folder.name}: ${text}`))
       }
-      sayRest(output, restored)
+      sayNotIncluded(output, restored)
       if (restored.folders.length > 0)
         output.say(
           `the restored folders are new private folders of this machine's cluster; give them copies elsewhere, and run '${commands.kitCreate()}' for a new kit`,
@@ -192,7 +192,7 @@ function sayUnreached(output: OnPeer['output'], unreached: readonly string[], ef
     output.say(`warning: these machines ${effect} until they have connected: ${unreached.join(', ')}`)
 }
 
-function sayRest(
+function sayNotIncluded(
   output: OnPeer['output'],
   { holders, others, trash }: Pick<KitChecked, 'holders' | 'others' | 'trash'>,
 ): void {
@@ -221,14 +221,14 @@ function lineOf({ id, state, maker, machine, created, confirmedBy, folders, unst
  */
 export function pageOf({ id, key, machine, maker, created, holders }: KitCreated, { isForPaper = false } = {}): string {
   const [secret = '', addresses] = key.split('.')
-  const rows = addresses?.match(/.{1,72}/g) ?? []
+  const addressRows = addresses?.match(/.{1,72}/g) ?? []
 
   return [
     `POTLUCK RECOVERY KIT ${id}`,
     `Made on ${machine ?? maker}, ${created.slice(0, 10)}. Whoever has it can read the private folders.`,
     renderUnicodeCompact(key.toUpperCase(), { border: 2, invert: isForPaper }),
     addresses === undefined ? secret : `${secret}.`,
-    ...rows,
+    ...addressRows,
     '',
     "To restore, install Node.js, and run 'npm run install:command' in a clone of the",
     `potluck repository. Run '${commands.start()}', then: ${commands.kitRestoreFromPaper()}`,

@@ -83,14 +83,15 @@ const createLink: Action = async (context, [ref = ''], flags) => {
       if (isOnDisk && /^REF_/.test(describeError(error).code)) return linkToPath()
       throw error
     })
-  const isPath = isOnDisk && /^\.{0,2}\//.test(ref)
+  const looksLikePath = /^\.{0,2}\//.test(ref)
+  const isPath = isOnDisk && looksLikePath
   const link = isPath ? await linkToPath() : await linkToRefOrPath()
 
   // A peer of an older version ignores these flags, and has made another kind of link. Revoke it.
-  const lacking = (['upload', 'ticket', 'web'] as const).find((kind) => flags[kind] && !link[kind])
-  if (lacking) {
+  const ignoredFlag = (['upload', 'ticket', 'web'] as const).find((kind) => flags[kind] && !link[kind])
+  if (ignoredFlag) {
     await peer.links.remove(link.url)
-    throw new NodeError('PEER_OUTDATED', `the running peer has no ${lacking} links; restart it with this release`)
+    throw new NodeError('PEER_OUTDATED', `the running peer has no ${ignoredFlag} links; restart it with this release`)
   }
 
   await reportLink(output, link)
@@ -108,10 +109,10 @@ async function reportLink(output: Output, link: LinkInfo): Promise<void> {
 
   const end = expires === null ? `'${commands.linkRm()}' revokes it` : `it expires ${timeOf(expires)}`
   const verb = upload ? '' : 'shows '
-  const lines = [`the link ${verb}${shows(link)}; ${end}`]
+  const lines = [`the link ${verb}${contentText(link)}; ${end}`]
   if (showsUrl) {
     const remark = note === undefined ? '' : `: ${note}`
-    lines.push(`it opens ${whom[opens]}${remark}`)
+    lines.push(`it opens ${audienceTexts[opens]}${remark}`)
   }
   if (ticketNote) {
     const command = upload ? commands.sendTo('PATH') : commands.get('TICKET')
@@ -176,21 +177,21 @@ async function refOfPath(
   if (upload)
     throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; '${commands.folderShare()}' makes one`)
 
-  const inner = ticket && folders.find(({ path: root }) => root !== null && isWithin(root, path))
-  if (inner)
+  const innerFolder = ticket && folders.find(({ path: root }) => root !== null && isWithin(root, path))
+  if (innerFolder)
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${path}' contains the shared folder '${inner.name}', whose ignored files the link would show; link to that folder, or use '${commands.send('PATH')}'`,
+      `'${path}' contains the shared folder '${innerFolder.name}', whose ignored files the link would show; link to that folder, or use '${commands.send('PATH')}'`,
     )
 
   // A ticket gives what `send` would.
   const ignore = [followDirectory, `${downloadPrefix}*`]
-  const whole = ticket && { hidden: true, ignore, preserveMode: true, preserveMtime: true }
+  const sendOptions = ticket && { hidden: true, ignore, preserveMode: true, preserveMtime: true }
   // No pin is needed: the link protects the content from garbage collection.
-  return (await peer.add(path, { ...options, ...whole, pin: false })).cid
+  return (await peer.add(path, { ...options, ...sendOptions, pin: false })).cid
 }
 
-const whom = {
+const audienceTexts = {
   machine: 'on this machine alone',
   home: 'in this home network',
   everybody: 'for everybody',
@@ -200,7 +201,7 @@ function timeOf(iso: string): string {
   return `${iso.slice(0, 16).replace('T', ' ')} UTC`
 }
 
-function shows({ ref, follows, upload }: LinkInfo): string {
+function contentText({ ref, follows, upload }: LinkInfo): string {
   if (upload?.closed) return `receives nothing: the folder of '${ref}' has been removed or made private`
   if (upload) return `receives files into '${ref}' (${formatSize(upload.size)} of ${givenSize(upload.maxSize)} so far)`
   return follows ? `'${ref}' as it is at any time` : `'${ref}'`
@@ -210,8 +211,8 @@ function shows({ ref, follows, upload }: LinkInfo): string {
 function line(link: LinkInfo): string {
   const { url, opens, expires, password } = link
   const facts = [
-    shows(link),
-    `opens ${whom[opens]}`,
+    contentText(link),
+    `opens ${audienceTexts[opens]}`,
     password ? 'has a password' : '',
     expires ? `ends ${timeOf(expires)}` : '',
     link.ticket && link.ticket !== url ? `ticket ${link.ticket}` : '',

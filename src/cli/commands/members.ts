@@ -24,8 +24,8 @@ export const registerMembers: Register = (parent) => {
       const members = await Array.fromAsync(peer.members({ signal }))
 
       // This machine first, then the others by name.
-      const key = ({ self, name, peerId }: MemberInfo) => `${self ? 0 : 1}${name ?? peerId}`
-      for (const member of members.sort((a, b) => key(a).localeCompare(key(b))))
+      const sortKey = ({ self, name, peerId }: MemberInfo) => `${self ? 0 : 1}${name ?? peerId}`
+      for (const member of members.sort((a, b) => sortKey(a).localeCompare(sortKey(b))))
         await output.result(member, output.isVerbose ? verboseLine(member) : line(member))
     }),
   })
@@ -140,7 +140,7 @@ function demotionWarnings({ role, previous }: RoleChanged): string[] {
  * The last fields of a member's line: `admin` if the cluster uses no roles, the presence, and for a member that is not
  * alive, when it was last seen. They come last so that the other fields keep the positions that scripts expect.
  */
-function laterParts({ role, presence, liveness, lastSeen }: MemberInfo): string[] {
+function trailingParts({ role, presence, liveness, lastSeen }: MemberInfo): string[] {
   const parts = role ? [] : ['admin']
   parts.push(`presence ${presence ?? 'not set'}`)
   if (liveness !== 'alive') parts.push(lastSeenText(lastSeen))
@@ -166,7 +166,7 @@ function line(member: MemberInfo): string {
   const parts = [peerId, self ? 'this machine' : livenessTexts[liveness]]
   if (role) parts.push(role)
   if (state === 'leaving') parts.push('leaving')
-  parts.push(`zone ${zone}`, ...spaceParts(member), ...laterParts(member))
+  parts.push(`zone ${zone}`, ...spaceParts(member), ...trailingParts(member))
 
   return parts.join(', ') + troubleLine(member)
 }
@@ -201,7 +201,7 @@ function verboseLine(member: MemberInfo): string {
     used === null ? formatSize(capacity) : `${formatSize(used)} of ${formatSize(capacity)}`,
     `${(share * 100).toFixed(1)} % of the ring`,
     latency,
-    ...laterParts(member),
+    ...trailingParts(member),
   ]
   return [peerId, ...parts.filter((part) => part !== '')].join('  ') + troubleLine(member)
 }

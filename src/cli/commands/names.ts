@@ -52,7 +52,7 @@ export const registerNames: Register = (parent) => {
     flags: writeFlags,
     examples: ['potluck name rm team/handbook'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], flags) => {
-      const info = await peer.names.remove(given, { ...writing(flags), signal })
+      const info = await peer.names.remove(given, { ...writeOptionsOf(flags), signal })
       await output.result(info, `${info.name}  removed  (${info.acks} of ${info.wanted})`)
       warn(output, info)
     }),
@@ -86,13 +86,13 @@ export const registerNames: Register = (parent) => {
     flags: staleFlags,
     examples: ['potluck name history team/handbook'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], flags) => {
-      let found = 0
+      let foundCount = 0
       for await (const past of peer.names.history(given, { r: staleLevel(flags), signal })) {
-        found++
+        foundCount++
         await output.result(past, `${past.at}  ${past.value ?? '(removed)'}  by ${past.author}`)
       }
 
-      if (found === 0) output.say(`no earlier value of '${given}' is known`)
+      if (foundCount === 0) output.say(`no earlier value of '${given}' is known`)
     }),
   })
 }
@@ -117,14 +117,16 @@ const registerList: Register = (name) => {
       const page = { after: flags.after as string | undefined, limit: countFlag('--limit', flags.limit) }
       const options = { r: staleLevel(flags), ...partialOf(flags), ...page, signal }
 
-      let stale = 0
+      let staleCount = 0
       for await (const info of peer.names.list(prefix, options)) {
-        if (info.stale) stale++
+        if (info.stale) staleCount++
         await output.result(info, line(info))
       }
 
-      if (stale > 0)
-        output.say(`${stale} of these values may be stale: they were read without a majority, and names may be missing`)
+      if (staleCount > 0)
+        output.say(
+          `${staleCount} of these values may be stale: they were read without a majority, and names may be missing`,
+        )
     }),
   })
 }
@@ -144,7 +146,9 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
     async action(context, [given = '', text], flags) {
       const { output, signal } = context
       const { merge } = flags as Flags
-      if ((text === undefined) === (merge === undefined))
+      const hasValue = text !== undefined
+      const hasMerge = merge !== undefined
+      if (hasValue === hasMerge)
         throw new NodeError(
           'REQUEST_INVALID',
           `give a value: ${commands.nameSet('NAME', 'VALUE')}, or NAME --merge VALUE`,
@@ -152,7 +156,7 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
       const value = await givenValue(merge ?? text!)
 
       await using peer = await context.runningPeer()
-      const options = { ...writing(flags), merge: merge !== undefined, signal }
+      const options = { ...writeOptionsOf(flags), merge: hasMerge, signal }
       const info = await peer.names.set(given, value, options)
 
       await output.result(info, line(info))
@@ -232,9 +236,10 @@ function registerPolicy(name: Parameters<Register>[0]): void {
         output.result(info, `${info.prefix || '(all names)'}  ${info.policy}`)
 
       if (prefix !== undefined && policy !== undefined) {
-        const set = await peer.names.policy(prefix, parsePolicy(policy), { signal })
-        if (set.unreached.length > 0) output.say(`${set.unreached.join(', ')} will receive the policy on reconnecting`)
-        return await show(set)
+        const applied = await peer.names.policy(prefix, parsePolicy(policy), { signal })
+        if (applied.unreached.length > 0)
+          output.say(`${applied.unreached.join(', ')} will receive the policy on reconnecting`)
+        return await show(applied)
       }
 
       if (prefix === 'strict' || prefix === 'available')
@@ -293,16 +298,16 @@ function staleLevel({ r }: Flags): 'one' | undefined {
   throw new NodeError('REQUEST_INVALID', "this command takes only '-r one'")
 }
 
-function writing(flags: Record<string, unknown>) {
+function writeOptionsOf(flags: Record<string, unknown>) {
   const { w, strict, ifVersion } = flags as Flags
   return { ...(w !== undefined && { w: parseLevel(w) }), strict, ifVersion }
 }
 
 function line({ name, value, conflicts, acks, wanted }: NameInfo): string {
-  const counted = wanted > 0 ? `  (${acks} of ${wanted})` : ''
+  const acksText = wanted > 0 ? `  (${acks} of ${wanted})` : ''
   const others = conflicts.map((other) => `\n  conflicts with  ${other ?? '(removed)'}`).join('')
   const advice = conflicts.length > 0 ? `\n  choose with '${commands.nameSetMerge(name)}'` : ''
-  return `${name}  ${value ?? '(removed)'}${counted}${others}${advice}`
+  return `${name}  ${value ?? '(removed)'}${acksText}${others}${advice}`
 }
 
 // Returns `text`, or the content of stdin if `text` is `-`. Reading stops once the size limit is exceeded, so the error

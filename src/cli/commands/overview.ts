@@ -39,13 +39,13 @@ export const registerOverview: Register = (parent) => {
       const query = words.join(' ')
       const options = { most: countOf(most), ...partialOf(flags), signal }
 
-      let found = 0
+      let matchCount = 0
       for await (const match of peer.overview.search(query, options)) {
-        found++
+        matchCount++
         await output.result(match, matchLine(match), match.ref)
       }
 
-      if (found === 0) throw new NodeError('REF_NOT_FOUND', `no file, folder, name or pin matches '${query}'`)
+      if (matchCount === 0) throw new NodeError('REF_NOT_FOUND', `no file, folder, name or pin matches '${query}'`)
     }),
   })
 
@@ -74,7 +74,7 @@ function spaceLine({ at, used, free }: SpaceSample): string {
   return `${momentOf(at)}  ${formatSize(used)} used${freeText}`
 }
 
-/** Formats a time as `2026-12-24 18:00`, in the local time zone. */
+/** Formats a time as `2026-12-24 18:00`, in the local time zone. The Swedish locale has that format, plus seconds. */
 function momentOf(iso: string): string {
   return new Date(iso).toLocaleString('sv').slice(0, -':00'.length)
 }

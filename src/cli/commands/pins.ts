@@ -72,6 +72,7 @@ export const registerPins: Register = (parent) => {
         const until = isFinal ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
         await output.result(unpinned, `${oneLine(ref)}  no longer pinned${until}`, unpinned.cid)
         if (unpinned.note) output.say(unpinned.note)
+        // Content that is also pinned under its other CID version is not released.
         if (!unpinned.alsoAs) released.push(unpinned)
       }
       if (released.length === 0) return

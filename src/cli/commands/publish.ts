@@ -18,8 +18,9 @@ export const registerPublish: Register = (parent) => {
       'potluck publish --list',
     ],
     async action(context, [ref], flags) {
-      if ((ref === undefined) !== (flags.list === true))
-        throw new NodeError('REQUEST_INVALID', 'give either a REF to publish, or --list')
+      const hasRef = ref !== undefined
+      const wantsList = flags.list === true
+      if (hasRef === wantsList) throw new NodeError('REQUEST_INVALID', 'give either a REF to publish, or --list')
 
       await using peer = await context.runningPeer()
       const on = { peer, output: context.output, signal: context.signal }

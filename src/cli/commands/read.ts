@@ -56,6 +56,7 @@ const registerGet: Register = (parent) =>
       const path = (flags.output as string | undefined) ?? resolve(lastName(ref))
       const target = await targetAt(path)
       const limit = maxSizeOf(flags)
+      // The target `place` is an ordinary file or directory. The others are streams, such as stdout.
       if (target !== 'place' && limit.maxSize !== undefined)
         throw new NodeError(
           'REQUEST_INVALID',

@@ -43,17 +43,17 @@ function disasterText({ self, machine, zone, machines = [], peerId }: RiskReport
 
 function headline(report: RiskReport): string {
   const { verdict, at, checked, proofAgeMs } = report
-  const died = disasterText(report)
-  if (verdict === 'loss') return `data would be lost ${died}`
-  if (verdict === 'unknown') return `unknown: could not verify that nothing would be lost ${died}`
+  const disaster = disasterText(report)
+  if (verdict === 'loss') return `data would be lost ${disaster}`
+  if (verdict === 'unknown') return `unknown: could not verify that nothing would be lost ${disaster}`
 
   const { folders, pins, names } = checked
   const scope = `${counted(folders, 'folder')}, ${counted(pins, 'pin')} and ${counted(names, 'name')}`
   const proof = `checked ${scope} at ${at}; copies were proven at most ${describeDuration(proofAgeMs)} ago`
 
   if (verdict === 'access')
-    return `access would be lost ${died}: the data would survive, but you would lose the access described below (${proof})`
-  return `nothing would be lost ${died} (${proof})`
+    return `access would be lost ${disaster}: the data would survive, but you would lose the access described below (${proof})`
+  return `nothing would be lost ${disaster} (${proof})`
 }
 
 function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] {
@@ -85,8 +85,9 @@ function describe(finding: RiskFinding, isZone: boolean): Description {
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
   const size = bytes > 0 ? ` (${formatSize(bytes)})` : ''
   const copy = severity === 'loss' ? 'a copy' : 'a proven copy'
-  const exposed = (noun: string) => `${counted(count, noun)}${size} without ${copy} ${elsewhere}`
+  const exposedText = (noun: string) => `${counted(count, noun)}${size} without ${copy} ${elsewhere}`
 
+  // Unless some machine could make the missing copy, advise adding one. A lean folder's machine never makes one.
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
   const advice = hasCandidate ? '' : addMachineAdvice(isZone)
   const unreadableFiles = {
@@ -95,12 +96,12 @@ function describe(finding: RiskFinding, isZone: boolean): Description {
   }
 
   const descriptions: Record<RiskFinding['kind'], Description> = {
-    files: unreadable ? unreadableFiles : { what: exposed('file'), advice },
-    versions: { what: exposed('earlier version'), advice },
-    pins: { what: exposed('pin'), advice },
-    names: { what: exposed('name'), advice },
-    blockstore: { what: exposed('unpinned block'), advice: contentAdvice.pinBlockstoreData },
-    encrypted: { what: `encrypted data of ${exposed('private folder')}`, advice },
+    files: unreadable ? unreadableFiles : { what: exposedText('file'), advice },
+    versions: { what: exposedText('earlier version'), advice },
+    pins: { what: exposedText('pin'), advice },
+    names: { what: exposedText('name'), advice },
+    blockstore: { what: exposedText('unpinned block'), advice: contentAdvice.pinBlockstoreData },
+    encrypted: { what: `encrypted data of ${exposedText('private folder')}`, advice },
     changes: { what: `the latest changes have no proven copy ${elsewhere}`, advice: 'check again in a moment' },
     staged: {
       what: 'changes in a mount are not shared yet',

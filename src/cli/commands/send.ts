@@ -16,7 +16,7 @@ import { expiresFlag } from '../typed-flags.ts'
 
 type Flags = Record<string, unknown>
 
-const standalone = () => import('../../peer/tickets/standalone.ts')
+const importStandalone = () => import('../../peer/tickets/standalone.ts')
 const refusedListedMax = 5
 
 export const registerSend: Register = (parent) => {
@@ -51,16 +51,16 @@ export const registerSend: Register = (parent) => {
 
 async function send(context: Context, path: string, flags: Flags): Promise<void> {
   const { output, signal } = context
-  const given = (['listen', 'rendezvous'] as const).filter((key) => flags[key] !== undefined)
+  const givenSettings = (['listen', 'rendezvous'] as const).filter((key) => flags[key] !== undefined)
   const settings: Partial<Config> = Object.fromEntries(
-    given.map((key) => [key, parseSetting(key, flags[key], `--${key}`)]),
+    givenSettings.map((key) => [key, parseSetting(key, flags[key], `--${key}`)]),
   )
 
   await using peer = await context.peerIfRunning()
-  if (peer && given.length > 0)
+  if (peer && givenSettings.length > 0)
     throw new NodeError(
       'REQUEST_INVALID',
-      `the running peer sends with its own settings: use '${commands.config(given[0]!)}' instead of --${given[0]}`,
+      `the running peer sends with its own settings: use '${commands.config(givenSettings[0]!)}' instead of --${givenSettings[0]}`,
     )
   if (!peer) await context.requireOwner()
   if (settings.rendezvous && settings.rendezvous !== 'off')
@@ -76,7 +76,7 @@ async function send(context: Context, path: string, flags: Flags): Promise<void>
   countBuffersAsHeap()
   const sending = peer
     ? peer.send(path, options)
-    : (await standalone()).sendAlone(context.home, path, settings, options)
+    : (await importStandalone()).sendAlone(context.home, path, settings, options)
   for await (const sent of sending) await reportSent(output, sent)
 
   output.say('the ticket has ended')
@@ -105,7 +105,7 @@ async function upload(context: Context, path: string, flags: Flags): Promise<voi
   if (!peer) await context.requireOwner()
   const uploaded = peer
     ? await peer.sendTo(path, ticket, options)
-    : await (await standalone()).uploadAlone(context.home, path, ticket, options)
+    : await (await importStandalone()).uploadAlone(context.home, path, ticket, options)
 
   const { files, size, refused } = uploaded
   await output.result(uploaded, `${counted(files, 'file')}, ${formatSize(size)}, sent into the link's directory`)

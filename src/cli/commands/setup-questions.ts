@@ -51,12 +51,12 @@ export async function askForAnswers(
   if (flags.name === undefined) await ask(`Name of this machine [${config.name}]:`, (name) => ({ name }))
 
   if (flags.presence === undefined) {
-    let usual = config.presence || undefined
-    if (!usual && (await hasBattery())) usual = 'sometimes'
+    let defaultPresence = config.presence || undefined
+    if (!defaultPresence && (await hasBattery())) defaultPresence = 'sometimes'
 
-    const choices = usual ? { always: 'Y/n', sometimes: 'y/N' }[usual] : 'y/n'
+    const choices = defaultPresence ? { always: 'Y/n', sometimes: 'y/N' }[defaultPresence] : 'y/n'
     const isAnswered = await ask(`Is this machine always on, like a NAS? [${choices}]`, readPresence)
-    if (!isAnswered) answers = { ...answers, presence: usual }
+    if (!isAnswered) answers = { ...answers, presence: defaultPresence }
   }
 
   const isStorage = isStorageTicket(answers.invite)
@@ -84,10 +84,12 @@ export async function askForAnswers(
  * dragged into it. Backslashes are kept on Windows, and if the path exists with them.
  */
 export function pathOf(text: string): string {
+  // Split off matching quotes around the whole text.
   const [, quote, inner = text] = /^(['"])(.+)\1$/.exec(text) ?? []
   const literal = resolve(expandPath(inner))
   if (sep === '\\' || existsSync(literal)) return literal
 
+  // Within single quotes, a shell writes a quote as '\''. Elsewhere a backslash escapes the next character.
   const unescaped = quote === "'" ? inner.replaceAll("'\\''", "'") : inner.replace(/\\(.)/gu, '$1')
   return resolve(expandPath(unescaped))
 }

@@ -1,5 +1,6 @@
 // The steps and messages of `potluck setup`. If no peer is running, the command runs one in its own process until the
-// answers are applied, so that a wrong invite or directory fails before a service is installed.
+// answers are applied, so that a wrong invite or directory fails before a service is installed. A service that starts
+// with a `session` stops at logout, unless systemd's *lingering* is enabled for the user.
 
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
@@ -86,12 +87,12 @@ async function apply(context: Context, answers: SetupOptions, { second = false }
   const isNew = (await home.readSecret('cluster.key')) === undefined
   await using peer = await context.anyPeer('setup', { online: true })
 
-  const other = second ? undefined : await secondHome(peer, home, answers, reachHome)
-  if (other) {
+  const friendsHome = second ? undefined : await secondHome(peer, home, answers, reachHome)
+  if (friendsHome) {
     output.say(
-      `your own cluster stays as it is. Your friend's copies are stored in a second home directory: '${commands.inHome(other.path, commands.status())}' shows it`,
+      `your own cluster stays as it is. Your friend's copies are stored in a second home directory: '${commands.inHome(friendsHome.path, commands.status())}' shows it`,
     )
-    context.home = other
+    context.home = friendsHome
     return await apply(context, answers, { second: true })
   }
 

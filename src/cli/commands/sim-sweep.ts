@@ -16,7 +16,7 @@ export const sweepFlags: [flag: string, explain: string][] = [
 
 const cycles = 2
 /** For comparison, smaller sweeps run first, with the number of CIDs divided by each of these. */
-const parts = [1_000, 100, 10]
+const divisors = [1_000, 100, 10]
 
 export async function simSweep(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { checkRoom } = await import('../../lab/sim/sweep/run.ts')
@@ -34,8 +34,8 @@ export async function simSweep(output: Output, signal: AbortSignal, flags: Recor
   const seed = wholeNumber('seed')(text('seed', '1'))
   const base = { servers, replaced, seed, signal, say: (sentence: string) => output.say(sentence) }
   const results: SweepResult[] = []
-  for (const part of parts) {
-    const fewerCids = Math.floor(cids / part)
+  for (const divisor of divisors) {
+    const fewerCids = Math.floor(cids / divisor)
     if (fewerCids >= 1) results.push(await sweepOnDisk({ ...base, cids: fewerCids, cycles: 0 }))
   }
   results.push(await sweepOnDisk({ ...base, cids, cycles }))

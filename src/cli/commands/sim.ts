@@ -124,10 +124,11 @@ async function simCrowd(output: Output, signal: AbortSignal, flags: Flags): Prom
 }
 
 async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
-  const size: Preset = (await import('../../lab/sim/peer/presets.ts')).presets[name]
+  const preset: Preset = (await import('../../lab/sim/peer/presets.ts')).presets[name]
   const { peerStoryOf: storyOf, runSeed } = await import('../../lab/sim/peer/run.ts')
   const run = (options: Parameters<typeof runSeed>[1]) => runSeed(name, options)
 
+  // The bytes that the runs moved, the minimum that was needed, and the highest ratio of the two in a single run.
   const moved = { bytes: 0, needed: 0, most: 0 }
   const onResult = (result: PeerResult): void => {
     const { bytes, needed } = result.moved ?? { bytes: 0, needed: 0 }
@@ -136,7 +137,12 @@ async function simPeers(name: PresetName, output: Output, signal: AbortSignal, f
     if (needed > 0) moved.most = Math.max(moved.most, bytes / needed)
   }
 
-  const report = await runSeeded({ name, size, bugs: size.bugs, run, storyOf, onResult }, output, signal, flags)
+  const report = await runSeeded(
+    { name, size: preset, bugs: preset.bugs, run, storyOf, onResult },
+    output,
+    signal,
+    flags,
+  )
   if (name !== 'pins') return await printReport(output, report)
 
   const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
@@ -153,9 +159,9 @@ async function runSeeded<Bug extends string, Result extends SeedOutcome>(
   const { runSeeds } = await import('../../lab/sim/seeds.ts')
   const bug = bugs.length > 0 ? bugOf(flags, bugs) : undefined
 
-  const counted = (flag: string, fallback: number): number => count(flag, `${flags[flag] ?? fallback}`)
-  const peers = counted('peers', size.peers)
-  const steps = counted('steps', size.steps)
+  const countFlag = (flag: string, fallback: number): number => count(flag, `${flags[flag] ?? fallback}`)
+  const peers = countFlag('peers', size.peers)
+  const steps = countFlag('steps', size.steps)
   if (peers < size.peersMin)
     throw new NodeError('REQUEST_INVALID', `the simulation '${name}' needs at least ${size.peersMin} peers`)
 
@@ -163,8 +169,8 @@ async function runSeeded<Bug extends string, Result extends SeedOutcome>(
   return await runSeeds({
     ...simulation,
     signal,
-    seed: counted('seed', 1),
-    seeds: counted('seeds', flags.seed === undefined ? 100 : 1),
+    seed: countFlag('seed', 1),
+    seeds: countFlag('seeds', flags.seed === undefined ? 100 : 1),
     run: (seed, { isVerbose }) => run({ seed, peers, steps, bug, isVerbose }),
     replayOf: (seed) => `potluck sim ${name} --seed ${seed} --peers ${peers} --steps ${steps}${bugFlag}`,
     say: (sentence) => output.say(sentence),
@@ -225,7 +231,7 @@ async function simMembers(output: Output, signal: AbortSignal, flags: Record<str
     say: (sentence) => output.say(sentence),
   })
 
-  const heads = [
+  const headings = [
     'members',
     'B/s each',
     'B/s busiest',
@@ -252,7 +258,7 @@ async function simMembers(output: Output, signal: AbortSignal, flags: Record<str
     point.falseAlarms,
   ])
 
-  const lines = [heads, ...rows].map((row) => row.map((cell) => String(cell).padStart(15)).join(''))
+  const lines = [headings, ...rows].map((row) => row.map((cell) => String(cell).padStart(15)).join(''))
   const explained =
     'members join 50 at a time; traffic per member is measured for an idle minute after the joins have propagated, headers included (pings: libp2p keep-alives); then one machine loses power, and the last times show when the others mark it dead'
   await output.result({ points }, `${lines.join('\n')}\n${explained}`)

@@ -1,4 +1,7 @@
 // `potluck service`: manages the service that starts this peer at boot or login, and restarts it after a failure.
+// `autostart.need()` returns the commands of this system's service manager, and `isTaken` is true while some process
+// has locked the home directory. Where no manager runs the peer, as on Windows, there is a `launch` command instead of
+// a `status` command, and the peer must be stopped through its API.
 
 import * as commands from '../../advice/commands.ts'
 import { sleep, systemClock } from '../../base/clock.ts'

@@ -75,7 +75,7 @@ export const registerStart: Register = (parent) =>
     async action(context, _args, flags) {
       const settings = flagsToConfig(flags, context.output)
       const form = logForm(flags.log)
-      const opens = flags.open === true
+      const opensPage = flags.open === true
 
       if (flags.create === false && (await context.home.isMissing()))
         throw new NodeError(
@@ -84,8 +84,8 @@ export const registerStart: Register = (parent) =>
         )
       await context.requireOwner()
 
-      if (opens && (await isTaken(context.home))) await openRunningPage(context)
-      else await start(context, settings, { form, opens, secretFile: flags.secretFile as string | undefined })
+      if (opensPage && (await isTaken(context.home))) await openRunningPage(context)
+      else await start(context, settings, { form, opensPage, secretFile: flags.secretFile as string | undefined })
     },
   })
 
@@ -156,11 +156,11 @@ function logTo(output: Output, form: LogForm): ReturnType<typeof adjustableLog> 
 async function start(
   context: Context,
   flags: Partial<Config>,
-  { form, opens, secretFile }: { form: LogForm; opens: boolean; secretFile: string | undefined },
+  { form, opensPage, secretFile }: { form: LogForm; opensPage: boolean; secretFile: string | undefined },
 ): Promise<void> {
   const { home, output } = context
   const fromEnvironment = settingsOfEnvironment(flags, output)
-  const given = { ...fromEnvironment, ...flags }
+  const overrides = { ...fromEnvironment, ...flags }
 
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
@@ -174,7 +174,7 @@ async function start(
     home,
     online: true,
     doing: 'start',
-    flags: given,
+    flags: overrides,
     fromEnvironment,
     secretFile,
     log,
@@ -187,7 +187,7 @@ async function start(
   await using scope = new Scope()
   const deps = { peer, home, log, scope }
   // Open these listeners before saving the flags, so that an address that does not work is not saved.
-  const protocols = await openProtocols(deps, peer.settings, given)
+  const protocols = await openProtocols(deps, peer.settings, overrides)
   await saveFlags(context, flags, peer)
 
   const routing = peer.settings.hub ? await openHubIndex(deps) : null
@@ -222,9 +222,10 @@ async function start(
   await output.result(ready, readyLines.join('\n'))
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
     output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
-  if (opens) await showPage(output, peer.page.link())
+  if (opensPage) await showPage(output, peer.page.link())
 
   scope.defer(followNames(output, peer))
+  // All modules are loaded now, so the compiled code can be cached.
   loaded()
   await runUntilStopped({ output, signal }, peer)
 }

@@ -1,5 +1,6 @@
 // `potluck status`: shows the state of this peer or of one pin, or previews what a membership change would copy. The
-// peer's state can also be shown while no peer is running.
+// peer's state can also be shown while no peer is running. The *verdict* is the first line, which says whether the data
+// is safe; it reports the first of the `findings`. A `mend` is the advice on how to fix something.
 
 import * as commands from '../../advice/commands.ts'
 import * as memberAdvice from '../../advice/members.ts'
@@ -152,14 +153,14 @@ function awayText({ membersAway: away = [] }: Status): string {
 /** The advice to print a recovery kit, unless the verdict or a problem gives it already. */
 function kitLines({ problems = [], findings = [] }: Status): string[] {
   const kit = findings.find(({ remedy }) => remedy?.action === 'printKit')
-  const isSaid = kit === findings[0] || problems.some(({ mend }) => mend === kit?.mend)
-  return kit && !isSaid ? [oneLine(`${kit.message}; ${kit.mend}`)] : []
+  const isReportedAlready = kit === findings[0] || problems.some(({ mend }) => mend === kit?.mend)
+  return kit && !isReportedAlready ? [oneLine(`${kit.message}; ${kit.mend}`)] : []
 }
 
 /** The lines about missing off-site copies, except one that the verdict has reported already. */
 function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'>, most: number): string[] {
-  const isSaid = ['offSite', 'offSitePending'].includes(findings?.[0]?.cause ?? '')
-  const missing = offSite?.missing.slice(isSaid ? 1 : 0) ?? []
+  const isReportedAlready = ['offSite', 'offSitePending'].includes(findings?.[0]?.cause ?? '')
+  const missing = offSite?.missing.slice(isReportedAlready ? 1 : 0) ?? []
 
   const lines = missing.slice(0, most).map(({ message }) => message)
   if (missing.length > most)

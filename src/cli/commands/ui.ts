@@ -57,8 +57,9 @@ export const registerUi: Register = (parent) =>
       const proxied = await proxiedLinks(peer)
       await output.result({ url, ...(proxied.length > 0 && { proxied }) }, [url, ...proxied].join('\n'))
 
-      const isOpened = open !== false && (await openInBrowser(url))
-      if (open !== false)
+      const wantsBrowser = open !== false
+      const isOpened = wantsBrowser && (await openInBrowser(url))
+      if (wantsBrowser)
         output.say(
           isOpened ? 'opened in your browser; the link works once' : 'open this link in a browser; it works once',
         )

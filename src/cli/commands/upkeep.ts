@@ -53,17 +53,17 @@ export const registerUpkeep: Register = (parent) => {
       const { isHomeMissing, output, signal } = context
       const results = isHomeMissing ? [noHome] : peer.doctor({ signal })
 
-      let found = 0
+      let problemCount = 0
       for await (const result of results) {
         const { check, ok, message, mend } = result
-        if (!ok) found++
+        if (!ok) problemCount++
         const advice = mend === undefined ? '' : `\n    ${await context.adaptAdvice(mend)}`
         await output.result(result, `${ok ? 'ok  ' : 'MEND'} ${check}: ${message}${advice}`)
       }
 
       await context.warnOfOlderPeer()
-      if (found > 0)
-        throw new NodeError('DOCTOR_FOUND', `${counted(found, 'problem needs', 'problems need')} attention`)
+      if (problemCount > 0)
+        throw new NodeError('DOCTOR_FOUND', `${counted(problemCount, 'problem needs', 'problems need')} attention`)
     },
   })
 }

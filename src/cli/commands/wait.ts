@@ -25,7 +25,8 @@ export const registerWait: Register = (parent) =>
 
       const lines = settled.folders.map(({ name, path, files, copies }) => {
         const place = path === null ? ' (no directory here)' : ''
-        const proven = files + copies > 0 ? `, ${counted(copies, 'proven copy', 'proven copies')}` : ''
+        const isEmpty = files === 0 && copies === 0
+        const proven = isEmpty ? '' : `, ${counted(copies, 'proven copy', 'proven copies')}`
         return `${name}${place}: ${counted(files, 'file')}${proven}`
       })
       if (settled.pins > 0) lines.push(`${counted(settled.pins, 'pin')} with all possible copies`)
