@@ -28,30 +28,31 @@ export async function* addEach<Added>(
 ): AsyncGenerator<{ path: string; added: Added; follows: boolean }> {
   const { controller, detach } = linkedController(signal)
   const underway: Underway<Added>[] = []
-  let yielded = 0
+  let yieldedCount = 0
   let bytesInFlight = 0
 
   const hasRoomFor = (bytes: number): boolean =>
     underway.length < filesInFlightMax && bytesInFlight + bytes <= bytesInFlightMax
 
-  const next = async () => {
+  /** Waits for the oldest add, and frees its share of the budget. */
+  const finishOldest = async () => {
     const { path, bytes, adding } = underway[0]!
     const added = await adding
 
     underway.shift()
     bytesInFlight -= bytes
-    yielded++
+    yieldedCount++
     return { path, added, follows: true }
   }
 
   try {
     for (const [index, path] of paths.entries()) {
       const bytes = await weightOf(path)
-      while (!hasRoomFor(bytes)) yield await next()
+      while (!hasRoomFor(bytes)) yield await finishOldest()
 
       // Report progress only for the next path to be yielded, so that the user sees one progress bar at a time.
       const report: LongOptions['onProgress'] = (progress) => {
-        if (index === yielded) onProgress?.(progress)
+        if (index === yieldedCount) onProgress?.(progress)
       }
       const adding = add(path, { signal: controller.signal, onProgress: report })
       adding.catch(handledElsewhere)
@@ -60,7 +61,7 @@ export async function* addEach<Added>(
       bytesInFlight += bytes
     }
 
-    while (underway.length > 0) yield await next()
+    while (underway.length > 0) yield await finishOldest()
   } catch (error) {
     controller.abort(error)
 
@@ -76,6 +77,7 @@ export async function* addEach<Added>(
   }
 }
 
+/** The share of `bytesInFlightMax` that adding this path takes. `-` stands for standard input. */
 async function weightOf(path: string): Promise<number> {
   // Adding the path reports why it cannot be examined.
   const stats = path === '-' ? undefined : await stat(path).catch(() => undefined)

@@ -60,6 +60,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
     label: given.label ?? defaultLabel,
   }
 
+  // `pins` is set only if enough other members are online to take the content while it is read.
   const mayStream = given.offload && !given.reference
   const pins = mayStream ? await streamingPins(pinning, options) : undefined
   const { cid, added, pinned } = pins
@@ -67,10 +68,10 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
     : await storeHere(deps, source, options, { isPinned })
 
   // No lease is held while waiting for copies, or garbage collection could free little during that time.
-  const settled = await waitForCopies(pinning, cid, options, { signal, onProgress, pinned })
+  const afterWaiting = await waitForCopies(pinning, cid, options, { signal, onProgress, pinned })
   if (given.offload) await collect()
 
-  return { cid: cid.toString(), ...added, ...copiesAdded(settled ?? pinned) }
+  return { cid: cid.toString(), ...added, ...copiesAdded(afterWaiting ?? pinned) }
 }
 
 async function storeHere(
@@ -95,6 +96,7 @@ async function storeHere(
   return { cid, added, pinned: await pinContent(pinning, cid, options, dag) }
 }
 
+/** Publishes the content in groups (bounded lists of blocks), so that other members copy each as soon as it is full. */
 async function streamToMembers(deps: AddingDeps, pins: Pins, source: Source, options: Options): Promise<Stored> {
   const { home, store, pinning, config } = deps
   const { copies = config.copies, signal } = options

@@ -69,8 +69,8 @@ export async function commitPending(deps: BarrierDeps, options: BarrierOptions):
 
     // A pause explains the failure better than the scan's error does.
     const status = disk.status()
-    const reported = failure && status.state !== 'paused' ? { ...status, failure } : status
-    remainder.findings.push(...diskFindings(name, reported))
+    const statusWithFailure = failure && status.state !== 'paused' ? { ...status, failure } : status
+    remainder.findings.push(...diskFindings(name, statusWithFailure))
   }
 
   return remainder
@@ -84,7 +84,8 @@ async function flushMounts({ mounts, clock }: BarrierDeps, options: BarrierOptio
   const timeoutMs = isPatient ? mountTimes.patientMs : mountTimes.flushMs
 
   const unflushed = await mounts().flush(signal, folder, timeoutMs)
-  if (!isPatient || unflushed.every(({ open }) => open === 0)) return unflushed
+  const hasOpenFiles = unflushed.some(({ open }) => open !== 0)
+  if (!isPatient || !hasOpenFiles) return unflushed
 
   // Flush again: the kernel tells the mount of a closed file only after the program's `close` has returned.
   await sleep(clock, times.folderBusyMs, signal)
@@ -139,16 +140,20 @@ interface PassOptions extends Reporting {
   signal: AbortSignal
 }
 
-/** Like `commitPending`, but also groups and publishes the changes, and gives other machines a moment to copy them. */
+/**
+ * Like `commitPending`, but also publishes the changes, and gives other machines a moment to copy them. Returns the
+ * changes that remain unshared.
+ */
 export async function publishPending(
   deps: BarrierDeps,
-  all: AllFolders | undefined,
+  allFolders: AllFolders | undefined,
   { isPrivateOnly, insists, onProgress, signal }: PassOptions,
 ): Promise<FindingInfo[]> {
-  const open = (): OpenFolder[] => (all?.all() ?? []).filter(({ isPrivate }) => isPrivate || !isPrivateOnly)
+  const openFolders = (): OpenFolder[] =>
+    (allFolders?.all() ?? []).filter(({ isPrivate }) => isPrivate || !isPrivateOnly)
 
   const { findings } = await commitPending(deps, {
-    folders: open(),
+    folders: openFolders(),
     mounts: 'all',
     isPatient: true,
     onProgress,
@@ -156,11 +161,11 @@ export async function publishPending(
   })
 
   for (;;) {
-    const failures = (await Promise.all(open().map((folder) => deliver(deps, folder, signal)))).flat()
+    const failures = (await Promise.all(openFolders().map((folder) => deliver(deps, folder, signal)))).flat()
     const [firstFailure] = omissionsOf(failures)
 
     if (!firstFailure || !insists) {
-      const unopened = unopenedFindings(all?.unopened() ?? [])
+      const unopened = unopenedFindings(allFolders?.unopened() ?? [])
       return omissionsOf([...unopened, ...findings, ...failures])
     }
 
@@ -169,7 +174,10 @@ export async function publishPending(
   }
 }
 
-/** Groups and publishes the folder's state. Returns a finding if that fails or times out. */
+/**
+ * Puts the folder's new blocks into groups (the units of replication), publishes its state, and waits while others copy
+ * it. Returns a finding only if the state was not published in time: unfinished copying is not a failure.
+ */
 async function deliver({ clock }: BarrierDeps, folder: OpenFolder, signal: AbortSignal): Promise<Finding[]> {
   const { access, isKnown, replication, options } = folder
   const mayPublish = access === 'write' && isKnown !== false && !options.isPaused
@@ -184,9 +192,10 @@ async function deliver({ clock }: BarrierDeps, folder: OpenFolder, signal: Abort
     while ((await replication.status({ signal })).state === 'copying') await sleep(clock, times.folderBusyMs, signal)
   }
 
-  const why = await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', work, { signal }).catch(sentenceOf)
+  const publishing = withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', work, { signal })
+  const failure = await publishing.catch(sentenceOf)
   signal.throwIfAborted()
-  if (!why || isPublished) return []
+  if (!failure || isPublished) return []
 
-  return [{ cause: 'failing', folder: options.name, why }]
+  return [{ cause: 'failing', folder: options.name, why: failure }]
 }

@@ -79,6 +79,7 @@ export function contentOf(
   return new OnlineContent(store, open, mayGuess ? { root, lastSupplier: exchange.lastSupplier } : undefined)
 }
 
+/** A shortcut for fetching `root`: ask the peer that supplied the previous read, before searching for providers. */
 interface Guess {
   root: CID
   lastSupplier: LastSupplier
@@ -87,9 +88,9 @@ interface Guess {
 /** Opens its fetch session only when a block is missing, because a session costs more than reading a small file. */
 export class OnlineContent implements Content {
   readonly #store: BlockStore
-  readonly #open: () => FetchSession
+  readonly #openSession: () => FetchSession
   readonly #guess: Guess | undefined
-  #guessed: Block | undefined
+  #guessedBlock: Block | undefined
   #session: FetchSession | undefined
   readonly #prefetches: Promise<void>[] = []
   #isDisposed = false
@@ -97,11 +98,11 @@ export class OnlineContent implements Content {
   constructor(store: BlockStore, open: () => FetchSession, guess?: Guess) {
     this.#guess = guess
     this.#store = store
-    this.#open = open
+    this.#openSession = open
   }
 
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
-    if (this.#guessed?.cid.equals(cid)) return this.#guessed
+    if (this.#guessedBlock?.cid.equals(cid)) return this.#guessedBlock
     if (this.#session) return await this.#session.get(cid, options)
 
     try {
@@ -111,22 +112,22 @@ export class OnlineContent implements Content {
       options.signal?.throwIfAborted()
 
       if (this.#guess?.root.equals(cid)) {
-        this.#guessed = await this.#guess.lastSupplier.get(cid, options)
-        if (this.#guessed) return this.#guessed
+        this.#guessedBlock = await this.#guess.lastSupplier.get(cid, options)
+        if (this.#guessedBlock) return this.#guessedBlock
       }
 
-      return await this.#opened().get(cid, options)
+      return await this.#requireSession().get(cid, options)
     }
   }
 
   async use(cid: CID, work: (block: Block) => Promise<void>, options?: Using): Promise<void> {
-    const session = this.#opened()
+    const session = this.#requireSession()
     if (session.use) await session.use(cid, work, options)
     else await work(await session.get(cid, options))
   }
 
   fetchDag(cid: CID, options?: DagOptions): Promise<void> {
-    return this.#opened().fetchDag(cid, options)
+    return this.#requireSession().fetchDag(cid, options)
   }
 
   async prefetch(cid: CID, options?: DagOptions): Promise<void> {
@@ -134,7 +135,7 @@ export class OnlineContent implements Content {
   }
 
   fetchAll(roots: readonly CID[], options?: DagOptions): Promise<void> {
-    return this.#opened().fetchAll(roots, options)
+    return this.#requireSession().fetchAll(roots, options)
   }
 
   report(): FetchReport {
@@ -149,11 +150,11 @@ export class OnlineContent implements Content {
     await Promise.all(this.#prefetches)
   }
 
-  #opened(): FetchSession {
+  #requireSession(): FetchSession {
     // A session opened after disposal would never be closed.
     if (this.#isDisposed && !this.#session) throw new NodeError('STOPPING', 'this read has already ended')
 
-    this.#session ??= this.#open()
+    this.#session ??= this.#openSession()
     return this.#session
   }
 }
@@ -171,26 +172,28 @@ function offlineContent(store: BlockStore, lease: Lease, { isChosen }: { isChose
     }
   }
 
+  /** Stands in for a fetch: makes sure that the store itself has every block of these DAGs. */
   const fetchHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
     await using writer = store.writer(lease)
+    /** Protects a block with the lease. False if the block first has to be written to the store. */
     const touch = (cid: CID): boolean => {
       const needsCopy = copiesReferences && store.isReference?.(cid)
       return !needsCopy && writer.touch(cid)
     }
 
-    // Touch every block, so that the lease protects it. That needs no read of a leaf that is in the store. A leaf that
-    // exists only in a user's file is read and copied into the store. If `linksOf` is given, such leaves are not
-    // copied, since the caller reads them itself.
+    // `measureDag` walks each DAG through this reader, which touches every block on the way. The walk reads a leaf only
+    // if `sizeOf` returns undefined. That is so for a leaf that exists only in a user's file, which `get` then copies
+    // into the store. If `linksOf` is given, such leaves are not copied, since the caller reads them itself.
     const reader = {
       get: async (cid: CID, options?: Abortable) => {
-        const isKept = touch(cid)
+        const isInStore = touch(cid)
         const block = await get(cid, options)
-        if (!isKept) await writer.put(block, options)
+        if (!isInStore) await writer.put(block, options)
         return block
       },
       sizeOf: (cid: CID) => {
-        const isKept = touch(cid)
-        return isKept || linksOf ? store.sizeOf(cid) : undefined
+        const isInStore = touch(cid)
+        return isInStore || linksOf ? store.sizeOf(cid) : undefined
       },
     }
 
@@ -327,7 +330,7 @@ export async function writeContent(
   const path = goesInside ? join(destination, name) : destination
   await requirePlace?.(path)
 
-  const placed = new PlacedFiles()
+  const placedFiles = new PlacedFiles()
   const written = await writeTo({ reader: content, random, pieces }, target.cid, path, {
     signal,
     onProgress,
@@ -336,14 +339,15 @@ export async function writeContent(
     preserveMtime,
     attributesAt,
     limitAttributes,
-    placed,
+    placed: placedFiles,
   })
 
+  // Record which files were written. With `remove`, also delete those of an earlier `get` that no longer belong there.
   let cleared: Awaited<ReturnType<typeof clearEarlier>> | undefined
   if (target.type === 'directory') {
     const directory = await content.get(target.cid, { signal })
     cleared = await clearEarlier({ reader: content, table, random }, directory, written.path, {
-      placed,
+      placed: placedFiles,
       remove,
       signal,
     })

@@ -64,7 +64,9 @@ export class Dag {
       requireWithin(options, block.bytes.byteLength)
 
       if (options.pin === false) return await this.#storeUnpinned(block, options)
-      return await this.#deps.replacements.around(options, (options) => this.#replicate(block, options))
+
+      // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
+      return await this.#deps.replacements.around(options, (pinOptions) => this.#replicate(block, pinOptions))
     })
   }
 
@@ -80,8 +82,10 @@ export class Dag {
   ): Promise<DagStored> {
     const { reading, unpinned } = this.#deps
     requireNoPinOptions(options)
-    // This refuses links into private folders: other peers can fetch an unpinned block too.
-    reading.linksFor(options)(block)
+
+    // Listing the links throws if one leads into a private folder. Other peers can fetch an unpinned block too.
+    const checkedLinksOf = reading.linksFor(options)
+    checkedLinksOf(block)
 
     await unpinned.put(block, options.signal)
     return { cid: block.cid.toString() }
@@ -98,6 +102,7 @@ export class Dag {
     return { cid: block.cid.toString(), ...copiesAdded(settled ?? pinned) }
   }
 
+  /** Fetches everything that the block links to, and then stores and pins the block. */
   async #pin(block: Block, options: DagPutOptions & KeyOptions): ReturnType<typeof pinContent> {
     const { readable: store, needOnline, pinning, reading } = this.#deps
     const { signal, onProgress } = options
@@ -106,6 +111,7 @@ export class Dag {
     const hasLinks = links.length > 0
 
     using lease = store.lease('dag put')
+    // The shortcuts let the fetch skip DAGs that recent fetches have found complete.
     using shortcuts = pinning().store.whole.shortcuts({ isHeld: false })
     if (hasLinks) {
       await using content = contentOf({ store, online: needOnline() }, { root: links[0]!, lease, signal, onProgress })

@@ -37,15 +37,15 @@ export async function foldersToGrant(
   chosen: NonNullable<InviteOptions['folders']>,
   options: Abortable,
 ): Promise<PrivateFolder[]> {
-  const known = requireConclusive(await folders.known(options))
-  const readable = folders.private.all().filter(({ id }) => known.some(({ ids }) => ids.includes(id)))
+  const clusterFolders = requireConclusive(await folders.known(options))
+  const readable = folders.private.all().filter(({ id }) => clusterFolders.some(({ ids }) => ids.includes(id)))
 
   const find = (typed: string): PrivateFolder => {
     const name = folderName(typed).normalize('NFC')
     const matches = readable.filter((folder) => folder.id === name || folder.name === name)
 
     if (matches.length === 0) {
-      const isPlain = known.some((folder) => folder.name === name)
+      const isPlain = clusterFolders.some((folder) => folder.name === name)
       if (isPlain) throw invalid(`the folder '${name}' is not private, so every member can read it; leave it out`)
       throw unknownFolder(name)
     }

@@ -1,4 +1,6 @@
 // Creates invites. It also advises the user if an invite will work only on this machine or in the local network.
+// A plain invite contains a secret of the cluster. A ticket is an invite with terms, such as a role or an expiry, which
+// this machine issues and checks. A hub is a reachable peer through which others connect.
 
 import * as commands from '../../advice/commands.ts'
 import type { Invited, InviteOptions } from '../../api/cluster.ts'
@@ -38,20 +40,22 @@ export async function invitation(
   requireMayGrant(options)
 
   // An invite that grants folders can be used once, and expires soon.
-  const { hub = false, role: givenRole, folders: chosen, signal } = options
-  const once = chosen !== undefined || (options.once ?? false)
-  const expiresMs = options.expiresMs ?? (chosen && Math.round(clock.nowMs()) + ticketLimits.grantingMs)
+  const { hub = false, role: givenRole, folders: foldersAsked, signal } = options
+  const once = foldersAsked !== undefined || (options.once ?? false)
+  const expiresMs = options.expiresMs ?? (foldersAsked && Math.round(clock.nowMs()) + ticketLimits.grantingMs)
 
   const { members, ledger } = components
+  // On a forgotten machine, `requireMember` throws the error that explains its state.
   if (members.standing === 'forgotten') requireMember(components)
+
   const secrets = host.secrets()
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invite: anybody may connect')
 
   const addresses = host.network.addresses()
   // Leave out other members' addresses for a hub, because it trusts every machine in its invite.
-  const further = hub ? [] : furtherAddresses(addresses, otherLiveMembers(members))
-  const direct = addresses.filter((address) => !isRendezvous(address))
-  const advice = adviceOn([...direct, ...further], host.status().rendezvous, { hub })
+  const memberAddresses = hub ? [] : furtherAddresses(addresses, otherLiveMembers(members))
+  const directAddresses = addresses.filter((address) => !isRendezvous(address))
+  const advice = adviceOn([...directAddresses, ...memberAddresses], host.status().rendezvous, { hub })
 
   const zone = options.zone === undefined ? undefined : (parseSetting('zone', options.zone, 'invite') as string)
   const warning = zone && zoneWarning(zone, members.members())
@@ -64,15 +68,24 @@ export async function invitation(
   // Check the secret too: it still shows that roles are in use if this machine has lost its ledger.
   const usesRoles = ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
   const needsTicket = !hub && (hasTerms || usesRoles)
-  if (!needsTicket || !access) return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...notes }
+  if (!needsTicket || !access)
+    return { line: inviteLine(secrets, { hub, addresses, further: memberAddresses, zone }), ...notes }
 
   const role = parseRole(givenRole ?? 'admin')
   if (expiresMs !== undefined) requireFutureExpiry(expiresMs, clock)
   requireAddress(addresses)
 
-  const granted = chosen && folders && (await foldersToGrant(folders, chosen, { signal }))
+  const granted = foldersAsked && folders && (await foldersToGrant(folders, foldersAsked, { signal }))
   const namesRole = givenRole !== undefined
-  const terms = { role, namesRole, expiresMs, once, zone, further, folders: granted?.map(({ id }) => id) }
+  const terms = {
+    role,
+    namesRole,
+    expiresMs,
+    once,
+    zone,
+    further: memberAddresses,
+    folders: granted?.map(({ id }) => id),
+  }
   const { line, rotated } = await access.tickets.issue(terms, { signal })
 
   const grants = granted && { grants: granted.map(({ name }) => name), expires: timeOf(expiresMs!) }
@@ -123,14 +136,15 @@ export function placesOfInvite(
 ): string | undefined {
   if (addresses.some(worksElsewhere)) return undefined
 
-  const all = addresses.map(parseAddress)
+  const parsedAddresses = addresses.map(parseAddress)
   if (hub)
     return `a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with '${commands.connect()}' and the address that its '${commands.start()}' shows`
 
-  if (all.every(isLoopbackAddress))
+  if (parsedAddresses.every(isLoopbackAddress))
     return `the invite works only on this machine, because the peer has only loopback addresses. Connect to a network, or run '${commands.configListen('/ip4/0.0.0.0/tcp/4101')}' and restart the peer without --listen; then invite again`
 
-  const port = all.flatMap((address) => tcpEndpoint(address)?.port ?? [])[0] ?? defaultPort
+  const tcpPorts = parsedAddresses.flatMap((address) => tcpEndpoint(address)?.port ?? [])
+  const port = tcpPorts[0] ?? defaultPort
   const announce = commands.configAnnounce(`/ip4/ADDRESS/tcp/${port}`)
   return `the invite works only in your local network. For a machine elsewhere, forward TCP port ${port} of your router to this or another member, and set the router's public address on that member: '${announce}'. Or rent a small machine as a hub: '${commands.inviteHub()}'`
 }

@@ -27,6 +27,8 @@ interface LeavingOptions extends Reporting {
 
 export async function leave(deps: LeavingDeps, { keepKeys, onProgress, signal }: LeavingOptions): Promise<Left> {
   const { lifecycle, keys, uploads, clock } = deps
+
+  // `lifecycle.leave` calls `prepare` and `awaitWrites`. They collect in `details` what the user has to be told.
   const details: Partial<Left> = {}
 
   const publish = async (signal: AbortSignal): Promise<void> => {
@@ -40,15 +42,16 @@ export async function leave(deps: LeavingDeps, { keepKeys, onProgress, signal }:
     const { components, keyHandovers } = lifecycle.need()
     await publish(signal)
 
-    const ending = await keys.endingWith(components.members.self, { signal })
-    const kept = keepKeys ? requireConclusive(ending).filter(({ mayBeKept }) => mayBeKept) : []
-    for (const key of kept) await handOverKey(components, keyHandovers, key, { signal })
+    const keysOfThisMachine = await keys.endingWith(components.members.self, { signal })
+    const keptKeys = keepKeys ? requireConclusive(keysOfThisMachine).filter(({ mayBeKept }) => mayBeKept) : []
+    for (const key of keptKeys) await handOverKey(components, keyHandovers, key, { signal })
 
-    const ended = acceptPartial(ending).filter((key) => !kept.includes(key))
-    if (kept.length > 0) details.keptKeys = kept.map(({ name }) => name)
-    if (ended.length > 0) details.endingKeys = ended
+    const endingKeys = acceptPartial(keysOfThisMachine).filter((key) => !keptKeys.includes(key))
+    if (keptKeys.length > 0) details.keptKeys = keptKeys.map(({ name }) => name)
+    if (endingKeys.length > 0) details.endingKeys = endingKeys
   }
 
+  // All calls of `awaitWrites` share one deadline. It returns true if it waited, so that new data may have arrived.
   let untilMs: number | undefined
   const awaitWrites = async (signal: AbortSignal): Promise<boolean> => {
     untilMs ??= clock.monotonicMs() + uploadLimits.leaveWaitMs

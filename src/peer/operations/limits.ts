@@ -31,6 +31,8 @@ export const operationTimes = {
   activityPauseMs: 600_000,
   /** How long a call with `replaces` waits for the new pin's copies, before it leaves the rest to the background. */
   replaceWaitMs: 5_000,
-  /** The backoff between later attempts. The first is early, because a feed's name usually moves right after the call. */
+  /**
+   * The backoff between later attempts. The first is early, because a feed's name usually moves right after the call.
+   */
   replaceRetry: { firstMs: 500, mostMs: 600_000 },
 } as const

@@ -18,7 +18,8 @@ type ValueOf<T extends Topic> = Extract<PeerEvent, { topic: T }>['value']
 /** For each topic, the function that reads its current value. */
 export type TopicPollers = { readonly [T in Topic]: (signal: AbortSignal) => Promise<ValueOf<T>> | ValueOf<T> }
 
-interface Known {
+interface TopicState {
+  /** The value as JSON, to detect changes. */
   text: string
   value: PeerEvent['value']
   /** Grows with each change of any topic. */
@@ -42,8 +43,8 @@ export class Live {
   readonly #deps: LiveDeps
   readonly #pollers: TopicPollers
   /** A random ID of this run. It is part of each event ID, because the change counter restarts with the peer. */
-  readonly #run: string
-  readonly #known = new Map<Topic, Known>()
+  readonly #runId: string
+  readonly #topics = new Map<Topic, TopicState>()
   #version = 0
   #watchers = 0
   #polling = new AbortController()
@@ -52,12 +53,12 @@ export class Live {
   constructor(deps: LiveDeps, pollers: TopicPollers) {
     this.#deps = deps
     this.#pollers = pollers
-    this.#run = bytesToString(deps.random.bytes(6), 'hex')
+    this.#runId = bytesToString(deps.random.bytes(6), 'hex')
   }
 
   /** Yields the topics that have changed since the event ID `since`, and then each change, until the signal aborts. */
   async *watch({ since = '', signal }: Abortable & { since?: string | undefined }): AsyncGenerator<PeerEvent> {
-    let seen = this.#versionIn(since)
+    let seenVersion = this.#versionIn(since)
 
     this.#watchers++
     if (this.#watchers === 1) this.#startPolling()
@@ -70,10 +71,10 @@ export class Live {
       for (;;) {
         signal?.throwIfAborted()
 
-        const changes = this.#changesAfter(seen)
+        const changes = this.#changesAfter(seenVersion)
         for (const [topic, { value, version }] of changes) {
-          seen = version
-          yield { id: `${this.#run}.${version}`, topic, value } as PeerEvent
+          seenVersion = version
+          yield { id: `${this.#runId}.${version}`, topic, value } as PeerEvent
         }
 
         if (changes.length === 0) await this.#changed.promise
@@ -89,14 +90,14 @@ export class Live {
   /** The version in an event ID; 0 if the ID is from another run. */
   #versionIn(eventId: string): number {
     const [run, version] = eventId.split('.')
-    if (run !== this.#run) return 0
+    if (run !== this.#runId) return 0
 
     return Number(version) || 0
   }
 
   /** The oldest change first. */
-  #changesAfter(seen: number): [Topic, Known][] {
-    const changes = [...this.#known].filter(([, { version }]) => version > seen)
+  #changesAfter(seenVersion: number): [Topic, TopicState][] {
+    const changes = [...this.#topics].filter(([, { version }]) => version > seenVersion)
     return changes.sort(([, a], [, b]) => a.version - b.version)
   }
 
@@ -124,10 +125,10 @@ export class Live {
 
   #note(topic: Topic, value: PeerEvent['value']): void {
     const text = JSON.stringify(value)
-    if (this.#known.get(topic)?.text === text) return
+    if (this.#topics.get(topic)?.text === text) return
 
     this.#version++
-    this.#known.set(topic, { text, value, version: this.#version })
+    this.#topics.set(topic, { text, value, version: this.#version })
     this.#wake()
   }
 

@@ -37,7 +37,7 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
         const { ipns, members } = components
         const value = await publishable(ref, resolversOf(components), members.self, { signal })
 
-        const { record, servers } = await ipns.publish(value, { ...given({ lifetimeMs }), signal })
+        const { record, servers } = await ipns.publish(value, { ...definedOnly({ lifetimeMs }), signal })
         return { ...ipnsInfo(members.self, record), servers }
       }),
 
@@ -48,11 +48,11 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
       }),
 
     get: (name, options = {}) =>
-      operations.run(options, (signal) => needNames().get(name, { ...given(options), signal })),
+      operations.run(options, (signal) => needNames().get(name, { ...definedOnly(options), signal })),
     set: (name, value, options = {}) =>
-      operations.run(options, (signal) => needNames().set(name, value, { ...given(options), signal })),
+      operations.run(options, (signal) => needNames().set(name, value, { ...definedOnly(options), signal })),
     remove: (name, options = {}) =>
-      operations.run(options, (signal) => needNames().remove(name, { ...given(options), signal })),
+      operations.run(options, (signal) => needNames().remove(name, { ...definedOnly(options), signal })),
 
     list: (prefix = '', options = {}) =>
       operations.stream(options, (signal) =>
@@ -67,6 +67,7 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
 
     watch: (prefix = '', options = {}) =>
       operations.stream(options, (signal) => {
+        // Throw now if this peer is offline or not a member.
         needNames()
 
         const followRecords: Parameters<typeof watchNames>[0]['follow'] = (attach) =>
@@ -135,9 +136,9 @@ export async function requireUnnamed(
   throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
 }
 
-type Given<T> = { [K in keyof T]: Exclude<T[K], undefined> }
+type Defined<T> = { [K in keyof T]: Exclude<T[K], undefined> }
 
 /** Removes the options whose value is undefined. */
-function given<T extends object>(options: T): Given<T> {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Given<T>
+function definedOnly<T extends object>(options: T): Defined<T> {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Defined<T>
 }

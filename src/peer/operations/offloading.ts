@@ -1,6 +1,8 @@
 // A block writer for `add --offload` that hands content to other members while it is still being read, so that the
 // content may be larger than this machine. Each full group is published, and its blocks are deleted here once others
 // have proven their copies. Content that fits into one group is written as usual.
+// A group is a bounded list of blocks that is replicated as a unit. An index group holds blocks that have links, and a
+// data group holds leaves. A lease protects blocks from garbage collection.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -12,6 +14,10 @@ import { type Block, codecs, impliedBytes } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { kindOf } from '../../core/walk.ts'
+
+/** The other members count as stalled once no copy has advanced for this long. */
+const stallMs = times.roomWaitMs / 4
+const pollMs = times.pinWaitMs / 10
 
 export interface OffloadingDeps {
   store: BlockStore
@@ -27,7 +33,7 @@ export class OffloadingWriter implements BlockWriter {
   #lease: Lease
   #writer: BlockWriter
   /** The inner DAG nodes of the unfinished index group. Each new lease must protect them until it is published. */
-  #nodes: CID[] = []
+  #indexNodes: CID[] = []
   /** Set once the other members have stopped taking copies. The rest of the content then stays on this machine. */
   #isStalled = false
 
@@ -59,7 +65,7 @@ export class OffloadingWriter implements BlockWriter {
 
       await this.#writer.put(block, options)
       builder.add(cid, kind, bytes.byteLength)
-      if (kind === 'index') this.#nodes.push(cid)
+      if (kind === 'index') this.#indexNodes.push(cid)
     })
   }
 
@@ -91,6 +97,7 @@ export class OffloadingWriter implements BlockWriter {
   /** Does nothing, because the lease must last until the content is pinned. `close` ends it. */
   async [Symbol.asyncDispose](): Promise<void> {}
 
+  /** Publishes a full group. After a data group, it also waits for copies and frees the space of the proven ones. */
   async #handOver(kind: 'data' | 'index', options: Abortable): Promise<void> {
     const { store, builder, collect } = this.#deps
 
@@ -98,7 +105,7 @@ export class OffloadingWriter implements BlockWriter {
     await builder.seal(kind)
 
     if (kind === 'index') {
-      this.#nodes = []
+      this.#indexNodes = []
       return
     }
     if (this.#isStalled) return
@@ -108,7 +115,7 @@ export class OffloadingWriter implements BlockWriter {
     const oldWriter = this.#writer
     this.#lease = store.lease('offload')
     this.#writer = store.writer(this.#lease)
-    for (const cid of this.#nodes) this.#writer.touch(cid)
+    for (const cid of this.#indexNodes) this.#writer.touch(cid)
     await this.#writer.flush(options)
 
     await oldWriter[Symbol.asyncDispose]()
@@ -128,9 +135,9 @@ export class OffloadingWriter implements BlockWriter {
       if (unproven.length <= 1) return
 
       if (unproven.some(isMoving)) lastMovingMs = clock.monotonicMs()
-      this.#isStalled = clock.monotonicMs() - lastMovingMs >= times.roomWaitMs / 4
+      this.#isStalled = clock.monotonicMs() - lastMovingMs >= stallMs
 
-      await sleep(clock, times.pinWaitMs / 10, signal)
+      await sleep(clock, pollMs, signal)
     }
   }
 }

@@ -103,13 +103,16 @@ export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
   // Go online. The scope closes the peer if that fails.
   scope.use(peer)
   await peer.goOnline()
+
+  // Without `cluster.expect`, give the peer a moment to reach a known member before it serves requests.
   if (config['cluster.expect'] === 0)
     await awaitFirstMember({ ...peer.rpc.deps.needOnline(), clock }, config.bootstrap, { signal })
 
-  const isUndecided = doing === 'start' && config.presence === '' && config.network === 'private'
-  const suggestion = isUndecided && suggestPresence(await presenceFacts(store))
+  const isPresenceUndecided = doing === 'start' && config.presence === '' && config.network === 'private'
+  const suggestion = isPresenceUndecided && suggestPresence(await presenceFacts(store))
   if (suggestion) log.info(adviceOn(suggestion))
 
+  // The peer is open, so take it out of the scope, which would close it.
   scope.move()
   return peer
 }
@@ -144,8 +147,8 @@ function realPorts(
 
   // Pass these settings on to a second peer that `setup` opens, because flags may have turned them off without changing
   // config.json.
-  const inherited = { mdns: config.mdns, upnp: config.upnp }
-  const openOther: OpenHome = (other, options) => reachHome(other, { ...options, flags: inherited })
+  const inheritedFlags = { mdns: config.mdns, upnp: config.upnp }
+  const openOther: OpenHome = (other, options) => reachHome(other, { ...options, flags: inheritedFlags })
 
   return {
     home,

@@ -1,5 +1,6 @@
-// `pin orphans`: lists the plain and private copies that have no record, on all machines that answer, and lets an admin
-// restore or release one. src/content/pins/reconcile/orphans.ts explains how they arise.
+// `pin orphans`: lists the orphans on all machines that answer, and lets an admin restore or release one. An orphan is
+// a copy whose record is gone; src/content/pins/reconcile/orphans.ts explains how that happens. Plain content has its
+// pins in `pins`, and the encrypted content of private folders in the `vault`.
 
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -32,11 +33,11 @@ export async function manageOrphans(
   if (restore !== undefined && release !== undefined)
     throw new NodeError('REQUEST_INVALID', 'an orphan is either restored or released; give one of the two')
 
-  const before = infosOf(await ask(components, undefined, { signal }))
+  const orphansBefore = infosOf(await askMembers(components, undefined, { signal }))
   const id = restore ?? release
-  if (id === undefined) return before
+  if (id === undefined) return orphansBefore
 
-  const copies = before.filter((orphan) => orphan.id === id)
+  const copies = orphansBefore.filter((orphan) => orphan.id === id)
   if (copies.length === 0)
     throw new NodeError(
       'REF_NOT_FOUND',
@@ -51,11 +52,11 @@ export async function manageOrphans(
     if (name !== undefined) await folders().plain.names.restore({ id, name }, { signal })
   }
 
-  const answers = await ask(components, { id, action }, { signal })
-  const after = infosOf(answers)
+  const answers = await askMembers(components, { id, action }, { signal })
+  const orphansAfter = infosOf(answers)
 
   const hasAnswered = ({ peerId }: OrphanInfo): boolean => answers.some((byPeer) => byPeer.has(peerId))
-  const isStillListed = after.some((orphan) => orphan.id === id)
+  const isStillListed = orphansAfter.some((orphan) => orphan.id === id)
   if (isStillListed || !copies.every(hasAnswered))
     throw new PinsError(
       'PINS_UNREACHED',
@@ -63,7 +64,7 @@ export async function manageOrphans(
       { retryable: true },
     )
 
-  return after
+  return orphansAfter
 }
 
 /** Refuses to release an orphan whose pin or folder still exists, as happens if only some of its records were lost. */
@@ -76,12 +77,15 @@ async function requireUnused(
   if (cid === undefined && id.startsWith(pinSetPrefix)) cid = await pins.pinOfSet(id, { signal })
 
   const knownFolders = requireConclusive(await folders().known({ signal }))
-  const user = cid
+  const pinOrFolder = cid
     ? (await pins.status(CID.parse(cid), { signal }))?.cid
     : knownFolders.find(({ ids }) => ids.includes(id))?.name
 
-  if (user !== undefined)
-    throw new NodeError('REQUEST_INVALID', `'${user}' still exists and may need this orphan; use --restore instead`)
+  if (pinOrFolder !== undefined)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `'${pinOrFolder}' still exists and may need this orphan; use --restore instead`,
+    )
 }
 
 /** The name of the folder that an orphan belongs to. Undefined for a pin. */
@@ -97,7 +101,8 @@ function allPins({ pins, vault }: Pools): Pins[] {
 
 type Answers = Awaited<ReturnType<Pins['orphans']>>[]
 
-function ask(components: Pools, ruling: Ruled | undefined, options: Abortable): Promise<Answers> {
+/** Lists each member's orphans. With a `ruling`, the members first restore or release that orphan. */
+function askMembers(components: Pools, ruling: Ruled | undefined, options: Abortable): Promise<Answers> {
   return Promise.all(allPins(components).map((pins) => pins.orphans(ruling, options)))
 }
 

@@ -12,7 +12,7 @@ export class PageLinks {
   readonly #clock: Clock
   readonly #random: Random
   /** The monotonic time at which each key expires. */
-  readonly #keys = new Map<string, number>()
+  readonly #expiryByKey = new Map<string, number>()
   /** `http://127.0.0.1:5101`; undefined while nothing is served. */
   address: string | undefined
   gateway: string | undefined
@@ -27,19 +27,23 @@ export class PageLinks {
   link(): string {
     if (this.address === undefined)
       throw new NodeError('API_FAILED', `the web page needs a peer that was started with '${commands.start()}'`)
+
     const key = bytesToString(this.#random.bytes(24), 'base64url')
-    this.#keys.set(key, this.#clock.monotonicMs() + operationTimes.pageLinkMs)
-    for (const oldest of this.#keys.keys()) {
-      if (this.#keys.size <= operationLimits.pageLinksMax) break
-      this.#keys.delete(oldest)
+    this.#expiryByKey.set(key, this.#clock.monotonicMs() + operationTimes.pageLinkMs)
+
+    // A map iterates in the order of insertion, so this drops the oldest keys.
+    for (const oldest of this.#expiryByKey.keys()) {
+      if (this.#expiryByKey.size <= operationLimits.pageLinksMax) break
+      this.#expiryByKey.delete(oldest)
     }
+
     return `${this.address}/#open=${key}`
   }
 
   /** Returns whether a key is valid, and invalidates it. */
   use(key: string): boolean {
-    const untilMs = this.#keys.get(key) ?? 0
-    this.#keys.delete(key)
+    const untilMs = this.#expiryByKey.get(key) ?? 0
+    this.#expiryByKey.delete(key)
     return this.#clock.monotonicMs() < untilMs
   }
 }

@@ -33,12 +33,12 @@ export function setPinCopies(
     const { pins, ledger, members } = deps.online()!.components
     const chosen = all ? await everyPin(deps, signal) : await pinsNamed(deps, refs, { ...options, signal })
 
-    const lowered = chosen.filter((pin) => pin.copies > copies).length
-    if (lowered > 0) {
+    const loweredCount = chosen.filter((pin) => pin.copies > copies).length
+    if (loweredCount > 0) {
       if (options.isByKey)
         throw new NodeError('ACCESS_DENIED', 'an access key cannot lower the copies of a pin; an admin can')
       requireRight(ledger, members.self, 'lowerCopies')
-      if (!lower) throw unconfirmed(lowered, copies)
+      if (!lower) throw unconfirmed(loweredCount, copies)
     }
 
     const results = chosen.map(({ cid, copies: before }) => ({ cid, before, copies }))
@@ -52,11 +52,12 @@ export function setPinCopies(
 
 type Chosen = Pick<PinInfo, 'cid' | 'copies'>
 
-/** A pin that is not recorded yet is about to get the default number of copies. */
+/** A pin that is not recorded yet, which has a null size, is about to get the default number of copies. */
 function chosenOf({ pinning }: TrashDeps, { cid, copies, size }: PinInfo): Chosen {
   return { cid, copies: size === null ? pinning().copies : copies }
 }
 
+/** Only the pins of folders have `open`. */
 const isOfFolder = ({ open }: PinInfo): boolean => open !== undefined
 
 async function everyPin(deps: TrashDeps, signal: AbortSignal): Promise<Chosen[]> {
@@ -76,9 +77,9 @@ async function pinsNamed(deps: TrashDeps, refs: readonly string[], options: Abor
     )
     const pin = await finding.catch((error: unknown) => {
       const namesFolder = codeOf(error) === 'NOT_PINNED' && deps.online()?.folders?.plain.get(ref.split('/')[0]!)
-      throw namesFolder ? ofFolder(ref) : error
+      throw namesFolder ? folderRefusal(ref) : error
     })
-    if (isOfFolder(pin)) throw ofFolder(ref)
+    if (isOfFolder(pin)) throw folderRefusal(ref)
 
     chosen.set(pin.cid, chosenOf(deps, pin))
   }
@@ -86,12 +87,12 @@ async function pinsNamed(deps: TrashDeps, refs: readonly string[], options: Abor
   return [...chosen.values()]
 }
 
-function ofFolder(ref: string): NodeError {
+function folderRefusal(ref: string): NodeError {
   return new NodeError('REQUEST_INVALID', `${ref} belongs to a folder, whose copies follow the setting 'copies'`)
 }
 
-function unconfirmed(pins: number, copies: number): NodeError {
-  const effect = `this lowers ${counted(pins, 'pin')} to ${counted(copies, 'copy', 'copies')} and releases the others`
+function unconfirmed(pinCount: number, copies: number): NodeError {
+  const effect = `this lowers ${counted(pinCount, 'pin')} to ${counted(copies, 'copy', 'copies')} and releases the others`
 
   return new NodeError('CONFIRMATION_NEEDED', `${effect}; confirm that with --yes, or the option 'lower'`)
 }
@@ -103,11 +104,13 @@ function notesOf(
 ): string[] {
   const notes: string[] = []
 
-  const missed = results.filter((result) => result.copies !== copies).length
-  if (missed > 0) notes.push(`${counted(missed, 'pin was', 'pins were')} changed or removed meanwhile, and not set`)
+  const missedCount = results.filter((result) => result.copies !== copies).length
+  if (missedCount > 0)
+    notes.push(`${counted(missedCount, 'pin was', 'pins were')} changed or removed meanwhile, and not set`)
 
-  const possible = holdersPossible(pinning(), undefined)
-  if (copies > possible) notes.push(`only ${counted(possible, 'member')} can hold a copy; more are made as others join`)
+  const possibleHolders = holdersPossible(pinning(), undefined)
+  if (copies > possibleHolders)
+    notes.push(`only ${counted(possibleHolders, 'member')} can hold a copy; more are made as others join`)
 
   if (results.some(({ before }) => before > copies)) {
     notes.push('surplus copies are released once the others are proven; a machine that made a pin keeps its own copy')

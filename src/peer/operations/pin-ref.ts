@@ -30,7 +30,9 @@ export async function pinRef(deps: PinRefDeps, ref: string, options: PinOptions 
     async (content, resolved, signal) => {
       const { cid } = await resolvePath(content, resolved, { signal })
       const checksLinks = pinning.components !== undefined && loose.keeps(cid.multihash.bytes)
-      // Private content is read through another view of the store.
+
+      // The shortcuts let the fetch skip DAGs that are known to be complete. They do not apply to private content,
+      // which is read through another view of the store.
       using shortcuts = resolved.space ? undefined : pinning.store.whole.shortcuts({ isHeld: false })
       await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
 

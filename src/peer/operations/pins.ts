@@ -1,6 +1,7 @@
 // Pinning, unpinning and listing pins. On a member, a pin is a request to the whole cluster, which src/content/pins
 // replicates. On a hub, in an open network, or without a running peer, it is only a root in the local store. This file
-// chooses between the two, and reports both as `PinInfo`.
+// chooses between the two, and reports both as `PinInfo`. A holder is a member that keeps a copy. A large pin is
+// replicated in groups of blocks. Versions 0 and 1 of a CID name the same content, and may both be pinned.
 
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -133,8 +134,8 @@ export async function pinContent(
   const pinned = await pins.pin(cid, { ...clusterPinOptions(request, estimate), ...options })
 
   // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
-  const predicted = isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })
-  return withNotes(pinning, request, predicted ?? pinned, pinned)
+  const predictedStatus = isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })
+  return withNotes(pinning, request, predictedStatus ?? pinned, pinned)
 }
 
 function clusterPinOptions(request: PinRequestOptions, { dagBytes: sizeBytes, base }: DagEstimate) {
@@ -167,8 +168,9 @@ async function estimateOf(
 }
 
 /**
- * A member later records each root that no copy accounts for. Any other root needs a note, or this pin would end with
- * the one that keeps the root now.
+ * Adds a root to the local store. When this peer runs as a member, it turns each root that no cluster copy accounts for
+ * into a cluster pin. A root that is already kept for a cluster pin would be passed over, and would end with that pin,
+ * so a note marks it as pinned again.
  */
 async function pinLocally(pinning: PinningDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
@@ -193,8 +195,8 @@ export async function streamingPins(
   const wanted = copies ?? defaultOffloadCopies(pinning)
   if (receivers.length < wanted) return undefined
 
-  const outdated = await pins.pool.upgrades.check({ signal })
-  return outdated.length === 0 ? pins : undefined
+  const outdatedMembers = await pins.pool.upgrades.check({ signal })
+  return outdatedMembers.length === 0 ? pins : undefined
 }
 
 /** The default label for a pin of this REF: its last path segment, or undefined if that is a CID. */
@@ -209,7 +211,7 @@ export function defaultLabelOf(ref: string): string | undefined {
   }
 }
 
-/** Truncates a name to the longest label that a pin may have. */
+/** Truncates a name to the longest label that a pin may have. The cut may split a character, which is then replaced. */
 function labelOf(name: string): string | undefined {
   return name.toWellFormed().slice(0, limits.pinLabelCharactersMax).toWellFormed() || undefined
 }
@@ -233,7 +235,7 @@ export async function waitForCopies(
   if (!pins || count === 0) return undefined
 
   // Include the CID in the progress, so that a user who cancels the wait knows what has been pinned.
-  const onProgress = report && ((progress: Progress) => report({ ...progress, note: noted(cid, progress) }))
+  const onProgress = report && ((progress: Progress) => report({ ...progress, note: progressNote(cid, progress) }))
 
   const onStalled = async (info: PinInfo): Promise<void> => {
     const lost = await lostFilesOfPin(pinning.components!, info, { isStalled: true, signal })
@@ -285,10 +287,10 @@ async function handOver(
 }
 
 function requireOtherHolders(pinning: PinningDeps, count: number): void {
-  const possible = holdersPossible(pinning, pinning.components?.members.self)
-  if (possible >= count) return
+  const possibleHolders = holdersPossible(pinning, pinning.components?.members.self)
+  if (possibleHolders >= count) return
 
-  const why = `too few other machines can store it (${count} needed, ${possible} available)`
+  const why = `too few other machines can store it (${count} needed, ${possibleHolders} available)`
   throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
 }
 
@@ -297,6 +299,7 @@ function heldByOthers({ components }: PinningDeps, { places, held, groups }: Pin
   const others = holders.filter(({ peerId }) => peerId !== components?.members.self)
   if (groups === undefined) return others.length
 
+  // For a pin in groups, `held` cannot be split by member. Count it only once this machine is not among the holders.
   const isHeldHere = others.length < holders.length
   return isHeldHere ? 0 : held
 }
@@ -313,14 +316,16 @@ export async function unpinContent(
     info = { ...info, ...stillPinned(other) }
   }
 
+  // The cluster's pin, if there is one.
   if (await pins?.unpin(cid, { isFinal: now, isAutomatic, onStillPinned, signal })) return info
   if (await pins?.isRemoved(cid, { signal })) throw notPinned(cid)
 
-  const other = otherLocalVersion(pinning, cid)
-  if (other) {
+  // A local pin under both versions of its CID: adding the root again under the other version drops this one.
+  const otherVersion = otherLocalVersion(pinning, cid)
+  if (otherVersion) {
     const rows = pinning.store.table(clusterTables.pins).prepare([{ delete: repinnedPrefix + cid.toString() }])
-    await rootsIn(pinning).add(other, { edits: [], reason: superseded, rows })
-    return { ...info, final: true, ...stillPinned(other.toString()) }
+    await rootsIn(pinning).add(otherVersion, { edits: [], reason: superseded, rows })
+    return { ...info, final: true, ...stillPinned(otherVersion.toString()) }
   }
 
   // Remove the root here only if the pin is local. For a cluster pin, src/content/pins releases the copies, including
@@ -349,7 +354,7 @@ function otherLocalVersion(pinning: PinningDeps, cid: CID): CID | undefined {
 }
 
 export function unpinnedInfo(cid: string): PinInfo {
-  return { ...nowhere, cid, copies: 0, held: 0, holders: [], state: 'held' }
+  return { ...noClusterCopies, cid, copies: 0, held: 0, holders: [], state: 'held' }
 }
 
 /** Throws NOT_REMOVED. */
@@ -402,15 +407,15 @@ export async function* listPins(
     return
   }
 
-  const listed = new FingerprintSet(seededHash(0))
+  const listedCids = new FingerprintSet(seededHash(0))
   const begunMs = pinning.clock.nowMs()
   for await (const status of clusterPins(pinning)?.list(options) ?? []) {
-    listed.add(CID.parse(status.cid).toV1().bytes)
+    listedCids.add(CID.parse(status.cid).toV1().bytes)
     yield status
   }
 
   for (const { cid, addedMs } of pinning.store.pins.list()) {
-    if (listed.has(cid.toV1().bytes)) continue
+    if (listedCids.has(cid.toV1().bytes)) continue
 
     // The listing may have missed the record of a root that was added meanwhile.
     const isAddedMeanwhile = addedMs > begunMs && addedMs <= pinning.clock.nowMs()
@@ -435,12 +440,12 @@ function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
   const isHere = pinning.store.has(cid)
   const holders = isHere && pinning.components ? [pinning.components.members.self] : []
   const why = whyOnlyLocal(pinning, cid)
-  const other = otherLocalVersion(pinning, cid)
+  const otherVersion = otherLocalVersion(pinning, cid)
 
   return {
-    ...nowhere,
+    ...noClusterCopies,
     cid: cid.toString(),
-    ...(other && { alsoAs: other.toString() }),
+    ...(otherVersion && { alsoAs: otherVersion.toString() }),
     copies: 1,
     held: isHere ? 1 : 0,
     holders,
@@ -460,7 +465,7 @@ function whyOnlyLocal(pinning: PinningDeps, cid: CID): string | undefined {
   return 'kept on this peer alone: the other members do not know of this pin yet'
 }
 
-const nowhere = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
+const noClusterCopies = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
 
 /** Counts the members that can hold copies, other than `except`. */
 export function holdersPossible({ components }: PinningDeps, except: PeerId | undefined): number {
@@ -480,15 +485,17 @@ function largestRoom({ components }: PinningDeps): number {
 
 /** The default number of copies that other members must hold before an offloaded pin is released here. */
 function defaultOffloadCopies(pinning: PinningDeps): number {
-  const possible = holdersPossible(pinning, pinning.components?.members.self)
-  return Math.max(1, Math.min(pinning.copies, possible))
+  const possibleHolders = holdersPossible(pinning, pinning.components?.members.self)
+  return Math.max(1, Math.min(pinning.copies, possibleHolders))
 }
 
-function noted(cid: CID, { note }: Progress): string {
+function progressNote(cid: CID, { note }: Progress): string {
   return note === undefined ? `${cid}` : `${cid}: ${note}`
 }
 
-/** Adds to a later status what the request that gave `pinned` did not achieve. */
+/**
+ * Adds notes to `status`: which options the existing pin overruled when `pinned` was made, and why copies are missing.
+ */
 function withNotes(
   pinning: PinningDeps,
   request: PinRequestOptions,
@@ -537,29 +544,30 @@ function missingCopiesNote(
   const roomBytes = largestRoom(pinning)
   if (sizeBytes > roomBytes && status.groups === undefined) return tooLargeNote(pinning, sizeBytes, roomBytes)
 
-  const possible = holdersPossible(pinning, offload ? self : undefined)
+  const possibleHolders = holdersPossible(pinning, offload ? self : undefined)
   const isHindered = places.some(({ state }) => state === 'full' || state === 'away' || state === 'failing')
-  const lacksCopies = held < Math.min(status.copies, possible)
+  const lacksCopies = held < Math.min(status.copies, possibleHolders)
   if (why !== undefined && isHindered && lacksCopies)
     return `${held} of ${status.copies} copies are made, and no more can be made for now: ${why}`
 
-  if (copies === undefined || copies <= possible) return undefined
-  return fewMembersNote(possible, { offload })
+  if (copies === undefined || copies <= possibleHolders) return undefined
+  return fewMembersNote(possibleHolders, { offload })
 }
 
 function tooLargeNote(pinning: PinningDeps, sizeBytes: number, roomBytes: number): string {
-  const pending = clusterPins(pinning)?.pool.upgrades.pending() ?? []
-  const advice = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
+  const pendingUpgrades = clusterPins(pinning)?.pool.upgrades.pending() ?? []
+  const advice =
+    pendingUpgrades.length > 0 ? upgradeText('spreading it', pendingUpgrades) : "raise 'capacity' on some machines"
 
   return `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(roomBytes)}; ${advice}`
 }
 
 const ordinals = ['first', 'second', 'third']
 
-function fewMembersNote(possible: number, { offload }: Pick<PinRequestOptions, 'offload'>): string {
+function fewMembersNote(possibleHolders: number, { offload }: Pick<PinRequestOptions, 'offload'>): string {
   const other = offload ? ' other' : ''
-  const members = possible === 1 ? `there is 1${other} member` : `there are ${possible}${other} members`
-  const next = ordinals[possible] ?? `${possible + 1}th`
+  const members = possibleHolders === 1 ? `there is 1${other} member` : `there are ${possibleHolders}${other} members`
+  const next = ordinals[possibleHolders] ?? `${possibleHolders + 1}th`
 
   return `${members} that can hold it; it gets a ${next} copy when another joins`
 }

@@ -28,6 +28,7 @@ export async function previewChange(
 }
 
 function changeOf({ members }: Cluster, names: MachineNames, asked: string): Change {
+  // Splits `forget=laptop` into its kind and value.
   const [, kind, value = ''] = /^(leave|forget|zone)(?:=(.*))?$/su.exec(asked) ?? []
 
   if (kind === 'leave' && value === '') return { kind, peer: members.self }

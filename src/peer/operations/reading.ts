@@ -39,7 +39,7 @@ export interface ReadingDeps {
 const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
 
 /** Operations that would reveal a CID to other machines, and so are refused for content of private folders. */
-const publishing = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
+const revealingOperations = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
 
 export interface Resolved extends MatchedRef {
   /** The private folder that contains the content, if any. */
@@ -47,7 +47,7 @@ export interface Resolved extends MatchedRef {
 }
 
 export interface KeyOptions {
-  /** The caller has an access key. For it no private folder exists, and this machine's rights as an admin do not apply. */
+  /** The caller has an access key. It sees no private folder, and does not get this machine's rights as an admin. */
   isByKey?: boolean | undefined
 }
 
@@ -63,7 +63,7 @@ export interface ReadOptions extends LongOptions, KeyOptions, Pick<FetchOptions,
 }
 
 interface ResolveOptions extends Abortable, Pick<ReadOptions, 'isAnonymous' | 'isByKey' | 'offline' | 'restrict'> {
-  /** A pin or a link is made or changed, so a doubtful name will not do. */
+  /** The result is used for a pin or a link, so a match is refused if an offline member may have a better one. */
   isLasting?: boolean
 }
 
@@ -77,6 +77,7 @@ export class Reading {
   readonly #operations: Operations
   readonly #online: () => Online | undefined
   readonly #config: ReadingDeps['config']
+  /** The parsed `dnslinks` setting, and the value from which it was parsed. */
   #dnslinks: { from: readonly string[]; links: ReadonlyMap<string, string> } = { from: [], links: new Map() }
 
   constructor({ readable, operations, config, online }: ReadingDeps) {
@@ -105,11 +106,12 @@ export class Reading {
     const folders = isByKey ? undefined : online?.folders
     const lookup = new FolderLookup(folders)
 
-    let namers = online && lookup.resolvers(online, { offline })
-    if (namers && restrict) namers = restrict(namers)
+    let resolvers = online && lookup.resolvers(online, { offline })
+    if (resolvers && restrict) resolvers = restrict(resolvers)
 
+    // A local root is accepted even if members that do not answer may have a better match for the REF.
     const isHere = (root: CID): boolean => lookup.found?.root === root || (!isLasting && this.#store.has(root))
-    const resolved = await resolveRef(ref, namers && { ...namers, isHere }, { signal, dnslinks: this.dnslinks })
+    const resolved = await resolveRef(ref, resolvers && { ...resolvers, isHere }, { signal, dnslinks: this.dnslinks })
     if (isByKey) refusePrivateBlock(resolved.root)
 
     if (lookup.found?.root === resolved.root) return { ...resolved, space: lookup.found.space }
@@ -126,10 +128,10 @@ export class Reading {
     const folders = this.#online()?.folders
 
     const isPrivate = (cid: CID) => isPrivateBlock(cid) || (!this.#store.has(cid) && folders?.privateWith(cid))
-    const hidden = links.find(isPrivate)
-    if (!hidden) return links
+    const privateLink = links.find(isPrivate)
+    if (!privateLink) return links
 
-    const why = `${hidden} is in a private folder, so a pin cannot link to it; adding the file publishes it unencrypted`
+    const why = `${privateLink} is in a private folder, so a pin cannot link to it; adding the file publishes it unencrypted`
     throw new NodeError('REQUEST_INVALID', why)
   }
 
@@ -155,7 +157,7 @@ export class Reading {
       try {
         return await work(opened.content, opened.resolved, signal)
       } catch (error) {
-        throw await this.#explained(error, opened.resolved, signal)
+        throw await this.#explainNotFound(error, opened.resolved, signal)
       }
     })
   }
@@ -168,41 +170,44 @@ export class Reading {
     work: (content: Content, resolved: Ref, signal: AbortSignal) => AsyncIterable<T>,
   ): AsyncGenerator<T> {
     const open = (signal: AbortSignal) => this.#open(ref, reason, { ...options, signal })
-    const explained = this.#explained.bind(this)
+    const explainNotFound = this.#explainNotFound.bind(this)
 
     yield* this.#operations.stream(options, async function* (signal) {
       await using opened = await open(signal)
       try {
         yield* work(opened.content, opened.resolved, signal)
       } catch (error) {
-        throw await explained(error, opened.resolved, signal)
+        throw await explainNotFound(error, opened.resolved, signal)
       }
     })
   }
 
   /** Replaces "not found" by "unavailable" if members that do not answer may have the path or the content. */
-  async #explained(error: unknown, resolved: Resolved, signal: AbortSignal): Promise<unknown> {
+  async #explainNotFound(error: unknown, resolved: Resolved, signal: AbortSignal): Promise<unknown> {
     if (codeOf(error) === 'PATH_NOT_FOUND') return resolved.doubt ?? error
     if (codeOf(error) !== 'NO_PROVIDERS') return error
 
     return (await this.doubtOfAbsence(resolved, sentenceOf(error), { signal })) ?? error
   }
 
-  /** The error for content that was not found, if a silent member holds it or enough are silent to hide any content. */
+  /**
+   * Returns an error if content that was not found may still exist: a member that did not answer has a copy of it, or
+   * so many did not answer that its pin may be unknown. Undefined if the absence is certain.
+   */
   async doubtOfAbsence({ root, space }: Resolved, failure: string, { signal }: Abortable): Promise<Error | undefined> {
     const components = this.#online()?.components
     if (components?.members.standing !== 'member' || components.records.ownsAll()) return undefined
 
-    // A private CID must not reach other members.
+    // A private CID must not reach other members. For one, list any pin instead, only to learn who does not answer.
     const key = space || isPrivateBlock(root) ? undefined : pinKey(root)
-    const read = await components.records.list(key ?? pinPrefix, { limit: 1, signal })
-    const { entries, unreached } = acceptPartial(read)
+    const listing = await components.records.list(key ?? pinPrefix, { limit: 1, signal })
+    const { entries, unreached } = acceptPartial(listing)
 
     const record = entries.find((entry) => entry.key === key)
     const pin = record && pinOf(record)
     const sources = pin ? [...pin.holders, ...pin.pinRequests.map(({ by }) => by)] : []
     const hasSilentSource = sources.some((peer) => unreached.includes(peer))
-    if (!(read instanceof Inconclusive) && !hasSilentSource) return undefined
+    if (!(listing instanceof Inconclusive) && !hasSilentSource) return undefined
 
     const why = `${unreached.length} of the members did not answer, and may have the content: ${failure}`
     return new PinsError('PINS_UNREACHED', why, { retryable: true })
@@ -211,18 +216,27 @@ export class Reading {
   async #open(
     ref: string,
     reason: string,
-    { signal, onProgress, patienceMs, isAnonymous, isByKey, offline, restrict, resolved: given }: ReadOptions,
+    {
+      signal,
+      onProgress,
+      patienceMs,
+      isAnonymous,
+      isByKey,
+      offline,
+      restrict,
+      resolved: resolvedByCaller,
+    }: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
-    const isPublishing = publishing.has(reason)
+    const revealsCid = revealingOperations.has(reason)
     // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
     // folder has the same file.
-    const isAboutPin = isPublishing && reason !== 'pin add'
-    const isLasting = isPublishing || reason === 'link'
+    const isAboutPin = revealsCid && reason !== 'pin add'
+    const isLasting = revealsCid || reason === 'link'
 
     const resolveOptions = { signal, offline, isLasting, isByKey, restrict, isAnonymous: isAnonymous || isAboutPin }
-    const resolved = given ?? (await this.resolve(ref, resolveOptions))
+    const resolved = resolvedByCaller ?? (await this.resolve(ref, resolveOptions))
     const { root, space } = resolved
-    if (space && isPublishing)
+    if (space && revealsCid)
       throw new NodeError(
         'REQUEST_INVALID',
         `'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
@@ -238,6 +252,7 @@ export class Reading {
       content,
       resolved,
       async [Symbol.asyncDispose]() {
+        // The lease ends after the content is closed, even if closing fails.
         using _lease = lease
         await content[Symbol.asyncDispose]()
       },

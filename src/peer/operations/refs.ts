@@ -1,5 +1,6 @@
 // Resolves a REF: a CID, a folder, a name, an IPNS name or a pin label, optionally followed by a path. A name may
 // contain slashes, so in `team/list/intro` the longest prefix that is a name wins, and the rest is a path below it.
+// A lookup is in doubt if members that did not answer ("silent" members) may know a match that takes precedence.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -39,36 +40,35 @@ export interface MatchedRef extends Ref {
 /** Matches text that is more likely a mistyped or truncated CID than a name. */
 export const almostCid = /^(Qm|baf|\/ipfs\/|ipfs:)/
 
-/**
- * Throws REF_INVALID, REF_NOT_FOUND, NO_PEER, and what reading a name throws. `namers` is undefined while no peer runs.
- */
+/** Throws REF_INVALID, REF_NOT_FOUND, NO_PEER, and what reading a name throws. `resolvers` needs a running peer. */
 export async function resolveRef(
   text: string,
-  namers: NameResolvers | undefined,
+  resolvers: NameResolvers | undefined,
   options: Abortable & { dnslinks?: ReadonlyMap<string, string> } = {},
 ): Promise<MatchedRef> {
-  const plain = normalizeRef(text)
-  if (plain !== text && namers && isName(text)) {
+  const normalized = normalizeRef(text)
+  if (normalized !== text && resolvers && isName(text)) {
     // Text like `example.org/ipfs/CID` is both a URL and a valid name. If such a name exists, it takes precedence.
-    const named = await namedRef(text, namers, options).catch((error: unknown) => {
+    const match = await namedRef(text, resolvers, options).catch((error: unknown) => {
       if (!(error instanceof ExistenceUnknown)) throw error
     })
-    if (named) return named
+    if (match) return match
   }
 
-  let path = plain
+  // Follow DNSLinks and IPNS names until the path is a CID or, on the first hop only, a name of this cluster.
+  let path = normalized
   for (let hops = 0; hops <= limits.ipnsDepthMax; hops++) {
     path = throughDnslink(path, options.dnslinks)
 
     const ipns = parseIpnsRef(path)
-    if (!ipns && hops === 0) return await refOrName(path, namers, options)
+    if (!ipns && hops === 0) return await refOrName(path, resolvers, options)
     // An IPNS record may come from a stranger, so its value is never resolved as a name of this cluster.
     if (!ipns) return contentRef(path, text)
 
-    if (!namers)
+    if (!resolvers)
       throw new NodeError('NO_PEER', `an IPNS name needs a running peer: start one with '${commands.start()}'`)
 
-    const { value } = await namers.ipns.resolve(ipns.peer, options)
+    const { value } = await resolvers.ipns.resolve(ipns.peer, options)
     path = [value.replace(/\/+$/, ''), ...ipns.path].join('/')
   }
 
@@ -84,14 +84,14 @@ export async function resolveRef(
  */
 export async function publishable(
   ref: string,
-  namers: NameResolvers,
+  resolvers: NameResolvers,
   self: PeerId,
   options: Abortable = {},
 ): Promise<string> {
   const text = isName(ref) ? ref : normalizeRef(ref)
   const ipns = parseIpnsRef(text)
   if (!ipns) {
-    const resolved = await resolveRef(ref, namers, options)
+    const resolved = await resolveRef(ref, resolvers, options)
     return `/ipfs/${formatRef(resolved)}`
   }
 
@@ -99,41 +99,41 @@ export async function publishable(
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
 }
 
-async function refOrName(text: string, namers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
-  let notCid: unknown
+async function refOrName(text: string, resolvers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
+  let cidError: unknown
   try {
     return parseRef(text)
   } catch (error) {
-    notCid = error
+    cidError = error
   }
 
-  const bare = text.replace(/\/+$/, '')
-  if (/^https?:\/\//i.test(bare))
+  const trimmed = text.replace(/\/+$/, '')
+  if (/^https?:\/\//i.test(trimmed))
     throw new CoreError(
       'REF_INVALID',
       'this URL has no /ipfs/CID, /ipns/NAME or /name/NAME in it; open it in a browser instead',
     )
 
-  if (almostCid.test(bare)) {
+  if (almostCid.test(trimmed)) {
     // Still try it as a name: a folder called `baffin` also starts like a CID.
-    const named = namers && isName(bare) && (await namedRef(bare, namers, options).catch(unlessUnavailable))
-    if (named) return named
-    throw notCid
+    const match = resolvers && isName(trimmed) && (await namedRef(trimmed, resolvers, options).catch(unlessUnavailable))
+    if (match) return match
+    throw cidError
   }
 
-  if (!isName(bare)) {
-    const pinned = await searchWithDoubts(namers, (doubts) => resolvePinLabel(bare, namers, doubts, options))
-    if (pinned) return pinned
-    throw notCid
+  if (!isName(trimmed)) {
+    const pinMatch = await searchWithDoubts(resolvers, (doubts) => resolvePinLabel(trimmed, resolvers, doubts, options))
+    if (pinMatch) return pinMatch
+    throw cidError
   }
 
-  if (!namers) {
+  if (!resolvers) {
     const why = `'${text}' is not a CID, and names need a running peer: start one with '${commands.start()}'`
-    throw new NodeError('NO_PEER', why, { cause: notCid })
+    throw new NodeError('NO_PEER', why, { cause: cidError })
   }
 
-  const named = await namedRef(bare, namers, options)
-  if (named) return named
+  const match = await namedRef(trimmed, resolvers, options)
+  if (match) return match
 
   throw new NodeError(
     'REF_NOT_FOUND',
@@ -141,15 +141,15 @@ async function refOrName(text: string, namers: NameResolvers | undefined, option
   )
 }
 
-/** For text that is probably a mistyped CID. Only a failure that may hide a match says more than that. */
+/** For the lookup of what is probably a mistyped CID: ignores its failure, unless that failure may hide a match. */
 function unlessUnavailable(error: unknown): undefined {
   if (isUnanswered(error) || codeOf(error) === 'FOLDER_INCOMPLETE') throw error
   return undefined
 }
 
-/** Runs a search that collects the errors of inconclusive lookups. After one, only local content is a match. */
+/** Runs a search, which adds its doubts to the list. If there are any, only a root that is stored here is accepted. */
 async function searchWithDoubts(
-  namers: NameResolvers | undefined,
+  resolvers: NameResolvers | undefined,
   search: (doubts: Error[]) => Promise<Ref | undefined>,
 ): Promise<MatchedRef | undefined> {
   const doubts: Error[] = []
@@ -157,18 +157,19 @@ async function searchWithDoubts(
 
   const [doubt] = doubts
   if (!doubt) return found
-  if (found && namers?.isHere?.(found.root)) return { ...found, doubt }
+  if (found && resolvers?.isHere?.(found.root)) return { ...found, doubt }
   throw doubt
 }
 
 /** The folder, name or pin that the text starts with, if there is one. */
-function namedRef(bare: string, namers: NameResolvers, options: Abortable): Promise<MatchedRef | undefined> {
-  return searchWithDoubts(namers, (doubts) => longestMatch(bare, namers, doubts, options))
+function namedRef(trimmed: string, resolvers: NameResolvers, options: Abortable): Promise<MatchedRef | undefined> {
+  return searchWithDoubts(resolvers, (doubts) => longestMatch(trimmed, resolvers, doubts, options))
 }
 
+/** Tries each prefix from the longest to the shortest, first as a folder and then as a name. Pin labels come last. */
 async function longestMatch(
-  bare: string,
-  namers: NameResolvers,
+  trimmed: string,
+  resolvers: NameResolvers,
   doubts: Error[],
   options: Abortable,
 ): Promise<Ref | undefined> {
@@ -178,29 +179,29 @@ async function longestMatch(
     return undefined
   }
 
-  const parts = bare.split('/')
-  let unconfirmed: unknown
+  const parts = trimmed.split('/')
+  let quorumError: unknown
 
   for (let length = parts.length; length > 0; length--) {
     const name = parts.slice(0, length).join('/')
     const path = parts.slice(length)
 
-    const folder = await namers.folder?.(name, { ...options, path }).catch(noteDoubt)
+    const folder = await resolvers.folder?.(name, { ...options, path }).catch(noteDoubt)
     if (folder) return { root: folder, path }
 
-    const reading = namers.names.get(name, options).catch((error: unknown) => {
+    const reading = resolvers.names.get(name, options).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE' || error instanceof ExistenceUnknown) throw error
       // This name needs a quorum, which is missing. Ask one owner instead, so that a folder at a shorter prefix can
       // still be found. In every other case the error is rethrown below.
-      unconfirmed = error
-      return namers.names.get(name, { ...options, r: 'one' })
+      quorumError = error
+      return resolvers.names.get(name, { ...options, r: 'one' })
     })
     const value = (await reading.catch(noteDoubt))?.value ?? null
     if (value === null) continue
-    if (unconfirmed) throw unconfirmed
+    if (quorumError) throw quorumError
 
     const target = [value.trim(), ...path].join('/')
-    if (isIpnsRef(target)) return await resolveRef(target, namers, options)
+    if (isIpnsRef(target)) return await resolveRef(target, resolvers, options)
 
     try {
       return parseRef(target)
@@ -210,19 +211,19 @@ async function longestMatch(
     }
   }
 
-  if (unconfirmed) throw unconfirmed
-  return await resolvePinLabel(bare, namers, doubts, options)
+  if (quorumError) throw quorumError
+  return await resolvePinLabel(trimmed, resolvers, doubts, options)
 }
 
 /** Resolves a pin label, optionally followed by a path. Throws REQUEST_INVALID if several pins have the label. */
 async function resolvePinLabel(
   text: string,
-  namers: NameResolvers | undefined,
+  resolvers: NameResolvers | undefined,
   doubts: Error[],
   options: Abortable,
 ): Promise<Ref | undefined> {
   const [label = '', ...path] = text.split('/')
-  const listed = (await namers?.pinsLabeled?.(label, options)) ?? []
+  const listed = (await resolvers?.pinsLabeled?.(label, options)) ?? []
   if (listed instanceof Inconclusive) doubts.push(listed.error)
 
   const pins = acceptPartial(listed)
@@ -230,8 +231,8 @@ async function resolvePinLabel(
   if (!pin) return undefined
   if (pins.length === 1) return { ...parseRef([pin.cid, ...path].join('/')), isPinned: true }
 
-  const which = pins.map(({ cid, since }) => `${cid} (${since?.slice(0, 16).replace('T', ' ')})`).join(', ')
-  throw new NodeError('REQUEST_INVALID', `'${label}' matches ${pins.length} pins; choose one by its CID: ${which}`)
+  const candidates = pins.map(({ cid, since }) => `${cid} (${since?.slice(0, 16).replace('T', ' ')})`).join(', ')
+  throw new NodeError('REQUEST_INVALID', `'${label}' matches ${pins.length} pins; choose one by its CID: ${candidates}`)
 }
 
 function isIpnsRef(text: string): boolean {

@@ -1,5 +1,6 @@
 // Checks this machine's role before each API operation. The other machines enforce the same rights themselves; this
-// check gives the user a clear error. An operation that is not listed here is refused on a storage machine.
+// check gives the user a clear error. A storage machine holds only encrypted data for others, and refuses every
+// operation that is not listed here.
 import { type Gives, listOperations } from '../../api/operation.ts'
 import { operations } from '../../api/operations.ts'
 import { CoreError } from '../../core/block.ts'
@@ -57,11 +58,12 @@ interface GuardDeps {
   online: () => Online | undefined
 }
 
-type Method = (...given: never[]) => unknown
+type Method = (...args: never[]) => unknown
 
 /** Replaces the methods of a peer with ones that check this machine's role first. */
 export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): void {
   for (const { name, operation } of listOperations(operations)) {
+    // `name` is a path such as ['folders', 'list'], for which the owner is `peer.folders`.
     const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), peer as object)
     guard(owner, name, operation.gives, deps)
   }
@@ -70,29 +72,30 @@ export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): vo
   guard(peer.reading, ['reading', 'resolve'], 'one', deps)
 }
 
+/** Wraps one method of `owner`. `gives` says whether it returns one result or a stream. */
 function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
   const name = path.join('.')
-  const restricted = restrictedActionsOf(name)
-  if (storageOperations.has(name) && restricted.length === 0) return
+  const restrictedActions = restrictedActionsOf(name)
+  if (storageOperations.has(name) && restrictedActions.length === 0) return
 
   const key = path.at(-1)!
   const method = (Reflect.get(owner, key) as Method).bind(owner)
 
-  const checkAndCall = async (running: Online | undefined, given: never[]): Promise<unknown> => {
+  const checkAndCall = async (running: Online | undefined, args: never[]): Promise<unknown> => {
     const isStorage = running ? isStorageMachine(running) : await hasStorageKey(home)
-    requireRights(online(), restricted, given[0])
+    requireRights(online(), restrictedActions, args[0])
 
-    if (!isStorage || isAllowedOnStorage(name, given)) return method(...given)
+    if (!isStorage || isAllowedOnStorage(name, args)) return method(...args)
     if (emptyOnStorage.has(name)) return []
     throw storageRefusal()
   }
 
-  const guarded = (...given: never[]): unknown => {
+  const guarded = (...args: never[]): unknown => {
     const running = online()
-    const needsNoCheck = running && !isStorageMachine(running) && restricted.length === 0
-    if (needsNoCheck) return method(...given)
+    const needsNoCheck = running && !isStorageMachine(running) && restrictedActions.length === 0
+    if (needsNoCheck) return method(...args)
 
-    const answer = () => checkAndCall(running, given)
+    const answer = () => checkAndCall(running, args)
     return gives === 'one' ? answer() : streamOf(answer)
   }
 
@@ -108,25 +111,26 @@ function restrictedActionsOf(name: string): Action[] {
 /** Throws ROLE_REFUSED. An action that is tied to an option needs its right only if that option is given. */
 function requireRights(
   online: Online | undefined,
-  restricted: readonly Action[],
+  restrictedActions: readonly Action[],
   options: Record<string, unknown> | undefined,
 ): void {
   if (online?.components.members.standing !== 'member') return
 
   const { ledger, members } = online.components
-  for (const action of restricted) {
+  for (const action of restrictedActions) {
     const { option } = permissions[action]
     if (option === undefined || options?.[option]) requireRight(ledger, members.self, action)
   }
 }
 
-function isAllowedOnStorage(name: string, given: readonly unknown[]): boolean {
+function isAllowedOnStorage(name: string, args: readonly unknown[]): boolean {
   if (storageOperations.has(name)) return true
   if (name !== 'folders.restore') return false
 
   // Allow restoring locked data on a storage machine. Otherwise an admin could hide that data by making its holder a
   // storage machine.
-  const options = given[2] as { locked?: unknown } | undefined
+  // The options are the third argument of `folders.restore`.
+  const options = args[2] as { locked?: unknown } | undefined
   return Boolean(options?.locked)
 }
 

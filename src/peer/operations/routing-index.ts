@@ -82,10 +82,10 @@ async function peerOf(
 ): Promise<RoutedPeer | undefined> {
   if (peer === host.network.self) return { peer, addresses: host.network.addresses().map(withoutPeerId), protocols: [] }
 
-  const known = await host.findPeer(peer, { signal })
-  const claimed = components.members.member(peer)?.addresses ?? []
-  if (!known && claimed.length === 0) return undefined
+  const foundPeer = await host.findPeer(peer, { signal })
+  const listedAddresses = components.members.member(peer)?.addresses ?? []
+  if (!foundPeer && listedAddresses.length === 0) return undefined
 
-  const addresses = [...new Set([...claimed, ...(known?.addresses ?? [])])]
-  return { peer, addresses, protocols: known?.protocols ?? [] }
+  const addresses = [...new Set([...listedAddresses, ...(foundPeer?.addresses ?? [])])]
+  return { peer, addresses, protocols: foundPeer?.protocols ?? [] }
 }

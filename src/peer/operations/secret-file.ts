@@ -1,5 +1,5 @@
 // Makes a new home directory a member of the cluster whose secret is in a file. The file has the form of an invite, and
-// gives no more than one does: the members refuse a secret that has been replaced, as it is when roles are turned on.
+// grants no more than an invite: members refuse a secret that has been replaced, as happens when roles are turned on.
 
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
@@ -47,7 +47,7 @@ export async function adoptSecret(
   // An interrupted join or leave may have been completed since the file was read.
   if (hasLeft(store) || (await home.readSecret('cluster.key'))) return
 
-  // The key comes last, so that no crash leaves a member that waits for nobody.
+  // Write the number of expected members before the key. Otherwise a crash could leave a member that waits for nobody.
   const [put, value] = expectedRow(config['cluster.expect'])
   await store.table(clusterTables.members).write([{ put, value }])
   await home.writeSecret('cluster.key', encodeSecrets(secrets))

@@ -1,5 +1,5 @@
-// `maxSize`: bounds what an operation takes from a stranger. Only the bytes of real blocks count, because the sizes that
-// a DAG states may be false.
+// `maxSize`: bounds what an operation takes from a stranger. Only the bytes of real blocks count, because the sizes
+// that a DAG states may be false.
 import type { CID } from 'multiformats/cid'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'

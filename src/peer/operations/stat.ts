@@ -9,9 +9,11 @@ import type { Reading } from './reading.ts'
 export function stat(reading: Reading, readable: BlockStore, ref: string, options: StatOptions): Promise<Stat> {
   return reading.run(ref, 'ls', options, async (content, resolved, signal) => {
     const { cid, type, sizeBytes } = await resolvePath(content, resolved, { signal })
+
     const reader = resolved.space?.store.readable ?? readable
     const absent = async (blocks: readonly CID[]): Promise<CID[]> => blocks.filter((block) => !reader.has(block))
     const incomplete = await Array.fromAsync(incompleteFiles({ reader, absent }, [{ cid }], { signal }))
+
     return { cid: cid.toString(), type, size: sizeBytes ?? null, local: incomplete.length === 0 }
   })
 }

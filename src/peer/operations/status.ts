@@ -40,20 +40,27 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
   const { store, home, clock, online, monitor, page } = own
 
   const mounts = await own.mounts.infos()
-  const offline = {
+  const offlineStatus = {
     version,
     home: home.path,
     running: false,
     store: store.stats(),
     ...(mounts.length > 0 && { mounts }),
   }
-  if (!online) return offline
+  if (!online) return offlineStatus
 
   const uptimeMs = clock.monotonicMs() - own.startedMs
-  const running = await onlineStatus(online, { monitor, uptimeMs }, options)
+  const runningStatus = await onlineStatus(online, { monitor, uptimeMs }, options)
   const failures = Array.from(own.log.failures?.counts ?? [], ([task, count]) => ({ task, count }))
 
-  return { ...offline, ...running, failures, network: own.config.network, gateway: page.gateway, ...page.protocols }
+  return {
+    ...offlineStatus,
+    ...runningStatus,
+    failures,
+    network: own.config.network,
+    gateway: page.gateway,
+    ...page.protocols,
+  }
 }
 
 type Safety = Awaited<ReturnType<Monitor['safety']>>
@@ -74,12 +81,13 @@ async function onlineStatus(
   const problems = await monitor.list(options)
   const notices = monitor.notices().map(sentenceOfTrouble)
 
+  // The verdict says whether the content is safe. There is one only if this machine has replicas or was excluded.
   const exclusion = exclusionOf(online)
   const evidence = { ...safety, exclusion }
   const verdict = (exclusion ?? safety.replicas) && safetyOf(evidence)
   // The verdict already states one of the problems, which is therefore not repeated as a trouble.
-  const stated = verdict && problemOfVerdict(evidence, problems)
-  const troubles = problems.filter((problem) => problem !== stated)
+  const problemInVerdict = verdict && problemOfVerdict(evidence, problems)
+  const troubles = problems.filter((problem) => problem !== problemInVerdict)
 
   const away = members.filter(({ liveness }) => liveness !== 'alive')
   const isLeaving = components.members.member(host.network.self)?.state === 'leaving'
@@ -161,7 +169,9 @@ function workerStatuses({ loops, components }: Online) {
   return [...loops, ...vaultLoops].map((loop) => loop.status())
 }
 
+/** Sums up the members' backlogs: the pins and folders that lack copies, and the data that each has yet to receive. */
 function backlogOf({ backlogs = [], unreached, isPartial }: Shortage): Pick<Status, 'short' | 'receiving'> {
+  // A set is the groups of blocks of one folder or one large pin.
   const sets = [...new Set(backlogs.flatMap(({ shortSets }) => shortSets))]
   const largePins = sets.filter((set) => set.startsWith(pinSetPrefix)).length
   const short = {
@@ -171,8 +181,8 @@ function backlogOf({ backlogs = [], unreached, isPartial }: Shortage): Pick<Stat
   }
 
   // A member reports its plain and its encrypted content separately.
-  const busy = backlogs.filter(({ bytesToReceive, membersToCompare }) => bytesToReceive + membersToCompare > 0)
-  const byPeer = Map.groupBy(busy, ({ peer }) => peer)
+  const busyBacklogs = backlogs.filter(({ bytesToReceive, membersToCompare }) => bytesToReceive + membersToCompare > 0)
+  const byPeer = Map.groupBy(busyBacklogs, ({ peer }) => peer)
   const receiving = Array.from(byPeer, ([peerId, parts]) => ({
     peerId,
     bytes: parts.reduce((sum, { bytesToReceive }) => sum + bytesToReceive, 0),
@@ -220,10 +230,11 @@ export async function* checkup(
   const { members } = online.components
   if (members.standing !== 'member') return
 
-  const isIgnored =
+  // This machine says that it is often off, but the cluster does not treat it so.
+  const isPresenceIgnored =
     config.presence === 'sometimes' &&
     members.view().members.some(({ peer, sleeps }) => peer === members.self && !sleeps)
-  yield presenceCheck(config.presence, { ...(await presenceFacts(store)), isIgnored })
+  yield presenceCheck(config.presence, { ...(await presenceFacts(store)), isIgnored: isPresenceIgnored })
 }
 
 function rendezvousFacts({
@@ -257,9 +268,9 @@ async function factsOf(online: Online, monitor: Monitor, options: Abortable): Pr
   const { unreached, refusing, clocksAheadMs, connections } = host.status()
   const { members } = components
   const departed = members.members().filter(({ state }) => state === 'left')
-  const former = [...members.formerPeers(), ...departed.map(({ peer }) => peer)]
+  const formerPeers = [...members.formerPeers(), ...departed.map(({ peer }) => peer)]
 
-  const isExpected = (address: string): boolean => !former.some((peer) => address.endsWith(`/p2p/${peer}`))
+  const isExpected = (address: string): boolean => !formerPeers.some((peer) => address.endsWith(`/p2p/${peer}`))
   const isConnected = (address: string): boolean => host.network.connected().some(({ peer }) => address.endsWith(peer))
 
   const safety = await monitor.safety(online, options)

@@ -27,7 +27,7 @@ export interface TrashDeps {
 
 type Options<Name extends keyof typeof pinOperations> = OptionsOf<(typeof pinOperations)[Name]> & KeyOptions
 
-/** For a caller with an access key, the trash has no folders, and unpinning releases no custody. */
+/** A caller with an access key sees no folders in the trash. Its unpinning does not end a holder's retention period. */
 export function peerTrash(deps: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
   return {
     pinRemove: (ref, options = {}) => removePin(deps, ref, options),
@@ -63,13 +63,13 @@ function listPinsAndFolders(
     }
 
     const folderStates = new Set(folders.flatMap(({ states }) => states))
-    const gaps: unknown[] = folderListing instanceof Inconclusive ? [folderListing.error] : []
-    const pins = untilGap(listPins(pinning(), { removed, signal }), (gap) => gaps.push(gap))
+    const listingErrors: unknown[] = folderListing instanceof Inconclusive ? [folderListing.error] : []
+    const pins = untilGap(listPins(pinning(), { removed, signal }), (gap) => listingErrors.push(gap))
     for await (const pin of pins) {
       if (!folderStates.has(pin.cid)) yield pin
     }
 
-    if (gaps.length > 0 && !partial) throw gaps.at(-1)
+    if (listingErrors.length > 0 && !partial) throw listingErrors.at(-1)
   })
 }
 

@@ -15,7 +15,8 @@ interface UnpinnedDeps extends Pick<OnlineDeps, 'store' | 'environment'> {
 
 export class UnpinnedBlocks {
   readonly #deps: UnpinnedDeps
-  #comingBytes = 0
+  #reservedBytes = 0
+  /** The collection in progress, which concurrent callers share. */
   #collecting: Promise<unknown> | undefined
 
   constructor(deps: UnpinnedDeps) {
@@ -59,7 +60,7 @@ export class UnpinnedBlocks {
       if (capacity === 0 || bytes === 0) return true
 
       const usedBytes = store.heldBytes ?? store.stats().bytes
-      return usedBytes + this.#comingBytes + bytes <= capacity
+      return usedBytes + this.#reservedBytes + bytes <= capacity
     }
 
     if (!fits()) await this.finishDeleting(undefined, signal)
@@ -69,10 +70,10 @@ export class UnpinnedBlocks {
         `the capacity of ${formatSize(capacity)} is used up; delete blocks, or raise the capacity`,
       )
 
-    this.#comingBytes += bytes
+    this.#reservedBytes += bytes
     return {
       [Symbol.dispose]: () => {
-        this.#comingBytes -= bytes
+        this.#reservedBytes -= bytes
       },
     }
   }

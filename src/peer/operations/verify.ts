@@ -9,7 +9,9 @@ export async function verifyStore(
   options: LongOptions,
 ): Promise<Verified> {
   const { blocks, bytes, problems } = await store.verify({ signal: options.signal, onProgress: options.onProgress })
+
   if (problems.length === 0) monitor.verified()
   else await Promise.all([online?.components.pins.repair(), online?.components.vault()?.pins.repair()])
+
   return { blocks, bytes, problems: problems.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
 }

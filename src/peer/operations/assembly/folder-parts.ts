@@ -39,6 +39,7 @@ export function assembleFolders(base: PeerBase, { reading, findings, onNews }: F
   const thumbnails = new Thumbnails({ home, reading, thumbnailCache, clock, log })
   const keys = new AccessKeys({ store, operations, needMember, needFolders, clock, random })
 
+  // `served`, `uploads` and `folders` need each other, so functions reach the ones that are built later.
   const uploading = () => ({ served, uploads })
   const folders = assembleFolderOperations(base, { reading, mounts, thumbnails, keys, uploading })
   const kits = assembleKits(base, { mounts, findings })

@@ -1,5 +1,6 @@
 // The operations on private folders: sharing one, granting and revoking access, and recovery.
-// Each method checks its arguments, runs as one operation, and returns the API's types.
+// Each method checks its arguments, runs as one operation, and returns the API's types. The ledger is the signed
+// history of who may read each folder. A recovery key is a printed secret that restores one folder.
 import * as commands from '../../../advice/commands.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
@@ -44,7 +45,7 @@ export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFo
 export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'revoke' | 'key' | 'recover'> {
   const { operations, needOnline } = deps
 
-  const change = (name: string, machine: string, level: 'write' | 'read' | 'none', options: Abortable) =>
+  const changeAccess = (name: string, machine: string, level: 'write' | 'read' | 'none', options: Abortable) =>
     operations.run(options, async (signal) => {
       const { components } = needOnline()
       const folder = await needPrivate(deps, name, { signal })
@@ -65,9 +66,9 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
   return {
     grant: async (name, machine, { readOnly, ...options } = {}) => {
       requireFlag('readOnly', readOnly)
-      return await change(name, machine, readOnly ? 'read' : 'write', options)
+      return await changeAccess(name, machine, readOnly ? 'read' : 'write', options)
     },
-    revoke: (name, machine, options = {}) => change(name, machine, 'none', options),
+    revoke: (name, machine, options = {}) => changeAccess(name, machine, 'none', options),
     key: (name, { preview, ...options } = {}) =>
       operations.run(options, async (signal) => {
         requireFlag('preview', preview)
@@ -114,6 +115,7 @@ export async function ownRecoveryKey(online: Online, id: string, { isShown }: { 
   const key = recoveryKeyOf(host.signer, id)
   const identity = recoveryIdentityOf(key)
 
+  // `noteKey` records whether the user has seen the key. A registered key keeps the note that it has.
   if (!isShown) {
     const isRegistered = components.ledger.state.folders.get(id)?.recovery.has(identity)
     if (!isRegistered) await noteKey(online, id, false)
@@ -130,7 +132,9 @@ async function needPrivate({ needFolders }: AccessDeps, name: string, options: A
   const folder = await folders.privateOf(name, options)
   if (folder) return folder
 
+  // If no folder has this name, `need` throws the error for an unknown folder.
   if (!(await folders.isPlain(name, options))) folders.plain.need(name)
+
   throw new NodeError(
     'REQUEST_INVALID',
     `the folder '${name}' is not private: every member can read it, and it has no key`,
@@ -149,13 +153,14 @@ function machineNamed(
     return memberNamed(components.members, machines.names, given).peer
   } catch (error) {
     // A forgotten reader can still be revoked, which invalidates its recovery key.
-    const former = [...(components.ledger.state.folders.get(id)?.readers.keys() ?? [])]
-    const found = former.find((peer) => peer === given || machines.names.get(peer) === given)
+    const readers = [...(components.ledger.state.folders.get(id)?.readers.keys() ?? [])]
+    const found = readers.find((peer) => peer === given || machines.names.get(peer) === given)
     if (!found || !isFormerAllowed) throw error
     return found
   }
 }
 
+/** Downloads a private folder from the machine at `from`, with a recovery key, and writes it to `path`. */
 async function recover(
   deps: AccessDeps,
   given: { key: string; path: string; from: string; name: string | undefined },
@@ -171,6 +176,8 @@ async function recover(
   const path = await deps.placeOf(given.path)
 
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
+
+  // Connect as a visitor, with an identity that is derived from the key instead of this machine's own.
   const visitor = environment.visitor(deps, seedOf(key))
   const channel = await visitor.knock(address, recoveryService, options).catch((error: unknown) => {
     if (codeOf(error) !== 'PROTOCOL_UNSUPPORTED') throw error
@@ -181,8 +188,8 @@ async function recover(
   })
 
   const download = async (): Promise<Recovered> => {
-    const ring = new KeyRing(visitor.identity, visitor.envelopes)
-    const source = await sourceOf(framesOf(channel, { ...options, clock }), key, ring)
+    const keyRing = new KeyRing(visitor.identity, visitor.envelopes)
+    const source = await sourceOf(framesOf(channel, { ...options, clock }), key, keyRing)
 
     // Create the directory first, so that a failure wastes no download and leaves no folder that occupies the name.
     await environment.makeDirectory(path)
@@ -191,16 +198,16 @@ async function recover(
   const recovered = await download().finally(() => channel.abort(new Error('the recovery has ended')))
 
   const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
-  const got = await writtenOut(recovered, { ...options, clock })
+  const report = await writtenOut(recovered, { ...options, clock })
   const reasons = outdatedReasons(recovered)
-  if (reasons.length === 0) return { ...got, key: recoveryKey }
+  if (reasons.length === 0) return { ...report, key: recoveryKey }
 
   const advice = recovered.isLocked
     ? 'The machine that printed this key was removed; use a recovery kit or a recovery key from a machine that had access later'
     : 'Try another machine that stores the folder'
-  const problems = [...reasons, ...lossReasons(got), ...leftOutTexts(got)].join('; ')
+  const problems = [...reasons, ...lossReasons(report), ...leftOutTexts(report)].join('; ')
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${problems}. ${advice}. Recovering into the same directory again adds what is missing`,
+    `only an older state of '${report.name}' was recovered (${recoveredText(report)}): ${problems}. ${advice}. Recovering into the same directory again adds what is missing`,
   )
 }

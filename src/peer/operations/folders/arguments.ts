@@ -10,7 +10,7 @@ import { NodeError } from '../../home/errors.ts'
 
 type Method = (...args: unknown[]) => unknown
 
-/** Wraps the methods whose first argument is declared as `name`. */
+/** Wraps each method whose first argument is a folder's `name`, so that it accepts all the forms above. */
 export function withFolderArguments(methods: PeerFolders, needFolders: () => AllFolders): PeerFolders {
   const wrapped = { ...methods } as unknown as Record<string, Method>
   for (const [key, { positional }] of Object.entries(folderOperations)) {
@@ -20,12 +20,13 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => All
     wrapped[key] = (typed, ...rest) => {
       if (typeof typed !== 'string') return method(typed, ...rest)
 
-      const open = openFolders(needFolders)
+      const folders = openFolders(needFolders)
       const name = typedFolderName(typed, needFolders)
-      const root = open.find((folder) => folder.name === name)?.path
+      const root = folders.find((folder) => folder.name === name)?.path
 
       // Let these methods identify a file by its full path on disk. `put`, `delete`, `move` and `purge` do not accept
-      // one, because a misinterpreted path would make them change the wrong file.
+      // one, because a misinterpreted path would make them change the wrong file. For `restore`, the file is an option
+      // in its third argument; for the others, it is the second argument.
       if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
       if (key === 'restore' && rest[1]) {
         const options = rest[1] as { file?: string }
@@ -40,8 +41,8 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => All
 }
 
 export function typedFolderName(typed: string, needFolders: () => AllFolders): string {
-  const open = isAbsolute(typed) && openFolders(needFolders).find(({ path }) => path === resolve(typed))
-  return open ? open.name : folderName(typed)
+  const folderAtPath = isAbsolute(typed) && openFolders(needFolders).find(({ path }) => path === resolve(typed))
+  return folderAtPath ? folderAtPath.name : folderName(typed)
 }
 
 function openFolders(needFolders: () => AllFolders): { name: string; path: string | undefined }[] {
@@ -61,8 +62,11 @@ export function relativeFile(file: unknown, root: string | undefined): unknown {
 
   // A folder separates names by `/` on every system.
   const path = file.replaceAll(sep, '/')
-  const isOnDisk = root && path.startsWith(`${root.replaceAll(sep, '/')}/`) && !existsSync(join(root, root))
-  return isOnDisk ? path.slice(root.length + 1) : path
+  if (!root || !path.startsWith(`${root.replaceAll(sep, '/')}/`)) return path
+
+  // A folder at `/data` may itself contain `data`. `/data/x` could then mean a path within the folder.
+  const isAmbiguous = existsSync(join(root, root))
+  return isAmbiguous ? path : path.slice(root.length + 1)
 }
 
 /** Throws REQUEST_INVALID unless `value` is in `choices`. Library calls bypass the validation of the HTTP API. */
@@ -85,7 +89,9 @@ export function requireCount(argument: string, value: number): void {
 
 /** Also accepts what converts to a number, such as a Date. Throws REQUEST_INVALID. */
 export function requireTime(argument: string, value: unknown, latestMs = Number.POSITIVE_INFINITY): void {
-  if ((value || value === 0) && Number(value) <= latestMs) return
+  const isPresent = Boolean(value) || value === 0
+  if (isPresent && Number(value) <= latestMs) return
+
   throw new NodeError('REQUEST_INVALID', `${argument} must be a time in milliseconds since 1970`)
 }
 

@@ -46,8 +46,12 @@ export class Availability {
 async function isReadable({ state, store, replication }: OpenFolder, root: CID, signal: AbortSignal): Promise<boolean> {
   const { set } = replication
   const isHolder = state.roots.keeps === 'all'
-  const hasAll = async (blocks: CID[]): Promise<boolean> =>
-    isHolder ? blocks.every((cid) => store.has(cid)) : (await set.probe(blocks, { signal })).absent.length === 0
+  const hasAll = async (blocks: CID[]): Promise<boolean> => {
+    if (isHolder) return blocks.every((cid) => store.has(cid))
+
+    const { absent } = await set.probe(blocks, { signal })
+    return absent.length === 0
+  }
 
   if (!(await hasAll([root]))) return false
 

@@ -27,24 +27,24 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
 
   return {
     deleteMany: (name, files, options = {}) =>
-      change(name, options, async (folder, how) => {
-        await requireListed(folder, files, how.signal)
+      change(name, options, async (folder, changeOptions) => {
+        await requireListed(folder, files, changeOptions.signal)
 
         const { nodes, state } = folder.state
         const atMs = Math.max(0, Math.floor(clock.nowMs()))
-        const result = await applyAll(folder, files, how, (names) => planDelete(nodes, state.top, names))
+        const result = await applyAll(folder, files, changeOptions, (names) => planDelete(nodes, state.top, names))
 
         return { atMs, ...result }
       }),
     undelete: (name, files, { sinceMs, ...options } = {}) =>
-      change(name, options, async (folder, how) => {
-        await commitPendingDeletions(clock, folder, how.signal)
+      change(name, options, async (folder, changeOptions) => {
+        await commitPendingDeletions(clock, folder, changeOptions.signal)
 
         const { nodes, state } = folder.state
         requireTime('sinceMs', sinceMs ?? 0)
 
         const remaining: { file: string; files: number }[] = []
-        const result = await applyAll(folder, files, how, async (names) => {
+        const result = await applyAll(folder, files, changeOptions, async (names) => {
           const plan = await planUndelete(nodes, state.top, names, sinceMs)
           if (plan.remaining > 0) remaining.push({ file: names.join('/'), files: plan.remaining })
           return plan.puts
@@ -53,42 +53,43 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
         return { ...result, remaining }
       }),
     moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
-      change(name, options, async (folder, how) => {
-        await requireListed(folder, files, how.signal)
+      change(name, options, async (folder, changeOptions) => {
+        await requireListed(folder, files, changeOptions.signal)
 
         const { nodes, state } = folder.state
         const target = pathOf(to).length === 0 ? [] : newPath(to)
         const targets = new Targets(folder, listings)
         const renamed: { file: string; storedAs: string }[] = []
 
-        const result = await applyAll(folder, files, how, async (from) => {
-          const own = from.at(-1)!
+        const result = await applyAll(folder, files, changeOptions, async (from) => {
+          const ownName = from.at(-1)!
           const { above, contents } = await targets.directory(target)
-          const wanted = [...above, own].join('/')
-          if (wanted === from.join('/'))
-            throw new FilesError('OPTION_CONFLICT', `'${wanted}' is already in that directory`)
+          const wantedPath = [...above, ownName].join('/')
+          if (wantedPath === from.join('/'))
+            throw new FilesError('OPTION_CONFLICT', `'${wantedPath}' is already in that directory`)
 
-          const taken = contents.find(own)
-          if (taken && !keepBoth) throw existsAlready([...above, taken.name])
-          const free = taken ? numberedName(own, contents) : own
-          const { puts } = await planMove(nodes, state.top, { from, to: [...above, free] })
+          const occupant = contents.find(ownName)
+          if (occupant && !keepBoth) throw existsAlready([...above, occupant.name])
+          const freeName = occupant ? numberedName(ownName, contents) : ownName
+          const { puts } = await planMove(nodes, state.top, { from, to: [...above, freeName] })
 
-          contents.add(free, { type: 'file', cid: null })
-          if (free !== own) renamed.push({ file: from.join('/'), storedAs: [...above, free].join('/') })
+          // Reserve the name, so that a later file of this batch does not take it too.
+          contents.add(freeName, { type: 'file', cid: null })
+          if (freeName !== ownName) renamed.push({ file: from.join('/'), storedAs: [...above, freeName].join('/') })
           return puts
         })
 
         return { ...result, renamed }
       }),
     makeDirectory: (name, file, options = {}) =>
-      change(name, options, async (folder, how) => {
+      change(name, options, async (folder, changeOptions) => {
         const given = newPath(file)
         const { above, contents } = await new Targets(folder, listings).directory(given.slice(0, -1))
-        const taken = contents.find(given.at(-1)!)
-        if (taken) throw existsAlready([...above, taken.name])
+        const occupant = contents.find(given.at(-1)!)
+        if (occupant) throw existsAlready([...above, occupant.name])
 
         const names = [...above, given.at(-1)!]
-        await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], how)
+        await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], changeOptions)
         return { name, file: names.join('/') }
       }),
   }
@@ -115,7 +116,7 @@ async function requireListed(
 async function applyAll(
   { state }: OpenFolder,
   files: readonly string[],
-  how: ChangeOptions,
+  changeOptions: ChangeOptions,
   plan: (names: string[]) => Promise<Put[]>,
 ): Promise<{ done: string[]; failed: FileFailure[] }> {
   requirePaths(files)
@@ -125,11 +126,11 @@ async function applyAll(
   const failed: FileFailure[] = []
 
   for (const file of outermost(files)) {
-    how.signal?.throwIfAborted()
+    changeOptions.signal?.throwIfAborted()
     try {
       if (file === '') throw new FilesError('NAME_INVALID', 'give a path inside the folder, not the folder itself')
       const puts = await plan(file.split('/'))
-      requirePermitted(puts, how)
+      requirePermitted(puts, changeOptions)
       plans.push(puts)
       done.push(file)
     } catch (error) {
@@ -138,15 +139,17 @@ async function applyAll(
   }
 
   const puts = plans.flat()
-  if (puts.length > 0) await state.put(puts, how)
+  if (puts.length > 0) await state.put(puts, changeOptions)
   return { done, failed }
 }
 
 /** Normalizes the paths, and drops duplicates and paths that are inside another one in the list. */
 export function outermost(files: readonly string[]): string[] {
   const paths = new Set(files.map((file) => pathOf(file).join('/')))
-  const hasListedParent = (path: string): boolean =>
-    [...path.matchAll(/\//g)].some(({ index }) => paths.has(path.slice(0, index)))
+  const hasListedParent = (path: string): boolean => {
+    const slashes = [...path.matchAll(/\//g)]
+    return slashes.some(({ index }) => paths.has(path.slice(0, index)))
+  }
 
   return [...paths].filter((path) => !hasListedParent(path))
 }
@@ -157,7 +160,7 @@ export function requireBatch(files: readonly unknown[]): void {
     throw new NodeError('REQUEST_INVALID', `files must be a list of at most ${fileLimits.batchMax} entries`)
 }
 
-const errorsOfOneFile = [
+const codesOfSingleFileErrors = [
   'FOLDER_PATH_UNKNOWN',
   'TARGET_EXISTS',
   'OPTION_CONFLICT',
@@ -171,7 +174,7 @@ const errorsOfOneFile = [
 /** Converts an error into the failure of one file. Rethrows one that concerns the whole batch, such as a full disk. */
 export function failureOf(file: string, error: unknown): FileFailure {
   const code = codeOf(error) ?? ''
-  if (!errorsOfOneFile.includes(code)) throw error
+  if (!codesOfSingleFileErrors.includes(code)) throw error
 
   return { file, code, message: (error as Error).message }
 }

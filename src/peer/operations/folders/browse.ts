@@ -49,21 +49,22 @@ export function folderBrowse(
       using handle = await needFolders().read(name, signal)
       const { folder } = handle
       const names = pathOf(file)
+      // `incomplete` says why files may be missing from the folder's list, if any may be.
       const incomplete = await folder.completeness.why(signal)
 
-      const at = names.length > 0 ? await folder.state.nodes.shownAt(folder.state.state.top, names) : undefined
-      if (names.length > 0 && !at)
+      const entryAtPath = names.length > 0 ? await folder.state.nodes.shownAt(folder.state.state.top, names) : undefined
+      if (names.length > 0 && !entryAtPath)
         throw incomplete ? new FoldersError('FOLDER_INCOMPLETE', incomplete, { retryable: true }) : unknownPath(file)
-      if (at && at.item.type !== 'folder') throw notADirectory(file)
+      if (entryAtPath && entryAtPath.item.type !== 'folder') throw notADirectory(file)
 
-      const { entries, version: content } = await listings.at(folder, names)
+      const { entries, version: contentVersion } = await listings.at(folder, names)
       const order = `${sort}${descending ? '-' : '+'}`
-      const last = lastSorted.get(entries)
-      const sorted = last?.order === order ? last.sorted : sortEntries(entries.values(), sort, descending)
+      const lastSort = lastSorted.get(entries)
+      const sorted = lastSort?.order === order ? lastSort.sorted : sortEntries(entries.values(), sort, descending)
       lastSorted.set(entries, { order, sorted })
 
       // If the listing has changed since the client's last page, start again from the first entry.
-      const version = order + content
+      const version = order + contentVersion
       const isSameVersion = (options.version ?? version) === version
       const start = isSameVersion ? offset : 0
       const readOnly = whyReadOnly(folder)

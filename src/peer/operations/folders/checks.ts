@@ -1,4 +1,5 @@
 // `folder scan`, `folder accept` and `folder revert`. Also converts a directory's warnings to the API's types.
+// A held file is a local file that is neither shared nor overwritten until the user accepts or reverts it.
 import * as commands from '../../../advice/commands.ts'
 import type { ExistingFiles, HeldInfo } from '../../../api/folder-held.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
@@ -43,9 +44,9 @@ export function folderChecks(
     revert: (name, { paths, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folder = needFolders().need(name)
-        const { disk, options: opened } = folder
+        const { disk, options: folderOptions } = folder
         const { held, state } = disk.status()
-        const isOneWay = opened.mode === 'receive' || folder.access === 'read'
+        const isOneWay = folderOptions.mode === 'receive' || folder.access === 'read'
         const isRevertible = isOneWay || held || state === 'paused'
         if (!isRevertible || !disk.revert)
           throw new NodeError(
@@ -55,7 +56,7 @@ export function folderChecks(
 
         const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
         requireMatch(reverted.files + reverted.skipped.length, paths)
-        return { name: opened.name, ...reverted }
+        return { name: folderOptions.name, ...reverted }
       }),
   }
 }
@@ -69,8 +70,8 @@ function chosenPaths({ options }: OpenFolder, paths: readonly string[] | undefin
   return readSelection(paths.map((path) => relativeFile(path, options.path) as string))
 }
 
-function requireMatch(files: number, paths: readonly string[] | undefined): void {
-  if (files === 0 && paths)
+function requireMatch(fileCount: number, paths: readonly string[] | undefined): void {
+  if (fileCount === 0 && paths)
     throw new FoldersError(
       'FOLDER_PATH_UNKNOWN',
       `no file at these paths is waiting to be accepted or reverted; see '${commands.folderStatus()}'`,

@@ -29,8 +29,8 @@ export async function waitForCopies(
   { name, count }: { name: string; count: number },
   { signal, onProgress }: LongOptions,
 ): Promise<number> {
-  let hopefulAtMs = clock.monotonicMs()
-  let most = 0
+  let lastCopyingMs = clock.monotonicMs()
+  let mostCopiesSeen = 0
 
   for (;;) {
     const folder = folders.need(name)
@@ -41,12 +41,12 @@ export async function waitForCopies(
 
     const reason = why ? `; ${why}` : ''
     const note = `${copies} of ${count} copies${reason}`
-    if (state === 'copying') hopefulAtMs = clock.monotonicMs()
-    else if (clock.monotonicMs() - hopefulAtMs >= folderLimits.copiesStalledMs)
+    if (state === 'copying') lastCopyingMs = clock.monotonicMs()
+    else if (clock.monotonicMs() - lastCopyingMs >= folderLimits.copiesStalledMs)
       throw new PinsError('COPIES_UNAVAILABLE', `the file is written, but the folder has only ${note}`)
 
-    most = Math.max(most, copies)
-    onProgress?.({ phase: 'copying', done: most, unit: 'peers', note })
+    mostCopiesSeen = Math.max(mostCopiesSeen, copies)
+    onProgress?.({ phase: 'copying', done: mostCopiesSeen, unit: 'peers', note })
     await sleep(clock, folderLimits.copiesPollMs, signal)
   }
 }

@@ -1,5 +1,6 @@
 // Plans deleting a path, and undeleting it, as lists of `Put` edits, so that many paths can share one change. It reads
-// only the folder's map, in which a row holds the current and past entries of one name.
+// only the folder's map, its tree of names. A row of the map holds the current (`live`) and `past` entries of one name,
+// and in `below` the directory under it. A dot identifies the write that made an entry.
 
 import { FilesError } from '../../../content/files/errors.ts'
 import { FoldersError } from '../../../folders/errors.ts'
@@ -19,18 +20,18 @@ type Names = readonly string[]
  * arrives meanwhile survives. Throws FOLDER_PATH_UNKNOWN.
  */
 export async function planDelete(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Put[]> {
-  const first = await nodes.shownAt(top, path)
-  if (!first) throw unknownPath(path.join('/'))
+  const startEntry = await nodes.shownAt(top, path)
+  if (!startEntry) throw unknownPath(path.join('/'))
 
   const puts: Put[] = []
-  const waiting = [{ names: path, shown: first }]
-  for (let next = waiting.pop(); next; next = waiting.pop()) {
+  const toVisit = [{ names: path, shown: startEntry }]
+  for (let next = toVisit.pop(); next; next = toVisit.pop()) {
     const { names, shown } = next
     puts.push({ names, item: undefined, before: tagOf(shown) })
     if (!shown.below) continue
 
     const children = shownIn(await nodes.rows(shown.below.names))
-    for (const child of children) waiting.push({ names: [...names, child.name], shown: child })
+    for (const child of children) toVisit.push({ names: [...names, child.name], shown: child })
   }
 
   return puts
@@ -60,17 +61,19 @@ export async function planUndelete(
 ): Promise<{ puts: Put[]; remaining: number }> {
   await requireParents(nodes, top, path)
 
-  const all = await deletedAt(nodes, top, path)
-  const absent = all.filter(({ isAbsent }) => isAbsent)
-  const candidates = absent.length > 0 ? absent : all
+  const deletions = await deletedAt(nodes, top, path)
+  const absentDeletions = deletions.filter(({ isAbsent }) => isAbsent)
+
+  // By default, choose the latest deletion of a path that is still absent, or else the latest deletion of all.
+  const candidates = absentDeletions.length > 0 ? absentDeletions : deletions
   const lastMs = candidates.reduce((last, { atMs }) => Math.max(last, atMs), 0)
   const isChosen = ({ atMs }: Deleted) => (sinceMs === undefined ? atMs === lastMs : atMs >= sinceMs)
 
-  const puts = all.filter(isChosen).flatMap(restoringPuts)
+  const puts = deletions.filter(isChosen).flatMap(restoringPuts)
   if (puts.length === 0)
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `no deleted version of '${path.join('/')}' is kept`)
 
-  const stillDeleted = absent.filter((deleted) => !isChosen(deleted) && hasFile(deleted.versions))
+  const stillDeleted = absentDeletions.filter((deleted) => !isChosen(deleted) && hasFile(deleted.versions))
   return { puts, remaining: stillDeleted.length }
 }
 
@@ -92,29 +95,30 @@ interface Visit {
  * The last deletion of `path` and of each path below it. A path below it is skipped if its content has been restored.
  */
 async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deleted[]> {
-  let first: Row | undefined
+  let startRow: Row | undefined
   let directory = top
   for (const name of path) {
-    first = await nodes.row(directory?.names, name)
-    directory = first?.below
+    startRow = await nodes.row(directory?.names, name)
+    directory = startRow?.below
   }
-  if (!first) return []
+  if (!startRow) return []
 
   const found: Deleted[] = []
-  const waiting: Visit[] = [{ names: path, row: first, fileAbove: undefined }]
-  for (let next = waiting.pop(); next; next = waiting.pop()) {
+  const toVisit: Visit[] = [{ names: path, row: startRow, fileAbove: undefined }]
+  for (let next = toVisit.pop(); next; next = toVisit.pop()) {
     const { names, row } = next
     const versions = lastDeleted(row)
     const isRestored = versions.every(({ item }) => row.live.some((entry) => isSameContent(entry.item, item)))
     const isRequested = names === path
     if (versions.length > 0 && (isRequested || !isRestored)) found.push(deletionOf(next, versions))
 
+    // `oldestMs` is set only where past versions exist, so everything without it can be skipped.
     if (row.below?.oldestMs === undefined) continue
 
     const fileHere = hasFile(row.live) ? names : undefined
     const fileAbove = next.fileAbove ?? fileHere
     for await (const rows of nodes.groupsWhere(row.below.names, ({ oldestMs }) => oldestMs !== undefined)) {
-      for (const [name, child] of rows) waiting.push({ names: [...names, name], row: child, fileAbove })
+      for (const [name, child] of rows) toVisit.push({ names: [...names, name], row: child, fileAbove })
     }
   }
 
@@ -136,6 +140,7 @@ function hasFile(entries: readonly Entry[]): boolean {
 
 /** The versions that the most recent deletion of this name removed: several if they were in conflict. */
 function lastDeleted({ live, past }: Row): Version[] {
+  // `by` is the write that ended a version. If that write made another entry of this name, it was not a deletion.
   const writes = new Set([...live, ...past].map(({ dot }) => keyOfDot(dot)))
   const isOverwritten = ({ by }: Version) => by && writes.has(keyOfDot(by))
   const deleted = past.filter((version) => !isOverwritten(version))

@@ -20,12 +20,12 @@ export async function checkDownloads(
   if (!count) return []
 
   const { files, bytes, stubs, isPartial } = count
-  const least = isPartial ? 'at least ' : ''
-  const amount = `${least}${counted(files, 'file')} (${formatSize(bytes)})`
+  const atLeast = isPartial ? 'at least ' : ''
+  const amount = `${atLeast}${counted(files, 'file')} (${formatSize(bytes)})`
   const notes: string[] = []
   if (stubs > 0)
     notes.push(
-      `iCloud has evicted ${least}${counted(stubs, 'file')}, which cannot be shared until downloaded in Finder`,
+      `iCloud has evicted ${atLeast}${counted(stubs, 'file')}, which cannot be shared until downloaded in Finder`,
     )
   if (files === 0 || download) return notes
 

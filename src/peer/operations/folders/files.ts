@@ -58,56 +58,63 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
     files: (name, file, options = {}) =>
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
-        const doubt = options.partial ? undefined : await handle.folder.completeness.doubt(signal, pathOf(file))
+        // If files may be missing from the folder's list, this error is thrown after the entries that are known.
+        const incompleteError = options.partial
+          ? undefined
+          : await handle.folder.completeness.doubt(signal, pathOf(file))
 
         const { nodes, state } = handle.folder.state
         const names = pathOf(file)
-        const at = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
-        const isFile = at && !at.below && at.item.type !== 'folder'
+        const entryAtPath = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
+        const isFile = entryAtPath && !entryAtPath.below && entryAtPath.item.type !== 'folder'
         if (isFile) throw notADirectory(file)
 
         // An empty directory has no `below`, just like a file.
-        const isEmpty = at && !at.below
+        const isEmpty = entryAtPath && !entryAtPath.below
         const found = isEmpty ? [] : await listShown(nodes, state.top, names)
-        if (!found && at) throw notADirectory(file)
-        if (!found) throw doubt ?? unknownPath(file)
+        if (!found && entryAtPath) throw notADirectory(file)
+        if (!found) throw incompleteError ?? unknownPath(file)
 
         // Convert the entries one at a time: converting 100,000 at once would block the event loop.
         for (const shown of found) {
           if (!isMarkerIn(names, shown)) yield entryOf(shown)
         }
-        if (doubt) throw doubt
+        if (incompleteError) throw incompleteError
       }),
     put: (name, file, content, options = {}) =>
       operations.run(options, (signal) => putFile(deps, { name, file, content }, { ...options, signal })),
     delete: (name, file, options = {}) =>
-      change(name, options, async ({ state, completeness }, how) => {
+      change(name, options, async ({ state, completeness }, changeOptions) => {
         const names = pathOf(file)
-        await completeness.require(how.signal, names)
+        await completeness.require(changeOptions.signal, names)
 
         const shown = await state.nodes.shownAt(state.state.top, names)
         if (!shown) throw unknownPath(file)
 
         let files = 1
-        if (shown.item.type === 'folder') files = await state.restore(names, undefined, how)
-        else await state.put([{ names, item: undefined }], how)
+        if (shown.item.type === 'folder') {
+          // Restoring a directory without a time deletes it with everything in it.
+          files = await state.restore(names, undefined, changeOptions)
+        } else {
+          await state.put([{ names, item: undefined }], changeOptions)
+        }
 
         return { name, file: names.join('/'), files }
       }),
     move: (name, from, to, options = {}) =>
-      change(name, options, async (folder, how) => {
+      change(name, options, async (folder, changeOptions) => {
         const { state, completeness } = folder
-        await completeness.require(how.signal, pathOf(from))
+        await completeness.require(changeOptions.signal, pathOf(from))
 
         const targets = new Targets(folder, listings)
         const paths = await pathsOfMove(targets, pathOf(from), newPath(to, fileLimits.diskDepthMax))
         const { puts, files } = await planMove(state.nodes, state.state.top, paths)
 
-        await state.put(puts, how)
+        await state.put(puts, changeOptions)
         return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
       }),
     settle: (name, file, keep, options = {}) =>
-      change(name, options, async (folder, how) => {
+      change(name, options, async (folder, changeOptions) => {
         requireChoice('keep', keep, ['copy', 'file', 'both'])
 
         const original = originalOf(pathOf(file).join('/'))
@@ -118,10 +125,12 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
             `'${file}' is not a conflict copy; '${commands.folderStatus()}' lists the conflicts`,
           )
 
+        // The conflict copy is always removed. 'copy' moves its content over the original, 'both' moves it to an unused
+        // name, and 'file' drops it.
         const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
         const deletion = { names: pathOf(file), item: undefined }
         const puts = keep === 'file' ? [deletion] : [{ names, item: copy.item }, deletion]
-        await folder.state.put(puts, how)
+        await folder.state.put(puts, changeOptions)
 
         return { name, file: names.join('/') }
       }),
@@ -129,9 +138,9 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
   }
 }
 
-type Work<T> = (folder: OpenFolder, how: ChangeOptions & { signal: AbortSignal }) => Promise<T>
+type Work<T> = (folder: OpenFolder, changeOptions: ChangeOptions & { signal: AbortSignal }) => Promise<T>
 
-/** Runs a change of a folder as an operation. `work` must pass `how` on to the folder's state. */
+/** Returns a function that runs a change of a folder as an operation. `work` must pass its options on to the state. */
 export function changerOf({ operations, needFolders }: FolderFilesDeps) {
   return <T>(name: string, options: ChangeOptions, work: Work<T>) =>
     operations.run(options, (signal) =>
@@ -174,12 +183,12 @@ async function putFile(
   requireTime('modifiedMs', modifiedMs ?? 0, Number.MAX_SAFE_INTEGER)
   const names = newPath(file, fileLimits.diskDepthMax)
 
-  const before = writable(await folders.attach(name, signal))
-  before.requireRunning()
-  if (wait !== undefined) await requireReachable(before, wait, { signal })
-  await requireFile(before, names)
+  const folderBeforeUpload = writable(await folders.attach(name, signal))
+  folderBeforeUpload.requireRunning()
+  if (wait !== undefined) await requireReachable(folderBeforeUpload, wait, { signal })
+  await requireFile(folderBeforeUpload, names)
 
-  const { store } = before
+  const { store } = folderBeforeUpload
   using lease = store.lease('put into a folder')
   await using writer = store.writer(lease)
   // Use the same profile as directory scans. With another one, equal files would get different CIDs and conflict.
@@ -198,25 +207,29 @@ async function putFile(
     await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
   })
 
-  const put = { name, file: names.join('/'), cid: cid.toString(), size: sizeBytes }
-  if (wait === undefined) return put
+  const result = { name, file: names.join('/'), cid: cid.toString(), size: sizeBytes }
+  if (wait === undefined) return result
 
   const copies = await waitForCopies({ clock, folders }, { name, count: wait }, { signal, onProgress })
-  return { ...put, copies }
+  return { ...result, copies }
 }
 
 /** Lists the subdirectories of a local directory, with the folder name of each one that is shared. */
-async function placesIn(path: string, known: AllFolders): ReturnType<Methods['places']> {
+async function placesIn(path: string, allFolders: AllFolders): ReturnType<Methods['places']> {
   const real = await realPath(path)
   const { entries } = await readFolder(real)
 
-  const shared = new Map(known.all().map(({ options }) => [options.path, options.name]))
-  const folders = entries.filter((entry) => entry.isDirectory() && !entry.name.startsWith('.'))
-  const shown = folders.map(({ name }) => ({ name, path: join(real, name), folder: shared.get(join(real, name)) }))
-  shown.sort((a, b) => a.name.localeCompare(b.name))
+  const folderNamesByPath = new Map(allFolders.all().map(({ options }) => [options.path, options.name]))
+  const subdirectories = entries.filter((entry) => entry.isDirectory() && !entry.name.startsWith('.'))
+  const places = subdirectories.map(({ name }) => ({
+    name,
+    path: join(real, name),
+    folder: folderNamesByPath.get(join(real, name)),
+  }))
+  places.sort((a, b) => a.name.localeCompare(b.name))
 
   const above = dirname(real)
-  return { path: real, above: above === real ? null : above, folders: shown.slice(0, fileLimits.placesListed) }
+  return { path: real, above: above === real ? null : above, folders: places.slice(0, fileLimits.placesListed) }
 }
 
 export function writable(folder: OpenFolder): OpenFolder {

@@ -93,8 +93,8 @@ function folderCreate(deps: Deps): PeerFolders['create'] {
       const request = { name, path: undefined, keepMs: validKeepMs(keepMs) }
       const warning = await checkNewName(deps, name, { isEmptyDirectory: false, yes: options.yes, signal })
 
-      const created = await shareAs(deps, { ...request, mode: 'both', signal }, options.private)
-      return { name: created, ...warning }
+      const createdName = await shareAs(deps, { ...request, mode: 'both', signal }, options.private)
+      return { name: createdName, ...warning }
     })
 }
 
@@ -120,8 +120,8 @@ function folderShare(deps: Deps): PeerFolders['share'] {
       const { note } = await checkNewName(deps, request.name, check)
       const warning = await withDownloads(deps, real, { note, download: options.download, signal })
 
-      const shared = await shareAs(deps, { ...request, hasEntries: hasEntries ?? false, signal }, options.private)
-      return { name: shared, path: real, ...warning }
+      const sharedName = await shareAs(deps, { ...request, hasEntries: hasEntries ?? false, signal }, options.private)
+      return { name: sharedName, path: real, ...warning }
     })
 }
 
@@ -133,20 +133,20 @@ function folderOpen(deps: Deps): PeerFolders['open'] {
       requireChoice('mode', mode, modes)
       requireFlag('lean', lean)
 
-      const typed = only === undefined ? undefined : readSelection(only)
+      const typedSelection = only === undefined ? undefined : readSelection(only)
       const real = await deps.placeOf(path)
       const warning = await withDownloads(deps, real, { download: options.download, signal })
 
       // If the folder's file list cannot be read, use the selected paths as typed. Opening it reports the real error.
-      using handle =
-        typed &&
-        (await needFolders()
-          .read(name, signal)
-          .catch(() => void signal.throwIfAborted()))
-      const selection = handle && (await selectionIn(handle.folder, typed))
+      const ignoreUnlessAborted = (): undefined => {
+        signal.throwIfAborted()
+        return undefined
+      }
+      using handle = typedSelection && (await needFolders().read(name, signal).catch(ignoreUnlessAborted))
+      const selection = handle && (await selectionIn(handle.folder, typedSelection))
 
       const join = (): Promise<OpenFolder> =>
-        needFolders().join({ name, path: real, mode, only: selection?.only ?? typed, lean, signal })
+        needFolders().join({ name, path: real, mode, only: selection?.only ?? typedSelection, lean, signal })
       const folder = await join().catch(async (error: unknown) => {
         if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
 
@@ -192,8 +192,9 @@ function folderSet(deps: Deps): PeerFolders['set'] {
       requireBudget(historyMax)
       if (reads !== undefined) requireChoice('reads', reads, readPolicies)
 
-      const changesSettings =
-        keepMs !== undefined || (historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads) !== undefined
+      const otherSetting = historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads
+      const changesSettings = keepMs !== undefined || otherSetting !== undefined
+
       // A request that changes nothing is refused as one that lacks `keepMs`.
       const isEmpty = !changesSettings && options.private === undefined
       if (isEmpty || keepMs !== undefined) validKeepMs(keepMs)
@@ -214,16 +215,16 @@ function folderSet(deps: Deps): PeerFolders['set'] {
 
       const changesRetention = (keepMs ?? historyMax) !== undefined
       const change = { keepMs, historyMaxBytes: historyMax }
-      const setting = changesRetention ? await folders.setRetention(name, change, { signal }) : undefined
+      const newRetention = changesRetention ? await folders.setRetention(name, change, { signal }) : undefined
       if (reads) await setReadPolicy(await folders.attach(name, signal), reads, { signal })
 
       const folder = folders.get(name)
-      const retention = folder ? retentionOf(folder) : period(validKeepMs(setting?.keepMs))
+      const retention = folder ? retentionOf(folder) : retentionPeriod(validKeepMs(newRetention?.keepMs))
 
       return {
         name,
         ...retention,
-        ...(setting?.historyMaxBytes && { historyMax: setting.historyMaxBytes }),
+        ...(newRetention?.historyMaxBytes && { historyMax: newRetention.historyMaxBytes }),
         ...schedule,
         ...(lean !== undefined && { lean }),
         ...(reads && { reads }),
@@ -257,7 +258,7 @@ function folderMethods(deps: Deps): PeerFolders {
         for (const folder of chosen) {
           const reads = handle && (await readPolicyOf(folder, { signal }))
           const status = { ...(await statusOf(folder, signal, disk)), ...(reads === 'available' && { reads }) }
-          yield disk ? { ...status, disk: await onDisk(folder, status.extra, signal) } : status
+          yield disk ? { ...status, disk: await diskUsageOf(folder, status.extra, signal) } : status
         }
       }),
     locks: folderLocks(deps),
@@ -275,8 +276,8 @@ function folderMethods(deps: Deps): PeerFolders {
     remove: (name, options = {}) =>
       operations.run(options, async (signal) => {
         await needFolders().requireUnambiguous(name, { signal })
-        const open = needFolders().get(name)
-        if (open) deps.mounts().requireNone(open)
+        const openFolder = needFolders().get(name)
+        if (openFolder) deps.mounts().requireNone(openFolder)
 
         await needFolders().end(name, { signal })
         return { name }
@@ -303,6 +304,7 @@ export async function attributesOfRef(
   reader: BlockReader,
   { ref, path, signal }: Abortable & { ref: string; path: readonly string[] },
 ): Promise<WriteOptions['attributesAt']> {
+  // The REF is a folder's name, which may contain slashes, followed by `path`. Remove `path` to get the name.
   const names = ref.replace(/\/+$/, '').split('/')
   const name = names.slice(0, Math.max(0, names.length - path.length)).join('/')
   if (!isName(name) || almostCid.test(name)) return undefined
@@ -335,13 +337,16 @@ function validKeepMs(keepMs: number | undefined): number {
   throw new NodeError('REQUEST_INVALID', 'keepMs must be a whole number of milliseconds, 0 or more')
 }
 
-function period(keepMs: number): Pick<FolderInfo, 'keepMs' | 'keep'> {
+function retentionPeriod(keepMs: number): Pick<FolderInfo, 'keepMs' | 'keep'> {
   return { keepMs, keep: describeDuration(keepMs) }
 }
 
 function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepMs' | 'keep' | 'keepLimit'> {
   const limit = retention.limit(others)
-  return { ...period(retention.keepMs), ...(limit && { keepLimit: { ...limit, ...period(limit.keepMs) } }) }
+  return {
+    ...retentionPeriod(retention.keepMs),
+    ...(limit && { keepLimit: { ...limit, ...retentionPeriod(limit.keepMs) } }),
+  }
 }
 
 const privateIdIn = (ids: readonly string[]): string | undefined => ids.find(isPrivateId)
@@ -350,19 +355,20 @@ async function* listFolders(
   folders: AllFolders,
   { partial, signal }: { partial?: boolean | undefined; signal: AbortSignal },
 ): AsyncGenerator<ListedFolder> {
-  const open = new Set(folders.all())
-  const all: { name: string; ids: readonly string[]; folder: OpenFolder | undefined }[] = []
-  const known = await folders.known({ signal })
-  for (const { name, ids } of acceptPartial(known)) {
+  // Begin with the folders that the cluster lists. Then add those that are open here and missing from that list.
+  const unlistedFolders = new Set(folders.all())
+  const entries: { name: string; ids: readonly string[]; folder: OpenFolder | undefined }[] = []
+  const listing = await folders.known({ signal })
+  for (const { name, ids } of acceptPartial(listing)) {
     const id = privateIdIn(ids)
     const folder = id === undefined ? folders.plain.get(name) : folders.get(id)
-    if (folder) open.delete(folder)
-    all.push({ name, ids, folder })
+    if (folder) unlistedFolders.delete(folder)
+    entries.push({ name, ids, folder })
   }
-  for (const folder of open) all.push({ name: folder.options.name, ids: folder.ids, folder })
+  for (const folder of unlistedFolders) entries.push({ name: folder.options.name, ids: folder.ids, folder })
 
-  const byName = Map.groupBy(all, ({ name }) => name)
-  for (const { name, ids, folder } of all) {
+  const byName = Map.groupBy(entries, ({ name }) => name)
+  for (const { name, ids, folder } of entries) {
     const top = folder?.state.state.top
     const id = privateIdIn(ids)
     const incomplete = await folder?.completeness.why(signal)
@@ -381,7 +387,7 @@ async function* listFolders(
     }
   }
 
-  if (!partial) requireConclusive(known)
+  if (!partial) requireConclusive(listing)
 }
 
 async function fullStatusOf(
@@ -464,7 +470,7 @@ function shownStatus({
   }
 }
 
-async function onDisk(
+async function diskUsageOf(
   { state, store, kept }: OpenFolder,
   extraBytes: number,
   signal: AbortSignal,

@@ -17,12 +17,13 @@ export function followingRenames(store: Pick<Store, 'table'>): BeforeFolderRenam
     followRename({ records, self: members.self, links: store.table('links') }, from, to)
 }
 
-/** Idempotent. */
+/** Can be repeated safely, for example after an interruption. */
 async function followRename(
   { records, self, links }: { records: Records; self: PeerId; links: TransactionalTable },
   from: string,
   to: string,
 ): Promise<void> {
+  // Update the links that follow a path in the folder.
   const table = new LinkTable(links)
   for (const link of table.all()) {
     const ref = normalizeRef(link.ref).normalize('NFC')
@@ -35,13 +36,14 @@ async function followRename(
     await table.put({ ...link, ref: to + ref.slice(from.length), source: source && { ...source, name: to } })
   }
 
+  // Update the access keys that list the folder, if this machine wrote their record and no other version conflicts.
   for await (const page of pagesBelow(records, keyPrefix, {})) {
     for (const { key, siblings, context } of requireConclusive(page).entries) {
-      const [only, second] = siblings
-      const isOwn = only?.author === self && !second
-      if (!isOwn || !only.value) continue
+      const [version, conflictingVersion] = siblings
+      const isOwn = version?.author === self && !conflictingVersion
+      if (!isOwn || !version.value) continue
 
-      const [stored] = decoded(storedKeys, only.value)
+      const [stored] = decoded(storedKeys, version.value)
       if (!stored?.folders?.includes(from)) continue
 
       const folders = stored.folders.map((folder) => (folder === from ? to : folder))

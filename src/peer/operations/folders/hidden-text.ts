@@ -5,7 +5,7 @@ import type { HiddenFolder } from '../../../api/folder-access.ts'
 import { counted } from '../../../core/units.ts'
 
 export function accessAdvice(hidden: readonly HiddenFolder[], name = 'NAME'): string {
-  const writers = [...new Set(hidden.flatMap((one) => one.writers))].join(' or ')
+  const writers = [...new Set(hidden.flatMap((folder) => folder.writers))].join(' or ')
   if (writers === '') return `run '${commands.kitRestore()}', since no machine is left that can grant access`
   if (hidden.every(({ granted }) => granted)) return `wait until this machine has reached ${writers}`
   return `run '${commands.folderGrant(name, 'MACHINE')}' on ${writers}, with the name of this machine`

@@ -1,5 +1,6 @@
 // The private folders that this machine cannot read. A new folder could duplicate one of them, so sharing checks for
-// them first. The messages about them are in hidden-text.ts.
+// them first. They are found in the ledger, the signed history of folders' readers and keys, which every member has.
+// The messages about them are in hidden-text.ts.
 
 import * as commands from '../../../advice/commands.ts'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
@@ -40,7 +41,7 @@ async function hiddenFolders(
   }
 
   const hidden: HiddenFolder[] = []
-  let converted: Map<string, string> | undefined
+  let convertedNames: Map<string, string> | undefined
 
   for (const [id, { readers }] of ledger.state.folders) {
     if (name !== undefined && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
@@ -49,14 +50,15 @@ async function hiddenFolders(
     const [creator] = readers.keys()
     if (granted && creator === members.self) continue
 
+    // Read the record that defines the folder. Its `siblings` are its concurrent values; a removed one has no `winner`.
     const { records } = await components.openVault()
-    const found = await records.get(folderPrefix + id, options).then(acceptPartial, unknownUnlessAborted)
-    const isRemoved = found && found.siblings.length > 0 && !found.winner
-    const isReadable = granted && found?.winner && keys.nameOf(id)
+    const definition = await records.get(folderPrefix + id, options).then(acceptPartial, unknownUnlessAborted)
+    const isRemoved = definition && definition.siblings.length > 0 && !definition.winner
+    const isReadable = granted && definition?.winner && keys.nameOf(id)
     if (isRemoved || isReadable) continue
 
     // An interrupted `folder share` leaves keys without a folder. A check of one name stays cautious about those.
-    const lacksDefinition = found?.siblings.length === 0 && !found.stale
+    const lacksDefinition = definition?.siblings.length === 0 && !definition.stale
     if (lacksDefinition && !granted && name === undefined) continue
 
     const writers = readersIn(ledger.state, id)
@@ -66,14 +68,14 @@ async function hiddenFolders(
     // after a kit has restored it as a new folder, so it would be listed forever.
     if (name === undefined && writers.length === 0) continue
 
-    converted ??= await folders?.convertedNames(options).catch(unknownUnlessAborted)
-    const known = keys.nameOf(id) ?? converted?.get(id)
-    const hasOtherName = known && name !== undefined && known !== name.normalize('NFC')
+    convertedNames ??= await folders?.convertedNames(options).catch(unknownUnlessAborted)
+    const knownName = keys.nameOf(id) ?? convertedNames?.get(id)
+    const hasOtherName = knownName && name !== undefined && knownName !== name.normalize('NFC')
     if (hasOtherName) continue
 
     hidden.push({
       id,
-      ...(known && { name: known }),
+      ...(knownName && { name: knownName }),
       granted,
       writers: writers.map((peer) => machines.names.get(peer) ?? peer),
     })

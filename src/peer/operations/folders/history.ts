@@ -38,12 +38,13 @@ function folderVersions({ clock, operations, needFolders }: Deps): PeerFolders['
     operations.stream(options, async function* (signal) {
       await commitPendingDeletions(clock, needFolders().get(name), signal)
       using handle = await needFolders().read(name, signal)
-      const doubt = await handle.folder.completeness.doubt(signal, pathOf(file))
+      // If files may be missing from the folder's list, this error is thrown after the versions that are known.
+      const incompleteError = await handle.folder.completeness.doubt(signal, pathOf(file))
 
       const { nodes, state } = handle.folder.state
       const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
       yield* found.map(changeOf)
-      if (doubt) throw doubt
+      if (incompleteError) throw incompleteError
     })
 }
 
@@ -53,15 +54,16 @@ function folderDiff({ clock, operations, needFolders }: Deps): PeerFolders['diff
       await commitPendingDeletions(clock, needFolders().get(name), signal)
       using handle = await needFolders().read(name, signal)
       requireTimeOrSnapshot('sinceMs', sinceMs, snapshot)
-      const doubt = await handle.folder.completeness.doubt(signal)
+      const incompleteError = await handle.folder.completeness.doubt(signal)
 
       const { nodes, state } = handle.folder.state
-      const kept = snapshot === undefined ? undefined : await handle.folder.kept.snapshots.open(snapshot, { signal })
-      const changes = kept
-        ? await changedSinceSnapshot(nodes, kept, state.top)
+      const openedSnapshot =
+        snapshot === undefined ? undefined : await handle.folder.kept.snapshots.open(snapshot, { signal })
+      const changes = openedSnapshot
+        ? await changedSinceSnapshot(nodes, openedSnapshot, state.top)
         : changedSince(nodes, state.top, sinceMs)
       for await (const change of changes) yield changeOf(change)
-      if (doubt) throw doubt
+      if (incompleteError) throw incompleteError
     })
 }
 

@@ -18,6 +18,7 @@ interface Listing {
 }
 
 export class ListingCache {
+  /** The cost of a listing is its number of entries, plus 10 so that empty ones count too. */
   readonly #cached = new Lru<string, Listing>(fileLimits.entriesCached, ({ entries }) => entries.size + 10)
 
   /**
@@ -30,9 +31,9 @@ export class ListingCache {
     if (!directory) return { entries: new Map(), version: '' }
 
     const key = [options.id, ...names].join('/')
-    const before = this.#cached.get(key)
+    const cachedListing = this.#cached.get(key)
     // If the update fails, read the whole directory. The earlier state's blocks may have been garbage collected.
-    const updated = before && (await update(nodes, before, directory, names).catch(() => undefined))
+    const updated = cachedListing && (await update(nodes, cachedListing, directory, names).catch(() => undefined))
     const entries = updated ?? entriesOf(shownIn(await nodes.rows(directory.names)), names)
 
     this.#cached.set(key, { directory, entries })
@@ -57,12 +58,14 @@ async function update(
   names: readonly string[],
 ): Promise<Entries | undefined> {
   if (before.directory.names.equals(directory.names)) return before.entries
-  if (before.directory.odd + directory.odd > 0) return undefined
+
+  const hasConflictCopies = before.directory.odd + directory.odd > 0
+  if (hasConflictCopies) return undefined
 
   const entries = new Map(before.entries)
   for await (const differences of nodes.differences(before.directory.names, directory.names)) {
-    for (const [name, , row] of differences) {
-      const [shown] = row ? shownIn([[name, row]]) : []
+    for (const [name, _oldRow, newRow] of differences) {
+      const [shown] = newRow ? shownIn([[name, newRow]]) : []
       if (shown && !isMarkerIn(names, shown)) entries.set(name, entryOf(shown))
       else entries.delete(name)
     }

@@ -12,7 +12,7 @@ export function localOptions({
   operations,
   needFolders,
 }: FolderFilesDeps): Pick<PeerFolders, 'select' | 'pause' | 'resume'> {
-  const pausing =
+  const setPaused =
     (isPaused: boolean): PeerFolders['pause'] =>
     (name, options = {}) =>
       operations.run(options, async (signal) => {
@@ -21,29 +21,31 @@ export function localOptions({
       })
 
   return {
+    // Without `only`, `select` reports the stored selection and changes nothing.
     select: (name, { only, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folder = needFolders().need(name)
         const hasDirectory = folder.options.path !== undefined
-        const given = only === undefined ? folder.options.only : only
+        const chosenPaths = only === undefined ? folder.options.only : only
 
-        const isNothingSelected = given === undefined || (Array.isArray(given) && given.length === 0)
+        const isNothingSelected = chosenPaths === undefined || (Array.isArray(chosenPaths) && chosenPaths.length === 0)
         if (!hasDirectory && isNothingSelected) {
           if (only) await needFolders().configure(name, { only: undefined }, { signal })
           return { name: folder.options.name, only: [], missing: [] }
         }
 
-        const typed = given === undefined ? undefined : readSelection(given)
+        const typed = chosenPaths === undefined ? undefined : readSelection(chosenPaths)
         const selection = await selectionIn(folder, typed)
-        // With a directory, no selection means the whole folder. Without one it means nothing, so "all" is stored explicitly.
+        // With a directory, no selection means the whole folder. Without a directory it means nothing, so the whole
+        // folder has to be stored explicitly.
         const everything = hasDirectory ? undefined : [wholeFolder]
         const stored = selection.only ?? everything
         if (only !== undefined) await needFolders().configure(name, { only: stored }, { signal })
 
         return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
       }),
-    pause: pausing(true),
-    resume: pausing(false),
+    pause: setPaused(true),
+    resume: setPaused(false),
   }
 }
 

@@ -1,4 +1,5 @@
-// Lists and restores the locked data on this machine. This works even if the folder or the membership is gone.
+// Lists and restores the locked data on this machine: states and snapshots of folders that it keeps until a date, even
+// after they were deleted from the live folder. This works even if the folder or the membership is gone.
 // src/folders/locks/locked-folder.ts reads the states.
 
 import * as commands from '../../../advice/commands.ts'
@@ -44,8 +45,8 @@ export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[
   if (vaultPins) pools.push(vaultPins.pool)
 
   return pools.flatMap((pool) =>
-    pool.locks.sets().map(({ set: id, name: seen, sizeBytes, remainingMs, hasHold, isCapped }) => {
-      const name = keys.nameOf(id) ?? seen
+    pool.locks.sets().map(({ set: id, name: nameWhenLocked, sizeBytes, remainingMs, hasHold, isCapped }) => {
+      const name = keys.nameOf(id) ?? nameWhenLocked
       return {
         id,
         ...(name !== undefined && { name }),
@@ -59,13 +60,14 @@ export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[
   )
 }
 
+/** Sums up the locked data of a folder, which has one set of blocks for each of its IDs. */
 export function lockedOf(components: Components, ids: readonly string[]): { locked?: LockedData } {
   const sets = lockedHere(components).filter(({ id }) => ids.includes(id))
   if (sets.length === 0) return {}
 
   // Merging in this order keeps the latest `until`, and every flag that one of the sets has.
   sets.sort((a, b) => ((a.until ?? '') < (b.until ?? '') ? -1 : 1))
-  const { id: _, name: __, ...locked } = Object.assign({}, ...sets) as LockedFolderInfo
+  const { id: _id, name: _name, ...locked } = Object.assign({}, ...sets) as LockedFolderInfo
   const size = sets.reduce((sum, set) => sum + set.size, 0)
 
   return { locked: { ...locked, size } }
@@ -99,22 +101,23 @@ function nothingLocked(name: string): FoldersError {
 
 /** Restores to `output`. Uses locked states if asked to, or if the live folder fails or has lost locked content. */
 export async function restoreCopy(deps: LockedDeps, name: string, request: Request): Promise<RestoredFolder> {
-  const kept = lockedFolders(deps.needOnline().components, deps.store, name, request)
+  const lockedCopies = lockedFolders(deps.needOnline().components, deps.store, name, request)
   const fromFolder = async (): Promise<RestoredFolder> =>
     await restoreTo({ ...deps, folders: deps.needFolders() }, name, request)
 
-  if (request.locked) return await restoreLocked(deps, kept, name, request)
-  if (kept.length === 0) return await fromFolder()
+  if (request.locked) return await restoreLocked(deps, lockedCopies, name, request)
+  if (lockedCopies.length === 0) return await fromFolder()
 
+  // Try the live folder first, and fall back on the locked states.
   let failure: unknown
   try {
-    if (!(await isTampered(deps, kept, name, request))) return await fromFolder()
+    if (!(await isTampered(deps, lockedCopies, name, request))) return await fromFolder()
   } catch (error) {
     if (request.signal.aborted || codeOf(error) === 'TARGET_EXISTS') throw error
     failure = error
   }
 
-  return await restoreLocked(deps, kept, name, request).catch((error: unknown) => {
+  return await restoreLocked(deps, lockedCopies, name, request).catch((error: unknown) => {
     const isFirstFailureClearer =
       failure && codeOf(error) === 'SNAPSHOT_UNKNOWN' && codeOf(failure) !== 'FOLDER_UNKNOWN'
     throw isFirstFailureClearer ? failure : error
@@ -124,23 +127,23 @@ export async function restoreCopy(deps: LockedDeps, name: string, request: Reque
 /** Whether the live folder has lost the requested snapshot or content although it was locked. */
 async function isTampered(
   deps: LockedDeps,
-  kept: readonly LockedFolder[],
+  lockedCopies: readonly LockedFolder[],
   name: string,
   { atMs, snapshot, signal }: Request,
 ): Promise<boolean> {
   using handle = await deps.needFolders().read(name, signal)
-  const { state, kept: parts } = handle.folder
+  const { state, kept: liveKept } = handle.folder
 
   if (snapshot !== undefined) {
-    const present = new Set((await parts.snapshots.list()).flatMap(({ ids }) => ids))
-    const all = (await Promise.all(kept.map((folder) => folder.snapshots()))).flat()
-    const isMissing = (entry: (typeof all)[number]): boolean =>
-      parts.snapshots.isLocked(entry.snapshot) && !present.has(entry.ids[0]!)
+    const liveSnapshotIds = new Set((await liveKept.snapshots.list()).flatMap(({ ids }) => ids))
+    const lockedSnapshots = (await Promise.all(lockedCopies.map((folder) => folder.snapshots()))).flat()
+    const isMissing = (entry: (typeof lockedSnapshots)[number]): boolean =>
+      liveKept.snapshots.isLocked(entry.snapshot) && !liveSnapshotIds.has(entry.ids[0]!)
 
-    return all.some((entry) => entry.snapshot.label === snapshot && isMissing(entry))
+    return lockedSnapshots.some((entry) => entry.snapshot.label === snapshot && isMissing(entry))
   }
 
-  const found = await stateAt(kept, atMs)
+  const found = await stateAt(lockedCopies, atMs)
   if (!found) return false
 
   const get: LockedFolder['get'] = (cid) => found.folder.get(cid).catch(() => state.reader.get(cid, { signal }))
@@ -150,51 +153,54 @@ async function isTampered(
 
 /** The locked state at `atMs`. If several folders had the name, uses the newest that this machine had seen by then. */
 async function stateAt(
-  kept: readonly LockedFolder[],
+  lockedCopies: readonly LockedFolder[],
   atMs: number,
 ): Promise<(Seen & { folder: LockedFolder }) | undefined> {
   const firstMs = ({ states }: LockedFolder): number => states[0]?.seenMs ?? lastDateMs
-  const inOrder = kept.toSorted((a, b) => firstMs(a) - firstMs(b))
+  const inOrder = lockedCopies.toSorted((a, b) => firstMs(a) - firstMs(b))
   const folder = inOrder.findLast((candidate) => firstMs(candidate) <= atMs) ?? inOrder[0]
 
   const seen = await folder?.at(atMs)
   return folder && seen && { ...seen, folder }
 }
 
-/** Throws FOLDER_UNKNOWN, SNAPSHOT_UNKNOWN and SNAPSHOT_INVALID. */
+/**
+ * Finds the content to restore. Without a label, it is the state at `atMs`. A label names a locked state, or else a
+ * locked snapshot. Throws FOLDER_UNKNOWN, SNAPSHOT_UNKNOWN and SNAPSHOT_INVALID.
+ */
 export async function lockedContent(
-  kept: readonly LockedFolder[],
+  lockedCopies: readonly LockedFolder[],
   name: string,
   { atMs, snapshot: label, names }: Pick<Request, 'atMs' | 'snapshot' | 'names'>,
 ): Promise<{ folder: LockedFolder; top: Directory | undefined; seenMs: number; steps: RestoreStep[] }> {
   const steps: RestoreStep[] = []
-  if (label === undefined || kept.length === 0) {
-    const found = await stateAt(kept, atMs)
+  if (label === undefined || lockedCopies.length === 0) {
+    const found = await stateAt(lockedCopies, atMs)
     if (!found) throw nothingLocked(name)
 
     const top = await found.folder.contentAt(found, names, { atMs, allows: collectingGaps(steps) })
     return { ...found, top, steps }
   }
 
-  for (const folder of kept) {
+  for (const folder of lockedCopies) {
     const labelled = folder.states.find((state) => labelOfState(state) === label)
     const seen = labelled && (await folder.read(labelled))
     if (seen) return { folder, top: seen.state.top, seenMs: seen.seenMs, steps }
   }
 
   const lists = await Promise.all(
-    kept.map(async (folder) => (await folder.snapshots()).map((entry) => ({ ...entry, folder }))),
+    lockedCopies.map(async (folder) => (await folder.snapshots()).map((entry) => ({ ...entry, folder }))),
   )
-  const all = lists.flat()
-  const { folder, snapshot, name: shown } = findListed(all, label)
+  const lockedSnapshots = lists.flat()
+  const { folder, snapshot, name: snapshotName } = findListed(lockedSnapshots, label)
 
-  const isAmbiguous = all.some(
-    (other) => other.name === shown && !other.snapshot.top.unixfsRoot.equals(snapshot.top.unixfsRoot),
+  const isAmbiguous = lockedSnapshots.some(
+    (other) => other.name === snapshotName && !other.snapshot.top.unixfsRoot.equals(snapshot.top.unixfsRoot),
   )
   if (isAmbiguous)
     throw new FoldersError(
       'SNAPSHOT_INVALID',
-      `several folders called '${name}' have that snapshot; name one by its ID: ${kept.map(({ id }) => id).join(', ')}`,
+      `several folders called '${name}' have that snapshot; name one by its ID: ${lockedCopies.map(({ id }) => id).join(', ')}`,
     )
 
   return { folder, top: snapshot.top, seenMs: snapshot.atMs, steps }
@@ -202,11 +208,11 @@ export async function lockedContent(
 
 async function restoreLocked(
   { random }: LockedDeps,
-  kept: readonly LockedFolder[],
+  lockedCopies: readonly LockedFolder[],
   name: string,
   request: Request,
 ): Promise<RestoredFolder> {
-  const { folder, top, seenMs, steps } = await lockedContent(kept, name, request)
+  const { folder, top, seenMs, steps } = await lockedContent(lockedCopies, name, request)
   if (!top?.files) {
     const advice =
       'for deleted files, use --locked --at with a time at which they existed, even one before the first locked state'

@@ -65,35 +65,35 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   folders.plain.guard.requireRight('makePrivate')
 
   const readersIn = (id: string): PeerId[] => readersOf(online.components, id).map(({ peer }) => peer)
-  const existing = await folders.privateOf(name, { signal })
-  if (existing) {
-    if (!options.dryRun) await folders.conversions.resume(existing, { signal })
-    return { changed: false, readers: readersIn(existing.id), affected: [], unasked: [] }
+  const privateFolder = await folders.privateOf(name, { signal })
+  if (privateFolder) {
+    if (!options.dryRun) await folders.conversions.resume(privateFolder, { signal })
+    return { changed: false, readers: readersIn(privateFolder.id), affected: [], unasked: [] }
   }
 
   using handle = await folders.read(name, signal)
   await online.components.pins.pool.upgrades.requireConversion('making a folder private', { signal })
   const { readers } = folders.conversions
-  const found = {
+  const consequences = {
     ...(await affectedBy(deps, handle.folder, readers, signal)),
     ...((await hasLocks(online.components, handle.folder)) && { locked: true }),
   }
-  if (options.dryRun) return { changed: false, readers, ...found }
+  if (options.dryRun) return { changed: false, readers, ...consequences }
 
-  if (found.affected.length > 0 && !options.yes) {
-    const listed = found.affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
+  if (consequences.affected.length > 0 && !options.yes) {
+    const listed = consequences.affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
     throw new NodeError('CONFIRMATION_NEEDED', `making '${name}' private affects ${listed}; confirm that with --yes`)
   }
 
   const id = await folders.conversions.start(handle.folder.options.name, options).catch((error: unknown) => {
-    throw withEnding(error, 'the folder is unchanged')
+    throw withConsequence(error, 'the folder is unchanged')
   })
-  await untilMoved(deps, id, options).catch((error: unknown) => {
-    throw withEnding(error, `the peer keeps trying, and '${commands.folderStatus()}' shows the progress`)
+  await untilConverted(deps, id, options).catch((error: unknown) => {
+    throw withConsequence(error, `the peer keeps trying, and '${commands.folderStatus()}' shows the progress`)
   })
 
   await ownRecoveryKey(online, id, { isShown: false })
-  return { changed: true, readers: readersIn(id), ...found }
+  return { changed: true, readers: readersIn(id), ...consequences }
 }
 
 /** Whether a lock is in force. Also checks the folder's state, which shows locks that only other machines enforce. */
@@ -107,7 +107,7 @@ async function hasLocks(components: Components, { ids, state }: OpenFolder): Pro
   return false
 }
 
-async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, options: Options): Promise<void> {
+async function untilConverted({ needFolders, clock }: MakePrivateDeps, id: string, options: Options): Promise<void> {
   const { conversions } = needFolders()
   for (;;) {
     options.onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: 'encrypting' })
@@ -128,11 +128,13 @@ async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, o
     )
 }
 
-function withEnding(error: unknown, ending: string): unknown {
-  if (error instanceof CodedError && error.code !== 'REQUEST_INVALID') error.message = `${sentenceOf(error)}; ${ending}`
+function withConsequence(error: unknown, consequence: string): unknown {
+  if (error instanceof CodedError && error.code !== 'REQUEST_INVALID')
+    error.message = `${sentenceOf(error)}; ${consequence}`
   return error
 }
 
+/** The access keys, links and publications that reach into the folder. `unasked` are members that gave no answer. */
 async function affectedBy(
   deps: MakePrivateDeps,
   folder: OpenFolder,
@@ -146,13 +148,14 @@ async function affectedBy(
     .filter(({ folders }) => folders?.includes(name) ?? true)
     .map((key): Affected => ({ kind: key.device ? 'device' : 'key', name: key.name }))
 
+  // Each member stores its own links. `shown` is the CID that a link gives away; an upload link has none.
   const ask = async (peer: PeerId): Promise<readonly PlainLink[] | undefined> => {
     if (peer === folder.self) return plainLinks(deps)
     return components.pins.pool.groups.isAway(peer) ? undefined : await linksAt(linkLists, peer, { signal })
   }
   const answers = await Promise.all(members.map(ask))
-  const all = members.flatMap((peerId, at) => (answers[at] ?? []).map((link) => ({ ...link, peerId })))
-  const links = (await linksInto(deps, folder, all, signal)).map(
+  const memberLinks = members.flatMap((peerId, index) => (answers[index] ?? []).map((link) => ({ ...link, peerId })))
+  const links = (await linksInto(deps, folder, memberLinks, signal)).map(
     ({ ref, shown, peerId }): Affected => ({ kind: shown ? 'link' : 'upload link', name: ref, peerId }),
   )
 
@@ -162,7 +165,7 @@ async function affectedBy(
   const exposing = await linksInto(deps, folder, publishedLinks, signal)
   const publications = exposing.map(({ shown }): Affected => ({ kind: 'publication', name: shown.toString() }))
 
-  return { affected: [...keys, ...links, ...publications], unasked: members.filter((_, at) => !answers[at]) }
+  return { affected: [...keys, ...links, ...publications], unasked: members.filter((_, index) => !answers[index]) }
 }
 
 /** The links whose REF is in the folder, and the links that expose some of its content under another REF. */

@@ -7,6 +7,7 @@ import type { Trouble } from '../../../core/member.ts'
 export function massChangeText(name: string, change: MassChange): Trouble {
   const { files, deleted, rewritten, machine, at, undo, snapshot } = change
   const where = machine === '' ? '' : ` on ${machine}`
+  // The Swedish locale formats the local time as `2026-05-01 10:30:00`.
   const when = new Date(at).toLocaleString('sv')
 
   return {

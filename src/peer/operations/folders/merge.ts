@@ -55,6 +55,7 @@ function requireMergeableWith(folder: OpenFolder, other: OpenFolder): void {
     throw refusal(`'${name}' has S3 versions, tags or rules, and cannot be merged; copy the files instead`)
   folder.requireRunning()
 
+  // Versions that ended before a state's `forgottenMs` have expired there. Allow for one interval between expiry runs.
   const oldestVersionMs = folder.state.state.top?.oldestMs ?? Number.POSITIVE_INFINITY
   const keptSinceMs = other.state.state.forgottenMs - times.folderForgetEveryMs
   if (oldestVersionMs < keptSinceMs)

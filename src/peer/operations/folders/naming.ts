@@ -63,22 +63,25 @@ export interface Arrival {
   replace?: boolean | undefined
 }
 
+/** Decides whether an uploaded file is skipped as a duplicate, replaces a file, or is added, and under which name. */
 export function placeArrival(
   contents: Contents,
   { name, cid, anyName, replace }: Arrival,
 ): { name: string; outcome: PlacedFile['outcome'] } {
-  const equal = contents.namesWith(cid)
-  const taken = contents.find(name)
-  if (taken && equal.includes(taken.name)) return { name: taken.name, outcome: 'skipped' }
+  const sameContentNames = contents.namesWith(cid)
+  const existingEntry = contents.find(name)
+  if (existingEntry && sameContentNames.includes(existingEntry.name))
+    return { name: existingEntry.name, outcome: 'skipped' }
 
-  if (replace && !taken) return { name, outcome: 'added' }
-  if (replace && taken && taken.type !== 'folder') return { name: taken.name, outcome: 'replaced' }
+  if (replace && !existingEntry) return { name, outcome: 'added' }
+  if (replace && existingEntry && existingEntry.type !== 'folder')
+    return { name: existingEntry.name, outcome: 'replaced' }
 
-  const earlier = equal.find((other) => isFormOf(other, name))
-  if (earlier !== undefined) return { name: earlier, outcome: 'skipped' }
-  if (anyName && equal.length > 0) return { name: equal[0]!, outcome: 'skipped' }
+  const earlierUpload = sameContentNames.find((other) => isFormOf(other, name))
+  if (earlierUpload !== undefined) return { name: earlierUpload, outcome: 'skipped' }
+  if (anyName && sameContentNames.length > 0) return { name: sameContentNames[0]!, outcome: 'skipped' }
 
-  return taken ? { name: numberedName(name, contents), outcome: 'renamed' } : { name, outcome: 'added' }
+  return existingEntry ? { name: numberedName(name, contents), outcome: 'renamed' } : { name, outcome: 'added' }
 }
 
 /** The files that have this content. */
@@ -104,6 +107,7 @@ function isFormOf(candidate: string, name: string): boolean {
   const folded = foldedName(candidate)
   if (folded === foldedName(name)) return true
 
+  // Try each number in parentheses that the candidate has.
   const numbers = [...candidate.matchAll(/\((\d+)\)/g)].map(([, number]) => number!)
   return numbers.some((number) => foldedName(nameBeside(name, number)) === folded)
 }

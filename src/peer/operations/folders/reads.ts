@@ -32,6 +32,7 @@ export interface Located {
   item: Item
   /** The contents of a directory. */
   below: Directory | undefined
+  /** The private folder that contains the entry, if any. Its blocks are read through it. */
   space: Resolved['space']
 }
 
@@ -41,8 +42,8 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
   return {
     stat: (name, file = '', { cid, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const { item, below, space, name: last } = await locate(needFolders(), { name, file, cid }, signal)
-        const about = { name: last, type: item.type, ...(space && { private: true }) }
+        const { item, below, space, name: entryName } = await locate(needFolders(), { name, file, cid }, signal)
+        const about = { name: entryName, type: item.type, ...(space && { private: true }) }
 
         if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
         return { ...about, cid: below?.unixfsRoot.toString() ?? null, size: below?.bytes ?? 0 }
@@ -65,14 +66,14 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
       }),
     zip: (name, file = '', { only, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
-        const { item, below, space, name: last } = await locate(needFolders(), { name, file }, signal)
+        const { item, below, space, name: entryName } = await locate(needFolders(), { name, file }, signal)
         if (item.type !== 'folder') throw new FilesError('NOT_DIRECTORY', `'${file}' is a file, not a directory`)
-        if (!below?.items) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there are no files in '${last}'`)
+        if (!below?.items) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there are no files in '${entryName}'`)
 
         const cid = below.unixfsRoot
         const resolved = { root: cid, path: [], space }
         yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
-          zipOf(content, { cid }, { name: last, only, atMs: clock.nowMs(), signal }),
+          zipOf(content, { cid }, { name: entryName, only, atMs: clock.nowMs(), signal }),
         )
       }),
   }

@@ -5,6 +5,7 @@ import type { RecoveredFolder } from '../../../api/folder-access.ts'
 
 const pathsNamed = 20
 
+/** Lists the first paths in parentheses, such as ` ("a", "b" and 3 more)`. `files` is the total number. */
 export function namesText(paths: readonly string[], files: number): string {
   const named = paths.slice(0, pathsNamed).map((path) => JSON.stringify(path))
   if (named.length === 0) return ''
@@ -21,10 +22,11 @@ export function lossReasons({
   unwritten,
 }: RecoveredFolder): string[] {
   const { files = 0, paths = [] } = earlier ?? {}
-  const gone = lostFiles - files
+  const unrecoveredCount = lostFiles - files
 
   const reasons: string[] = []
-  if (gone > 0) reasons.push(`${counted(gone, 'file')} could not be recovered${namesText(lostPaths, gone)}`)
+  if (unrecoveredCount > 0)
+    reasons.push(`${counted(unrecoveredCount, 'file')} could not be recovered${namesText(lostPaths, unrecoveredCount)}`)
   if (files > 0)
     reasons.push(`${counted(files, 'file')} came back only in an earlier version${namesText(paths, files)}`)
   if (lostVersions > 0) reasons.push(`${counted(lostVersions, 'earlier version')} could not be recovered`)
@@ -44,13 +46,13 @@ export function leftOutTexts({ leftOut }: Pick<RecoveredFolder, 'leftOut'>): str
   const groups = [...Map.groupBy(leftOut?.listed ?? [], ({ why }) => why)].slice(0, pathsNamed)
 
   const texts: string[] = []
-  let rest = leftOut?.files ?? 0
+  let unlistedCount = leftOut?.files ?? 0
   for (const [why, files] of groups) {
     const paths = files.map(({ path }) => path)
     texts.push(`${counted(paths.length, 'file')} left out${namesText(paths, paths.length)}: ${why}`)
-    rest -= paths.length
+    unlistedCount -= paths.length
   }
-  if (rest > 0) texts.push(`${counted(rest, 'more file')} left out`)
+  if (unlistedCount > 0) texts.push(`${counted(unlistedCount, 'more file')} left out`)
 
   return texts
 }

@@ -42,7 +42,10 @@ export async function relocateIfAsked(
     throw new NodeError('REQUEST_INVALID', 'a move of this folder, or to this path, is under way already')
   busyPaths.add(from).add(to)
   try {
+    // The files are moved only into an empty place. Otherwise the user is assumed to have moved them already.
     const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))
+
+    // The new path must not overlap another folder's directory, nor, for a move, this folder's old one.
     for (const open of folders.all()) {
       if (open !== folder || isMoving) requireApart({ name: '', path: to, mode: 'both' }, open.options)
     }
@@ -57,9 +60,9 @@ export async function relocateIfAsked(
     if (isMoving) await move(deps, name, { from, to }, options)
     else await folders.relocate(name, { from, to, way: 'find' })
 
-    const isLeft = (await namesOrNone(from)).length > 0
-    const found = await comparisonOf(deps, () => folders.get(name), options)
-    return { path: to, from, moved: isMoving, ...(isLeft && { left: true }), ...found }
+    const hasLeftFiles = (await namesOrNone(from)).length > 0
+    const comparison = await comparisonOf(deps, () => folders.get(name), options)
+    return { path: to, from, moved: isMoving, ...(hasLeftFiles && { left: true }), ...comparison }
   } finally {
     busyPaths.delete(from)
     busyPaths.delete(to)
@@ -71,14 +74,15 @@ export async function relocateIfAsked(
  * top-level names. After `mv photos /disk/`, the right path is `/disk/photos`, not `/disk`.
  */
 async function requireNoParent({ state }: OpenFolder, to: string, inner: string): Promise<void> {
-  const knownIn = async (path: string): Promise<number> => {
+  const countFolderNamesIn = async (path: string): Promise<number> => {
     const names = state.state.top?.names
     const rows = await state.nodes.rowsOf(names, await namesOrNone(path))
     return rows.size
   }
 
+  // If the folder has an entry with the directory's own name, `inner` is probably just that entry.
   if (await state.nodes.shownAt(state.state.top, [basename(inner)])) return
-  if ((await knownIn(inner)) <= (await knownIn(to))) return
+  if ((await countFolderNamesIn(inner)) <= (await countFolderNamesIn(to))) return
 
   throw new NodeError(
     'REQUEST_INVALID',
@@ -116,11 +120,11 @@ async function move(
   { from, to }: { from: string; to: string },
   { signal, onProgress }: LongOptions,
 ): Promise<void> {
-  const inside = [home.path, ...(await readMounts()).keys()].find((path) => path.startsWith(from + sep))
-  if (inside !== undefined)
+  const obstacle = [home.path, ...(await readMounts()).keys()].find((path) => path.startsWith(from + sep))
+  if (obstacle !== undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${inside}' in the folder is a mount point or potluck's home directory; pause the folder, move its files yourself, and run this again`,
+      `'${obstacle}' in the folder is a mount point or potluck's home directory; pause the folder, move its files yourself, and run this again`,
     )
 
   if (await mayRename(from, to)) {
@@ -129,8 +133,8 @@ async function move(
   }
 
   let bytes = 0
-  const copy = new TreeCopy(from, to, (more) => {
-    bytes += more
+  const copy = new TreeCopy(from, to, (copiedBytes) => {
+    bytes += copiedBytes
     onProgress?.({ phase: 'writing', done: bytes, unit: 'bytes' })
   })
 
@@ -149,11 +153,15 @@ async function move(
  */
 async function mayRename(from: string, to: string): Promise<boolean> {
   const mounts = await readMounts()
-  const mountOf = (path: string): string => (mounts.has(path) || dirname(path) === path ? path : mountOf(dirname(path)))
+  const mountOf = (path: string): string => {
+    const isMountPoint = mounts.has(path) || dirname(path) === path
+    return isMountPoint ? path : mountOf(dirname(path))
+  }
+
   if (mountOf(from) !== mountOf(to) || mounts.has(from)) return false
   if ((await namesOrNone(to)).length > 0) return false
 
-  let existing = to
-  while (!(await describe(existing))) existing = dirname(existing)
-  return (await describe(existing))?.dev === (await describe(from))?.dev
+  let existingAncestor = to
+  while (!(await describe(existingAncestor))) existingAncestor = dirname(existingAncestor)
+  return (await describe(existingAncestor))?.dev === (await describe(from))?.dev
 }

@@ -1,5 +1,7 @@
 // Restores a folder or a path in it: plans the restore, checks that the content is available, and then changes the
 // folder or writes a copy. src/folders/map/past.ts determines the content of each path at the given time.
+// A restore has one step for each path, with the entries that are `coming` and `going`. The callback `allows` sees each
+// step and may refuse it; with `dryRun`, it also serves to collect the steps without changing anything.
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -46,40 +48,46 @@ type Restoring = RestoreOptions & ChangeOptions & { kept?: string[] }
 
 export async function restoreInPlace(
   { folders, clock }: { folders: AllFolders; clock: Clock },
-  typed: string,
+  typedName: string,
   request: RestoreRequest,
 ): Promise<RestoredFolder> {
   const { names, atMs, dryRun, skipUnavailable, signal } = request
   if (dryRun) {
-    using handle = await folders.read(typed, signal)
-    const how = await optionsOf(folders, handle.folder, request)
-    const { report } = await plan(handle.folder, names, atMs, how)
-    return { ...placeOf(handle.folder, names), ...report, ...keptOf(how) }
+    using handle = await folders.read(typedName, signal)
+    const restoreOptions = await optionsOf(folders, handle.folder, request)
+    const { report } = await plan(handle.folder, names, atMs, restoreOptions)
+    return { ...placeOf(handle.folder, names), ...report, ...keptOf(restoreOptions) }
   }
 
-  const { folder, since, report } = await folders.write(typed, signal, async (folder) => {
+  const {
+    folder,
+    since: topBefore,
+    report,
+  } = await folders.write(typedName, signal, async (folder) => {
     const { state } = writable(folder)
-    const how = await optionsOf(folders, folder, request)
-    const { report, skipped } = await plan(folder, names, atMs, how)
-    if (skipped.size > 0 && !skipUnavailable) throw unavailable([...skipped])
+    const restoreOptions = await optionsOf(folders, folder, request)
+    const { report, skipped: unavailablePaths } = await plan(folder, names, atMs, restoreOptions)
+    if (unavailablePaths.size > 0 && !skipUnavailable) throw unavailable([...unavailablePaths])
 
-    const since = state.state.top
+    const topBefore = state.state.top
     const files = await state.restore(names, atMs, {
-      ...how,
-      allows: (step) => !skipped.has(step.path) && (how.allows?.(step) ?? true),
+      ...restoreOptions,
+      allows: (step) => !unavailablePaths.has(step.path) && (restoreOptions.allows?.(step) ?? true),
     })
 
+    // Count the reports of mass changes again, since this restore may have undone one.
     await folder.kept.reports.current({ signal, isFresh: true })
-    return { folder, since, report: { ...report, ...keptOf(how), changes: undefined, files } }
+    return { folder, since: topBefore, report: { ...report, ...keptOf(restoreOptions), changes: undefined, files } }
   })
 
+  // Only a dry run reports the single changes.
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
   if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
     const { path, mode, only, lean } = folder.options
     // The directory was removed. Reopening the folder resets its index, so the missing files do not count as deleted.
     // No signal is passed, because an abort between the two calls would leave the folder closed.
-    await folders.close(typed)
-    const reopened = await folders.join({ name: typed, path, mode, only, lean })
+    await folders.close(typedName)
+    const reopened = await folders.join({ name: typedName, path, mode, only, lean })
     await untilWritten(reopened, { clock, signal })
 
     const { size: _, ...written } = await countWritten(reopened, { clock, signal })
@@ -92,7 +100,7 @@ export async function restoreInPlace(
   if (why !== undefined)
     return { ...restored, note: `the restored files cannot be written to this machine's disk yet: ${why}` }
 
-  const { leftOut } = await countWritten(folder, { clock, since, signal })
+  const { leftOut } = await countWritten(folder, { clock, since: topBefore, signal })
   if (!leftOut) return restored
 
   return { ...restored, leftOut, files: Math.max(0, restored.files - leftOut.files) }
@@ -118,7 +126,7 @@ export function collectingGaps(gaps: RestoreStep[]): (step: RestoreStep) => bool
 }
 
 function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
-  return kept.length > 0 ? { kept: { files: kept.length, paths: listed(kept) } } : {}
+  return kept.length > 0 ? { kept: { files: kept.length, paths: truncated(kept) } } : {}
 }
 
 /** Writes a copy to `output`. A file whose content at that time is unknown is left out and reported. */
@@ -142,8 +150,10 @@ export async function restoreTo(
 
   const steps: RestoreStep[] = []
   const options = await optionsOf(folders, handle.folder, request)
-  const how = { ...options, deletedOnly: false, omitsUnknown: true, allows: collectingGaps(steps) }
-  const writing = how.source ? write(how.source) : state.withTreeAt(names, atMs, write, how)
+  const restoreOptions = { ...options, deletedOnly: false, omitsUnknown: true, allows: collectingGaps(steps) }
+  const writing = restoreOptions.source
+    ? write(restoreOptions.source)
+    : state.withTreeAt(names, atMs, write, restoreOptions)
   const { path, files } = await writing
 
   return { name, path, files, ...gapsOf(steps) }
@@ -211,11 +221,11 @@ async function optionsForTime(
   { names, atMs, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
 ): Promise<Restoring> {
   const evidence = await folders.history.evidence(folder, atMs, { signal })
-  const how = { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
-  if (!deletedOnly) return how
+  const restoreOptions = { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
+  if (!deletedOnly) return restoreOptions
 
-  const renamed = await renamedSince(folder, names, atMs, how)
-  return { ...how, allows: ({ path }) => !renamed.has(path) }
+  const renamed = await renamedSince(folder, names, atMs, restoreOptions)
+  return { ...restoreOptions, allows: ({ path }) => !renamed.has(path) }
 }
 
 /** The paths that seem to have been deleted since `atMs`, but whose files were only renamed. */
@@ -223,7 +233,7 @@ async function renamedSince(
   { state }: OpenFolder,
   names: readonly string[],
   atMs: number,
-  how: RestoreOptions,
+  restoreOptions: RestoreOptions,
 ): Promise<Set<string>> {
   const departures: { path: string; by: Dot; atMs: number }[] = []
   const allows = ({ path, coming }: RestoreStep): boolean => {
@@ -233,7 +243,7 @@ async function renamedSince(
     return true
   }
 
-  await state.restore(names, atMs, { ...how, dryRun: true, allows })
+  await state.restore(names, atMs, { ...restoreOptions, dryRun: true, allows })
   const found = await destinationsOf(state.nodes, state.state.top, departures)
   return new Set(found.keys().map(({ path }) => path))
 }
@@ -243,23 +253,29 @@ async function plan(
   { state, replication }: OpenFolder,
   names: readonly string[],
   atMs: number,
-  how: RestoreOptions & ChangeOptions,
+  restoreOptions: RestoreOptions & ChangeOptions,
 ): Promise<{ report: Report; skipped: Set<string> }> {
   const steps: RestoreStep[] = []
   const allows = (step: RestoreStep): boolean => {
-    const isAllowed = how.allows?.(step) ?? true
+    const isAllowed = restoreOptions.allows?.(step) ?? true
     if (isAllowed) steps.push(step)
     return isAllowed
   }
-  const files = await state.restore(names, atMs, { ...how, dryRun: true, allows })
+  const files = await state.restore(names, atMs, { ...restoreOptions, dryRun: true, allows })
 
-  const absent = async (blocks: readonly CID[]): Promise<CID[]> => (await replication.set.probe(blocks, how)).absent
-  const incomplete = incompleteFiles({ reader: state.reader, absent }, incomingContent(steps), how)
+  const absent = async (blocks: readonly CID[]): Promise<CID[]> =>
+    (await replication.set.probe(blocks, restoreOptions)).absent
+  const incomplete = incompleteFiles({ reader: state.reader, absent }, incomingContent(steps), restoreOptions)
   const skipped = new Set<string>()
   for await (const { path } of incomplete) skipped.add(path)
 
-  const lacking = skipped.size > 0 && { unavailable: { files: skipped.size, paths: listed([...skipped].sort()) } }
-  return { report: { files, changes: listed(fileChangesOf(steps)), ...gapsOf(steps), ...lacking }, skipped }
+  const unavailableReport = skipped.size > 0 && {
+    unavailable: { files: skipped.size, paths: truncated([...skipped].sort()) },
+  }
+  return {
+    report: { files, changes: truncated(fileChangesOf(steps)), ...gapsOf(steps), ...unavailableReport },
+    skipped,
+  }
 }
 
 async function* incomingContent(steps: readonly RestoreStep[]): AsyncGenerator<{ path: string; cid: CID }> {
@@ -286,12 +302,12 @@ export function gapsOf(steps: readonly RestoreStep[]): Pick<Report, 'gaps'> {
     if (gap && isFile) gaps.push({ path, why: gap, restored: isKnown })
   }
 
-  return gaps.length > 0 ? { gaps: { files: gaps.length, listed: listed(gaps) } } : {}
+  return gaps.length > 0 ? { gaps: { files: gaps.length, listed: truncated(gaps) } } : {}
 }
 
 const hasFile = (entries: readonly Entry[]): boolean => entries.some(({ item }) => item.type !== 'folder')
 
-function listed<T>(all: readonly T[]): T[] {
+function truncated<T>(all: readonly T[]): T[] {
   return all.slice(0, fileLimits.folderRestoredListed)
 }
 

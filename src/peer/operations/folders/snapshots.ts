@@ -32,7 +32,7 @@ type Methods = Pick<PeerFolders, 'snapshot' | 'snapshots' | 'removeSnapshot' | '
 
 export function folderSnapshots({ operations, needFolders, clock, log }: Deps): Methods {
   const remove = async (name: string, choose: (all: Kept[]) => Kept[], signal: AbortSignal) => {
-    const work = async ({ kept: { snapshots }, options }: OpenFolder) => {
+    const removeChosen = async ({ kept: { snapshots }, options }: OpenFolder) => {
       await snapshots.refresh({ signal })
       const chosen = choose(await snapshots.list())
       await snapshots.remove(chosen, { signal })
@@ -40,9 +40,10 @@ export function folderSnapshots({ operations, needFolders, clock, log }: Deps): 
     }
 
     // A read-only machine can still dismiss its own local reports of mass changes.
-    const open = needFolders().get(name)
-    const isLocal = open?.access === 'read' && choose(await open.kept.snapshots.list()).every((kept) => kept.isLocal)
-    return isLocal ? await work(open) : await needFolders().write(name, signal, work)
+    const openFolder = needFolders().get(name)
+    const isLocal =
+      openFolder?.access === 'read' && choose(await openFolder.kept.snapshots.list()).every((kept) => kept.isLocal)
+    return isLocal ? await removeChosen(openFolder) : await needFolders().write(name, signal, removeChosen)
   }
 
   return {
@@ -53,18 +54,19 @@ export function folderSnapshots({ operations, needFolders, clock, log }: Deps): 
 
         const unshared = await catchUp(needFolders(), name, signal)
         const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
-          // The rest of a first scan on this machine is reported in `unshared`.
+          // Require the whole file list only while another machine is on its first scan. What a first scan on this
+          // machine has not reached yet is reported in `unshared`.
           if (folder.firstScanner) await folder.completeness.require(signal)
 
           return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
         })
         const lockPending = lockMs !== undefined && !(await announceLock({ clock, log }, folder, signal))
 
-        // Look for lost files if another machine keeps the folder lean. Until its files have proven copies, they exist
-        // only in that machine's directory, where a snapshot taken here cannot protect them.
+        // Look for lost files if another machine keeps the folder lean, that is, only as files in its directory. Until
+        // those files have proven copies elsewhere, a snapshot taken here cannot protect them.
         const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
-        const mayLack = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
-        const lostFiles = mayLack ? await lostFilesIn(folder, taken, { clock, signal }) : 0
+        const mayLackFiles = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
+        const lostFiles = mayLackFiles ? await lostFilesIn(folder, taken, { clock, signal }) : 0
 
         return {
           ...shownSnapshot(taken),
@@ -78,6 +80,7 @@ export function folderSnapshots({ operations, needFolders, clock, log }: Deps): 
         using handle = await needFolders().read(name, signal)
         const { folder } = handle
         const { snapshots } = folder.kept
+        // A view is a folder that is opened only for this read. It runs no workers that would keep it up to date.
         if (folder.options.isView) await snapshots.refresh({ signal })
         const { lost } = folder.options.isView ? {} : await folder.replication.status({ signal })
 

@@ -18,8 +18,10 @@ type Space = Pick<FolderInfo, 'historyMax' | 'history' | 'shortage'>
 export async function spaceOf(folder: OpenFolder, options: Abortable & { measures?: boolean }): Promise<Space> {
   const { historyMaxBytes } = folder.retention
   const budget = historyMaxBytes === undefined ? {} : { historyMax: historyMaxBytes }
+
+  // `isShort` is set if a full disk has made the folder lean, so that its files have no second copy in the store.
   const isLean = folder.options.isShort === true
-  if (!isLean && !isWaiting(folder) && !options.measures) return budget
+  if (!isLean && !isWaitingForSpace(folder) && !options.measures) return budget
 
   const measured = await historyOfFolder(folder, options).catch(() => void options.signal?.throwIfAborted())
   const largest = (measured?.files ?? []).slice(0, filesNamed).filter(({ bytes }) => bytes > 0)
@@ -27,7 +29,7 @@ export async function spaceOf(folder: OpenFolder, options: Abortable & { measure
     size: measured?.bytes ?? 0,
     largest: largest.map(({ path, bytes, versions }) => ({ path, size: bytes, versions: versions.length })),
   }
-  if (!isLean && !isWaiting(folder)) return { ...budget, ...(measured && { history }) }
+  if (!isLean && !isWaitingForSpace(folder)) return { ...budget, ...(measured && { history }) }
 
   const sizes = { currentBytes: folder.state.state.top?.bytes ?? 0, historyBytes: history.size }
   const isHistory = isLean || isHistoryToBlame(sizes, await folder.headroom!.space())
@@ -48,7 +50,7 @@ export function requireBudget(historyMax: unknown): void {
   )
 }
 
-function isWaiting({ headroom, options, disk }: OpenFolder): boolean {
+function isWaitingForSpace({ headroom, options, disk }: OpenFolder): boolean {
   const { failure, missing } = disk.status()
   return headroom?.refused.has(options.id) === true && (failure !== undefined || missing.files > 0)
 }
@@ -58,11 +60,11 @@ function troubleOf(
   facts: { isLean: boolean; isHistory: boolean } & NonNullable<FolderInfo['history']>,
 ): Trouble {
   const { isLean, isHistory, size, largest } = facts
-  const [first] = largest
+  const [largestFile] = largest
   const full = "the disk of this machine's store is full"
   const lean = `${full}, so the folder ${name} is lean here (its files have no second copy in the store)`
 
-  if (!isHistory || !first) {
+  if (!isHistory || !largestFile) {
     if (isLean) return { what: lean, mend: 'free space on that disk; the folder then stores its copy again by itself' }
 
     return {
@@ -71,8 +73,8 @@ function troubleOf(
     }
   }
 
-  const history = `${formatSize(size)} of earlier versions, with the largest share from ${JSON.stringify(first.path)}`
-  const deleteVersions = `delete versions on all machines with '${commands.folderSetHistoryMax(name)}' or '${commands.folderPurge(name, first.path)}'`
+  const history = `${formatSize(size)} of earlier versions, with the largest share from ${JSON.stringify(largestFile.path)}`
+  const deleteVersions = `delete versions on all machines with '${commands.folderSetHistoryMax(name)}' or '${commands.folderPurge(name, largestFile.path)}'`
   if (isLean) {
     return {
       what: `${lean} until there is room: it has ${history}, which are left to other machines with proven copies`,

@@ -9,7 +9,7 @@ import { Contents } from './naming.ts'
 export class Targets {
   readonly #folder: OpenFolder
   readonly #listings: ListingCache
-  readonly #known = new Map<string, Contents>()
+  readonly #contentsByPath = new Map<string, Contents>()
 
   constructor(folder: OpenFolder, listings: ListingCache) {
     this.#folder = folder
@@ -37,8 +37,9 @@ export class Targets {
 
   async #contentsOf(names: readonly string[]): Promise<Contents> {
     const path = names.join('/')
-    const contents = this.#known.get(path) ?? new Contents((await this.#listings.at(this.#folder, names)).entries)
-    this.#known.set(path, contents)
+    const contents =
+      this.#contentsByPath.get(path) ?? new Contents((await this.#listings.at(this.#folder, names)).entries)
+    this.#contentsByPath.set(path, contents)
     return contents
   }
 }

@@ -38,6 +38,7 @@ export class UploadParts {
     this.#deps = deps
   }
 
+  /** The number of bytes that are stored so far. The client continues from there. */
   offset(folder: OpenFolder, claim: Claim): number {
     return bytesIn(this.#parts(folder, claim))
   }
@@ -48,8 +49,8 @@ export class UploadParts {
    */
   async requireRoom(folder: OpenFolder, { size }: Claim, offset: number): Promise<void> {
     const { path } = folder.options
-    const isShared = path !== undefined && (await this.#deps.served.isOnStoreDisk(path))
-    const directoryBytes = isShared ? size + folder.disk.status().missing.bytes : 0
+    const isOnStoreDisk = path !== undefined && (await this.#deps.served.isOnStoreDisk(path))
+    const directoryBytes = isOnStoreDisk ? size + folder.disk.status().missing.bytes : 0
 
     await this.#deps.uploads.requireRoom(size - offset + directoryBytes)
   }
@@ -65,7 +66,8 @@ export class UploadParts {
     await this.requireRoom(folder, claim, start)
 
     await using reader = new ChunkReader(clock, content, claim.size - start, signal)
-    for (let offset = start; await reader.hasMore(); ) {
+    let offset = start
+    while (await reader.hasMore()) {
       // No signal is passed, so that the received data is stored even if the client has disconnected.
       await using part = await served.ingest(folder, reader.take(fileLimits.partBytes), {})
       const isStored = await this.#turns.run(identityOf(claim), async () => {
@@ -81,6 +83,7 @@ export class UploadParts {
       if (!isStored) break
 
       offset += part.sizeBytes
+      // Asking for no extra bytes throws if the store has filled up meanwhile.
       if (offset < claim.size) await uploads.requireRoom(0)
     }
 
@@ -96,10 +99,10 @@ export class UploadParts {
     const parts = this.#parts(folder, claim)
     if (bytesIn(parts) !== claim.size) return undefined
 
-    const joined = await joinParts(this.#deps.served, folder, parts, { signal })
-    if (joined.cid.toString() === claim.cid) return joined
+    const wholeFile = await joinParts(this.#deps.served, folder, parts, { signal })
+    if (wholeFile.cid.toString() === claim.cid) return wholeFile
 
-    await joined[Symbol.asyncDispose]()
+    await wholeFile[Symbol.asyncDispose]()
     await this.discard(folder, claim)
     throw new CoreError('MISMATCH', 'the content does not match its CID; the file may have changed during the upload')
   }
@@ -136,7 +139,7 @@ class ChunkReader implements AsyncDisposable {
   #next: Uint8Array | undefined
 
   constructor(clock: Clock, content: AsyncIterable<Uint8Array>, sizeBytes: number, signal: AbortSignal) {
-    this.#chunks = readChunks(withoutSilence(clock, content, signal), sizeBytes)
+    this.#chunks = readChunks(withSilenceTimeout(clock, content, signal), sizeBytes)
   }
 
   async hasMore(): Promise<boolean> {
@@ -161,31 +164,32 @@ class ChunkReader implements AsyncDisposable {
   }
 }
 
+/** Regroups pieces of any size into chunks of `chunkBytes`. Only the last chunk of the file is shorter. */
 async function* readChunks(content: AsyncIterable<Uint8Array>, sizeBytes: number): AsyncGenerator<Uint8Array> {
-  let left = sizeBytes
-  let chunk = Buffer.allocUnsafe(Math.min(chunkBytes, left))
-  let used = 0
+  let remainingBytes = sizeBytes
+  let chunk = Buffer.allocUnsafe(Math.min(chunkBytes, remainingBytes))
+  let filledBytes = 0
 
   for await (const piece of content) {
-    if (used + piece.byteLength > left)
+    if (filledBytes + piece.byteLength > remainingBytes)
       throw new NodeError('REQUEST_INVALID', 'the content is longer than its declared size')
 
-    for (let at = 0; at < piece.byteLength; ) {
-      const part = piece.subarray(at, at + chunk.byteLength - used)
-      chunk.set(part, used)
-      at += part.byteLength
-      used += part.byteLength
-      if (used < chunk.byteLength) continue
+    for (let pieceOffset = 0; pieceOffset < piece.byteLength; ) {
+      const part = piece.subarray(pieceOffset, pieceOffset + chunk.byteLength - filledBytes)
+      chunk.set(part, filledBytes)
+      pieceOffset += part.byteLength
+      filledBytes += part.byteLength
+      if (filledBytes < chunk.byteLength) continue
 
       yield chunk
-      left -= used
-      used = 0
-      chunk = Buffer.allocUnsafe(Math.min(chunkBytes, left))
+      remainingBytes -= filledBytes
+      filledBytes = 0
+      chunk = Buffer.allocUnsafe(Math.min(chunkBytes, remainingBytes))
     }
   }
 }
 
-async function* withoutSilence(
+async function* withSilenceTimeout(
   clock: Clock,
   content: AsyncIterable<Uint8Array>,
   signal: AbortSignal,

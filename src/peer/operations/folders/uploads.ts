@@ -1,5 +1,6 @@
 // The operations of resumable uploads. The CID that a client declares is compared only with the files of the target
 // directory and with the bytes sent. The store is never searched for it, so a client cannot probe for other content.
+// A client checks where to continue, writes the rest, and finishes a batch of files, which adds them to the folder.
 
 import type { CID } from 'multiformats/cid'
 import type { PlacedFile, UploadedFile } from '../../../api/folder-uploads.ts'
@@ -36,14 +37,14 @@ export interface FolderUploadsDeps extends FolderFilesDeps {
 export function folderUploads(deps: FolderUploadsDeps, listings: ListingCache): Methods {
   const { operations, needFolders, clock } = deps
   const availability = new Availability(clock)
-  let created: UploadParts | undefined
+  let uploadParts: UploadParts | undefined
   const parts = (): UploadParts => {
-    created ??= new UploadParts({ clock, ...deps.uploading() })
-    return created
+    uploadParts ??= new UploadParts({ clock, ...deps.uploading() })
+    return uploadParts
   }
 
   const open = async (name: string, signal: AbortSignal): Promise<OpenFolder> => {
-    const folder = accepting(await needFolders().attach(name, signal))
+    const folder = requireAcceptsUploads(await needFolders().attach(name, signal))
     folder.requireRunning()
     return folder
   }
@@ -76,7 +77,7 @@ export function folderUploads(deps: FolderUploadsDeps, listings: ListingCache): 
         requireBatch(files)
 
         const results = await needFolders().write(name, signal, async (folder) => {
-          await using batch = new UploadBatch(accepting(folder), {
+          await using batch = new UploadBatch(requireAcceptsUploads(folder), {
             ...options,
             parts: parts(),
             listings,
@@ -128,7 +129,7 @@ class UploadBatch implements AsyncDisposable {
   readonly #puts: Put[] = []
   /** Uploaded content of files that the folder already lists. */
   readonly #sentAgain: CID[] = []
-  readonly #placed: Claim[] = []
+  readonly #placedClaims: Claim[] = []
 
   constructor(folder: OpenFolder, deps: BatchDeps) {
     this.#folder = folder
@@ -156,13 +157,14 @@ class UploadBatch implements AsyncDisposable {
       const replaced = outcome === 'replaced' ? await nodes.shownAt(state.top, names) : undefined
       const mode = modeAfter(replaced?.item)
 
+      // `before: null` says that the name was free; undefined replaces the file that the folder has now.
       // If two files of this batch replace the same file, the second becomes a conflict copy.
       const before = outcome === 'replaced' ? undefined : null
       this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } })
       contents.add(name, { type: 'file', cid: claim.cid })
     }
 
-    this.#placed.push(claim)
+    this.#placedClaims.push(claim)
     return { file: claim.names.join('/'), storedAs: names.join('/'), outcome }
   }
 
@@ -171,7 +173,7 @@ class UploadBatch implements AsyncDisposable {
     const { parts, signal } = this.#deps
     if (this.#sentAgain.length > 0) await this.#folder.state.keepContent(this.#sentAgain, { signal })
     if (this.#puts.length > 0) await this.#folder.state.put(this.#puts, { signal })
-    await Promise.all(this.#placed.map((claim) => parts.discard(this.#folder, claim, { isUsed: true })))
+    await Promise.all(this.#placedClaims.map((claim) => parts.discard(this.#folder, claim, { isUsed: true })))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -181,14 +183,14 @@ class UploadBatch implements AsyncDisposable {
   /** The uploaded content, or else an identical file in the same directory. Throws UPLOAD_UNKNOWN and MISMATCH. */
   async #content(claim: Claim, above: readonly string[]): Promise<Content> {
     const { parts, listings, signal } = this.#deps
-    const joined = await parts.join(this.#folder, claim, signal)
-    if (joined) return this.#scope.use(joined)
+    const uploaded = await parts.join(this.#folder, claim, signal)
+    if (uploaded) return this.#scope.use(uploaded)
 
     const { nodes, state } = this.#folder.state
-    const [twin] = namesWith((await listings.at(this.#folder, above)).entries, claim.cid)
-    if (twin === undefined) throw notSent()
+    const [identicalName] = namesWith((await listings.at(this.#folder, above)).entries, claim.cid)
+    if (identicalName === undefined) throw notSent()
 
-    const item = (await nodes.shownAt(state.top, [...above, twin]))?.item
+    const item = (await nodes.shownAt(state.top, [...above, identicalName]))?.item
     if (item?.type !== 'file' || item.cid.toString() !== claim.cid) throw notSent()
 
     await this.#requireAvailable(claim)
@@ -200,8 +202,8 @@ class UploadBatch implements AsyncDisposable {
    * the upload its only copy, so the upload is kept. Throws UPLOAD_UNKNOWN and MISMATCH.
    */
   async #skip(claim: Claim): Promise<void> {
-    const joined = await this.#deps.parts.join(this.#folder, claim, this.#deps.signal)
-    if (joined) this.#sentAgain.push(this.#scope.use(joined).cid)
+    const uploaded = await this.#deps.parts.join(this.#folder, claim, this.#deps.signal)
+    if (uploaded) this.#sentAgain.push(this.#scope.use(uploaded).cid)
     else await this.#requireAvailable(claim)
   }
 
@@ -215,7 +217,7 @@ function notSent(): NodeError {
 }
 
 /** Throws ROLE_REFUSED if the folder is send-only or receive-only. That code tells a client to stop all uploads. */
-function accepting(folder: OpenFolder): OpenFolder {
+function requireAcceptsUploads(folder: OpenFolder): OpenFolder {
   const { name, mode } = folder.options
   if (mode === 'both') return folder
   throw new CoreError(
@@ -224,12 +226,15 @@ function accepting(folder: OpenFolder): OpenFolder {
   )
 }
 
+/** A CIDv1 in base32 with a SHA-256 hash, of a raw block (`bafkrei…`) or a dag-pb node (`bafybei…`). */
+const fileCidPattern = /^baf(kre|ybe)i[a-z2-7]{52}$/
+
 /** Throws REQUEST_INVALID and NAME_INVALID. */
 function claimOf({ file, cid, size }: Pick<UploadedFile, 'file' | 'cid' | 'size'>): Claim {
   requireCount('size', size)
   if (size > fileLimits.uploadBytesMax)
     throw new NodeError('REQUEST_INVALID', `an upload can have at most ${formatSize(fileLimits.uploadBytesMax)}`)
-  if (!/^baf(kre|ybe)i[a-z2-7]{52}$/.test(cid))
+  if (!fileCidPattern.test(cid))
     throw new NodeError('REQUEST_INVALID', "cid must be the file's CIDv1 with SHA-256, in base32")
 
   return { names: newPath(file), cid, size }

@@ -36,7 +36,9 @@ export interface ClusterMethods
   members(options?: Abortable): AsyncGenerator<MemberInfo>
 }
 
-/** A friend's invite is composed of other operations. It calls them on `peer`, so that they check this machine's role. */
+/**
+ * A friend's invite is composed of other operations. It calls them on `peer`, so that they check this machine's role.
+ */
 export function clusterMethods(deps: Deps, peer: () => Peer): ClusterMethods {
   const { ports, state, operations, lifecycle, mounts } = deps
   const { config, needOnline, needMember } = state
@@ -128,6 +130,7 @@ function forget(deps: Deps, machine: string, options: ForgetOptions): Promise<{ 
   const forgottenHub = lifecycle.forgetHub(machine)
   if (forgottenHub) return forgottenHub
 
+  // This throws NO_MEMBER before the operation begins.
   state.needMember()
   return runWithNames(deps, [machine], options, (signal) =>
     forgetMember(state.needOnline(), machine, { ...options, clock: ports.clock, signal }),

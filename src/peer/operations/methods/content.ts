@@ -1,4 +1,6 @@
 // A peer's methods that add and read content. Each holds a lease, so that garbage collection spares its blocks.
+// `reading.run` and `reading.stream` resolve a REF (a CID, a name or a path in a folder), and give their callback a
+// reader for its blocks. In the resolved REF, `space` is the private folder that contains the content, if any.
 import type { CID } from 'multiformats/cid'
 import type {
   Added,
@@ -72,9 +74,10 @@ function addSource(deps: Deps, source: Source, options: AddOptions): Promise<Add
     const config = state.config()
     const profile = options.profile ?? config.profile
     const collect = () => collectGarbage({ store, environment, thumbnails }, { signal })
-    const adding = { home, store, clock, config, pinning: state.pinning(), collect }
+    const addingDeps = { home, store, clock, config, pinning: state.pinning(), collect }
 
-    return replacements.around({ ...options, profile, signal }, (options) => add(adding, source, options))
+    // `around` runs the add, and then ends the pin that `options.replaces` names, if any.
+    return replacements.around({ ...options, profile, signal }, (addOptions) => add(addingDeps, source, addOptions))
   })
 }
 
@@ -96,6 +99,7 @@ async function get({ ports, state, reading, tickets }: Deps, ref: string, given:
   const requirePlace = (path: string): Promise<void> =>
     requireNoMount({ store, environment }, path, 'write it elsewhere and copy it in')
 
+  // A ticket gives access to a link of another person's potluck, and is fetched from there.
   if (isForGuest(ref, given)) return await tickets.get(ref, { ...given, requirePlace })
 
   const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
@@ -162,7 +166,10 @@ async function* find(
     }
     if (isFound) return
 
-    const doubt = await reading.doubtOfAbsence({ root, path: [] }, `no reachable peer provides ${root}`, { signal })
-    if (doubt) throw doubt
+    // Finding no provider is an error if members that did not answer may have the content.
+    const unavailableError = await reading.doubtOfAbsence({ root, path: [] }, `no reachable peer provides ${root}`, {
+      signal,
+    })
+    if (unavailableError) throw unavailableError
   })
 }

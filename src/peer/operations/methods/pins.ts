@@ -30,7 +30,8 @@ export function pinMethods({ ports, state, operations, reading, replacements, th
     pinAdd: (ref, options = {}) =>
       operations.run(options, (signal) => {
         const deps = { loose: store.loose, linksOf, reading, pinning: pinning() }
-        return replacements.around({ ...options, signal }, (options) => pinRef(deps, ref, options))
+        // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
+        return replacements.around({ ...options, signal }, (pinOptions) => pinRef(deps, ref, pinOptions))
       }),
 
     pinSet: (ref, options) => setPinCopies({ operations, reading, pinning, online }, ref, options),

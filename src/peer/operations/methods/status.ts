@@ -71,13 +71,15 @@ function statusAfterChange(deps: Deps, preview: string, options: Abortable): Pro
   const components = requireMember(online.components)
 
   return operations.run(options, async (signal) => {
-    const forgotten = /^forget=(.+)$/su.exec(preview)?.slice(1) ?? []
-    await learnMachines(online, forgotten, { clock: ports.clock, signal })
+    // `forget=NAME` names a machine, which may be unknown here until the members are asked.
+    const machinesToForget = /^forget=(.+)$/su.exec(preview)?.slice(1) ?? []
+    await learnMachines(online, machinesToForget, { clock: ports.clock, signal })
     const info = await previewChange(components, online.machines.names, preview, { signal })
 
     const isLeaving = info.change === 'leave'
     const unpinned = isLeaving && (await unpinnedData(ports.store, components.pins, { signal }))
-    // `unreached` marks a list that may be incomplete.
+
+    // The list of keys may be incomplete. The preview shows that through its `unreached` members.
     const endingKeys = info.change === 'zone' ? [] : acceptPartial(await keys.endingWith(info.peerId, { signal }))
     const endingUploads = isLeaving && uploadsEnding(uploads, online.folders)
 

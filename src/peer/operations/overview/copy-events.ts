@@ -13,7 +13,7 @@ interface Names {
   subjectOf: (id: string) => Subject
 }
 
-const copies: Record<CopyKind, string> = {
+const copyKindTexts: Record<CopyKind, string> = {
   copy: 'its copy of',
   state: 'its last state of',
   custody: 'the retained content of',
@@ -21,7 +21,7 @@ const copies: Record<CopyKind, string> = {
   written: 'its temporary copy of new content in',
 }
 
-const releases: Record<ReleaseReason, string> = {
+const releaseReasonTexts: Record<ReleaseReason, string> = {
   proven: 'other machines store it',
   excluded: 'it is lean, partial or offloaded here',
   grouped: 'the machines chosen for its copies store it from now on',
@@ -34,7 +34,7 @@ const releases: Record<ReleaseReason, string> = {
   leftover: 'it was left over from an earlier cluster or a crash',
 }
 
-const changes: Record<AdditionReason | RemovalReason, string> = {
+const holderChangeTexts: Record<AdditionReason | RemovalReason, string> = {
   new: 'the content needed its first copies',
   open: 'it has the folder open',
   server: 'it is always on, and passes changes between the others',
@@ -55,21 +55,21 @@ const changes: Record<AdditionReason | RemovalReason, string> = {
  */
 export function copyHappenings(entries: readonly CopyLogEntry[], names: Names): Happening[] {
   const runs: CopyLogEntry[][] = []
-  const latestRuns = new Map<string, CopyLogEntry[]>()
+  const latestRunByKey = new Map<string, CopyLogEntry[]>()
 
   for (const entry of entries) {
     // Hide the release of a temporary copy if this machine is one of the holders, since it still has the content.
     if (entry.event === 'written' && entry.provers.includes(names.self!)) continue
 
     const key = [entry.event, entry.subject, entry.holder, entry.reason, entry.provers.toSorted()].join()
-    const run = latestRuns.get(key)
+    const run = latestRunByKey.get(key)
 
     if (run && run.at(-1)!.atMs - entry.atMs <= operationTimes.activityPauseMs) {
       run.push(entry)
     } else {
       const newRun = [entry]
       runs.push(newRun)
-      latestRuns.set(key, newRun)
+      latestRunByKey.set(key, newRun)
     }
   }
 
@@ -95,9 +95,10 @@ function happeningOf(entry: CopyLogEntry, count: number, { self, nameOf, subject
 }
 
 function sentenceFor(entry: CopyLogEntry, what: string, nameOf: Names['nameOf']): string {
+  // An entry without a holder is about a release on this machine. One with a holder is about a change of holders.
   if (entry.holder === undefined)
-    return `this machine released ${copies[entry.event]} ${what}: ${releases[entry.reason]}`
+    return `this machine released ${copyKindTexts[entry.event]} ${what}: ${releaseReasonTexts[entry.reason]}`
 
   const verb = entry.event === 'added' ? 'became' : 'is no longer'
-  return `${nameOf(entry.holder)} ${verb} a holder of ${what}: ${changes[entry.reason]}`
+  return `${nameOf(entry.holder)} ${verb} a holder of ${what}: ${holderChangeTexts[entry.reason]}`
 }

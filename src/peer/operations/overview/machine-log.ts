@@ -47,14 +47,14 @@ export function noticed(
   doubted: ReadonlyMap<PeerId, Seen['is']>,
   members: readonly ObservedMember[],
 ): Noticed {
-  const known = new Map(before.map(({ peer, is }) => [peer, is]))
+  const previousStates = new Map(before.map(({ peer, is }) => [peer, is]))
   // The very first check logs no events, because the machines that it finds may have joined long ago.
   const isFirstCheck = before.length === 0
   const result: Noticed = { news: [], seen: [], doubted: new Map() }
 
   for (const member of members) {
     const { peer } = member
-    const previous = known.get(peer)
+    const previous = previousStates.get(peer)
     const current = stateOf(member)
 
     const isConfirmed = current === 'left' || previous === undefined || doubted.get(peer) === current

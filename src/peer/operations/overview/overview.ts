@@ -113,7 +113,7 @@ export class Overview implements PeerOverview, Worker {
   search: PeerOverview['search'] = (words, { most = 200, ...options } = {}) =>
     this.#deps.operations.stream(options, (signal) => {
       const matches = failingAtEnd(options, (onGap) => this.#matches(finder(words), { onGap, signal }))
-      return first(most, matches)
+      return takeFirst(most, matches)
     })
 
   space: PeerOverview['space'] = (options = {}) => this.#deps.operations.stream(options, () => this.#spaceHistory())
@@ -184,54 +184,57 @@ export class Overview implements PeerOverview, Worker {
   }: Gathering & { most: number; isVerbose: boolean }): AsyncGenerator<Happening> {
     const online = this.#deps.online()
     const nameOf = (peer: PeerId) => online?.machines.names.get(peer) ?? peer
-    const ofCopies = (subjectOf: (id: string) => Subject): Happening[] =>
+    const copyEvents = (subjectOf: (id: string) => Subject): Happening[] =>
       copyHappenings(this.#deps.store.pins.log.entries(), { self: online?.components.members.self, nameOf, subjectOf })
 
     if (await isStorageHome(this.#deps)) {
-      if (isVerbose) yield* ofCopies(unnamedSubject).slice(0, most)
+      if (isVerbose) yield* copyEvents(unnamedSubject).slice(0, most)
       return
     }
 
-    const all = this.#machines.events.map((event) => ofMachine(event, nameOf))
+    const happenings = this.#machines.events.map((event) => ofMachine(event, nameOf))
 
     for (const { options, state } of online?.folders?.all() ?? []) {
       const changes = await changesIn(state.nodes, state.state.top, { most: operationLimits.activityChangesRead })
-      all.push(...inFolder(options.name, changes, { isAll: changes.length < operationLimits.activityChangesRead }))
+      happenings.push(
+        ...inFolder(options.name, changes, { isAll: changes.length < operationLimits.activityChangesRead }),
+      )
     }
 
     // Skip the pins of open folders, whose changes are already listed above.
     const folderNames = new Set(online?.folders?.all().map(({ options }) => options.name))
     const isOfFolder = ({ label }: PinInfo) => folderNames.has(label ?? '')
-    const labeled: Pick<PinInfo, 'cid' | 'label'>[] = []
+    const pinLabels: Pick<PinInfo, 'cid' | 'label'>[] = []
 
-    const added: Kept[] = []
+    // `untilGap` ends a listing at the first part that cannot be read, and reports that to `onGap`.
+    const addedPins: Kept[] = []
     for await (const pin of untilGap(this.#deps.pins({ signal }), onGap)) {
-      const kept = !isOfFolder(pin) && keptOf(pin)
-      if (kept) added.push(kept)
-      if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
+      const addedPin = !isOfFolder(pin) && keptOf(pin)
+      if (addedPin) addedPins.push(addedPin)
+      if (isVerbose) pinLabels.push({ cid: pin.cid, label: pin.label })
     }
-    all.push(...pinAddedEntries(added, nameOf))
+    happenings.push(...pinAddedEntries(addedPins, nameOf))
 
     for await (const pin of untilGap(this.#deps.pins({ signal, removed: true }), onGap)) {
       const removal = !isOfFolder(pin) && pinRemovedEntry(pin)
-      if (removal) all.push(removal)
-      if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
+      if (removal) happenings.push(removal)
+      if (isVerbose) pinLabels.push({ cid: pin.cid, label: pin.label })
     }
 
     if (isVerbose) {
-      const subjectOf = await namedSubjects(online?.folders, labeled, { signal })
-      all.push(...ofCopies(subjectOf))
+      const subjectOf = await namedSubjects(online?.folders, pinLabels, { signal })
+      happenings.push(...copyEvents(subjectOf))
     }
 
-    yield* all.sort(newestFirst).slice(0, most)
+    yield* happenings.sort(newestFirst).slice(0, most)
   }
 
   async *#matches(matches: (text: string) => boolean, { onGap, signal }: Gathering): AsyncGenerator<Match> {
     const online = this.#deps.online()
 
     for (const { options, state, completeness } of online?.folders?.all() ?? []) {
-      const doubt = await completeness.promptDoubt(signal)
-      if (doubt) onGap(doubt)
+      const incompleteError = await completeness.promptDoubt(signal)
+      if (incompleteError) onGap(incompleteError)
 
       const { name } = options
       const root = state.state.top?.unixfsRoot
@@ -278,7 +281,7 @@ function shownSample({ atMs, usedBytes, freeBytes }: Sample): SpaceSample {
   return { at: new Date(atMs).toISOString(), used: usedBytes, free: freeBytes }
 }
 
-async function* first<T>(most: number, all: AsyncIterable<T>): AsyncGenerator<T> {
+async function* takeFirst<T>(most: number, all: AsyncIterable<T>): AsyncGenerator<T> {
   let count = 0
 
   for await (const item of all) {

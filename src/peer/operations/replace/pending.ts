@@ -1,5 +1,6 @@
-// The replacements that wait for copies or for a name to move. They are stored, so that they continue after a restart.
-// Losing one only leaves its old pin in place.
+// A replacement ends an old pin in favor of its successor. This file keeps the ones that wait for the successor's
+// copies, or for a name to move off the old pin. They are stored, so that they continue after a restart. Losing one
+// only leaves its old pin in place.
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { limits } from '../../../core/limits.ts'
@@ -50,8 +51,10 @@ export class PendingReplacements {
 
   /** The time until the next attempt is due. */
   get delayMs(): number {
-    const dueMs = this.#entries.values().reduce((first, one) => Math.min(first, one.dueMs), Number.POSITIVE_INFINITY)
-    return Math.max(0, dueMs - this.#clock.monotonicMs())
+    let earliestMs = Number.POSITIVE_INFINITY
+    for (const { dueMs } of this.#entries.values()) earliestMs = Math.min(earliestMs, dueMs)
+
+    return Math.max(0, earliestMs - this.#clock.monotonicMs())
   }
 
   /** Yields each replacement that is due, and schedules its next attempt. */
@@ -60,7 +63,8 @@ export class PendingReplacements {
       const entry = this.#entries.get(old)
       if (!entry || entry.dueMs > this.#clock.monotonicMs()) continue
 
-      entry.dueMs = this.#clock.monotonicMs() + backOffMs(++entry.attempts, operationTimes.replaceRetry)
+      entry.attempts++
+      entry.dueMs = this.#clock.monotonicMs() + backOffMs(entry.attempts, operationTimes.replaceRetry)
       yield entry.replacement
     }
   }
@@ -86,7 +90,7 @@ export class PendingReplacements {
     await this.#table.write([{ delete: replacement.old }])
   }
 
-  /** Call before a replaced pin ends. What it has replaced in turn is then replaced by its successor. */
+  /** Call before a replaced pin ends. Older pins that have it as their successor then get its successor instead. */
   async passOn({ old, successor, isContained, isOffloaded }: Replacement): Promise<void> {
     const earlier = this.#entries.values().filter(({ replacement }) => replacement.successor === old)
 

@@ -47,8 +47,8 @@ export class PinReplacements extends WakeableWorker {
   }
 
   /**
-   * Runs `pin`, and then replaces the pin that the options name. Unless they set the copies, the successor gets at least
-   * as many as the old pin. Throws REQUEST_INVALID, NO_PEER and PINS_UNREACHED before it runs `pin`.
+   * Runs `pin`, and then replaces the pin that the options name. Unless they set the copies, the successor gets at
+   * least as many as the old pin. Throws REQUEST_INVALID, NO_PEER and PINS_UNREACHED before it runs `pin`.
    */
   async around<Options extends ReplaceOptions, Result extends Pinned>(
     options: Options,
@@ -59,9 +59,11 @@ export class PinReplacements extends WakeableWorker {
 
     const old = parseCid(replaces.trim())
     if (!old) throw new NodeError('REQUEST_INVALID', `only a CID can be replaced, not '${replaces.slice(0, 80)}'`)
+    // Throw NO_PEER now, before anything is pinned.
     this.#deps.needOnline()
 
-    // Read the requests first. Two calls that replace each other's pins then cannot both end one.
+    // Read the old pin's requests before pinning. Any later request cancels the replacement, so two calls that replace
+    // each other's pins cannot end both.
     const { ids: requests, copies } = await this.#requestsOf(old, { signal })
     const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
     const pinOptions = inheritsCopies ? { ...options, copies } : options
@@ -85,7 +87,9 @@ export class PinReplacements extends WakeableWorker {
     return withNote(result, `${old} stays pinned for now, and is removed later: ${obstacle}`)
   }
 
-  /** Tries again when a member returns or joins, which may make the awaited copies. The result stops that. */
+  /**
+   * Retries when a member returns or joins, since it may make the awaited copies. Returns a function to unsubscribe.
+   */
   follow({ components }: Online): () => void {
     return components.members.onChange(() => {
       if (this.#pending.size === 0) return
@@ -111,30 +115,33 @@ export class PinReplacements extends WakeableWorker {
     return whileActive(delayMs, { unless: delayMs < mostMs / 2 })
   }
 
-  /** Waits briefly for the copies if enough members are online, and then makes the first attempt. */
+  /**
+   * Waits briefly for the copies if enough members are online, and then makes the first attempt. Returns its obstacle.
+   */
   async #attemptNow(replacement: Replacement, wantedCopies: number, options: Abortable): Promise<string | undefined> {
     const members = this.#deps.needOnline().components.members.members()
     const pins = clusterPins(this.#deps.pinning())
-    const needed = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
+    const neededCopies = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
 
     const holders = members.filter(({ capacity }) => capacity > 0)
-    const online = holders.filter(({ liveness }) => liveness === 'alive')
-    if (pins && online.length < needed) return 'too few members are online for the copies of the new pin'
+    const onlineHolders = holders.filter(({ liveness }) => liveness === 'alive')
+    if (pins && onlineHolders.length < neededCopies) return 'too few members are online for the copies of the new pin'
 
     // A suspected member is still asked to coordinate and to hold pins, so a wait could only run out.
     if (pins && holders.some(({ liveness }) => liveness === 'suspect')) return 'a member does not answer'
 
     const successor = CID.parse(replacement.successor)
-    const away = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
+    const offlineMembers = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
 
     const awaitCopies = async (signal: AbortSignal): Promise<'copied' | 'away'> => {
-      // Only once the members that are online have their copies does the status say what the others wait for.
-      if (away.length > 0) {
-        const status = await pins?.wait(successor, Math.max(1, needed - away.length), { signal })
-        if (status?.cause === 'away' && status.held < needed) return 'away'
+      // First wait for the copies that online members can make. Only then does the status say whether the remaining
+      // copies depend on an offline member.
+      if (offlineMembers.length > 0) {
+        const status = await pins?.wait(successor, Math.max(1, neededCopies - offlineMembers.length), { signal })
+        if (status?.cause === 'away' && status.held < neededCopies) return 'away'
       }
 
-      await pins?.wait(successor, needed, { signal })
+      await pins?.wait(successor, neededCopies, { signal })
       return 'copied'
     }
 
@@ -165,7 +172,7 @@ export class PinReplacements extends WakeableWorker {
     const decision = decideReplacement({ old, successor, possibleCopies, isContained, maySkipTrash })
     if (decision === 'wait') return `the new pin has ${successor.held} of ${successor.copies} copies`
 
-    const name = await this.#nameOf(cid, options)
+    const name = await this.#namePointingAt(cid, options)
     if (name !== undefined) return `the name '${name}' points to it`
 
     await this.#pending.passOn(replacement)
@@ -195,7 +202,7 @@ export class PinReplacements extends WakeableWorker {
     }
   }
 
-  async #nameOf(cid: CID, options: Abortable): Promise<string | undefined> {
+  async #namePointingAt(cid: CID, options: Abortable): Promise<string | undefined> {
     const { members, names, ipns } = this.#deps.needOnline().components
     if (targetOf(ipns.ownValue ?? '')?.equals(cid.toV1())) return `/ipns/${members.self}`
 
@@ -210,7 +217,9 @@ export class PinReplacements extends WakeableWorker {
     return { ids: local === undefined ? [] : [local], copies: 0 }
   }
 
-  /** A local pin has no requests, but its time changes too when it is pinned again. */
+  /**
+   * A local pin has no requests. The time at which it was added stands in for one: pinning it again changes that too.
+   */
   #localRequest(cid: CID): string | undefined {
     return this.#deps.store.pins.get(cid)?.addedMs.toString()
   }

@@ -65,8 +65,8 @@ export async function isOwnCluster(peer: Peer, line: string): Promise<boolean> {
   const bootstrap = (await peer.config('bootstrap')).bootstrap as string[]
   if (origin && origin !== 'other') return true
 
-  const known = [...members, ...bootstrap]
-  return machinesIn(line).some((id) => known.some((entry) => entry.endsWith(id)))
+  const knownMachines = [...members, ...bootstrap]
+  return machinesIn(line).some((id) => knownMachines.some((entry) => entry.endsWith(id)))
 }
 
 export async function applyAnswers(
@@ -84,14 +84,15 @@ export async function applyAnswers(
     return true
   }
 
-  const joining = invite === undefined ? 'skip' : await decideJoin(peer, invite, { clock, signal })
+  const joinDecision = invite === undefined ? 'skip' : await decideJoin(peer, invite, { clock, signal })
 
-  // Set these before joining, so that the cluster never relies on a sleeper's vote or sends copies to the wrong disk.
+  // Set these before joining, so that the cluster never relies on the vote of a machine that is often off, and never
+  // sends copies to the wrong disk.
   if (await setIfChanged('name', name)) changed.push({ what: 'name', value: name! })
   if (await setIfChanged('presence', presence)) changed.push({ what: 'presence', value: presence! })
   if (disk !== undefined) changed.push(...(await addDisk(peer, await realpath(disk), signal)))
 
-  const joined = joining === 'skip' ? undefined : await join(peer, invite!, { joining, signal })
+  const joined = joinDecision === 'skip' ? undefined : await join(peer, invite!, { joining: joinDecision, signal })
 
   if (await setIfChanged('alerts.url', alerts)) {
     const host = URL.parse(alerts!)?.host
@@ -108,7 +109,7 @@ export async function applyAnswers(
   await peer.overview.setup({ step: 'done', signal })
 
   if (joined) return { changed, joined }
-  return joining === 'skip' ? { changed } : { changed, unconfirmed: true }
+  return joinDecision === 'skip' ? { changed } : { changed, unconfirmed: true }
 }
 
 /** `try` means that no member answers: the join is attempted, and a failure to connect is tolerated. */
@@ -146,6 +147,7 @@ async function decideJoin(
   const untilMs = clock.monotonicMs() + times.welcomeMs
   for (;;) {
     const { findings = [], members = 0, network } = await peer.status({ signal })
+    // Outside: the cluster has excluded this machine, or this machine has not met any of its members yet.
     const isOutside = findings.some(({ cause }) => cause === 'excluded' || cause === 'unmet')
 
     const hasJoined = isOutside || members > 1 || network === 'open'
@@ -154,6 +156,7 @@ async function decideJoin(
 
     const all = await Array.fromAsync(peer.members({ signal })).catch(() => [])
     const others = all.filter(({ self }) => !self)
+    // `used` is known only for a member that has answered.
     const hasAnswer = others.some(({ used }) => used !== null)
     if (hasAnswer) return 'skip'
     if (clock.monotonicMs() > untilMs) return others.length > 0 ? 'try' : 'skip'

@@ -1,5 +1,5 @@
 // Adds a directory during `setup`: opens the cluster's folder of the same name in it, or shares it as a new folder. It
-// takes care not to duplicate a folder that exists but that this machine cannot see.
+// takes care not to duplicate a hidden folder: a private one that exists, but that this machine cannot read.
 
 import { readdir, stat } from 'node:fs/promises'
 import { basename } from 'node:path'
@@ -56,9 +56,9 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
     const namesakes = folders.filter((folder) => folder.name === name)
 
     // A plain folder that is open here is not enough if another folder has its name: that one may be meant.
-    const own = folders.find((folder) => folder.path === path)
-    const mayMeanOther = own && !own.private && own.name === name && namesakes.length !== 1
-    if (own && !mayMeanOther) return []
+    const folderAtPath = folders.find((folder) => folder.path === path)
+    const mayMeanOther = folderAtPath && !folderAtPath.private && folderAtPath.name === name && namesakes.length !== 1
+    if (folderAtPath && !mayMeanOther) return []
 
     const { findings = [] } = await peer.status({ signal })
     // Do nothing if this machine has the folder but its disk is missing. The folder opens when the disk is back.
@@ -71,14 +71,14 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
       return [{ what: 'open', value: path }]
     }
 
-    const isUnmet = findings.some(({ cause }) => cause === 'unmet')
-    const mayLearnMore = isUnmet || hidden.length > 0
+    const hasNotMetCluster = findings.some(({ cause }) => cause === 'unmet')
+    const mayLearnMore = hasNotMetCluster || hidden.length > 0
     if (mayLearnMore && clock.monotonicMs() < untilMs) {
       await sleep(clock, times.welcomeMs / 10, signal)
       continue
     }
 
-    if (isUnmet && (await isEmpty(path)))
+    if (hasNotMetCluster && (await isEmpty(path)))
       throw notShared(
         path,
         'this machine has not reached its cluster yet, and does not know its folders. Start another machine of the cluster',

@@ -15,12 +15,12 @@ export async function previewFriend(peer: Peer, { signal }: Abortable): Promise<
   const folders: FriendPreview['folders'] = []
 
   for (const name of await plainFolders(peer, { signal })) {
-    const found = await peer.folders.set(name, { private: true, dryRun: true, signal }).then(
+    const preview = await peer.folders.set(name, { private: true, dryRun: true, signal }).then(
       ({ conversion }) => ({ conversion }),
       (error: unknown) => ({ why: sentenceOf(error) }),
     )
     signal?.throwIfAborted()
-    folders.push({ name, ...found })
+    folders.push({ name, ...preview })
   }
 
   const isOff = (await peer.config('rendezvous')).rendezvous === 'off'
@@ -65,17 +65,20 @@ export async function inviteFriend(peer: Peer, options: InviteOptions): Promise<
   const { convert = false, rendezvous, expiresMs, signal, onProgress } = options
   const zone = await checkFriend(peer, options)
 
-  const plain = await plainFolders(peer, { signal })
-  const chosen = convert === true ? plain : convert || []
+  const plainNames = await plainFolders(peer, { signal })
+  // `convert` is true for all plain folders, false for none, or a list of names.
+  const chosen = convert === true ? plainNames : convert || []
   if (!Array.isArray(chosen)) throw new NodeError('REQUEST_INVALID', 'convert must be true, false or a list of folders')
 
+  // If `rendezvous` is undefined, this only reads the setting.
   const usesRendezvous = (await peer.config('rendezvous', rendezvous)).rendezvous !== 'off'
   const invited = await peer.invite({ role: 'storage', zone, once: true, expiresMs, signal })
 
   const folders: NonNullable<Invited['folders']> = []
-  for (const name of new Set([...plain, ...chosen])) {
+  for (const name of new Set([...plainNames, ...chosen])) {
     const isChosen = chosen.includes(name)
     const converting = isChosen ? peer.folders.set(name, { private: true, yes: true, signal, onProgress }) : undefined
+    // `why` is the reason if the conversion failed.
     const why = await converting?.then(() => undefined, sentenceOf)
     signal?.throwIfAborted()
 

@@ -25,30 +25,32 @@ export function peerSetup(peer: () => Peer, deps: SetupDeps): Peer['setup'] {
 
 async function setUp(
   peer: Peer,
-  { openOther, clock, random, home: first }: SetupDeps,
+  { openOther, clock, random, home: firstHome }: SetupDeps,
   answers: SetupOptions,
 ): Promise<SetupResult> {
   requireFlag('service', answers.service)
   await checkAnswers(answers, { mayReceive: true })
 
-  const second = openOther && (await secondHome(peer, first, answers, openOther))
-  const isRunning = second && (await isTaken(second))
+  // A machine that already uses potluck needs a second home directory to store a friend's copies.
+  const secondHomeDir = openOther && (await secondHome(peer, firstHome, answers, openOther))
+  const wasSecondRunning = secondHomeDir && (await isTaken(secondHomeDir))
 
+  // The second peer is closed when this returns, so that the service can start it.
   const apply = async (): ReturnType<typeof applyAnswers> => {
-    await using other = second && (await openOther(second, { online: true, signal: answers.signal }))
-    return await applyAnswers(other ?? peer, answers, clock)
+    await using secondPeer = secondHomeDir && (await openOther(secondHomeDir, { online: true, signal: answers.signal }))
+    return await applyAnswers(secondPeer ?? peer, answers, clock)
   }
 
-  const home = second ?? first
-  const result = { home: home.path, second: second !== undefined, ...(await apply()) }
+  const home = secondHomeDir ?? firstHome
+  const result = { home: home.path, second: secondHomeDir !== undefined, ...(await apply()) }
 
   const autostart = new Autostart({ home, random })
   const status = answers.service === false ? undefined : await autostart.status()
   if (!status?.available) return result
 
-  const needsInstall = second !== undefined || !status.enabled
+  const needsInstall = secondHomeDir !== undefined || !status.enabled
   const service = needsInstall && (await autostart.install())
-  if (second && !isRunning) await autostart.start()
+  if (secondHomeDir && !wasSecondRunning) await autostart.start()
 
   return { ...result, ...(service && { service }) }
 }

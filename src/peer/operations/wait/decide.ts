@@ -1,5 +1,6 @@
 // Decides from a series of observations whether work is done, in progress, or blocked. Work is done only when an
-// observation has no reason to wait. Elapsed time can only turn a lasting obstacle into a failure.
+// observation has no reason to wait. Elapsed time can only turn a lasting obstacle into a failure. Each kind of reason
+// has a patience: how long it may stay unchanged. The kind 'untracked' means that no more specific obstacle is known.
 import type { PinInfo, Replication } from '../../../api/pins.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -33,8 +34,8 @@ export function decide(reasons: readonly WaitReason[], before: FirstSeen, nowMs:
 }
 
 function patienceOf({ kind, copies, pin }: WaitReason): number {
-  // Be more patient with a folder that has no copies: until a new change is grouped, it reports the obstacle of the
-  // previous change, although it may still get its first copies.
+  // Be more patient with a folder that has no copies. Until replication has taken up a new change, the folder reports
+  // the obstacle of the previous change, although it may still get its first copies.
   const awaitsFirstCopy = copies === 0 && pin === undefined
   return awaitsFirstCopy ? Math.max(patienceMs[kind], waitLimits.firstCopyMs) : patienceMs[kind]
 }
@@ -80,8 +81,9 @@ export function pinReasons(info: PinInfo): WaitReason[] {
 }
 
 /**
- * Whether there is no need to wait for the offline members that offer space: all of them are sleepers, and with their
- * proven copies the content has as many copies as are wanted and possible. False if none is offline.
+ * Whether there is no need to wait for the offline members that offer space: all of them are sleepers (machines that
+ * are often off), and with their proven copies the content has as many as are wanted and possible. False if none is
+ * offline.
  */
 export function sufficeWithSleepers(membership: Membership, copiesWithAway: number, wanted: number): boolean {
   const holders = membership.view().members.filter(({ capacity }) => capacity > 0)

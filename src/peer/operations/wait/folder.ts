@@ -1,6 +1,7 @@
 // The steps of `wait` for one folder, in order: merge the other machines' heads, scan the directory, write the result,
 // prove its copies and publish it. Merging and scanning are repeated only until they succeed, so later edits do not
-// restart them. The other steps are polled until they are done.
+// restart them. The other steps are polled until they are done. A head is the state that a machine has published. A
+// view is a folder that is opened only temporarily for reading, and publishes nothing.
 
 import type { Replication } from '../../../api/pins.ts'
 import type { SettledFolder, WaitReason } from '../../../api/wait.ts'
@@ -23,7 +24,7 @@ export class FolderWork {
   readonly #membership: Membership
   #isMerged = false
   #isScanned = false
-  #filesToWrite = 0
+  #filesToWriteAtLastCheck = 0
 
   /** `membership`: the members that can hold this folder. */
   constructor(
@@ -47,26 +48,27 @@ export class FolderWork {
 
     // Merge.
     if (this.#isMerged && this.#isScannedElsewhere) this.#isMerged = false
-    const merging = this.#isMerged ? [] : await this.#merge(signal, onStep)
+    const mergeReasons = this.#isMerged ? [] : await this.#merge(signal, onStep)
     if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
-    if (!isView && !folder.arrival.isComplete) return merging.length > 0 ? merging : [{ kind: 'arriving' }]
+    if (!isView && !folder.arrival.isComplete) return mergeReasons.length > 0 ? mergeReasons : [{ kind: 'arriving' }]
 
     // Scan.
-    const scanning = this.#isScanned ? [] : await this.#scan(signal, onStep)
+    const scanReasons = this.#isScanned ? [] : await this.#scan(signal, onStep)
     if (!isView && this.#isScanned) await folder.kept.watch.check(signal, { isComplete: true })
 
-    // The remaining steps must all see this state.
+    // Remember the state, to detect below whether it changed during the remaining steps.
     const { root } = folder.state
     const { top } = folder.state.state
 
     // Write.
-    const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status(), name)
-    if (onDisk[0]?.kind === 'scanning') return [...merging, ...onDisk]
-    if (onDisk[0]?.kind === 'writing') return [...merging, ...(await this.#whileWriting(onDisk[0], signal))]
+    const directoryReasons = scanReasons.length > 0 ? scanReasons : diskReasons(folder.disk.status(), name)
+    if (directoryReasons[0]?.kind === 'scanning') return [...mergeReasons, ...directoryReasons]
+    if (directoryReasons[0]?.kind === 'writing')
+      return [...mergeReasons, ...(await this.#whileWriting(directoryReasons[0], signal))]
 
     // Prove the copies, and publish.
     const replication = await folder.replication.status({ signal })
-    const reasons = [...merging, ...onDisk, ...this.#copyReasons(replication)]
+    const reasons = [...mergeReasons, ...directoryReasons, ...this.#copyReasons(replication)]
     if (!isView) await folder.publishNow(signal)
     if (reasons.length > 0) return reasons
 
@@ -87,6 +89,7 @@ export class FolderWork {
     const { copiesWithAway, wanted } = replication
     const reasons = replicationReasons(replication, { hasHolder: this.#hasHolder })
 
+    // Do not wait for machines that are often off, if their copies are proven already.
     return reasons.filter(
       ({ kind }) => kind !== 'away' || !sufficeWithSleepers(this.#membership, copiesWithAway, wanted),
     )
@@ -129,8 +132,8 @@ export class FolderWork {
    */
   async #whileWriting(writing: WaitReason, signal: AbortSignal): Promise<WaitReason[]> {
     const { files = 0 } = writing
-    const hasAdvanced = files !== this.#filesToWrite
-    this.#filesToWrite = files
+    const hasAdvanced = files !== this.#filesToWriteAtLastCheck
+    this.#filesToWriteAtLastCheck = files
     if (hasAdvanced || files === 0) return [writing]
 
     const replication = await this.folder.replication.status({ signal })

@@ -5,17 +5,19 @@ import type { WaitReason } from '../../../api/wait.ts'
 export const waitLimits = {
   /** Delay between checks. Most waits end within a second, and checking copies costs a request to each coordinator. */
   poll: { firstMs: 10, mostMs: 200 },
-  /** How long to wait for a change's first copy. It covers grouping, even if another machine must adopt the change. */
+  /** How long to wait for a change's first copy. It allows for another machine having to take over the replication. */
   firstCopyMs: 15_000,
   /** After this time, a machine that has a connection but has found no other member assumes that it is the only one. */
   aloneMs: 5_000,
   /** Unfinished pins that are checked at a time. */
   pinsAtOnce: 16,
+  /** The most paths of lost files that a reason lists. */
   pathsNamed: 5,
   /** The most reasons that an error lists, since a cluster may have a million pins. */
   reasonsMax: 20,
 } as const
 
+/** Work is in progress, so `wait` never gives up. */
 const working = Number.POSITIVE_INFINITY
 /** Only the user can remove the obstacle. */
 const final = 0

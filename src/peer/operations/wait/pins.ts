@@ -11,6 +11,7 @@ import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
 import { waitLimits } from './limits.ts'
 
 export class PinWork {
+  /** The number of pins that the listing found. */
   count = 0
   readonly #pinning: PinningDeps
   readonly #pins: Pins
@@ -31,9 +32,10 @@ export class PinWork {
 
   #reasonsOf(info: PinInfo): WaitReason[] {
     const membership = this.#pinning.components!.members
-    // Content that survives the loss of n machines has n + 1 copies.
+    // Content that survives the loss of n machines has n + 1 copies. If its tolerance is unknown, count none.
     const copiesWithAway = (info.tolerates?.withAway.machines ?? -1) + 1
 
+    // Do not wait for machines that are often off, if their copies are proven already.
     return pinReasons(info).filter(
       ({ kind }) => kind !== 'away' || !sufficeWithSleepers(membership, copiesWithAway, info.copies),
     )
@@ -54,17 +56,17 @@ export class PinWork {
 
   /** Checks the unfinished pins in batches, until a batch has no pin that has finished. */
   async #checkSome(unfinished: Map<string, WaitReason[]>, signal: AbortSignal): Promise<void> {
-    const checkOne = async ([text, before]: [string, WaitReason[]]): Promise<void> => {
-      const cid = CID.parse(text)
+    const checkOne = async ([cidText, previousReasons]: [string, WaitReason[]]): Promise<void> => {
+      const cid = CID.parse(cidText)
       const info = await this.#pins.status(cid, { signal })
 
-      let reasons = before
+      let reasons = previousReasons
       if (info) reasons = this.#reasonsOf(info)
       else if (await this.#pins.isRemoved(cid, { signal })) reasons = []
 
       // Deleting it first moves an unfinished pin to the end.
-      unfinished.delete(text)
-      if (reasons.length > 0) unfinished.set(text, reasons)
+      unfinished.delete(cidText)
+      if (reasons.length > 0) unfinished.set(cidText, reasons)
     }
 
     let sizeBefore: number
@@ -88,17 +90,17 @@ export async function holdingReasons(
   const shortage = await pins.shortage({ except, signal })
   const { isCopying, doubt, unreached } = shortage
   const { reservedBytes } = pins.summary()
-  const locks = new Set(pins.pool.doubtedLocks().values())
+  const lockDoubts = new Set(pins.pool.doubtedLocks().values())
   const reasons: WaitReason[] = []
 
   if (reservedBytes > 0) reasons.push({ kind: 'holding', bytes: reservedBytes })
-  if (isCopying || locks.has('checking')) reasons.push({ kind: 'copying' })
-  if (locks.has('incomplete')) reasons.push(...waitReasonsOf([{ cause: 'lock' }]))
+  if (isCopying || lockDoubts.has('checking')) reasons.push({ kind: 'copying' })
+  if (lockDoubts.has('incomplete')) reasons.push(...waitReasonsOf([{ cause: 'lock' }]))
   if (doubt) reasons.push(...waitReasonsOf([{ cause: 'doubt', doubt, unreached }]))
 
-  for (const { cause, copies: kept = 0, why } of shortage.reasons) {
+  for (const { cause, copies: keptCopies = 0, why } of shortage.reasons) {
     if (cause === 'members') continue
-    if (cause === 'away' && sufficeWithSleepers(membership, kept, copies)) continue
+    if (cause === 'away' && sufficeWithSleepers(membership, keptCopies, copies)) continue
 
     reasons.push({ kind: obstacleOf(cause), why })
   }

@@ -79,10 +79,10 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   deps.activities?.store.note()
 
   const { signal = new AbortController().signal } = options
-  let waiting: WaitRun | undefined
+  let currentRun: WaitRun | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
-    waiting = new WaitRun(deps, signal, options.onProgress)
-    return waiting.run(folder)
+    currentRun = new WaitRun(deps, signal, options.onProgress)
+    return currentRun.run(folder)
   }
 
   try {
@@ -92,7 +92,7 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
     if (!isTimeout(error, signal)) throw error
 
     const limit = timeoutMs === undefined || signal.aborted ? 'in time' : `after ${formatTime(timeoutMs)}`
-    throw unsettled(`not done ${limit}`, waiting?.reasons ?? [])
+    throw unsettled(`not done ${limit}`, currentRun?.reasons ?? [])
   }
 }
 
@@ -109,7 +109,7 @@ class WaitRun {
   readonly #signal: AbortSignal
   readonly #onProgress: WaitOptions['onProgress']
   /** The latest reasons of each check that is running or blocked. */
-  readonly #reasons = new Map<Check, WaitReason[]>()
+  readonly #reasonsByCheck = new Map<Check, WaitReason[]>()
 
   constructor(deps: WaitDeps, signal: AbortSignal, onProgress: WaitOptions['onProgress']) {
     this.#deps = deps
@@ -119,7 +119,7 @@ class WaitRun {
   }
 
   get reasons(): WaitReason[] {
-    const all = [...this.#reasons.values()].flat()
+    const all = [...this.#reasonsByCheck.values()].flat()
     return all.length > 0 ? all : [{ kind: 'asking' }]
   }
 
@@ -130,7 +130,7 @@ class WaitRun {
 
     const settled =
       name === undefined ? await this.#awaitEverything() : { folders: await this.#awaitNamed(name), pins: 0 }
-    if (this.#reasons.size > 0) throw unsettled('cannot finish', this.reasons)
+    if (this.#reasonsByCheck.size > 0) throw unsettled('cannot finish', this.reasons)
 
     return settled
   }
@@ -163,19 +163,20 @@ class WaitRun {
     const { components, folders } = this.#online
     const isStorage = components.ledger.roleOf(components.members.self) === 'storage'
 
+    // Apply the latest grants first, so that newly granted private folders are open.
     await folders?.private.current()
     await this.#flushMounts()
-    await this.#awaitUnopened()
+    await this.#awaitUnopenedFolders()
 
-    const open = (folders?.all() ?? []).filter(needsWaiting)
+    const openFolders = (folders?.all() ?? []).filter(needsWaiting)
     const pins = new PinWork(this.#deps.pinning(), components.pins)
-    const foldersDone = Promise.all(open.map((folder) => this.#awaitFolder(folder)))
+    const foldersDone = Promise.all(openFolders.map((folder) => this.#awaitFolder(folder)))
     const pinsDone = isStorage ? undefined : this.#poll(() => pins.check(this.#signal))
     const [settled] = await Promise.all([foldersDone, pinsDone])
 
     // Run `holdingReasons` only if nothing else is blocked, because it would repeat the reasons of the pins.
-    if (this.#reasons.size === 0) {
-      const except = open.flatMap(({ ids }) => ids)
+    if (this.#reasonsByCheck.size === 0) {
+      const except = openFolders.flatMap(({ ids }) => ids)
       const pools = isStorage ? [] : [components.pins]
       if (!components.ledger.isEmpty) pools.push((await components.openVault()).pins)
 
@@ -191,13 +192,13 @@ class WaitRun {
     const folders = this.#deps.needFolders()
     const name = typedFolderName(typed, this.#deps.needFolders)
 
-    const isOpened = await this.#awaitUnopened(name)
+    const isOpened = await this.#awaitUnopenedFolders(name)
     if (!isOpened) return []
 
-    const open = folders.get(name)
-    if (open) {
-      await this.#flushMounts(open)
-      return await this.#awaitFolder(open)
+    const openFolder = folders.get(name)
+    if (openFolder) {
+      await this.#flushMounts(openFolder)
+      return await this.#awaitFolder(openFolder)
     }
 
     if (isAbsolute(typed)) throw new FoldersError('FOLDER_UNKNOWN', `'${typed}' is not the directory of an open folder`)
@@ -208,13 +209,13 @@ class WaitRun {
       return await this.#awaitFolder(view.folder)
     } catch (error) {
       // If there are reasons to wait, report them instead: a member that did not answer may know the folder.
-      if (this.#reasons.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
+      if (this.#reasonsByCheck.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
       throw error
     }
   }
 
   /** Waits for the folders that could not be opened so far, or for the one named. False if any is still not open. */
-  async #awaitUnopened(only?: string): Promise<boolean> {
+  async #awaitUnopenedFolders(only?: string): Promise<boolean> {
     const reasons = (): WaitReason[] => {
       const all = waitReasonsOf(unopenedFindings(this.#online.folders?.unopened() ?? []))
       return only === undefined ? all : all.filter(({ folder }) => folder === only.normalize('NFC'))
@@ -250,8 +251,9 @@ class WaitRun {
     const check: Check = async (onStep) => {
       await folders.private.current()
 
-      const unmoved = isView ? undefined : await conversions.move(id, this.#signal)
-      if (unmoved) return [{ kind: unmoved.waitingFor === 'access' ? 'arriving' : 'merging' }]
+      // A folder that is being made private first has to move to its private successor, which has another ID.
+      const conversionObstacle = isView ? undefined : await conversions.move(id, this.#signal)
+      if (conversionObstacle) return [{ kind: conversionObstacle.waitingFor === 'access' ? 'arriving' : 'merging' }]
 
       // Look the folder up each time, because a change of its options or of this machine's access reopens it.
       const currentId = conversions.successorOf(id) ?? id
@@ -281,7 +283,7 @@ class WaitRun {
     for (let round = 1; ; round++) {
       // Show steps only in the first round. After that, the obstacle from the last round is more informative.
       const onStep = (reason: WaitReason): void => {
-        if (round === 1) this.#show(check, [reason], subject)
+        if (round === 1) this.#report(check, [reason], subject)
       }
       const reasons = await abortable(check(onStep), this.#signal).catch((error: unknown) => {
         this.#signal.throwIfAborted()
@@ -293,11 +295,11 @@ class WaitRun {
 
       const decision = decide(reasons, firstSeen, clock.monotonicMs())
       if (decision.outcome === 'done') {
-        this.#reasons.delete(check)
+        this.#reasonsByCheck.delete(check)
         return
       }
 
-      this.#show(check, reasons, subject)
+      this.#report(check, reasons, subject)
       if (decision.outcome === 'blocked') return
 
       firstSeen = decision.firstSeen
@@ -306,9 +308,9 @@ class WaitRun {
   }
 
   /** Stores the latest reasons of a check, and reports the first reason of all as progress. */
-  #show(check: Check, reasons: readonly WaitReason[], subject: Subject): void {
+  #report(check: Check, reasons: readonly WaitReason[], subject: Subject): void {
     const shown = reasons.slice(0, waitLimits.reasonsMax).map((reason) => ({ ...reason, ...subject }))
-    this.#reasons.set(check, shown)
+    this.#reasonsByCheck.set(check, shown)
 
     if (this.#signal.aborted) return
     this.#onProgress?.({ phase: 'waiting', done: 0, unit: 'files', note: reasonText(this.reasons[0]!) })
