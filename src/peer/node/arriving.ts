@@ -13,7 +13,10 @@ type Tables = Pick<Store, 'table'>
 const arrivalTable = 'arrival'
 const dueRow = 'due'
 
-/** Written as part of joining another cluster, so that `prepareArrival` runs when the peer next goes online. */
+/**
+ * Written as part of joining another cluster, so that `prepareArrival` runs when the peer next goes online. Only the
+ * row's presence matters; its value is the byte 1 in base64.
+ */
 export const arrivalDue: Change['tables'] = { [arrivalTable]: [[dueRow, 'AQ==']] }
 
 /** Withdraws folder definitions and publications after a join. Call it before the records are opened. */

@@ -1,5 +1,7 @@
 // Wires the components of an online peer: members, records, block exchange, routing and pins. `assemble` takes ports
 // and opens no file or socket, so that production and simulation are wired alike.
+// The ledger is the signed history of roles and folder keys. A circle is the part of the members that takes part in one
+// instance of records and pins: the readable one, or the vault, which has only sealed (encrypted) blocks.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -136,6 +138,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     : []
   const { readable, sealed } = storeViews(ports, keys)
 
+  // `pins` is opened below, and is first needed when a search runs.
   const holders: Pins['holders'] = (cid, options) => pins.holders(cid, options)
   const { exchange, findHere, findProviders } = await openFetching(ports, settings, {
     members,
@@ -283,14 +286,14 @@ async function openFetching(
   { members, ledger, readable, holders }: FetchingDeps,
 ): Promise<Pick<Components, 'exchange' | 'findHere' | 'findProviders'>> {
   const { network, admission, dht, store, linksOf, clock, log } = ports
-  const trusted = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
+  const exchangeNetwork = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
   const mayServe = ports.publicPins?.hasBlock
 
   const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
   const search = { self: network.self, network, store, dht, holders, askConnected, clock, log }
   // What this peer tells others must not reveal content that it does not serve.
-  const shownSearch = mayServe ? { ...search, store: { has: mayServe }, holders: async function* () {} } : search
-  const findHere = providerSearch(shownSearch)
+  const searchForOthers = mayServe ? { ...search, store: { has: mayServe }, holders: async function* () {} } : search
+  const findHere = providerSearch(searchForOthers)
   const findProviders = providerSearch({ ...search, hubs: ports.hubs })
 
   // Members answer only other members, so a hub that asked them would only time out.
@@ -301,20 +304,20 @@ async function openFetching(
   }
 
   // Check the role for each request, because a stream stays open when its peer loses its role.
-  const isBlind = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
+  const getsOnlyEncrypted = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
 
-  const amongStrangers = settings.private ? {} : { https: ports.https, findAddresses: dht.findAddresses?.bind(dht) }
+  const openNetworkPorts = settings.private ? {} : { https: ports.https, findAddresses: dht.findAddresses?.bind(dht) }
   const exchange: Exchange = await openExchange(
     {
-      network: trusted,
+      network: exchangeNetwork,
       store: readable,
       linksOf,
-      isBlind,
+      isBlind: getsOnlyEncrypted,
       mayServe,
       findProviders,
       members: membersToAsk,
       asksConnected: mayAsk,
-      ...amongStrangers,
+      ...openNetworkPorts,
       clock,
       log,
     },
@@ -332,11 +335,12 @@ async function openPublishing(
   const common = { dht, signer, self: signer.self, clock, random, log }
   const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath })
 
+  // In the open network, announcements follow the DHT's servers. In a cluster, they follow its members.
   const servers = settings.private ? undefined : dht.watch
   const following = servers && { servers, followName: (signal: AbortSignal) => ipns.follow(signal) }
   const cluster = settings.private ? { membership, network } : undefined
-  const unguarded = await openAnnouncer({ ...common, table: tables.announcements, following, cluster })
-  const announcer = publicPins?.guard(unguarded) ?? unguarded
+  const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster })
+  const announcer = publicPins?.guard(baseAnnouncer) ?? baseAnnouncer
 
   const followers = announcer.follower ? [announcer.follower] : []
   return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, ...followers, ipns] }

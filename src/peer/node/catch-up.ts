@@ -17,7 +17,7 @@ export async function catchUp(
   signal?: AbortSignal,
 ): Promise<PeerId[]> {
   const { members, ledger } = components
-  const before = presentPeers(members)
+  const peersBefore = presentPeers(members)
   const unreached = new Set<PeerId>()
 
   const compare = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
@@ -26,14 +26,14 @@ export async function catchUp(
     await members.compareWith(peer, { signal })
   }
   const ask = (peer: PeerId): Promise<unknown> => {
-    const comparing = withDeadline(clock, times.catchUpMs, 'comparing members', (signal) => compare(peer, signal), {
-      signal,
-    })
+    const compareWithPeer = (deadlineSignal: AbortSignal) => compare(peer, deadlineSignal)
+    const comparing = withDeadline(clock, times.catchUpMs, 'comparing members', compareWithPeer, { signal })
     return comparing.catch(() => unreached.add(peer))
   }
 
-  // Compare only with connected members, which in a large cluster are not all. `machines.refresh` reaches the others.
-  const connected = before.filter((peer) => members.proven(peer))
+  // Compare only with the members that have a verified connection. In a large cluster that is not all of them, and
+  // `machines.refresh` reaches the others.
+  const connected = peersBefore.filter((peer) => members.proven(peer))
   await Promise.all(connected.map(ask))
   signal?.throwIfAborted()
 
@@ -41,7 +41,7 @@ export async function catchUp(
     for (const peer of await machines.refresh(signal)) unreached.add(peer)
   }
 
-  return presentPeers(members).filter((peer) => unreached.has(peer) || !before.includes(peer))
+  return presentPeers(members).filter((peer) => unreached.has(peer) || !peersBefore.includes(peer))
 }
 
 function presentPeers(members: Cluster['components']['members']): PeerId[] {
@@ -89,6 +89,6 @@ function areKnown({ components, machines }: Cluster, typed: readonly unknown[]):
 function expectsMoreNames({ components: { members, ledger }, machines }: Cluster): boolean {
   if (ledger.roleOf(members.self) === 'storage') return false
 
-  const present = members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
-  return present.some(({ peer }) => !machines.names.has(peer) && !members.olderPeers().includes(peer))
+  const presentMembers = members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
+  return presentMembers.some(({ peer }) => !machines.names.has(peer) && !members.olderPeers().includes(peer))
 }

@@ -1,6 +1,7 @@
 // A circle is a filtered view of the cluster's members, and there are two. Admins and members keep the readable records
 // and pins; all machines keep the vault, which holds the encrypted groups of private folders. Each component sees only
-// the members of its circle, so it avoids storage machines without having to know about roles.
+// the members of its circle, so it avoids storage machines without having to know about roles. A view is the list of
+// members from which the owners of records are computed. A claim is a member's signed description of itself.
 
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
@@ -25,16 +26,16 @@ interface CirclesDeps {
 
 export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Circle> & Disposable {
   const { members, ledger, sync } = deps
-  const isBlind = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
-  const isReadable = (peer: PeerId): boolean => !isBlind(peer) && !isBlind(members.self)
+  const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
+  const sharesReadableData = (peer: PeerId): boolean => !isStorage(peer) && !isStorage(members.self)
 
   // Only a machine that has always been a storage machine is an outsider. One that had another role may have voted or
-  // staged commits, so it is treated as a forgotten member instead.
-  const isOutsider = (peer: PeerId): boolean => !isBlind(members.self) && wasOnlyStorage(ledger.state, peer)
+  // stored writes, so it is treated as a forgotten member instead.
+  const isOutsider = (peer: PeerId): boolean => !isStorage(members.self) && wasOnlyStorage(ledger.state, peer)
 
   const readable = new Circle(deps, {
-    includes: isReadable,
-    adjust: (member) => (isBlind(member.peer) ? { ...member, capacity: 0 } : member),
+    includes: sharesReadableData,
+    adjust: (member) => (isStorage(member.peer) ? { ...member, capacity: 0 } : member),
     isOutsider,
   })
 

@@ -1,5 +1,6 @@
 // Wires the components of a cluster: the members, the ledger and the replicated records. It takes ports and opens no
-// file or socket, so that production and simulation are wired alike.
+// file or socket, so that production and simulation are wired alike. The ledger is the signed history of roles. A
+// circle is the subset of the members that stores one kind of records, readable or encrypted.
 
 import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -57,8 +58,8 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
   const { copies, isInvited, expected, rowsInMemory } = options
   await using scope = new Scope()
 
-  const opened = scope.use(await openMembership(ports, options))
-  const { members, ledger, circles } = opened
+  const membershipParts = scope.use(await openMembership(ports, options))
+  const { members, ledger, circles } = membershipParts
 
   const rules = ports.rules?.(realRules) ?? realRules
   const openCalls = callsAmong(ports, circles.readable)
@@ -80,7 +81,7 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
   }
   const records = scope.use(await openRecords(recordsDeps, { copies, isInvited, expected, rowsInMemory }))
 
-  const loops = [...opened.loops, ...runWorkers(scope, { clock, log, activity }, records.workers)]
+  const loops = [...membershipParts.loops, ...runWorkers(scope, { clock, log, activity }, records.workers)]
   const closing = scope.move()
   return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }
 }
@@ -98,7 +99,8 @@ export async function openMembership(
   const admission = admissionByRole(ports.admission, ledger)
   const openCalls = callsOf({ network, clock, log })
 
-  // The ledger's sync is built first, and reaches the members and its calls once they are open.
+  // The ledger's sync and the members need each other. The sync is built first, and gets `calls` and `members` through
+  // these variables once they are set below.
   let calls: Calls | undefined
   let members: Members | undefined
   const sync = new LedgerSync({
@@ -121,8 +123,8 @@ export async function openMembership(
     calls = scope.use(await openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }))
   }
 
-  // Record writes do not count as activity here, so they do not make the probes of members more frequent. They need
-  // not, since a failed request starts a probe.
+  // Record writes do not count as activity here, so they do not make members probe each other more often. That is not
+  // needed, since a failed request starts a probe anyway.
   const activity = activities?.members
   const membersDeps = {
     network,
@@ -144,7 +146,8 @@ export async function openMembership(
   ledger.links = linksOf(members, sync)
   followChanges(ports, { members, ledger, sync }, scope)
 
-  // Under overload, replication and upkeep leave the processor to the workers that keep the cluster together.
+  // Under overload, the workers of replication and upkeep rest between steps. That leaves the processor to the workers
+  // that keep the cluster together.
   if (activities) {
     activities.cluster.restMs = () => members.restMs
     activities.store.restMs = () => members.restMs
@@ -217,13 +220,13 @@ export function callsAmong(
     // Without the addresses of its claim, the first call to a new member would search the DHT for it.
     const target = typeof peer === 'string' ? { peer, addresses: membership.member(peer)?.addresses ?? [] } : peer
 
-    // Leave the dialing to the membership, which backs off.
+    // While this peer is behind on its connections, do not dial. Wait until the membership, which backs off, has.
     while (load.isBehindOnConnections && !membership.proven(target.peer))
       await sleep(clock, nodeTimes.connectedPollMs, options?.signal)
 
     return await network.open(target, protocols, options)
   }
-  const open = callsOf({ network: { ...network, open: openStream }, clock, log })
+  const openCircleCalls = callsOf({ network: { ...network, open: openStream }, clock, log })
 
   // Check on every call, because a stream stays open across a change of roles.
   const requireIncluded = (peer: PeerId): void => {
@@ -231,16 +234,17 @@ export function callsAmong(
   }
 
   return async ({ protocol, answer }) => {
-    const checked: AnswerCall = async (request, from, options) => {
+    const answerIfIncluded: AnswerCall = async (request, from, options) => {
       requireIncluded(from)
       return await answer(request, from, options)
     }
-    const calls = await open({ protocol, answer: checked })
+    const calls = await openCircleCalls({ protocol, answer: answerIfIncluded })
 
     return {
       call: async (peer, request, options) => {
         requireIncluded(peer)
 
+        // An overloaded peer allows extra time, because its own delay would make the call seem to time out.
         const timeoutMs = (options?.timeoutMs ?? times.callMs) + nodeLimits.lagsPerCall * load.overloadMs
         try {
           return await calls.call(peer, request, { ...options, timeoutMs })

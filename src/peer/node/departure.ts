@@ -7,6 +7,7 @@ import { knowsOthers } from './open-network.ts'
 const table = 'departure'
 const row = 'left'
 
+/** The changes that set and clear the mark. Only the row's presence matters; its value is the byte 1 in base64. */
 export const departed: Change['tables'] = { [table]: [[row, 'AQ==']] }
 export const notDeparted: Change['tables'] = { [table]: [] }
 

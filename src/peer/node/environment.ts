@@ -51,6 +51,8 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
 /** Creates the identity and the cluster secret at the first start. */
 async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   const { home, store, pieces, linksOf, clock, random, log, activities } = deps
+
+  // `withholds` is true in the open network if the store has a cluster's content. Only public pins are then served.
   const { withholds } = await enterNetwork({ home, store, log }, config.network)
   const publicPins = withholds ? new PublicPins({ store, linksOf, log }) : undefined
 
@@ -70,8 +72,8 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   )
   await noticeCopy({ home, store, random, log })
 
-  const begun = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
-  const disk = { home: home.path, clock, random, log, begun }
+  const halfWrittenPaths = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
+  const disk = { home: home.path, clock, random, log, begun: halfWrittenPaths }
   const ports: OnlinePorts = {
     ...deps,
     host,

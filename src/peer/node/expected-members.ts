@@ -18,7 +18,7 @@ export function expectedRow(members: number): [key: string, value: Uint8Array] {
 
 /** How many members this one must meet before it takes quorum operations, itself included. 0: no condition. */
 export function expectedMembers(store: Pick<Store, 'table' | 'pins'>, config: Config): number {
-  // A drained server keeps the environment of its former cluster.
+  // A machine that has left ignores the setting, which its environment variables may still have from its old cluster.
   if (hasLeft(store)) return 0
   if (config['cluster.expect'] > 0) return config['cluster.expect']
 

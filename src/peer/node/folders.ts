@@ -1,5 +1,6 @@
 // Wires the folders of a member to its records, exchange, pins, store and disks.
-// It decides nothing; the operations on folders are in src/peer/operations/folders.
+// It decides nothing; the operations on folders are in src/peer/operations/folders. Plain folders use the `readable`
+// circle of members, and private ones the `vault` circle, which includes the storage machines.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -59,7 +60,7 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
   const plainRecords = new FolderRecords(records, (author, atMs, to) => mayConvert(ledger, { author, atMs, to }))
   await using scope = new Scope()
 
-  const plain = scope.use(
+  const plainFolders = scope.use(
     await Folders.open({
       ...common,
       membership: circles.readable.membership,
@@ -95,14 +96,14 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
   const conversions = new Conversions({
     ...common,
     membership: circles.readable.membership,
-    plain,
+    plain: plainFolders,
     private: privateFolders,
     records: plainRecords,
     fetcher: exchange,
     pins,
   })
 
-  const all = new AllFolders(plain, plainRecords, privateFolders, conversions)
+  const all = new AllFolders(plainFolders, plainRecords, privateFolders, conversions)
   scope.move()
   return all
 }

@@ -1,6 +1,7 @@
-// Keeps locked private folders readable after this machine has changed its cluster or its identity. It stores this
-// machine's keys for those folders, and the old ledgers, which recovery keys and kits need. Neither gives any rights in
-// the present cluster.
+// Keeps locked private folders readable after this machine has changed its cluster or its identity. A locked folder is
+// one whose content this machine must keep until a date. This file stores this machine's keys for those folders, and
+// the old ledgers (the signed histories of readers and keys), which recovery keys and kits need. Neither gives any
+// rights in the present cluster. An envelope is a folder's keys, encrypted for one machine.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -31,28 +32,29 @@ interface KeepingDeps {
 export const formerRightsTable = 'former-rights'
 const keysRow = (folder: string): string => `keys/${folder}`
 
-function lockedIn(roots: Pick<NamedRoots, 'names'>): Set<string> {
+function lockedFolderIds(roots: Pick<NamedRoots, 'names'>): Set<string> {
   const prefix = vaultPrefix + lockRootPrefix
   return new Set(roots.names(prefix).map((name) => setOfKey(name.slice(prefix.length))))
 }
 
-/** Returns the stored ledgers, the newest first, and gives `ring` the keys of the folders that are still locked. */
-export function openFormerRights(deps: LedgerDeps, roots: Pick<NamedRoots, 'names'>, ring: KeyRing): Ledger[] {
-  const locked = lockedIn(roots)
-  if (locked.size === 0) return []
+/** Returns the stored ledgers, the newest first, and gives `keyRing` the keys of the folders that are still locked. */
+export function openFormerRights(deps: LedgerDeps, roots: Pick<NamedRoots, 'names'>, keyRing: KeyRing): Ledger[] {
+  const lockedIds = lockedFolderIds(roots)
+  if (lockedIds.size === 0) return []
 
+  // The ledgers are stored under the prefixes `0/`, `1/` and so on.
   const ledgers: Ledger[] = []
   for (;;) {
     const ledger = new Ledger({ ...deps, table: prefixed(deps.table, `${ledgers.length}/`) })
     if (ledger.isEmpty) break
 
     ledgers.push(ledger)
-    ring.read(ledger.all().filter((statement) => locked.has(folderOf(statement))))
+    keyRing.read(ledger.all().filter((statement) => lockedIds.has(folderOf(statement))))
   }
 
-  for (const folder of locked) {
+  for (const folder of lockedIds) {
     const envelope = deps.table.get(keysRow(folder))
-    if (envelope) ring.take(folder, envelope)
+    if (envelope) keyRing.take(folder, envelope)
   }
 
   return ledgers
@@ -65,8 +67,8 @@ function folderOf(statement: Statement): string {
 /** Extends a join or leave to save the ledgers and keys of locked folders. `successor` is the new identity, if any. */
 export async function withFormerRights(deps: KeepingDeps, change: Change, successor?: Uint8Array): Promise<Change> {
   const { home, store, clock, random, log } = deps
-  const locked = lockedIn(store.pins)
-  if (locked.size === 0) return { ...change, tables: { ...change.tables, [formerRightsTable]: [] } }
+  const lockedIds = lockedFolderIds(store.pins)
+  if (lockedIds.size === 0) return { ...change, tables: { ...change.tables, [formerRightsTable]: [] } }
 
   const identity = await home.readSecret('identity.key')
   if (!identity) return change
@@ -74,26 +76,31 @@ export async function withFormerRights(deps: KeepingDeps, change: Change, succes
   // Gather the keys that this machine has, from its present cluster and from former ones.
   const signer = new Ed25519Signer(identity)
   const envelopes = envelopesOf(identity, random)
-  const ring = new KeyRing(signer.self, envelopes)
-  const present = new Ledger({ table: store.table(clusterTables.members), signer, clock, log })
-  ring.read(present.all())
-  const former = openFormerRights({ table: store.table(formerRightsTable), signer, clock, log }, store.pins, ring)
+  const keyRing = new KeyRing(signer.self, envelopes)
+  const presentLedger = new Ledger({ table: store.table(clusterTables.members), signer, clock, log })
+  keyRing.read(presentLedger.all())
+  const formerLedgers = openFormerRights(
+    { table: store.table(formerRightsTable), signer, clock, log },
+    store.pins,
+    keyRing,
+  )
 
   const rows: [string, Uint8Array][] = []
-  for (const [index, ledger] of neededOf([present, ...former], locked).entries()) {
+  for (const [index, ledger] of neededLedgers([presentLedger, ...formerLedgers], lockedIds).entries()) {
     for (const [row, bytes] of ledgerRows(ledger.statements())) rows.push([`${index}/${row}`, bytes])
   }
 
-  // The keys must be encrypted for the next identity, so it is generated now instead of at the next start.
-  const generated = change.files['identity.key'] === null ? newIdentity() : undefined
-  const nextPeer = peerIdOf(generated ?? successor ?? identity)
-  for (const folder of locked) {
-    const envelope = ring.envelopeFor(nextPeer, folder, envelopes)
+  // If the change deletes the identity, generate the next one now instead of at the next start, because the keys must
+  // be encrypted for it.
+  const generatedIdentity = change.files['identity.key'] === null ? newIdentity() : undefined
+  const nextPeer = peerIdOf(generatedIdentity ?? successor ?? identity)
+  for (const folder of lockedIds) {
+    const envelope = keyRing.envelopeFor(nextPeer, folder, envelopes)
     if (envelope) rows.push([keysRow(folder), envelope])
   }
 
   return {
-    files: { ...change.files, ...(generated && { 'identity.key': secretText(generated) }) },
+    files: { ...change.files, ...(generatedIdentity && { 'identity.key': secretText(generatedIdentity) }) },
     tables: {
       ...change.tables,
       [formerRightsTable]: rows.map(([row, bytes]) => [row, Buffer.from(bytes).toString('base64')]),
@@ -102,11 +109,11 @@ export async function withFormerRights(deps: KeepingDeps, change: Change, succes
 }
 
 /** The ledgers that name a locked folder and are not contained in a newer one. */
-function neededOf(ledgers: readonly Ledger[], locked: ReadonlySet<string>): Ledger[] {
+function neededLedgers(ledgers: readonly Ledger[], lockedIds: ReadonlySet<string>): Ledger[] {
   const statementIds = ledgers.map((ledger) => new Set(ledger.all().map(({ id }) => id)))
 
   return ledgers.filter(({ state }, index) => {
-    if (locked.isDisjointFrom(state.folders)) return false
+    if (lockedIds.isDisjointFrom(state.folders)) return false
 
     const newer = statementIds.slice(0, index)
     return !newer.some((ids) => statementIds[index]!.isSubsetOf(ids))

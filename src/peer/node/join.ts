@@ -1,5 +1,8 @@
 // Computes the changes that joining or leaving a cluster makes to a home directory; the caller applies them. The only
 // side effects here are redeeming a ticket, and creating this peer's identity if it has none.
+// A plain invite contains the cluster's secret. A ticket is an invite that is exchanged at its issuer for a secret and
+// the ledger, the signed history of roles. In a change, a file set to null is deleted, and 'AQ==' (the byte 1 in
+// base64) is the value of a row whose presence alone matters.
 
 import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
@@ -82,22 +85,22 @@ export async function planJoin(
   // Validate the zone before a ticket is used up.
   if (invite.zone !== undefined) parseSetting('zone', invite.zone, 'the invite')
 
-  const joining =
+  const planning =
     'token' in invite ? withTicket(deps, invite, online, options) : withSecret(deps, invite, online, options)
-  const joined = await joining.catch((error: Error) => {
+  const plan = await planning.catch((error: Error) => {
     if (!isDeclined || codeOf(error) !== 'JOIN_UNREACHED') throw error
 
     const hint = `the invite also names a rendezvous, which is off here: see '${commands.configRendezvous()}'`
     throw new NodeError('JOIN_UNREACHED', `${error.message}; ${hint}`, { retryable: true })
   })
 
-  const { bootstrap, zone, change } = joined
+  const { bootstrap, zone, change } = plan
   const settings = await readSettings(deps.home)
   const adopted = { ...(zone && { zone }), ...(rendezvous && { rendezvous }) }
   change.files['config.json'] = settingsText({ ...settings, ...adopted, network: 'private', bootstrap })
 
   await online?.components.members.saved()
-  return { ...joined, change: withFormerMembers(deps.store, change), rendezvous }
+  return { ...plan, change: withFormerMembers(deps.store, change), rendezvous }
 }
 
 /**
@@ -114,10 +117,10 @@ export async function readInvite(
 
   // Ignore addresses that do not parse: a newer potluck may add other kinds.
   const further = invite.further?.filter(isAddress) ?? []
-  const offered = nodesIn([...invite.addresses, ...further])
+  const offeredRendezvous = nodesIn([...invite.addresses, ...further])
   const addresses = underSetting(invite.addresses, setting)
 
-  if (addresses.length === 0 && offered && 'token' in invite)
+  if (addresses.length === 0 && offeredRendezvous && 'token' in invite)
     throw new NetError(
       'INVITE_INVALID',
       `this invite needs the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
@@ -125,8 +128,8 @@ export async function readInvite(
 
   return {
     invite: { ...invite, addresses, further: underSetting(further, setting) },
-    rendezvous: setting === undefined ? offered : undefined,
-    isDeclined: setting === 'off' && offered !== undefined,
+    rendezvous: setting === undefined ? offeredRendezvous : undefined,
+    isDeclined: setting === 'off' && offeredRendezvous !== undefined,
   }
 }
 
@@ -136,9 +139,9 @@ export async function originOf(
   invite: Invite | Ticket,
   online: Running,
 ): Promise<'own' | 'outdated' | 'other'> {
-  const cluster = 'token' in invite && invite.cluster
-  const own = cluster ? await ownLedger(deps, online) : undefined
-  const isInOwnLedger = own?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === cluster)
+  const clusterId = 'token' in invite && invite.cluster
+  const ownLedgerState = clusterId ? await ownLedger(deps, online) : undefined
+  const isInOwnLedger = ownLedgerState?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === clusterId)
   if (isInOwnLedger) return 'own'
 
   const addresses = [...invite.addresses, ...(invite.further ?? [])]
@@ -152,24 +155,25 @@ export async function originOf(
 async function withSecret(deps: JoinDeps, invite: Invite, online: Running, options: Abortable): Promise<Joining> {
   const { key, generation, addresses } = invite
   const components = online?.components
-  const own = await ownLedger(deps, online)
+  const ownLedgerState = await ownLedger(deps, online)
 
   const isFromKnownMember = (): boolean => {
     if (components) return isRenewal(components, addresses)
-    return own !== undefined && knowsAny(deps, addresses)
+    return ownLedgerState !== undefined && knowsAny(deps, addresses)
   }
   const isSame = (await hasSecret(deps.home, key.bytes)) || isFromKnownMember()
-  if (!isSame) await requireNoPrivateFolders(own, options)
+  if (!isSame) await requireNoPrivateFolders(ownLedgerState, options)
 
-  const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
-  if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
+  const plan = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
+  if (components?.members.standing === 'forgotten') plan.change.files['identity.key'] = null
 
   const mayBeForgotten = !online && key.kind === 'member' && knowsOthers(deps.store)
-  if (mayBeForgotten) joined.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
+  if (mayBeForgotten) plan.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
 
-  return { ...joined, change: await withFormerRights(deps, joined.change) }
+  return { ...plan, change: await withFormerRights(deps, plan.change) }
 }
 
+/** Plans a join with a ticket. Each time that it learns more, it checks again that no local content would be lost. */
 async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
   const { home, store } = deps
   const issuer = issuerOf(ticket)
@@ -181,8 +185,8 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
       `this machine issued the invite; run '${commands.join()}' on the other machine`,
     )
 
-  const own = await ownLedger(deps, online)
-  const ledger = own?.ledger
+  const ownLedgerState = await ownLedger(deps, online)
+  const ledger = ownLedgerState?.ledger
   const components = online?.components
   const isStorage = (await secretsIn(home))?.current.kind === 'storage'
 
@@ -193,7 +197,7 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
     isSame: boolean
     becomesStorage: boolean
   }): Promise<void> => {
-    if (!isSame) await requireNoPrivateFolders(own, options)
+    if (!isSame) await requireNoPrivateFolders(ownLedgerState, options)
     if (becomesStorage && !isStorage) requireNoReadableContent(store)
   }
 
@@ -218,12 +222,12 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   const isAdmitted = isSame && ledger?.roleOf(self) !== undefined
   await requireNoLoss({ isSame, becomesStorage: redeemed.secrets.current.kind === 'storage' && !isAdmitted })
 
-  const joined = await changeTo(home, redeemed, ticket, isSame)
-  if (identity !== currentIdentity) joined.change.files['identity.key'] = secretText(identity)
+  const plan = await changeTo(home, redeemed, ticket, isSame)
+  if (identity !== currentIdentity) plan.change.files['identity.key'] = secretText(identity)
 
   const role = isSame ? roleInStatements(redeemed.statements, identity) : undefined
   const keptRole = role === ticket.role ? undefined : role
-  return { ...joined, keptRole, change: await withFormerRights(deps, joined.change, identity) }
+  return { ...plan, keptRole, change: await withFormerRights(deps, plan.change, identity) }
 }
 
 /** The new identity is derived, not random, so that a retry after a crash can still use a single-use ticket. */
@@ -249,8 +253,8 @@ async function changeTo(
   const settings = await readSettings(home)
 
   // Drop the addresses of a previous cluster, whose peers would refuse this one from now on.
-  const known = isSame ? mergeConfig({}, settings).bootstrap.filter((entry) => entry !== publicBootstrap) : []
-  const bootstrap = [...new Set([...known, ...addresses, ...further])]
+  const keptAddresses = isSame ? mergeConfig({}, settings).bootstrap.filter((entry) => entry !== publicBootstrap) : []
+  const bootstrap = [...new Set([...keptAddresses, ...addresses, ...further])]
 
   const files: Change['files'] = {}
   const isSecretStored = await hasSecret(home, secrets.current.bytes)
@@ -307,6 +311,7 @@ async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | u
 
   const { home, store, clock, log } = deps
   const table = store.table(clusterTables.members)
+  // `ledgerRows` of a dummy statement gives the key of the first row. Checking that avoids creating an identity.
   const hasStatements = ledgerRows([new Uint8Array(0)]).some(([firstRow]) => table.get(firstRow))
   if (!hasStatements) return undefined
 
@@ -319,12 +324,13 @@ function knowsAny({ store }: JoinDeps, addresses: readonly string[]): boolean {
   const table = store.table(clusterTables.members)
 
   return addresses.some((address) => {
+    // The address comes from an invite, so its peer ID is cut to a length that is safe for a table key.
     const peer = address.split('/p2p/').at(-1)?.slice(0, 100)
     return table.get(`entry/${peer}`) !== undefined
   })
 }
 
 function sharesStatement(ledger: Ledger, statements: readonly Uint8Array[]): boolean {
-  const known = new Set(ledger.all().map(({ id }) => id))
-  return statements.some((bytes) => known.has(decodeStatement(bytes).id))
+  const knownIds = new Set(ledger.all().map(({ id }) => id))
+  return statements.some((bytes) => knownIds.has(decodeStatement(bytes).id))
 }

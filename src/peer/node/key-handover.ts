@@ -10,22 +10,22 @@ import type { Components } from './assemble.ts'
 
 export const keyHandoverProtocol = '/potluck/key-handover/1'
 
-/** False if the key would not work here as it does now. */
+/** Takes over a key from the admin `from`. Returns false if the key would not work here as it does there. */
 export type InheritKey = (id: string, from: PeerId, options: Abortable) => Promise<boolean>
 
 type Cluster = Pick<Components, 'ledger' | 'members'>
 
 const refuse = (what: string): NodeError => new NodeError('REQUEST_INVALID', `a member sent ${what}`)
-const ids = message(text('key ID', 32), { refuse })
-const verdicts = message(flag, { refuse })
+const idCodec = message(text('key ID', 32), { refuse })
+const verdictCodec = message(flag, { refuse })
 
 export function answerKeyHandover({ ledger, members }: Cluster, inherit: InheritKey | undefined): AnswerCall {
   return async (request, from, options) => {
     for (const peer of [from, members.self]) requireRight(ledger, peer, 'keepOthersKey')
 
     const mayInherit = members.proven(from) && members.member(members.self)?.state === 'joined'
-    const hasInherited = mayInherit && (await inherit?.(ids.decode(request), from, options)) === true
-    return verdicts.encode(hasInherited)
+    const hasInherited = mayInherit && (await inherit?.(idCodec.decode(request), from, options)) === true
+    return verdictCodec.encode(hasInherited)
   }
 }
 
@@ -36,16 +36,16 @@ export async function handOverKey(
   { id, name }: { id: string; name: string },
   { signal }: Abortable,
 ): Promise<void> {
-  const heirs = members
+  const admins = members
     .members()
     .filter(({ peer, state, liveness }) => peer !== members.self && state === 'joined' && liveness === 'alive')
     .filter(({ peer }) => may(ledger, peer, 'keepOthersKey'))
 
   let failure = ''
-  for (const { peer } of heirs) {
+  for (const { peer } of admins) {
     try {
-      const answer = await calls.call(peer, ids.encode(id), { signal })
-      if (verdicts.decode(answer)) return
+      const answer = await calls.call(peer, idCodec.encode(id), { signal })
+      if (verdictCodec.decode(answer)) return
     } catch (error) {
       signal?.throwIfAborted()
       failure = ` (${sentenceOf(error)})`

@@ -1,6 +1,7 @@
-// A recovery kit gets new folder keys only through its sponsors, the machines that created or confirmed it. This file
-// finds the kits that need a new confirmation, and the folders, recovery keys and kits affected by excluding a machine.
-// Without roles the ledger does not record forgotten machines, so the member list is consulted too. No I/O.
+// A recovery kit is a printed page that restores private folders. It gets new folder keys only through its sponsors,
+// the machines that created or confirmed it. This file finds the kits that need a new confirmation, and the folders,
+// recovery keys and kits affected by excluding a machine. The ledger has the readers and keys of folders. Without roles
+// it does not record forgotten machines, so the member list is consulted too. There is no I/O here.
 import type { Rotated } from '../../api/cluster.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { foldersAwaiting, isOrphaned, kitIdOf } from '../../network/rights/kits.ts'
@@ -13,14 +14,15 @@ export function goneFrom({ members }: Parts): (peer: PeerId) => boolean {
   return (peer) => members.isForgotten(peer) || members.member(peer)?.state === 'left'
 }
 
+/** The IDs of the folders whose keys the kit gets only after a new confirmation. */
 export function awaited(parts: Parts, kit: Kit): string[] {
   const { ledger } = parts
   return foldersAwaiting({ state: ledger.state, statements: ledger.all() }, kit, goneFrom(parts))
 }
 
 export function isUnconfirmed(parts: Parts, kit: Kit): boolean {
-  const isAlone = isOrphaned(parts.ledger.state, kit, goneFrom(parts))
-  return !kit.isRevoked && (isAlone || awaited(parts, kit).length > 0)
+  const hasNoSponsor = isOrphaned(parts.ledger.state, kit, goneFrom(parts))
+  return !kit.isRevoked && (hasNoSponsor || awaited(parts, kit).length > 0)
 }
 
 /** The folders that this machine reads and for which the kit still needs confirmation. */

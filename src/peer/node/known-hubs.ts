@@ -1,6 +1,7 @@
-// The hubs that a peer keeps dialing, like its bootstrap addresses. They are stored in the members table, so joining or
-// leaving a cluster clears them. `config bootstrap` shows and removes them, but they are not saved in that setting,
-// because a non-empty `bootstrap` also marks a machine as invited.
+// The hubs (reachable peers through which others connect) that a peer keeps dialing, like its bootstrap addresses.
+// They are stored in the members table, so joining or leaving a cluster clears them. `config bootstrap` shows and
+// removes them, but they are not saved in that setting, because a non-empty `bootstrap` also marks a machine as
+// invited.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -109,10 +110,10 @@ export class KnownHubs implements Disposable {
         if (connected) noteInBackground(peer)
       }),
     )
-    this.#listeners.defer(members.onChange(() => this.#apply()))
+    this.#listeners.defer(members.onChange(() => this.#updateDialing()))
 
     for (const { peer } of host.network.connected()) noteInBackground(peer)
-    this.#apply()
+    this.#updateDialing()
   }
 
   wanted(): PeerInfo[] {
@@ -132,58 +133,61 @@ export class KnownHubs implements Disposable {
     return absent.map(addressOf)
   }
 
-  /** Remembers a connected peer if it is a hub. `named`: the address that the user gave for it. */
-  async note(peer: PeerId, named?: string): Promise<void> {
+  /** Remembers a connected peer if it is a hub. `typedAddress` is the address that the user gave for it. */
+  async note(peer: PeerId, typedAddress?: string): Promise<void> {
     const connection = this.#deps.host.network.connected().find((other) => other.peer === peer)
-    const known = this.#list.all().find((hub) => hub.peer === peer)
+    const storedHub = this.#list.all().find((hub) => hub.peer === peer)
 
     if (!connection?.protocols.includes(hubProtocol)) {
-      const isNoLongerHub = known?.origin === 'met' && connection?.protocols.length
-      if (isNoLongerHub) await this.#list.delete(peer).then(() => this.#apply())
+      // An empty list of protocols only means that the peer has not reported them yet.
+      const isNoLongerHub = storedHub?.origin === 'met' && connection?.protocols.length
+      if (isNoLongerHub) await this.#list.delete(peer).then(() => this.#updateDialing())
       return
     }
 
-    const origin = named ? 'named' : (known?.origin ?? 'met')
-    const hub = { peer, origin, addresses: this.#addressesOf(connection, known, named) }
+    const origin = typedAddress ? 'named' : (storedHub?.origin ?? 'met')
+    const hub = { peer, origin, addresses: this.#addressesOf(connection, storedHub, typedAddress) }
 
-    const hasRoom = named || known || this.wanted().length < limits.hubsMax
-    const isNew = hub.addresses.length > 0 && JSON.stringify(hub) !== JSON.stringify(known)
-    if (!hasRoom || !isNew || !this.#list.isWanted(hub, this.#bootstrap)) return
+    const hasRoom = typedAddress || storedHub || this.wanted().length < limits.hubsMax
+    const hasChanged = hub.addresses.length > 0 && JSON.stringify(hub) !== JSON.stringify(storedHub)
+    if (!hasRoom || !hasChanged || !this.#list.isWanted(hub, this.#bootstrap)) return
 
     await this.#list.put([hub])
-    this.#apply()
+    this.#updateDialing()
   }
 
   #addressesOf(
     { addresses, remote }: { addresses: readonly string[]; remote: string },
-    known: Hub | undefined,
-    named: string | undefined,
+    storedHub: Hub | undefined,
+    typedAddress: string | undefined,
   ): string[] {
     // Keep the address that the user gave, because a host name outlasts the addresses that the hub reports. Put it
     // second, since the first address is the one shown to the user, and the given address has not been tested if the
     // hub was already connected.
-    const earlier = known?.origin === 'named' ? known.addresses.slice(0, 2) : []
-    const given = named ? [...addresses.slice(0, 1), withoutPeerId(named.trim())] : earlier
+    const earlierUserAddresses = storedHub?.origin === 'named' ? storedHub.addresses.slice(0, 2) : []
+    const userAddresses = typedAddress
+      ? [...addresses.slice(0, 1), withoutPeerId(typedAddress.trim())]
+      : earlierUserAddresses
 
     // If an unknown peer lists a bootstrap address as its own, accept that only if we are connected to it there.
     // Otherwise any stranger could pose as a hub that the user has chosen.
-    const isCredible = (address: string) => known || address === remote || !this.#bootstrap.includes(address)
+    const isCredible = (address: string) => storedHub || address === remote || !this.#bootstrap.includes(address)
 
-    return [...new Set([...given, ...addresses.filter(isCredible)])]
+    return [...new Set([...userAddresses, ...addresses.filter(isCredible)])]
   }
 
   /** Stops dialing addresses that were removed from the setting. Added ones are dialed only after a restart. */
   retain(bootstrap: readonly string[]): void {
     const listed = bootstrapAddresses({ network: 'open', bootstrap })
     this.#bootstrap = this.#bootstrap.filter((address) => listed.includes(address))
-    this.#apply()
+    this.#updateDialing()
   }
 
   [Symbol.dispose](): void {
     this.#listeners.dispose()
   }
 
-  #apply(): void {
+  #updateDialing(): void {
     const { host, members, log } = this.#deps
     if (this.#listeners.disposed) return
 

@@ -3,14 +3,22 @@
 export const nodeLimits = {
   /** How many requests from members to test a link's URLs this machine handles concurrently. */
   linkTriesAtATime: 4,
-  /** An overloaded peer waits for an answer longer by this many times its lag, since a repetition would add work. */
+  /**
+   * An overloaded peer extends the timeout of a call by this multiple of its own processing delay. Otherwise the call
+   * would time out and be repeated, which adds to the load.
+   */
   lagsPerCall: 4,
 } as const
 
 export const nodeTimes = {
-  /** The pause between slices of the search for unannounced roots, while nothing suggests that there are any. */
+  /**
+   * The pause between batches when all pins are checked for a missing announcement, unless one is known to be missing.
+   */
   announceKeptPauseMs: 10_000,
-  /** Delay before an idle store opens its long-lived catalog read. Workers woken at the same time are done by then. */
+  /**
+   * When the store becomes idle, it opens a long-lived read of its database after this delay. Workers that woke at the
+   * same time have finished by then.
+   */
   idleReaderMs: 200,
   /** Timeout for testing a link's URL. A reachable one answers sooner; a firewall that drops packets never does. */
   linkTryMs: 3_000,

@@ -22,7 +22,10 @@ export const questions = message(
 )
 export const answers = message(list('list of answers', flag, limits.linkPlacesMax), { refuse })
 
-/** Only URLs of this form are fetched, so that a request cannot trigger an action on a member's local network. */
+/**
+ * Matches `http(s)://HOST/…/link/try/QUESTION`. Only such URLs are fetched, so that a request cannot trigger an action
+ * on a member's local network.
+ */
 const questionUrl = /^https?:\/\/[^/?#@]+(\/[\w.-]+)*\/link\/try\/[a-z2-7]{26}$/
 
 export interface TryDeps {
@@ -32,19 +35,19 @@ export interface TryDeps {
 
 /** Returns the handler that tests URLs for other members. */
 export function answerTries(deps: TryDeps): AnswerCall {
-  let running = 0
+  let runningCount = 0
 
   return async (request, _from, { signal }) => {
     const { urls, answer } = questions.decode(request)
-    if (running >= nodeLimits.linkTriesAtATime)
+    if (runningCount >= nodeLimits.linkTriesAtATime)
       throw new NodeError('REQUEST_INVALID', 'this machine is already testing too many links; try again later')
 
-    running++
+    runningCount++
     try {
       const matches = await Promise.all(urls.map((url) => respondsWith(deps, url, answer, signal)))
       return answers.encode(matches)
     } finally {
-      running--
+      runningCount--
     }
   }
 }
@@ -56,13 +59,14 @@ export async function respondsWith({ fetch, clock }: TryDeps, url: string, answe
   const ask = async (signal: AbortSignal) => {
     const response = await fetch(url, { redirect: 'error', signal, headers: { accept: 'text/plain' } })
 
-    let given = ''
+    let body = ''
     for await (const bytes of response.body ?? []) {
-      given += Buffer.from(bytes).toString('latin1')
-      if (given.length > answer.length + 1) break
+      body += Buffer.from(bytes).toString('latin1')
+      // Stop reading once the body is too long to be the answer and a newline.
+      if (body.length > answer.length + 1) break
     }
 
-    return given.trimEnd() === answer
+    return body.trimEnd() === answer
   }
 
   return await withDeadline(clock, nodeTimes.linkTryMs, `opening ${url}`, ask, { signal }).catch(() => false)

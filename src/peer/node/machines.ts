@@ -1,6 +1,7 @@
 // The names that users have given to the cluster's machines. Each machine publishes its name in a record, which is
 // valid only if that machine wrote it, so no machine can rename another. Names need not be unique: they are only used
-// for display and to resolve user input.
+// for display and to resolve user input. An exchange publishes this machine's name and reads all the others. Storage
+// machines publish in the vault, the separate instance of records that they take part in.
 
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { backOffMs } from '../../base/backoff.ts'
@@ -55,10 +56,10 @@ export class MachineNameSync extends WakeableWorker {
   #stopWatchingVault: (() => void) | undefined
   /** How many exchanges in a row have left a name missing. */
   #incompleteExchanges = 0
-  /** True if a name has arrived since the last step. That alone is no reason to ask all members again. */
+  /** True if a name has arrived since the last step. Such a step only stores it, unless an exchange is due anyway. */
   #hasNewName = false
-  /** How many renames and new members call for an exchange of names, and how many of them have had one. */
-  readonly #causes = { seen: 1, handled: 0 }
+  /** Counts the events that call for an exchange (the start, renames, new members), and those that have had one. */
+  readonly #exchangeRequests = { seen: 1, handled: 0 }
 
   constructor(deps: MachinesDeps, { name }: { name: string }) {
     super()
@@ -79,12 +80,12 @@ export class MachineNameSync extends WakeableWorker {
   rename(name: string): void {
     this.#ownName = name
     this.#names.set(this.#deps.members.self, name)
-    this.#causes.seen++
+    this.#exchangeRequests.seen++
     this.wake()
   }
 
   restMs(): number {
-    return this.#isComplete() ? 0 : surveyRestMs(this.#deps.members.members())
+    return this.#knowsAllNames() ? 0 : surveyRestMs(this.#deps.members.members())
   }
 
   status(): string {
@@ -97,24 +98,24 @@ export class MachineNameSync extends WakeableWorker {
     const { members } = this.#deps
     if (members.standing !== 'member') return { next: 'later', delayMs: nodeTimes.machineNamesMostMs }
 
-    const onlyStores = this.#hasNewName && this.#causes.handled === this.#causes.seen
+    const skipsExchange = this.#hasNewName && this.#exchangeRequests.handled === this.#exchangeRequests.seen
     this.#hasNewName = false
     await this.#store()
-    if (!onlyStores) await this.#exchange(signal)
+    if (!skipsExchange) await this.#exchange(signal)
 
     const backOff = { firstMs: nodeTimes.machineNamesFirstMs, mostMs: nodeTimes.machineNamesMostMs }
-    if (this.#isComplete()) {
+    if (this.#knowsAllNames()) {
       this.#incompleteExchanges = 0
       return whileActive(backOff.mostMs)
     }
 
     // Back off while a name is missing: a new member publishes its name soon, but one of an older release never does.
-    if (!onlyStores) this.#incompleteExchanges++
+    if (!skipsExchange) this.#incompleteExchanges++
     return { next: 'later', delayMs: backOffMs(this.#incompleteExchanges, backOff) }
   }
 
   async #exchange(signal: AbortSignal): Promise<void> {
-    const { seen } = this.#causes
+    const { seen } = this.#exchangeRequests
     const { own, vault } = this.#records()
 
     if (own) await this.#publishName(own, signal)
@@ -122,7 +123,7 @@ export class MachineNameSync extends WakeableWorker {
     if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#learn(found))
 
     await this.#store()
-    this.#causes.handled = seen
+    this.#exchangeRequests.handled = seen
   }
 
   /** Reads the names from all members. Returns the members that did not answer. */
@@ -161,14 +162,14 @@ export class MachineNameSync extends WakeableWorker {
   // Reads the names again if one is missing after the members have changed. `watch` is not enough, because a new
   // member's name may be stored only on other machines.
   #onMembersChanged(): void {
-    if (this.#isComplete()) return
+    if (this.#knowsAllNames()) return
 
     this.#incompleteExchanges = 0
-    this.#causes.seen++
+    this.#exchangeRequests.seen++
     this.wake()
   }
 
-  #isComplete(): boolean {
+  #knowsAllNames(): boolean {
     const { members, ledger } = this.#deps
     // A storage machine cannot read the names of admins and members, so it is done once it watches the vault.
     if (ledger?.roleOf(members.self) === 'storage') return this.#stopWatchingVault !== undefined
@@ -180,12 +181,13 @@ export class MachineNameSync extends WakeableWorker {
     const full = this.#ownName
     const basic = basicMachineName(full)
     const basicKey = machinePrefix + this.#deps.members.self
-    const wanted = [
+    const wantedRecords = [
       { key: basicKey + fullSuffix, name: full, isOptional: full === basic },
       { key: basicKey, name: basic, isOptional: false },
     ]
 
-    for (const { key, name, isOptional } of wanted) {
+    for (const { key, name, isOptional } of wantedRecords) {
+      // A full name that equals the basic one needs no record, but an existing record must be updated.
       const found = acceptPartial(await records.get(key, { signal }))
       if (isOptional && found.siblings.length === 0) continue
 
@@ -238,10 +240,10 @@ export class MachineNameSync extends WakeableWorker {
    */
   #bestName(peer: PeerId, key: string, spelling: string): string | undefined {
     const kind = key.endsWith(fullSuffix) ? 'full' : 'basic'
-    const known = { ...this.#spellings.get(peer), [kind]: spelling }
-    this.#spellings.set(peer, known)
+    const spellings = { ...this.#spellings.get(peer), [kind]: spelling }
+    this.#spellings.set(peer, spellings)
 
-    const { full, basic } = known
+    const { full, basic } = spellings
     return full && basicMachineName(full) === basic ? full : basic
   }
 

@@ -1,5 +1,6 @@
 // Operations on the members of a cluster: listing them, finding one by name, leaving after handing everything off,
-// forgetting a lost member, and replacing the secret.
+// forgetting a lost member, and replacing the secret. The ledger is the signed history of roles. The vault is the
+// second instance of records and pins, which holds only encrypted content. An heir is a member that can take over data.
 
 import * as commands from '../../advice/commands.ts'
 import type { MemberInfo, Rotated } from '../../api/cluster.ts'
@@ -72,11 +73,16 @@ export async function memberInfos(
   }))
 
   // Machines that have redeemed an invite but never connected are listed too, because they already have its rights.
-  const unseen = ledger.admitted().filter((peer) => !members.member(peer))
+  const neverConnected = ledger.admitted().filter((peer) => !members.member(peer))
 
   const memberEntries = await Promise.all(infos)
-  const unseenEntries = unseen.map((peerId) => ({ peerId, ...neverSeen, ...roleOf(peerId), addresses: [] }))
-  return [...memberEntries, ...unseenEntries]
+  const neverConnectedEntries = neverConnected.map((peerId) => ({
+    peerId,
+    ...neverSeen,
+    ...roleOf(peerId),
+    addresses: [],
+  }))
+  return [...memberEntries, ...neverConnectedEntries]
 }
 
 const minuteMs = 60_000
@@ -172,12 +178,12 @@ function partsToHandOff(cluster: Leaving, others: readonly Member[]): RecordsAnd
   const parts: RecordsAndPins[] = []
 
   const readers = others.filter(({ peer }) => !isStorage(peer))
-  if (!isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
+  if (!isStorage(members.self) && hasHeir(cluster, readers)) parts.push(cluster)
 
   // Do not hand off the vault if the ledger is empty. It is then open only for the locks of a former cluster, and no
   // other member has a vault.
   const vault = ledger.isEmpty ? undefined : cluster.vault()
-  if (vault && findHeirs(vault, others)) parts.push(vault)
+  if (vault && hasHeir(vault, others)) parts.push(vault)
 
   return parts
 }
@@ -190,7 +196,8 @@ async function handOff(
   let totalPartitions = 0
   let totalBytes = 0
 
-  // Ask for fresh proofs at the end: copies that others had when the handoff began may have been lost since.
+  // Continue until no records and no content are left to hand off. Then ask for fresh proofs of the copies: those that
+  // others had when the handoff began may have been lost since.
   while (!(records.drained() && pins.drained() && (await pins.proveDrained({ signal })))) {
     const partitionsLeft = records.status().partitionsToHandOver
     const bytesLeft = pins.bytesToHandOver()
@@ -228,7 +235,7 @@ function copyingNote(pins: Components['pins']): string {
 
 // True if another member can take over. If none can, returns false when there is nothing to hand off, and otherwise
 // throws NO_HEIR: a leaving member no longer owns any records, so its data would become unreachable.
-function findHeirs(part: RecordsAndPins, others: readonly Member[]): boolean {
+function hasHeir(part: RecordsAndPins, others: readonly Member[]): boolean {
   const heirs = others.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   if (heirs.some(({ liveness }) => liveness !== 'dead')) return true
   if (!holdsData(part)) return false
@@ -259,7 +266,7 @@ function holdsData({ records, pins }: RecordsAndPins): boolean {
 const probeWait = { mostMs: 10_000, pollMs: 100 }
 
 /** Waits while a member counts as alive although its connection has closed, as just after it was stopped. */
-async function untilProbed(
+async function waitUntilProbed(
   { components: { members }, host }: Pick<Online, 'components' | 'host'>,
   peer: PeerId,
   { clock, signal }: Abortable & { clock: Clock },
@@ -284,7 +291,7 @@ export async function forgetMember(
 ): Promise<{ peerId: PeerId }> {
   const { members } = components
   const peer = admittedNamed(components, machines.names, given)
-  await untilProbed({ components, host }, peer, { clock, signal })
+  await waitUntilProbed({ components, host }, peer, { clock, signal })
 
   const member = members.member(peer)
   if (peer === members.self)
@@ -311,12 +318,13 @@ export async function rotateSecret(
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<Rotated> {
   if (!rotations) throw new NodeError('CONFIG_INVALID', 'an open network has no secret that could be replaced')
-  // The members that this one has yet to meet would not get the new secret. With roles, the ledger names them.
+  // Throw if this machine has yet to meet some members, since they would not get the new secret. With roles that cannot
+  // happen, because the ledger names them.
   if (!components.ledger.hasRoles) components.records.formation.require()
 
   const excluded = exclude.map((given) => excludable(components, machines.names, given))
   if (excluded.length === 0)
-    requireNewer(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
+    requireSafeForOldReleases(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
 
   // Forget the excluded machines before the new secret cuts them off. They can then still learn of their removal, and
   // the others do not treat them as members that merely missed the new secret.
@@ -336,7 +344,7 @@ export async function rotateSecret(
 
 // Refuses a second rotation while an earlier secret is still valid and two or more members run the first release of
 // potluck (December 2026). Those members would reject each other until the earlier secret expires.
-function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[], nowMs: number): void {
+function requireSafeForOldReleases(older: PeerId[], previous: readonly { untilMs: number }[], nowMs: number): void {
   const endMs = Math.max(...previous.map(({ untilMs }) => untilMs))
   if (older.length < 2 || endMs <= nowMs) return
 
@@ -388,8 +396,8 @@ export function memberNamed(members: Components['members'], names: MachineNames,
 
   // Mention a member without a known name: it may be the one meant, since names arrive a little after joining.
   const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
-  const doubt = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
-  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${doubt}; '${commands.members()}' shows all of them`)
+  const caveat = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
+  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${caveat}; '${commands.members()}' shows all of them`)
 }
 
 /** The members that match exactly or, failing that, those with a similar name. */

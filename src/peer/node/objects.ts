@@ -44,7 +44,7 @@ export async function openObjects(
   const common = { records, isAuthor, passed: pins.passed, membership: circles.readable.membership, clock, log }
 
   // A machine that keeps the whole folder stores its content regardless of `capacity`, so only the disk limits it.
-  const isWhole = (id: string): boolean =>
+  const keepsWholeFolder = (id: string): boolean =>
     folders.all().some(({ ids, state }) => ids.includes(id) && state.roots.keeps === 'all')
 
   const staging = scope.use(
@@ -53,7 +53,7 @@ export async function openObjects(
       store,
       onReleased,
       fetcher: exchange,
-      freeBytes: (id) => (isWhole(id) ? deps.diskFreeBytes() : pins.freeBytes()),
+      freeBytes: (id) => (keepsWholeFolder(id) ? deps.diskFreeBytes() : pins.freeBytes()),
       adopt: (...given) => objects.adopt(...given),
     }),
   )
@@ -87,9 +87,9 @@ export async function openObjects(
 function answerStaging({ folders, settings }: ObjectsDeps, staging: Staging): AnswerCall {
   return async (bytes, from, options) => {
     const request = stageRequests.decode(bytes)
-    const edited = request.edit && folders.all().find(({ ids }) => ids.includes(request.id))
+    const editedFolder = request.edit && folders.all().find(({ ids }) => ids.includes(request.id))
 
-    const receipt = await edited?.replication.pushes.receive(request, from, options)
+    const receipt = await editedFolder?.replication.pushes.receive(request, from, options)
     const noRoom = request.edit ? undefined : await staging.stage(request, from, options)
 
     return stageAnswers.encode({ receipt, noRoom, takesBlocks: !settings()['limit.download'] })

@@ -63,10 +63,12 @@ export class OnlineLifecycle implements AsyncDisposable {
   #online: Online | undefined
   /** Aborted when the online part closes. */
   #session = new AbortController()
-  #last: Promise<unknown> = Promise.resolve()
+  /** Settles when the last queued operation has ended. `#inTurn` queues the next one behind it. */
+  #lastTurn: Promise<unknown> = Promise.resolve()
   /** Set while going online keeps failing: the function to retry. */
   #reopen: (() => Promise<void>) | undefined
-  #failure: string | undefined
+  /** Why the last attempt to go online failed. */
+  #reopenFailure: string | undefined
   /** The value of `capacity` if the user has not set it. */
   #defaultCapacity: number
 
@@ -137,9 +139,9 @@ export class OnlineLifecycle implements AsyncDisposable {
   need(): Online {
     if (this.#online) return this.#online
 
-    if (this.#failure === undefined)
+    if (this.#reopenFailure === undefined)
       throw new NodeError('NO_PEER', `no peer is running: start one with '${commands.start()}'`)
-    throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#failure}`, {
+    throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#reopenFailure}`, {
       retryable: true,
     })
   }
@@ -149,7 +151,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     this.#config = config
     this.#session = new AbortController()
     this.#reopen = undefined
-    this.#failure = undefined
+    this.#reopenFailure = undefined
 
     for (const attach of this.#followers.keys()) this.#followers.set(attach, attach(this.#online))
     this.#deps.observer?.wake()
@@ -160,11 +162,11 @@ export class OnlineLifecycle implements AsyncDisposable {
     return this.#inTurn({ signal }, async () => {
       const joined = await this.#joinOnce(line, { signal })
       const isRejected = joined.connected && (await this.#isWelcome(joined.bootstrap, { signal })) === false
-      if (!isRejected) return await this.#arrived(joined, { signal })
+      if (!isRejected) return await this.#withArrivalDetails(joined, { signal })
 
       // This peer has just learned that it was excluded or forgotten, so it joins again with a new identity.
       const rejoined = await this.#joinOnce(line, { signal })
-      return await this.#arrived({ ...joined, ...rejoined }, { signal })
+      return await this.#withArrivalDetails({ ...joined, ...rejoined }, { signal })
     })
   }
 
@@ -189,7 +191,8 @@ export class OnlineLifecycle implements AsyncDisposable {
         if (isWelcome === undefined || online !== this.#online) return
         if (isWelcome) return await table.write([{ delete: rejoinRow }])
 
-        // A join saves its addresses, which those of the environment must not be.
+        // This machine was forgotten: join again, with an invite made from its own secret. A join saves the invite's
+        // addresses in config.json, so those from environment variables are left out.
         const { bootstrap: saved = [] } = await readSettings(this.#deps.home)
         const addresses = this.#isFromEnvironment('bootstrap') ? saved : bootstrap
         const invite = { hub: false, addresses: addresses.slice(-limits.inviteAddressesMax) }
@@ -207,7 +210,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   }
 
   /** Adds the other members and the renamed folders to the result. If no member answers, folders are renamed later. */
-  async #arrived(result: Joined, { signal }: Abortable): Promise<Joined> {
+  async #withArrivalDetails(result: Joined, { signal }: Abortable): Promise<Joined> {
     const { folders, components } = this.#online ?? {}
     const warning = components && ownZoneWarning(components.members)
     const joined = { ...result, ...(warning && { warning }) }
@@ -227,6 +230,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
     const plan = await planJoin(this.#deps, line, this.#online, { signal, chosen: this.#chosenRendezvous })
     const { bootstrap, change, isSame, zone, rendezvous, keptRole } = plan
+    // Within its own cluster a machine may keep its role. In another one, its content becomes visible to the members.
     const details = isSame ? keptRole && { keptRole } : { visible: this.visible }
     const adopted = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
 
@@ -236,21 +240,21 @@ export class OnlineLifecycle implements AsyncDisposable {
       return { bootstrap, connected: false, ...adopted, ...details }
     }
 
-    const before = this.#config
+    const previousConfig = this.#config
     await this.#close()
     const rollback = await inverseChange(this.#deps, change)
 
     try {
       await changeHome(this.#deps, change)
       const config = mergeConfig(
-        { ...before, ...adopted, ...this.#deps.fromEnvironment, network: 'private', bootstrap },
+        { ...previousConfig, ...adopted, ...this.#deps.fromEnvironment, network: 'private', bootstrap },
         {},
       )
       await this.open(config)
     } catch (error) {
       await this.#reopenOrRetry(async () => {
         await changeHome(this.#deps, rollback)
-        await this.open(before)
+        await this.open(previousConfig)
       })
       throw error
     }
@@ -263,6 +267,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean | undefined> {
     const { members } = this.need().components
     const { clock } = this.#deps
+    // Each address ends in `/p2p/PEER_ID`.
     const inviters = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
 
     // Exchange member lists now, because the user's next command may run on the inviter and refer to this machine.
@@ -299,7 +304,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     )
 
     // Count the pins that will lack copies. This is only for the result, so a failure does not prevent leaving.
-    const short = await components.pins.preview({ kind: 'leave', peer: peerId }, { signal }).then(
+    const shortPinCount = await components.pins.preview({ kind: 'leave', peer: peerId }, { signal }).then(
       ({ short }) => short,
       () => 0,
     )
@@ -326,19 +331,19 @@ export class OnlineLifecycle implements AsyncDisposable {
       const change = await withFormerRights(this.#deps, planned)
 
       await this.#close()
-      const before = this.#config
+      const previousConfig = this.#config
 
       // Once the change is on disk it is never rolled back, because the other members have taken over.
       const failure = await journalChange(this.#deps.home, change).catch((error: Error) => error)
       await this.#reopenOrRetry(async () => {
         await finishChange(this.#deps)
-        const config = failure ? before : mergeConfig({ ...before, bootstrap: [] }, {})
+        const config = failure ? previousConfig : mergeConfig({ ...previousConfig, bootstrap: [] }, {})
         await this.open(config)
       })
       if (failure) throw failure
 
       this.#online?.collectSoon()
-      return { peerId, ...(short > 0 && { short }), ...(unpinned && { unpinned }) }
+      return { peerId, ...(shortPinCount > 0 && { short: shortPinCount }), ...(unpinned && { unpinned }) }
     })
   }
 
@@ -425,9 +430,10 @@ export class OnlineLifecycle implements AsyncDisposable {
    */
   async #setBootstrap(bootstrap: readonly string[], dialed = bootstrap): Promise<Partial<Config>> {
     const { home } = this.#deps
-    const { bootstrap: before = [] } = await readSettings(home)
-    const remembered = this.#hubs.shownWith(before).slice(before.length)
-    const saved = bootstrap.filter((address) => !remembered.includes(address))
+    const { bootstrap: savedBefore = [] } = await readSettings(home)
+    // `shownWith` appends the remembered hubs to the given addresses.
+    const rememberedHubs = this.#hubs.shownWith(savedBefore).slice(savedBefore.length)
+    const saved = bootstrap.filter((address) => !rememberedHubs.includes(address))
 
     await configure(home, 'bootstrap', saved.join(' '))
     await this.#hubs.retain(bootstrap)
@@ -439,11 +445,13 @@ export class OnlineLifecycle implements AsyncDisposable {
   /** Recomputes `capacity` from the store's disks, unless the user has set it. */
   followDisks(): Promise<void> {
     return this.#inTurn({}, async () => {
-      const before = this.#defaultCapacity
+      const previousDefault = this.#defaultCapacity
       const capacity = this.#capacityOfDisks()
 
       const hasOutdatedDefault =
-        capacity !== before && this.#config.capacity === before && !this.#isFromEnvironment('capacity')
+        capacity !== previousDefault &&
+        this.#config.capacity === previousDefault &&
+        !this.#isFromEnvironment('capacity')
       if (hasOutdatedDefault && (await readSettings(this.#deps.home)).capacity === undefined) {
         const config = mergeConfig({ capacity }, this.#config)
         await this.#online?.change(config)
@@ -470,18 +478,18 @@ export class OnlineLifecycle implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort(new NodeError('STOPPING', 'the peer is stopping', { retryable: true }))
-    await this.#last
+    await this.#lastTurn
     await this.#close()
   }
 
   #inTurn<T>({ signal }: Abortable, work: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(() => {
+    const turn = this.#lastTurn.then(() => {
       signal?.throwIfAborted()
       this.#stop.signal.throwIfAborted()
       return work()
     })
 
-    this.#last = turn.catch(handledElsewhere)
+    this.#lastTurn = turn.catch(handledElsewhere)
     return turn
   }
 
@@ -505,8 +513,9 @@ export class OnlineLifecycle implements AsyncDisposable {
     } catch (error) {
       const why = sentenceOf(error)
       this.#reopen = reopen
-      if (why !== this.#failure) this.#deps.log.error(`this peer is offline, and keeps trying to go online: ${why}`)
-      this.#failure = why
+      if (why !== this.#reopenFailure)
+        this.#deps.log.error(`this peer is offline, and keeps trying to go online: ${why}`)
+      this.#reopenFailure = why
 
       // Each attempt logs its own failure, so only the shutdown ends up here.
       this.#tryAgain().catch(handledElsewhere)
@@ -514,12 +523,12 @@ export class OnlineLifecycle implements AsyncDisposable {
   }
 
   async #tryAgain(): Promise<void> {
-    const pending = this.#reopen
+    const reopenAtStart = this.#reopen
     await sleep(this.#deps.clock, nodeTimes.onlineRetryMs, this.#stop.signal)
 
     // Skip the retry if a join has brought the peer online meanwhile.
     await this.#inTurn({}, async () => {
-      if (pending && pending === this.#reopen) await this.#reopenOrRetry(pending)
+      if (reopenAtStart && reopenAtStart === this.#reopen) await this.#reopenOrRetry(reopenAtStart)
     })
   }
 }

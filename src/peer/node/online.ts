@@ -195,6 +195,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const { members, ledger, records, vault } = components
 
   // Folders and buckets. Only a member has them.
+  // The folders and the buckets need each other, so the folders get the calls of the staging protocol later.
   let staging: Calls | undefined
   const folders = await openFolders(folderPorts(deps, space, { settings, staging: () => staging }), components)
   if (folders) scope.use(folders)
@@ -213,15 +214,15 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const machines = scope.use(new MachineNameSync({ members, ledger, records, vault, table }, config))
   records.votes.useNames(machines.names)
 
-  const questions = await openQuestions(deps, components, scope)
+  const memberCalls = await openMemberCalls(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
 
   // Background work.
-  const kept = announceKept(store.pins, components.announcer, { isUrgent: components.publicPins !== undefined })
+  const pinAnnouncer = announceKept(store.pins, components.announcer, { isUrgent: components.publicPins !== undefined })
   const uptimeDeps = { table: store.table(uptimeTable), activity, clock, log }
   const uptime = scope.use(uptimeWorker(uptimeDeps, () => inForce.presence === ''))
   const storeLoops = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
-  const housekeeping = runWorkers(scope, { clock, log, activity }, [machines, kept, uptime, ...secrets.workers])
+  const housekeeping = runWorkers(scope, { clock, log, activity }, [machines, pinAnnouncer, uptime, ...secrets.workers])
 
   const closing = scope.move()
   return {
@@ -230,7 +231,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
     folders,
     objects: buckets?.objects,
     machines,
-    ...questions,
+    ...memberCalls,
     problemCalls,
     hubs,
     knownHubs,
@@ -300,7 +301,7 @@ function componentSettings(deps: OnlinePorts, config: Config): Settings {
   }
 }
 
-/** Whether this peer has a cluster to find, and how many members of it. */
+/** Whether this peer has an existing cluster to find, and how many of its members it must meet (0: no condition). */
 function arrivalOf({ host, store }: OnlinePorts, config: Config): { isInvited: boolean; expected: number } {
   const hasRecords = host.secrets()?.current.kind === 'member'
   const expected = hasRecords ? expectedMembers(store, config) : 0
@@ -339,9 +340,9 @@ function runStoreWorkers(
   scope: Scope,
 ): WorkerLoop[] {
   const scrub = new Scrub({ store, table: store.table('scrub'), onRot: repair, activities, clock, log })
-  const missing = new MissingFiles({ store, onMissing: repair, clock, log })
+  const missingFiles = new MissingFiles({ store, onMissing: repair, clock, log })
   const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
-  const diskWorkers: Worker[] = [collecting, missing, disks]
+  const diskWorkers: Worker[] = [collecting, missingFiles, disks]
 
   const events = environment.diskEvents
   if (activities && events) {
@@ -356,7 +357,7 @@ function runStoreWorkers(
   return [...diskLoops, ...otherLoops]
 }
 
-async function openQuestions(
+async function openMemberCalls(
   deps: OnlinePorts,
   components: Components,
   scope: Scope,

@@ -33,24 +33,24 @@ interface NetworkDeps {
 
 /** In the table `home`: the network in which this home directory last ran. Not written before 0.6.0. */
 const networkRow = 'network'
-/** Has a row once this machine has parted from other members. */
+/** Has a row once this machine has parted from other members. Only its presence matters. */
 const formerMembersTable = 'former-members'
 
-const wayOut = `keep this one private ('${commands.config('network', 'private')}'), and publish from a second home directory: '${commands.inHome('DIR', commands.startOpen())}', with other ports`
+const advice = `keep this one private ('${commands.config('network', 'private')}'), and publish from a second home directory: '${commands.inHome('DIR', commands.startOpen())}', with other ports`
 
 export const withheldContent: Trouble = {
   what: "this home directory is in the open network but has a cluster's content, which is kept but neither announced nor served; only pins added in the open network are public",
-  mend: wayOut,
+  mend: advice,
 }
 
 /** Throws CONFIG_INVALID if this home directory may not run in the open network. Changes nothing. */
 export async function requireMayBeOpen(deps: NetworkDeps): Promise<void> {
   const obstacle = obstacleIn(deps.store)
-  if (!obstacle || (await isSwitched(deps))) return
+  if (!obstacle || (await isAlreadyOpen(deps))) return
 
   throw new NodeError(
     'CONFIG_INVALID',
-    `network 'open' would make a cluster's content public, because this home directory ${obstacle}; ${wayOut}`,
+    `network 'open' would make a cluster's content public, because this home directory ${obstacle}; ${advice}`,
   )
 }
 
@@ -89,7 +89,7 @@ export function withFormerMembers(store: Stored, change: Change): Change {
   return { ...change, tables: { ...change.tables, [formerMembersTable]: [['any', 'AQ==']] } }
 }
 
-/** Members that have left or were forgotten count too. */
+/** Whether the stored member list has more than this machine. Members that have left or were forgotten count too. */
 export function knowsOthers(store: Stored): boolean {
   return [...store.table(clusterTables.members).range({ from: 'entry/', to: 'entry0', limit: 2 })].length > 1
 }
@@ -123,15 +123,16 @@ function hasFolders(store: Stored): boolean {
   return store.pins.names('').some(isFolderRoot)
 }
 
-/** Also true for the roots that locks and custody keep of a removed folder. */
+/** Whether a garbage collection root belongs to a folder, including a removed one whose content is still retained. */
 function isFolderRoot(name: string): boolean {
   if (name.startsWith('folder') || name.startsWith(vaultPrefix)) return true
 
+  // A group of blocks belongs either to a large pin or to a folder.
   return name.includes(groupPrefix) && !name.includes(groupPrefix + pinSetPrefix)
 }
 
 /** Whether this home directory has run in the open network, or an earlier release has saved that setting. */
-async function isSwitched(deps: NetworkDeps): Promise<boolean> {
+async function isAlreadyOpen(deps: NetworkDeps): Promise<boolean> {
   if (await wasOpen(deps)) return true
   if (notedNetwork(deps.store)) return false
 

@@ -1,5 +1,6 @@
-// What a peer of the open network may show if its store also has a cluster's content (open-network.ts): the pins that
-// were never the cluster's. It lists what is allowed, because no root leads to the cluster's cached or removed blocks.
+// Decides what a peer in the open network may serve if its store also has a cluster's content (see open-network.ts):
+// only the pins that were never the cluster's. It keeps a list of allowed blocks. A list of forbidden ones could not be
+// built, because no root leads to the cluster's cached or removed blocks.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -41,7 +42,7 @@ export class PublicPins {
     const announce: Announcer['announce'] = async (root, options = {}) => {
       if (!this.#isPublic(root)) return
 
-      await this.#allow(root, options)
+      await this.#allowBlocksOf(root, options)
       await announcer.announce(root, options)
     }
 
@@ -54,11 +55,11 @@ export class PublicPins {
     return store.pins.get(root) !== undefined && !isClusterPin(store.table(clusterTables.pins), root)
   }
 
-  async #allow(root: CID, { signal }: Abortable): Promise<void> {
+  async #allowBlocksOf(root: CID, { signal }: Abortable): Promise<void> {
     const { store, linksOf, log } = this.#deps
-    const waiting = [root]
+    const toVisit = [root]
 
-    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+    for (let cid = toVisit.pop(); cid; cid = toVisit.pop()) {
       signal?.throwIfAborted()
       if (this.hasBlock(cid)) continue
 
@@ -66,7 +67,7 @@ export class PublicPins {
         const block = await store.get(cid).catch(logged(log, 'read a public pin', signal))
         if (!block) continue
 
-        for (const link of linksOf(block)) waiting.push(link)
+        for (const link of linksOf(block)) toVisit.push(link)
       }
 
       this.#blocks.add(textOf(cid.multihash.bytes))

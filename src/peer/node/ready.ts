@@ -1,5 +1,6 @@
 // Decides whether a load balancer should send requests to this member. It uses only what the member knows already, so a
-// probe sends no message and does not wake an idle peer.
+// probe sends no message and does not wake an idle peer. Records are divided into partitions. Each partition is stored
+// by a few members, its owners, and has a quorum if more than half of them can be reached.
 
 import { ringOf } from '../../content/placement/ring.ts'
 import { majorityOf } from '../../content/records/quorum.ts'
@@ -24,8 +25,8 @@ interface ReadyDeps {
   copies: number
 }
 
-/** Partitions that a probe examines. They give the share that has a quorum to within a few percent. */
-const sampled = 256
+/** How many partitions a probe examines. That estimates the share with a quorum to within a few percent. */
+const sampledPartitions = 256
 
 export function readyState(deps: ReadyDeps): Ready {
   const reason = obstacleOf(deps)
@@ -45,16 +46,17 @@ function obstacleOf({ store, online, copies }: ReadyDeps): Obstacle | undefined 
   if (ledger.roleOf(members.self) === undefined) return 'no-member'
   if (records.formation.isWaiting) return 'starting'
 
-  const voting = electorateOf(circles.readable.membership.view())
+  const voterView = electorateOf(circles.readable.membership.view())
 
-  return reachesQuorums(voting, reachable(members), copies) ? undefined : 'cut-off'
+  return reachesQuorums(voterView, reachableMembers(members), copies) ? undefined : 'cut-off'
 }
 
 /**
- * Liveness alone does not tell: after a start all members count as alive, and a suspect that is still connected may
- * only be slow. It decides only for members of a large cluster to which this one keeps no connection.
+ * The members that count as reachable: mainly those with a verified connection. Liveness alone would mislead, since all
+ * members count as alive after a start, and a suspect that is still connected may only be slow. In a large cluster this
+ * member connects only to its neighbours, so liveness decides for the others.
  */
-function reachable(membership: Membership): Set<PeerId> {
+function reachableMembers(membership: Membership): Set<PeerId> {
   const { self } = membership
   const others = membership.members().filter(({ peer, state }) => peer !== self && state !== 'left')
   const neighbours = neighboursAmong(
@@ -72,20 +74,21 @@ function reachable(membership: Membership): Set<PeerId> {
 
 /**
  * True if most partitions have a quorum. Requiring all would make every member unready once two owners of one
- * partition are down. With a majority of the voters some suffice, since no other member can serve more.
+ * partition are down. If this member reaches a majority of the voters, one partition suffices, because no other member
+ * could serve more.
  */
 function reachesQuorums(view: View, reached: ReadonlySet<PeerId>, copies: number): boolean {
   const hasMajority = (peers: readonly PeerId[]): boolean =>
     peers.filter((peer) => reached.has(peer)).length >= majorityOf(peers.length)
 
   const ring = ringOf(view)
-  let served = 0
-  for (let partition = 0; partition < partitionCount; partition += partitionCount / sampled) {
-    if (hasMajority(ring.owners(partition, copies))) served++
+  let partitionsWithQuorum = 0
+  for (let partition = 0; partition < partitionCount; partition += partitionCount / sampledPartitions) {
+    if (hasMajority(ring.owners(partition, copies))) partitionsWithQuorum++
   }
 
   const voters = view.members.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer)
-  if (hasMajority(voters)) return served > 0
+  if (hasMajority(voters)) return partitionsWithQuorum > 0
 
-  return reached.size > 1 && served > sampled / 2
+  return reached.size > 1 && partitionsWithQuorum > sampledPartitions / 2
 }

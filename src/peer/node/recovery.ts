@@ -1,5 +1,6 @@
-// Serves the recovery of private folders at the door, where a machine without the cluster secret can reach a holder.
-// The services are registered only once some folder has a recovery key, or there is a recovery kit.
+// Serves the recovery of private folders at the door, the listener through which a machine without the cluster secret
+// can reach this one. A recovery key restores one folder, and a recovery kit many. Each service is registered only once
+// such a key or kit exists.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -23,7 +24,7 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
   return peerIdOf(identityFromSeed(seedOf(key)))
 }
 
-/** Returns a function that stops serving. */
+/** `rescues` reads the setting `lock.rescue`. Returns a function that stops serving. */
 export function offerRecovery(
   { door }: Pick<Host, 'door'>,
   components: Components,

@@ -22,11 +22,11 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
     *list() {
       for (const { cid } of pins.list()) yield cid
     },
-    add: (cid, { edits, ...more } = { edits: [], reason: superseded }) =>
-      pins.change({ ...more, edits: [{ name: cid, root: cid }, ...edits] }),
-    async remove(cid, { edits, ...more }) {
+    add: (cid, { edits, ...change } = { edits: [], reason: superseded }) =>
+      pins.change({ ...change, edits: [{ name: cid, root: cid }, ...edits] }),
+    async remove(cid, { edits, ...change }) {
       const wasKept = pins.get(cid) !== undefined
-      await pins.change({ ...more, edits: [{ name: cid, root: undefined }, ...edits] })
+      await pins.change({ ...change, edits: [{ name: cid, root: undefined }, ...edits] })
       return wasKept
     },
   }
@@ -38,12 +38,12 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
     has: (cid) => roots.has(cid),
     versionsOf: (cid) => roots.versionsOf?.(cid) ?? [cid],
     list: () => roots.list(),
-    async add(cid, more) {
-      await roots.add(cid, more)
+    async add(cid, change) {
+      await roots.add(cid, change)
       await announcer.announce(cid)
     },
-    async remove(cid, more) {
-      const wasKept = await roots.remove(cid, more)
+    async remove(cid, change) {
+      const wasKept = await roots.remove(cid, change)
       if (!wasKept) return false
 
       // Announcements are by multihash, so keep this one if a root with the same multihash and another codec remains.

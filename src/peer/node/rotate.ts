@@ -1,5 +1,6 @@
 // Wires the rotation of the cluster secret, role changes and tickets. A new secret is written to `cluster.key` before
-// it takes effect, so that a crash leaves either the old secret or the new one.
+// it takes effect, so that a crash leaves either the old secret or the new one. A hub is a relaying peer that is not a
+// member, and has a key of its own that must be renewed after a rotation.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -45,8 +46,8 @@ export async function openClusterSecrets(
   const { members, ledger, keys, pins, records } = components
   const { network, signer } = host
 
-  const held = host.secrets()
-  if (!held) return { rotations: undefined, access: undefined, workers: [] }
+  const currentSecrets = host.secrets()
+  if (!currentSecrets) return { rotations: undefined, access: undefined, workers: [] }
 
   const secrets = () => host.secrets()
   const adopt = async (next: Secrets, options?: Parameters<Host['changeSecrets']>[1]) => {
@@ -56,20 +57,23 @@ export async function openClusterSecrets(
   }
   const common = { network, membership: members, secrets, adopt, clock, random, log }
 
-  const known = bootstrap.flatMap((address) => (/\/p2p\/([^/]+)$/.exec(address)?.[1] as PeerId | undefined) ?? [])
+  // The peer IDs at the ends of the bootstrap addresses (`…/p2p/PEER_ID`).
+  const bootstrapPeers = bootstrap.flatMap(
+    (address) => (/\/p2p\/([^/]+)$/.exec(address)?.[1] as PeerId | undefined) ?? [],
+  )
   // A machine that is in the ledger must not be treated as a hub, whatever protocols it speaks.
   const isForgotten = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) !== undefined
-  const renewalDeps = { ...common, isForgotten, known }
+  const renewalDeps = { ...common, isForgotten, known: bootstrapPeers }
   const renewal = scope.use(new HubRenewal(renewalDeps))
 
-  const isHub = held.current.kind === 'hub'
+  const isHub = currentSecrets.current.kind === 'hub'
   if (isHub) scope.defer(await serveHubRenewal(renewalDeps))
 
   const rotations = scope.use(await openRotations({ ...common, ledger, signer }))
   if (isHub) return { rotations, access: undefined, workers: [rotations, renewal] }
 
   const requireUpgraded = async (options: Abortable): Promise<void> => {
-    // The members that this one has yet to meet may have roles already, and would be left out of new ones.
+    // Throw if this machine has yet to meet some members: they may have roles already, or be left out of new ones.
     records.formation.require()
     await pins.pool.upgrades.requireRoles('using roles', options)
   }

@@ -27,18 +27,22 @@ export class StoreWatch implements Worker, Disposable {
   readonly name = 'watching the store'
   readonly #deps: StoreWatchDeps
   readonly #stops: (() => void)[]
-  readonly #note = (): void => this.#deps.activities.store.note()
+  readonly #noteActivity = (): void => this.#deps.activities.store.note()
   #watching: Disposable | undefined
-  #cancelRest: (() => void) | undefined
-  #layout: string | undefined
-  #usage: string | undefined
+  #cancelIdleTimer: (() => void) | undefined
+  #lastLayout: string | undefined
+  #lastUsage: string | undefined
 
   constructor(deps: StoreWatchDeps) {
     const { store, events, activities } = deps
     this.#deps = deps
 
     const onOverflow = (): void => activities.disks.note()
-    this.#stops = [store.onLost(this.#note), store.disks.changes.add(this.#note), events.onOverflow(onOverflow)]
+    this.#stops = [
+      store.onLost(this.#noteActivity),
+      store.disks.changes.add(this.#noteActivity),
+      events.onOverflow(onOverflow),
+    ]
   }
 
   status(): string {
@@ -47,28 +51,33 @@ export class StoreWatch implements Worker, Disposable {
 
   async step(signal?: AbortSignal): Promise<StepResult> {
     const { home, store, activities, events, folderPaths, clock } = this.#deps
+    // The first disk is the home directory's.
     const addedDisks = store.disks.all().slice(1)
 
+    // The layout is a text that changes when one of these paths is moved, or its disk is mounted or unmounted.
     const paths = [home.path, ...addedDisks.map(({ place }) => place.path), ...folderPaths()]
     const layout = await abortable(events.places(paths), signal)
-    if (layout !== this.#layout) activities.disks.note()
-    this.#layout = layout
+    if (layout !== this.#lastLayout) activities.disks.note()
+    this.#lastLayout = layout
 
     const usage = JSON.stringify([store.stats(), store.garbage()])
-    if (usage !== this.#usage) this.#note()
-    this.#usage = usage
+    if (usage !== this.#lastUsage) this.#noteActivity()
+    this.#lastUsage = usage
 
+    // An idle store leaves a read of its database open. An active one renews the watch, since its disks may have
+    // changed.
     if (activities.store.isIdle) {
-      this.#cancelRest = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+      this.#cancelIdleTimer = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
     } else {
       const places = addedDisks.filter(({ isReadable }) => isReadable).map(({ place }) => place)
       const directories = [home.path, ...places.map(({ path }) => path)]
       const blockDirectories = [home.at('blocks'), ...places.map(blocksDirectory)]
-      const watching = await events.watch(directories, blockDirectories, this.#note)
+      const watching = await events.watch(directories, blockDirectories, this.#noteActivity)
 
       this.#watching?.[Symbol.dispose]()
       this.#watching = watching
-      if (!watching) this.#note()
+      // Without a watch, changes would go unnoticed, so the store must not become idle.
+      if (!watching) this.#noteActivity()
     }
 
     return { next: 'later', delayMs: times.idleCheckMs / 2, idleMs: times.idleCheckMs }
@@ -76,7 +85,7 @@ export class StoreWatch implements Worker, Disposable {
 
   [Symbol.dispose](): void {
     this.#watching?.[Symbol.dispose]()
-    this.#cancelRest?.()
+    this.#cancelIdleTimer?.()
     for (const stop of this.#stops) stop()
   }
 }

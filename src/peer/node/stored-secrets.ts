@@ -19,9 +19,9 @@ export class StoredSecrets {
     { clock, table }: { clock: Clock; table: Table },
     { self, invited }: { self: PeerId; invited: Uint8Array | Secrets },
   ) {
-    const kept = table.get(row)
-    const first = invited instanceof Uint8Array ? secretsOf({ kind: 'member', bytes: invited }) : invited
-    const secrets = kept ? decodeSecrets(kept) : first
+    const storedBytes = table.get(row)
+    const invitedSecrets = invited instanceof Uint8Array ? secretsOf({ kind: 'member', bytes: invited }) : invited
+    const secrets = storedBytes ? decodeSecrets(storedBytes) : invitedSecrets
 
     this.live = new ValidSecrets(clock, { self, secrets, bootstrap: [] })
     this.#self = self

@@ -9,9 +9,10 @@ import type { Table } from '../../core/ports.ts'
 import { count, message, row, type TypeOf } from '../../core/shapes.ts'
 import { NodeError } from '../home/errors.ts'
 
+/** `watchedMs` is the time that the samples cover, `onMs` the part in which the peer ran, `lastMs` the last sample. */
 const shape = row('uptime', { watchedMs: count('time'), onMs: count('time'), lastMs: count('time') })
 export type Uptime = TypeOf<typeof shape>
-const rows = message(shape, {
+const uptimeCodec = message(shape, {
   refuse: (what) => new NodeError('HOME_INVALID', `the stored uptime in the home directory has ${what}`),
 })
 
@@ -23,7 +24,7 @@ const windowMs = 14 * 24 * everyMs
 
 export function uptimeIn(table: Table): Uptime | undefined {
   const bytes = table.get(key)
-  return bytes && rows.decode(bytes)
+  return bytes && uptimeCodec.decode(bytes)
 }
 
 /** Records that the peer is running at `nowMs`. A gap of up to 1.5 hours counts as uptime, to ignore restarts. */
@@ -50,8 +51,8 @@ export function uptimeWorker(
   let unstored: Uptime | undefined
   let stopListening: (() => void) | undefined
 
-  const store = async (): Promise<void> => {
-    if (unstored) await table.write([{ put: key, value: rows.encode(unstored) }])
+  const storeTotals = async (): Promise<void> => {
+    if (unstored) await table.write([{ put: key, value: uptimeCodec.encode(unstored) }])
     unstored = undefined
   }
 
@@ -69,13 +70,13 @@ export function uptimeWorker(
         const nowMs = Math.max(0, Math.round(clock.nowMs()))
         unstored = afterTick(before, nowMs)
       }
-      if (!activity?.isIdle) await store()
+      if (!activity?.isIdle) await storeTotals()
 
       return { next: 'later', delayMs: everyMs }
     },
     async [Symbol.asyncDispose]() {
       stopListening?.()
-      await store().catch(logged(log, 'store the uptime'))
+      await storeTotals().catch(logged(log, 'store the uptime'))
     },
   }
 }

@@ -1,7 +1,8 @@
 // The vault: a second instance of records and pins, for the encrypted groups of private folders. Storage machines take
 // part only in this instance. In a cluster of up to `ownersMax`, every member that offers space owns every record, so
 // any of them can coordinate a repair or serve a recovery. The vault is opened when the ledger gets its first
-// statement, so it costs nothing in a cluster without roles or private folders.
+// statement, so it costs nothing in a cluster without roles or private folders. The ledger is the signed history of
+// roles and folder keys. A sealed block is an encrypted one.
 import { sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
@@ -85,6 +86,7 @@ export class VaultOpener implements AsyncDisposable {
     return opener
   }
 
+  /** Opens the vault once. After a failure, the next call tries again. */
   need(): Promise<Vault> {
     this.#opening ??= this.#open().catch((error: unknown) => {
       this.#opening = undefined

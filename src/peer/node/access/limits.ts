@@ -1,5 +1,5 @@
-// The limits and times of tickets, each with its reason. The limits of the connection over which a ticket is redeemed
-// are in src/network/p2p/door.
+// The limits and times of tickets, each with its reason. A ticket is an invite that a joining machine redeems at the
+// machine that issued it. The limits of the connection for that are in src/network/p2p/door.
 
 export const ticketLimits = {
   /** The most tickets that an issuer stores. An `invite` without options adds one that lasts until `rotate`. */

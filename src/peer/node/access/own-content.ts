@@ -15,18 +15,19 @@ import { countSoleReads } from './role-checks.ts'
 /** A storage machine can neither read nor replicate plain content. Throws IN_CLUSTER if this peer has any. */
 export function requireNoReadableContent(store: Pick<Store, 'table' | 'pins'>): void {
   const records = store.table(clusterTables.records)
+  // `0` is the character after `/`, so this range covers exactly the keys that begin with `kind/`.
   const hasRecords = (kind: string): boolean =>
     [...records.range({ from: indexRow(`${kind}/`), to: indexRow(`${kind}0`), limit: 1 })].length > 0
 
-  const found: string[] = []
-  if (store.pins.count > 0 || hasRecords('pin')) found.push('pins')
-  if (openRows(store.table('folders')).length > 0 || hasRecords('folder')) found.push('folders')
-  if (hasRecords('name')) found.push('names')
-  if (found.length === 0) return
+  const contentKinds: string[] = []
+  if (store.pins.count > 0 || hasRecords('pin')) contentKinds.push('pins')
+  if (openRows(store.table('folders')).length > 0 || hasRecords('folder')) contentKinds.push('folders')
+  if (hasRecords('name')) contentKinds.push('names')
+  if (contentKinds.length === 0) return
 
   throw new NodeError(
     'IN_CLUSTER',
-    `this invite is for a storage machine, which could no longer read the ${found.join(' and ')} in this home directory; join with a new directory as --home`,
+    `this invite is for a storage machine, which could no longer read the ${contentKinds.join(' and ')} in this home directory; join with a new directory as --home`,
   )
 }
 

@@ -1,5 +1,6 @@
-// The joining machine's side of a ticket: reaches the issuer and gets the key for its role and the ledger. It changes
-// nothing in the home directory.
+// The joining machine's side of a ticket, an invite that must be redeemed at the machine that issued it. It reaches
+// that issuer, and gets the key for its role and the ledger (the signed history of roles). It changes nothing in the
+// home directory. To knock is to connect to a machine's door, its listener for peers that lack the cluster secret.
 import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -95,11 +96,12 @@ async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, optio
   const { signal } = controller
 
   const attempts = knockAtAll(deps, ticket, signal)
-  const relayed = ticket.addresses.filter(isRelayed)
-  const hosts = new Scope()
-  if (ticket.networkKey && relayed.length > 0)
-    attempts.push(openRelayed(deps, { ...ticket, addresses: relayed }, hosts, signal))
+  const relayedAddresses = ticket.addresses.filter(isRelayed)
+  const temporaryHosts = new Scope()
+  if (ticket.networkKey && relayedAddresses.length > 0)
+    attempts.push(openRelayed(deps, { ...ticket, addresses: relayedAddresses }, temporaryHosts, signal))
 
+  // When the caller is done, close every attempt, including the one that is returned.
   scope.defer(async () => {
     controller.abort(new Error('the invite needs no further connection'))
     detach()
@@ -107,7 +109,7 @@ async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, optio
     for (const attempt of await Promise.allSettled(attempts)) {
       if (attempt.status === 'fulfilled') attempt.value.abort(signal.reason)
     }
-    await hosts.close()
+    await temporaryHosts.close()
   })
 
   return await Promise.any(attempts).catch(({ errors }: AggregateError) => {
@@ -138,8 +140,8 @@ function isRelayed(address: string): boolean {
 }
 
 /**
- * Reaches the issuer through a relay, with only a hub's rights. The identity is temporary, so that a peer running on
- * this home directory is not mistaken for a clone.
+ * Reaches the issuer through a relay, with only a hub's rights. The identity is temporary: if a peer is running on this
+ * home directory, others would otherwise see two machines with one identity.
  */
 async function openRelayed(deps: RedeemDeps, ticket: Ticket, scope: Scope, signal: AbortSignal): Promise<Channel> {
   const network = { kind: 'private', secrets: secretsOf({ kind: 'hub', bytes: ticket.networkKey! }) } as const

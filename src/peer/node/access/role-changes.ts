@@ -1,5 +1,6 @@
 // Changes roles, and rotates the cluster secret when that is needed: at the first use of roles, and whenever a machine
 // becomes a storage machine or stops being one. Each step is durable, and the worker resumes a change after a crash.
+// Roles are recorded in the ledger, a signed history that is founded when roles are first enabled.
 import type { Abortable } from '../../../base/abort.ts'
 import { Turns } from '../../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
@@ -52,15 +53,17 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     const { ledger, table } = this.#deps
 
     return this.#inTurn(async () => {
-      const first = await this.#enable(options)
+      const enablingRotation = await this.#enable(options)
 
-      const before = ledger.roleOf(peer)
+      const previousRole = ledger.roleOf(peer)
       const role = decide()
-      const changesSecret = before !== undefined && (before === 'storage') !== (role === 'storage')
+      const wasStorage = previousRole === 'storage'
+      const willBeStorage = role === 'storage'
+      const changesSecret = previousRole !== undefined && wasStorage !== willBeStorage
       if (changesSecret) await table.write([{ put: dueRow, value: Uint8Array.of(1) }])
 
       await ledger.assign(peer, role)
-      return (await this.#rotateIfNeeded(options)) ?? first
+      return (await this.#rotateIfNeeded(options)) ?? enablingRotation
     })
   }
 
@@ -89,6 +92,8 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopListening()
     this.#isClosed = true
+
+    // Wait for the change in progress, if any.
     await this.#turns.run(async () => {})
   }
 
@@ -101,10 +106,10 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     requireRight(ledger, members.self, 'changeRoles')
 
     if (!ledger.hasRoles) {
-      const held = secrets()
+      const currentSecrets = secrets()
       // Refuse if the cluster has roles but our ledger has none, e.g. after the catalog was lost. Founding the ledger a
       // second time would make every machine an admin.
-      if (held && rotationOf(held)?.roles)
+      if (currentSecrets && rotationOf(currentSecrets)?.roles)
         throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
 
       await requireUpgraded(options)
@@ -116,10 +121,10 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
 
   async #rotateIfNeeded(options: Abortable): Promise<Rotated | undefined> {
     const { ledger, rotations, secrets, table } = this.#deps
-    const held = secrets()
+    const currentSecrets = secrets()
     const isDue = table.get(dueRow) !== undefined
-    if (!held || !this.#isAdmin) return undefined
-    if (!isDue && !needsReplacing(ledger, rotationOf(held), false)) return undefined
+    if (!currentSecrets || !this.#isAdmin) return undefined
+    if (!isDue && !needsReplacing(ledger, rotationOf(currentSecrets), false)) return undefined
 
     const rotated = await rotations.rotate({ exclude: [], keepsTickets: true }, options)
     if (isDue) await table.write([{ delete: dueRow }])

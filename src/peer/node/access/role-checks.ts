@@ -74,20 +74,20 @@ function requireOtherAdmin({ members, ledger }: Pick<Cluster, 'members' | 'ledge
  * so can see the removal.
  */
 export async function countSoleReads({ ledger, folders }: Readers, peer: PeerId, options: Abortable): Promise<number> {
-  const ids = new Set(ledger.soleReaderOf(peer))
+  const soleReadIds = new Set(ledger.soleReaderOf(peer))
   const openFolders = (await folders?.private.current()) ?? []
 
   for (const folder of openFolders) {
-    if (!ids.has(folder.id)) continue
+    if (!soleReadIds.has(folder.id)) continue
 
-    const found = await folder.records.find(folder.name, options)
+    const definition = await folder.records.find(folder.name, options)
     // Do not count a folder that was never created. An interrupted recovery can leave keys for such a folder.
-    const isAbandoned = found === undefined && peer === folder.self && folder.folders.all().length === 0
-    const isRemoved = found !== 'unreached' && found?.isEnded
-    if (isAbandoned || isRemoved) ids.delete(folder.id)
+    const isAbandoned = definition === undefined && peer === folder.self && folder.folders.all().length === 0
+    const isRemoved = definition !== 'unreached' && definition?.isEnded
+    if (isAbandoned || isRemoved) soleReadIds.delete(folder.id)
   }
 
-  return ids.size
+  return soleReadIds.size
 }
 
 async function requireOtherReaders(cluster: Readers, peer: PeerId, options: Abortable): Promise<void> {
@@ -108,19 +108,20 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
     .filter((member) => member.peer !== peer && member.state === 'joined' && ledger.roleOf(member.peer) !== 'storage')
 
   // How many other members store each record.
-  const otherOwners = Math.min(copies - 1, others.filter(({ capacity }) => capacity > 0).length)
+  const otherOwnerCount = Math.min(copies - 1, others.filter(({ capacity }) => capacity > 0).length)
   const storesRecords = (members.member(peer)?.capacity ?? 0) > 0
-  if (otherOwners === 0 && storesRecords)
+  if (otherOwnerCount === 0 && storesRecords)
     throw refused(`${peer} is the only machine that stores some records of names, pins and folders; ${advice}`)
 
   // Only copies on machines that are online can replace the copy on `peer`.
   const alive = others.filter(({ liveness }) => liveness === 'alive')
   const onlinePeers = new Set(alive.map((member) => member.peer))
 
+  // Check every pin and every group of blocks. If too many members are silent, some records may be missing.
   for (const prefix of [pinPrefix, groupPrefix]) {
-    for await (const read of pagesBelow(records, prefix, options)) {
-      const page = acceptPartial(read)
-      if (read instanceof Inconclusive || page.unreached.length > otherOwners)
+    for await (const listing of pagesBelow(records, prefix, options)) {
+      const page = acceptPartial(listing)
+      if (listing instanceof Inconclusive || page.unreached.length > otherOwnerCount)
         throw refused(`cannot check what only ${peer} holds without an answer from ${page.unreached.join(', ')}`)
 
       for (const entry of page.entries) {
@@ -143,6 +144,7 @@ function isOnlyHolder(
   peer: PeerId,
   others: ReadonlySet<PeerId>,
 ): boolean {
+  // A pin with a `set` is stored as groups, which have records of their own. One without requests has been removed.
   if (set || pinRequests.length === 0) return false
 
   const mayHold = holders.includes(peer) || proven.includes(peer) || pinRequests.some(({ by }) => by === peer)

@@ -1,6 +1,7 @@
-// Issues tickets and redeems them. A joining machine has no cluster secret yet, so it connects to the door, directly or
-// forwarded by a member, or through a relay with the network key from its ticket. The handlers for these routes are
-// registered only once this machine has a stored ticket.
+// Issues tickets, the invites that carry a role, and redeems them. A joining machine has no cluster secret yet, so it
+// connects to the door (the listener for peers without that secret), directly or forwarded by a member, or through a
+// relay with the network key from its ticket. The handlers for these routes are registered only once this machine has
+// a stored ticket.
 
 import * as commands from '../../../advice/commands.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -102,6 +103,7 @@ export class TicketIssuer implements AsyncDisposable {
       await this.#store.put(token, { ...terms, usedBy: undefined, isAssigned: false, issuedMs, generation })
       await this.#serve()
 
+      // The line carries shortened IDs, by which the invited machine recognizes this cluster and the granted folders.
       const { networkKey } = keysOf(current)
       const cluster = terms.role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
       const grants = terms.folders?.map((id) => id.slice(-grantCharacters))
@@ -132,7 +134,7 @@ export class TicketIssuer implements AsyncDisposable {
     const { door, network } = this.#deps.host
     const { streamsMax } = ticketLimits
 
-    // Only a connection to the door has to be accepted.
+    // `accept` tells the door that a visitor is legitimate. A connection of the network needs no such confirmation.
     const answerConnected = (channel: Channel) => this.#answer(channel, () => {})
     this.#serving.defer(await network.handle(ticketProtocol, { streamsMax }, answerConnected))
     this.#serving.defer(door.handle(ticketProtocol, (channel, accept) => this.#answer(channel, accept)))
@@ -151,8 +153,9 @@ export class TicketIssuer implements AsyncDisposable {
     const request = await withDeadline(clock, times.callMs, 'reading an invite', read)
     const { token, peer, signature } = redeemRequests.decode(request ?? new Uint8Array(0))
 
-    const isKnown = this.#store.get(token) && host.signer.verify(peer, redemptionBytes(members.self, token), signature)
-    const answer = isKnown ? await this.#inTurn(() => this.#redeem(token, peer, accept)) : refused('unknown')
+    const isAuthentic =
+      this.#store.get(token) && host.signer.verify(peer, redemptionBytes(members.self, token), signature)
+    const answer = isAuthentic ? await this.#inTurn(() => this.#redeem(token, peer, accept)) : refused('unknown')
 
     await channel.write([frameOf([redeemAnswers.encode(answer)])])
     await channel.close()
@@ -165,6 +168,7 @@ export class TicketIssuer implements AsyncDisposable {
     if (!ticket) return refused('unknown')
     if (!may(ledger, members.self, 'invite')) return refused('no admin')
 
+    // The decision is made twice: now, and again when the role is assigned, since the ledger may change in between.
     const decide = () => {
       const standing = members.isForgotten(peer) ? 'forgotten' : ledger.standingOf(peer)
       return decideRedemption(ticket, { peer, standing }, state)

@@ -1,4 +1,5 @@
-// Decides whether a ticket can be redeemed, and which role the machine gets. These are pure functions.
+// Decides whether a ticket (an invite that carries a role) can be redeemed, and which role the machine gets. These are
+// pure functions. A machine's standing is its role, or 'left' or 'forgotten'.
 import type { PeerId } from '../../../core/peer.ts'
 import { type Role, roles } from '../../../core/rights.ts'
 import type { Standing } from '../../../network/rights/statement.ts'
@@ -17,6 +18,7 @@ export interface IssuedTicket {
   generation: number
   /** For a single-use ticket, the machine that used it. Only that machine may retry. */
   usedBy: PeerId | undefined
+  /** True once a redemption of a single-use ticket has been completed. */
   isAssigned: boolean
 }
 
@@ -47,8 +49,8 @@ export function decideRedemption(
 ): { role: Role } | { refusal: Refusal } {
   const isRetry = ticket.usedBy === peer
   const unusedByPeer = isRetry ? { ...ticket, usedBy: undefined } : ticket
-  const end = endOf(unusedByPeer, issuer)
-  if (end) return { refusal: end }
+  const endReason = endOf(unusedByPeer, issuer)
+  if (endReason) return { refusal: endReason }
 
   if (standing === 'forgotten') return { refusal: isRetry ? 'used' : 'forgotten' }
   if (standing === 'storage' && ticket.folders) return { refusal: 'storage' }

@@ -11,7 +11,7 @@ import { NodeError } from '../../home/errors.ts'
 import { ticketLimits } from './limits.ts'
 import { endOf, type IssuedTicket, type IssuerState } from './ticket-rules.ts'
 
-const rows = message(
+const ticketCodec = message(
   map('ticket', {
     role: word('role', roles),
     issuedMs: count('time'),
@@ -41,12 +41,12 @@ export class TicketStore {
 
   get(token: Uint8Array): IssuedTicket | undefined {
     const bytes = this.#table.get(rowOf(token))
-    return bytes && rows.decode(bytes)
+    return bytes && ticketCodec.decode(bytes)
   }
 
   put(token: Uint8Array, ticket: IssuedTicket): Promise<void> {
     return this.#table.write([
-      { put: rowOf(token), value: rows.encode({ namesRole: undefined, folders: undefined, ...ticket }) },
+      { put: rowOf(token), value: ticketCodec.encode({ namesRole: undefined, folders: undefined, ...ticket }) },
     ])
   }
 
@@ -55,14 +55,14 @@ export class TicketStore {
     const all = [...this.#table.range(allRows)]
     const isFull = all.length >= ticketLimits.storedMax
 
-    const isOver = (ticket: IssuedTicket): boolean => {
+    const isObsolete = (ticket: IssuedTicket): boolean => {
       if (endOf(ticket, issuer) === undefined) return false
 
       const ageMs = issuer.nowMs - (ticket.expiresMs ?? ticket.issuedMs)
       return isFull || ageMs > ticketLimits.rememberMs
     }
 
-    const over = all.filter(([, bytes]) => isOver(rows.decode(bytes)))
-    if (over.length > 0) await this.#table.write(over.map(([row]) => ({ delete: row })))
+    const obsoleteRows = all.filter(([, bytes]) => isObsolete(ticketCodec.decode(bytes)))
+    if (obsoleteRows.length > 0) await this.#table.write(obsoleteRows.map(([row]) => ({ delete: row })))
   }
 }
