@@ -1,5 +1,5 @@
 // Lists the files of pins and folders that the online members cannot supply completely. It examines only content whose
-// coordinators report that some part has no proven copy.
+// coordinators, the members that audit its copies, report that some part has no proven copy.
 import { CID } from 'multiformats/cid'
 import type { LostFiles, PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -13,19 +13,20 @@ import type { BlockReader } from '../../core/ports.ts'
 import type { Components } from '../node/assemble.ts'
 import type { Online } from '../node/online.ts'
 
-type Named = LostFiles & { name: string }
+type NamedLoss = LostFiles & { name: string }
 
 /** Undefined if every file of the pin is available. A directory that cannot be listed counts as one file. */
 export async function lostFilesOfPin(
   { pins, exchange }: Pick<Components, 'pins' | 'exchange'>,
-  { cid: text, label = text }: Pick<PinInfo, 'cid' | 'label'>,
+  { cid: cidText, label = cidText }: Pick<PinInfo, 'cid' | 'label'>,
   options: Abortable & { isStalled?: boolean },
 ): Promise<LostFiles | undefined> {
-  const root = CID.parse(text)
+  const root = CID.parse(cidText)
   const losses = await pins.losses(root, options)
   if (!losses) return undefined
 
   await using session = exchange.session(root, undefined, options)
+  // Ask whether any member has a block before fetching it, because a fetch would only fail after its timeout.
   const reader: BlockReader = {
     async get(cid, options) {
       const { absent } = await pins.pool.groups.probe([cid], options)
@@ -36,7 +37,7 @@ export async function lostFilesOfPin(
 
   const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
   const paths: string[] = []
-  const note = (path: string): void => {
+  const noteLost = (path: string): void => {
     options.signal?.throwIfAborted()
     if (lost.files < limits.lostPathsNamed) paths.push(path)
     lost.files++
@@ -49,33 +50,34 @@ export async function lostFilesOfPin(
         else yield { cid, path: above + name }
       }
     } catch {
-      note(above || label)
+      noteLost(above || label)
     }
   }
 
-  async function* files(): AsyncGenerator<{ cid: CID; path: string }> {
+  async function* allFiles(): AsyncGenerator<{ cid: CID; path: string }> {
     // An unreadable root is reported as one lost file.
     const top = await resolvePath(reader, { root, path: [] }, options).catch(() => undefined)
     if (top?.type === 'directory') yield* filesIn(root, '')
     else yield { cid: root, path: label }
   }
 
-  for await (const { path } of incompleteFiles({ ...losses, reader }, files(), options)) note(path)
+  for await (const { path } of incompleteFiles({ ...losses, reader }, allFiles(), options)) noteLost(path)
   return lost.files > 0 ? { ...lost, paths: paths.sort() } : undefined
 }
 
+/** Examines the pins and folders in `down`, which have parts without a proven copy. Open folders are skipped. */
 export async function lostContent(
   { components, folders }: Pick<Online, 'components' | 'folders'>,
   down: NonNullable<Shortage['down']>,
   { signal = new AbortController().signal }: Abortable,
-): Promise<Named[]> {
-  const ofPin = async (cid: string): Promise<Named | undefined> => {
+): Promise<NamedLoss[]> {
+  const ofPin = async (cid: string): Promise<NamedLoss | undefined> => {
     const pin = await components.pins.status(CID.parse(cid), { signal })
     const lost = pin && (await lostFilesOfPin(components, pin, { signal }))
     return lost && { name: pin.label ?? cid, ...lost }
   }
 
-  const ofFolder = async (name: string): Promise<Named | undefined> => {
+  const ofFolder = async (name: string): Promise<NamedLoss | undefined> => {
     using handle = folders?.get(name) ? undefined : await folders?.read(name, signal)
     const status = await handle?.folder.replication.status({ signal })
     const lost = status?.lost
@@ -86,7 +88,7 @@ export async function lostContent(
   const outcomes = await Promise.allSettled([...down.pins.map(ofPin), ...down.folders.map(ofFolder)])
   signal.throwIfAborted()
 
-  const found: Named[] = []
+  const found: NamedLoss[] = []
   for (const outcome of outcomes) {
     if (outcome.status === 'fulfilled' && outcome.value) found.push(outcome.value)
   }

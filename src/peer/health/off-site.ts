@@ -1,5 +1,6 @@
-// Describes the content that has no copy in a second zone, and warns about unnamed or misspelled zones. Pure.
-// `siteOf` in src/core/member.ts says what counts as a second zone.
+// Describes the content that has no copy in a second zone (each such entry is a "lack"), and warns about unnamed or
+// misspelled zones. A zone is a set of machines that can be lost together. A site is a zone as it counts for safety;
+// see `siteOf` in src/core/member.ts. These are pure functions.
 import * as commands from '../../advice/commands.ts'
 import type { OffSite, OffSiteLack, ZoneWarning } from '../../api/off-site.ts'
 import type { OnOneSite } from '../../content/pins/ports.ts'
@@ -23,7 +24,7 @@ export interface SiteFacts {
 
 export type OffSiteFacts = Omit<OffSite, 'missing'> & { missing: (OffSiteLack & { isPrivate: boolean })[] }
 
-type OnOne = SiteFacts['onOne'][number]
+type SingleZoneContent = SiteFacts['onOne'][number]
 
 export const hasSites = (members: readonly RingMember[]): boolean => sitesOf(offeringSpace(members)).size > 1
 
@@ -37,9 +38,10 @@ export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
   const warnings = warningsOf(facts)
   if (zones.length < 2 && warnings.length === 0) return undefined
 
-  const isPlainStuck = !hasSites(facts.members.filter(({ isStorage }) => !isStorage))
-  const missing = mergeUnnamed(facts.onOne).map((content) => lackOf(content, isPlainStuck, facts.except))
+  const isSecondZoneOnlyStorage = !hasSites(facts.members.filter(({ isStorage }) => !isStorage))
+  const missing = mergeUnnamed(facts.onOne).map((content) => lackOf(content, isSecondZoneOnlyStorage, facts.except))
 
+  // Lacks that need action come first, then temporary ones, and then accepted ones.
   const rankOf = (lack: OffSiteLack): number => 2 * Number(lack.accepted) + Number(isTemporary(lack))
   missing.sort((a, b) => rankOf(a) - rankOf(b) || a.message.localeCompare(b.message, 'en'))
 
@@ -56,7 +58,8 @@ function zonesOf(members: readonly RingMember[]): string[] {
 }
 
 /** Content without a name here can only be counted, so entries of the same kind and cause become one. */
-function mergeUnnamed(all: readonly OnOne[]): OnOne[] {
+function mergeUnnamed(all: readonly SingleZoneContent[]): SingleZoneContent[] {
+  // Named content is its own key, and so forms a group of one.
   const alike = Map.groupBy(all, (content) =>
     content.name === undefined ? `${content.cause} ${content.isFolder} ${content.isPrivate}` : content,
   )
@@ -70,9 +73,13 @@ function mergeUnnamed(all: readonly OnOne[]): OnOne[] {
 /** True if the missing copy will be made automatically, now or when a machine returns. */
 export const isTemporary = ({ cause }: Pick<OffSiteLack, 'cause'>): boolean => cause === 'copying' || cause === 'away'
 
-function lackOf(content: OnOne, isPlainStuck: boolean, except: readonly string[]): OffSiteFacts['missing'][number] {
+function lackOf(
+  content: SingleZoneContent,
+  isSecondZoneOnlyStorage: boolean,
+  except: readonly string[],
+): OffSiteFacts['missing'][number] {
   const { name, isFolder, isPrivate, count } = content
-  const cause = causeOf(content, isPlainStuck)
+  const cause = causeOf(content, isSecondZoneOnlyStorage)
   const isExcepted = name !== undefined && except.includes(name)
 
   // An accepted lack does not become a finding. For a pin, the causes `plain` and `excluded` are accepted because their
@@ -97,15 +104,15 @@ function lackOf(content: OnOne, isPlainStuck: boolean, except: readonly string[]
   }
 }
 
-/** `isPlainStuck`: only storage machines provide a second zone. */
-function causeOf({ cause, isPrivate }: OnOne, isPlainStuck: boolean): OffSiteLack['cause'] {
+/** `isSecondZoneOnlyStorage`: only storage machines, which keep no plain content, provide a second zone. */
+function causeOf({ cause, isPrivate }: SingleZoneContent, isSecondZoneOnlyStorage: boolean): OffSiteLack['cause'] {
   if (cause !== 'members') return cause
 
-  return isPlainStuck && !isPrivate ? 'plain' : 'excluded'
+  return isSecondZoneOnlyStorage && !isPrivate ? 'plain' : 'excluded'
 }
 
 /** The subject and verb of the message, such as `the folder docs has` or `2 pins have`. */
-function subjectText({ name, isNamesake, isFolder, isPrivate, count }: OnOne): string {
+function subjectText({ name, isNamesake, isFolder, isPrivate, count }: SingleZoneContent): string {
   if (name !== undefined) return isNamesake ? `a second, unencrypted folder ${name} has` : `the folder ${name} has`
 
   const kind = isFolder ? 'folder' : 'pin'
@@ -122,7 +129,7 @@ function lackText(cause: OffSiteLack['cause']): string {
 }
 
 function remedyOf(
-  { name = 'NAME', set = '', isNamesake }: OnOne,
+  { name = 'NAME', set = '', isNamesake }: SingleZoneContent,
   explanation: Explanation,
   except: readonly string[],
 ): string | undefined {

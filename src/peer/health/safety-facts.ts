@@ -1,5 +1,6 @@
 // Gathers the facts about the copies of all pins and folders, from which findings/list.ts computes the findings.
-// It queries every online member.
+// It queries every online member. A shortage is the cluster's report of content that lacks copies. There is one for
+// plain content, and one for the vault, which has the encrypted content of private folders.
 import type { Abortable } from '../../base/abort.ts'
 import type { Shortage } from '../../content/pins/ports.ts'
 import { joinOnOneSite } from '../../content/pins/verdict.ts'
@@ -33,33 +34,34 @@ export async function safetyFacts(
   const exclusion = missingAdmission(components)
   if (exclusion) return { replicas: pins.summary(), waiting: undefined, folders: [], machines: 0, exclusion }
 
-  const { readable, vault: everybody } = components.circles
+  const { readable, vault: allMachines } = components.circles
   const isStorage = components.ledger.roleOf(members.self) === 'storage'
-  const { open, revoked } = byAccess(folders?.all() ?? [], { isStorage })
+  const { open: openFolders, revoked } = byAccess(folders?.all() ?? [], { isStorage })
 
-  const joined = everybody.membership.view().members
-  const placed = joined.map((member) => ({ ...member, name: names.get(member.peer) ?? member.peer }))
-  const asked = { ...options, except: open.flatMap(({ ids }) => ids), hasSites: hasSites(placed) }
+  const joined = allMachines.membership.view().members
+  const namedMembers = joined.map((member) => ({ ...member, name: names.get(member.peer) ?? member.peer }))
+  // The open folders are left out of the queries, because `copiesOf` examines each of them in detail.
+  const shortageQuery = { ...options, except: openFolders.flatMap(({ ids }) => ids), hasSites: hasSites(namedMembers) }
 
   const vault = components.vault()?.pins
   const queries: Promise<Shortage>[] = []
-  if (!isStorage) queries.push(plainShortage({ components, folders }, asked))
-  if (vault) queries.push(vault.shortage(asked))
+  if (!isStorage) queries.push(plainShortage({ components, folders }, shortageQuery))
+  if (vault) queries.push(vault.shortage(shortageQuery))
   const shortages = await Promise.all(queries)
   const waiting = jointShortage(shortages)
 
   // Look for lost files only in plain content: the groups of private folders do not say which folder they belong to.
-  const down = isStorage ? undefined : shortages[0]?.down
-  const lost = down ? await lostContent({ components, folders }, down, options) : []
+  const contentWithoutProof = isStorage ? undefined : shortages[0]?.down
+  const lost = contentWithoutProof ? await lostContent({ components, folders }, contentWithoutProof, options) : []
 
   const replicas = pins.summary()
-  const sealed = vault?.summary()
-  replicas.pins += sealed?.pins ?? 0
-  replicas.reservedBytes += sealed?.reservedBytes ?? 0
+  const vaultReplicas = vault?.summary()
+  replicas.pins += vaultReplicas?.pins ?? 0
+  replicas.reservedBytes += vaultReplicas?.reservedBytes ?? 0
 
   // Refresh the cached software versions of the members, which the list of problems relies on.
-  if (open.some(({ state }) => state.state.form >= 3)) await pins.pool.upgrades.withoutForm3(options)
-  const copies = await Promise.all(open.map((folder) => copiesOf({ components, folders }, folder, options)))
+  if (openFolders.some(({ state }) => state.state.form >= 3)) await pins.pool.upgrades.withoutForm3(options)
+  const copies = await Promise.all(openFolders.map((folder) => copiesOf({ components, folders }, folder, options)))
 
   const machine = {
     isStorage,
@@ -70,9 +72,9 @@ export async function safetyFacts(
     unopened: folders?.unopened() ?? [],
     ...storerFacts(members.members(), names),
   }
-  const offSite = offSiteOf({ members: placed, except, ...siteFacts(shortages, open) })
+  const offSite = offSiteOf({ members: namedMembers, except, ...siteFacts(shortages, openFolders) })
 
-  return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: countStorers(everybody) }
+  return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: countStorers(allMachines) }
 }
 
 /** `revoked`: the names of the folders that have a directory here, and that this machine may no longer read. */
@@ -80,7 +82,7 @@ function byAccess(
   all: readonly OpenFolder[],
   { isStorage }: { isStorage: boolean },
 ): { open: OpenFolder[]; revoked: string[] } {
-  const open: OpenFolder[] = []
+  const openFolders: OpenFolder[] = []
   const revoked: string[] = []
 
   for (const folder of all) {
@@ -88,11 +90,11 @@ function byAccess(
     const hasDirectory = folder.options.path !== undefined
     if (folder.isKnown === false && !hasDirectory) continue
 
-    if (folder.access !== 'none' && !isStorage) open.push(folder)
+    if (folder.access !== 'none' && !isStorage) openFolders.push(folder)
     else if (hasDirectory) revoked.push(folder.options.name)
   }
 
-  return { open, revoked }
+  return { open: openFolders, revoked }
 }
 
 async function copiesOf(
@@ -135,32 +137,36 @@ function storerFacts(
  */
 async function plainShortage(
   { components: { pins }, folders }: Pick<Online, 'components' | 'folders'>,
-  asked: Abortable & { except: readonly string[]; hasSites: boolean },
+  shortageQuery: Abortable & { except: readonly string[]; hasSites: boolean },
 ): Promise<Shortage> {
-  const all = await pins.shortage(asked)
+  const all = await pins.shortage(shortageQuery)
 
   const isShort = all.pins > 0 || all.isCopying || all.sites?.onOne.some(({ isFolder }) => isFolder)
   if (!isShort) return all
 
-  const replaced = (await folders?.conversions.replaced(asked)) ?? []
-  if (replaced.length === 0) return all
+  const convertedIds = (await folders?.conversions.replaced(shortageQuery)) ?? []
+  if (convertedIds.length === 0) return all
 
-  const { sites, ...rest } = await pins.shortage({ ...asked, except: [...asked.except, ...replaced] })
-  const onOne = sites?.onOne.filter(({ set = '' }) => !replaced.includes(set)) ?? []
+  const { sites, ...rest } = await pins.shortage({
+    ...shortageQuery,
+    except: [...shortageQuery.except, ...convertedIds],
+  })
+  const onOne = sites?.onOne.filter(({ set = '' }) => !convertedIds.includes(set)) ?? []
   return { ...rest, ...(sites && { sites: { ...sites, onOne } }) }
 }
 
 /** Merges the reports of content that is in only one zone. A merged folder has several sets, but counts once. */
-function siteFacts(all: readonly Shortage[], open: readonly OpenFolder[]): Pick<SiteFacts, 'onOne' | 'silent'> {
+function siteFacts(all: readonly Shortage[], openFolders: readonly OpenFolder[]): Pick<SiteFacts, 'onOne' | 'silent'> {
   const reports = all.flatMap(({ sites }) => sites?.onOne ?? [])
   const byFolder = reports.map((report) => {
-    const folder = open.find(({ ids }) => ids.includes(report.set ?? ''))
+    const folder = openFolders.find(({ ids }) => ids.includes(report.set ?? ''))
     return { ...report, set: folder?.options.id ?? report.set, name: folder?.options.name ?? report.name }
   })
 
   const onOne = joinOnOneSite(byFolder).map((report) => {
     const isPrivate = isPrivateId(report.set ?? '')
-    const isNamesake = !isPrivate && open.some((folder) => folder.isPrivate && folder.options.name === report.name)
+    const isNamesake =
+      !isPrivate && openFolders.some((folder) => folder.isPrivate && folder.options.name === report.name)
     return { ...report, isPrivate, isNamesake }
   })
 

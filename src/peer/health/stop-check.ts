@@ -16,7 +16,7 @@ import type { MachineNames } from '../node/machines.ts'
 import { newPatience, noPatience, type Patience } from './risk/patience.ts'
 
 type Reason = StopCheck['reasons'][number]
-type Circle = Pick<Components, 'records' | 'pins'>
+type RecordsAndPins = Pick<Components, 'records' | 'pins'>
 type Cluster = { components: Components; names: MachineNames; uploads: Uploads; clock: Clock }
 type Waiting = { patience: Patience; signal: AbortSignal }
 type Risk = (options: Waiting) => Promise<RiskReport>
@@ -25,23 +25,26 @@ export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSigna
   const { components } = cluster
   const { members, ledger } = components
 
-  const circles: Circle[] = ledger.roleOf(members.self) === 'storage' ? [] : [components]
+  // Plain content and the vault of private folders each have their own records and pins. Storage machines have only the
+  // vault.
+  const instances: RecordsAndPins[] = ledger.roleOf(members.self) === 'storage' ? [] : [components]
   const vault = components.vault()
-  if (vault && !ledger.isEmpty) circles.push(vault)
+  if (vault && !ledger.isEmpty) instances.push(vault)
 
   const unchecked = (error: unknown): Reason[] => {
     signal.throwIfAborted()
     return [{ kind: 'unchecked', message: `the check is incomplete: ${sentenceOf(error)}`, peers: [] }]
   }
-  const hasCompany = members
+  const hasLivePeers = members
     .members()
     .some(({ peer, state, liveness }) => peer !== members.self && state !== 'left' && liveness !== 'dead')
-  const patience = hasCompany ? newPatience(cluster.clock, signal) : noPatience
+  // `patience` repeats a test for a limited time. Waiting for copies is pointless if no other member is online.
+  const patience = hasLivePeers ? newPatience(cluster.clock, signal) : noPatience
 
   const ofUploads = await uploadReasons(cluster.uploads, patience)
-  const ofContent = await contentReasons(circles, risk, { patience, signal }).catch(unchecked)
+  const ofContent = await contentReasons(instances, risk, { patience, signal }).catch(unchecked)
   // The content may take minutes, so the quorums come last.
-  const ofRecords = await recordReasons(cluster, circles, signal).catch(unchecked)
+  const ofRecords = await recordReasons(cluster, instances, signal).catch(unchecked)
 
   const reasons = [...ofRecords, ...ofContent, ...ofUploads]
   if (members.member(members.self)?.state === 'leaving') {
@@ -68,8 +71,8 @@ async function uploadReasons(uploads: Uploads, patience: Patience): Promise<Reas
       .multipart()
       .filter((upload) => uploads.isActive(upload))
       .map(({ id }) => id)
-  const awaited = new Set(activeIds())
-  const remaining = (): number => activeIds().filter((id) => awaited.has(id)).length
+  const idsAtStart = new Set(activeIds())
+  const remaining = (): number => activeIds().filter((id) => idsAtStart.has(id)).length
 
   if (await patience(async () => remaining() === 0)) return []
 
@@ -84,14 +87,18 @@ const effects: Record<RecordsObstacle['kind'], string> = {
   handoff: 'records are still on their way to other members',
 }
 
-async function recordReasons(cluster: Cluster, circles: readonly Circle[], signal: AbortSignal): Promise<Reason[]> {
+async function recordReasons(
+  cluster: Cluster,
+  instances: readonly RecordsAndPins[],
+  signal: AbortSignal,
+): Promise<Reason[]> {
   const { members } = cluster.components
   // No other member needs the quorums of a lone machine. Its data is reported as content.
   if (members.members().every(({ peer, state }) => peer === members.self || state === 'left')) return []
 
   const named = (peers: readonly PeerId[], state: string): string[] =>
     peers.map((peer) => `${cluster.names.get(peer) ?? peer} ${state}`)
-  const obstacles = await Promise.all(circles.map(({ records }) => records.obstaclesToAbsence(signal)))
+  const obstacles = await Promise.all(instances.map(({ records }) => records.obstaclesToAbsence(signal)))
 
   return obstacles.flat().map(({ kind, silent, behind }) => {
     const causes = [...named(silent, 'does not answer'), ...named(behind, 'has not caught up')]
@@ -115,13 +122,13 @@ const atRisk: Partial<Record<RiskFinding['kind'], string>> = {
   blockstore: 'unpinned blocks',
 }
 
-async function contentReasons(circles: readonly Circle[], risk: Risk, waiting: Waiting): Promise<Reason[]> {
+async function contentReasons(instances: readonly RecordsAndPins[], risk: Risk, waiting: Waiting): Promise<Reason[]> {
   const { findings } = await risk(waiting)
   const reasons = findings.flatMap((finding) => reasonOf(finding) ?? [])
   if (reasons.length > 0) return reasons
 
   let count = 0
-  for (const { pins } of circles) count += await pins.countOnlyHere(waiting)
+  for (const { pins } of instances) count += await pins.countOnlyHere(waiting)
   if (count === 0) return []
 
   const message = `no other member could prove a copy of ${counted(count, 'pin or folder', 'pins or folders')} now`

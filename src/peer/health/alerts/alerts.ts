@@ -1,5 +1,6 @@
 // Turns the changes of the list of problems into alerts, and stores what has been announced and what waits to be sent,
-// so that a restart does not announce a problem again or lose queued alerts.
+// so that a restart does not announce a problem again or lose queued alerts. An incident is the alert state of one
+// problem. Each channel, the URL and the desktop, has an outbox that queues and sends its alerts.
 import * as commands from '../../../advice/commands.ts'
 import type { AlertsTested } from '../../../api/alerts.ts'
 import type { Peer } from '../../../api/operations.ts'
@@ -54,7 +55,7 @@ const state = row('alerts', {
 type State = TypeOf<typeof state>
 const states = message(state, { refuse: refuseStored })
 
-type Tried = AlertsTested['channels'][number]
+type ChannelResult = AlertsTested['channels'][number]
 type Send = (signal: AbortSignal) => Promise<unknown>
 
 /**
@@ -69,10 +70,11 @@ export class Alerts {
   readonly #row: StoredRow<State>
   /** The alert state of each problem, by problem ID. `alert` is the one that announced the problem. */
   readonly #incidents = new Map<string, Incident & { alert?: Alert | undefined }>()
-  readonly #url: Outbox
-  readonly #desktop: Outbox
+  readonly #urlOutbox: Outbox
+  readonly #desktopOutbox: Outbox
   readonly #heartbeat: Heartbeat
-  #target: string
+  #urlHash: string
+  /** True while there is no problem. Heartbeats are sent only then. */
   #isWell = false
 
   constructor(deps: AlertsDeps) {
@@ -84,14 +86,18 @@ export class Alerts {
     for (const { id, isOpen, repeats, alert } of incidents) {
       this.#incidents.set(id, { state: isOpen ? 'open' : 'closed', sinceMs, repeats, alert })
     }
-    this.#target = target
+    this.#urlHash = target
 
     const { clock, log, environment, config } = deps
     const shared = { clock, log, isCurrent: (alert: Alert) => this.#isCurrent(alert), save: () => this.#save() }
-    this.#url = new Outbox({ ...shared, send: (alert, signal) => this.#post(alert, signal) }, 'url', url)
-    this.#desktop = new Outbox({ ...shared, send: (alert, signal) => this.#notify(alert, signal) }, 'desktop', desktop)
+    this.#urlOutbox = new Outbox({ ...shared, send: (alert, signal) => this.#post(alert, signal) }, 'url', url)
+    this.#desktopOutbox = new Outbox(
+      { ...shared, send: (alert, signal) => this.#notify(alert, signal) },
+      'desktop',
+      desktop,
+    )
     this.#heartbeat = new Heartbeat({ clock, log, environment, config, isWell: () => this.#isWell })
-    this.workers = [this.#url, this.#desktop, this.#heartbeat]
+    this.workers = [this.#urlOutbox, this.#desktopOutbox, this.#heartbeat]
   }
 
   /** Called when the settings may have changed. */
@@ -99,24 +105,27 @@ export class Alerts {
     this.#heartbeat.wake()
   }
 
-  /** Queues alerts for problems that have begun or ended. Returns the delay after which it must be called again. */
+  /**
+   * Queues alerts for problems that have begun or ended. `isComplete` is false while `problems` may still lack some, as
+   * after a start. Returns the delay after which it must be called again.
+   */
   async update(
     problems: readonly Problem[],
     { isComplete, self }: { isComplete: boolean; self: PeerId | undefined },
   ): Promise<number> {
     const { clock, config } = this.#deps
     const moment = { nowMs: clock.monotonicMs(), holdMs: soon(alertLimits.holdMs, config()), isComplete }
-    const listed = new Map(problems.map((problem) => [problem.id, problem]))
-    let isChanged = this.#retarget()
+    const problemsById = new Map(problems.map((problem) => [problem.id, problem]))
+    let isChanged = this.#followUrlChange()
     let nextMs = Number.POSITIVE_INFINITY
 
-    for (const id of new Set([...this.#incidents.keys(), ...listed.keys()])) {
-      const before = this.#incidents.get(id)
-      const problem = listed.get(id)
-      const found = problem && { hasWaited: slowKinds.includes(problem.kind) }
-      const { incident, event, dueMs = nextMs } = nextStep(before, found, moment)
+    for (const id of new Set([...this.#incidents.keys(), ...problemsById.keys()])) {
+      const previousIncident = this.#incidents.get(id)
+      const problem = problemsById.get(id)
+      const listing = problem && { hasWaited: slowKinds.includes(problem.kind) }
+      const { incident, event, dueMs = nextMs } = nextStep(previousIncident, listing, moment)
 
-      const alert = event === 'begin' ? this.#beginning(problem!, self) : before?.alert
+      const alert = event === 'begin' ? this.#beginAlertFor(problem!, self) : previousIncident?.alert
       if (incident) this.#incidents.set(id, { ...incident, alert })
       else this.#incidents.delete(id)
       nextMs = Math.min(nextMs, dueMs)
@@ -124,12 +133,12 @@ export class Alerts {
       if (!event) continue
 
       if (event === 'begin') this.#send(alert!)
-      else this.#send(this.#end(alert!))
+      else this.#send(this.#endAlertFor(alert!))
       isChanged = true
     }
 
     const wasWell = this.#isWell
-    this.#isWell = problems.length === 0 && (isComplete || this.#open().length === 0)
+    this.#isWell = problems.length === 0 && (isComplete || this.#openAlerts().length === 0)
     if (this.#isWell && !wasWell) this.#heartbeat.wake()
 
     if (isChanged) await this.#flush()
@@ -138,8 +147,8 @@ export class Alerts {
 
   /** Sends alerts for one-time events, which are never resolved. Their text already names the machine. */
   async announce(events: readonly Problem[]): Promise<void> {
-    this.#retarget()
-    for (const event of events) this.#send(this.#beginning(event, undefined))
+    this.#followUrlChange()
+    for (const event of events) this.#send(this.#beginAlertFor(event, undefined))
     await this.#flush()
   }
 
@@ -148,18 +157,18 @@ export class Alerts {
     if (alert.event === 'begin') log.warn(alert.message)
     else log.info(alert.message)
 
-    if (config()['alerts.url'] !== '') this.#url.add(alert)
-    if (config()['alerts.desktop']) this.#desktop.add(alert)
+    if (config()['alerts.url'] !== '') this.#urlOutbox.add(alert)
+    if (config()['alerts.desktop']) this.#desktopOutbox.add(alert)
   }
 
   async #flush(): Promise<void> {
     await this.#save()
-    for (const outbox of [this.#url, this.#desktop]) outbox.wake()
+    for (const outbox of [this.#urlOutbox, this.#desktopOutbox]) outbox.wake()
   }
 
   /** The `doctor` checks that report failing requests to `alerts.url` and `alerts.heartbeat`. */
   checks(): CheckResult[] {
-    const failures = { 'alerts.url': this.#url.failure, 'alerts.heartbeat': this.#heartbeat.failure }
+    const failures = { 'alerts.url': this.#urlOutbox.failure, 'alerts.heartbeat': this.#heartbeat.failure }
     const checks: CheckResult[] = []
 
     for (const [key, why] of Object.entries(failures)) {
@@ -178,15 +187,15 @@ export class Alerts {
       const texts = { title: `Test alert from ${name}`, message: `Alerts from potluck on ${name} arrive here.` }
       const alert: Alert = { event: 'test', kind: 'test', ...this.#stamp(), ...texts, machine: name }
 
-      const attempt = async (channel: Tried['channel'], isOn: boolean, send: Send): Promise<Tried> => {
+      const attempt = async (channel: ChannelResult['channel'], isOn: boolean, send: Send): Promise<ChannelResult> => {
         if (!isOn) return { channel, state: 'off' }
 
         return await withDeadline(clock, alertLimits.requestMs, 'the request', send, { signal }).then(
-          (result): Tried => {
+          (result): ChannelResult => {
             const isMissed = result === 'unavailable' || result === 'unseen'
             return { channel, state: isMissed ? 'unavailable' : 'sent' }
           },
-          (error: unknown): Tried => ({ channel, state: 'failed', why: sentenceOf(error) }),
+          (error: unknown): ChannelResult => ({ channel, state: 'failed', why: sentenceOf(error) }),
         )
       }
 
@@ -197,38 +206,39 @@ export class Alerts {
       ])
 
       signal.throwIfAborted()
-      if (channels[0].state === 'sent') this.#url.wake()
+      if (channels[0].state === 'sent') this.#urlOutbox.wake()
       return { channels }
     })
 
   /** Whether an alert is still relevant. Kit events are never resolved, and stay relevant while `status` shows them. */
   #isCurrent({ event, id, kind, at }: Alert): boolean {
     const isNews = kind === 'kit' && this.#deps.clock.nowMs() - Date.parse(at) < problemLimits.noticeMs
-    return event === 'begin' && (isNews || this.#open().some((open) => open.id === id))
+    return event === 'begin' && (isNews || this.#openAlerts().some((open) => open.id === id))
   }
 
-  #open(): Alert[] {
+  #openAlerts(): Alert[] {
     return [...this.#incidents.values()].filter(isOpen).flatMap(({ alert }) => alert ?? [])
   }
 
   /** If `alerts.url` has changed, queues the open incidents for the new URL and returns true. */
-  #retarget(): boolean {
+  #followUrlChange(): boolean {
     const url = this.#deps.config()['alerts.url']
     const target = url && Buffer.from(sha256(Buffer.from(url))).toString('hex')
-    if (target === this.#target) return false
+    if (target === this.#urlHash) return false
 
-    this.#target = target
-    const { waiting } = this.#url
-    const unsent = this.#open().filter(({ id }) => !waiting.some((queued) => queued.id === id))
-    this.#url.reset(url === '' ? [] : [...waiting, ...unsent])
+    this.#urlHash = target
+    const { waiting } = this.#urlOutbox
+    const unsent = this.#openAlerts().filter(({ id }) => !waiting.some((queued) => queued.id === id))
+    this.#urlOutbox.reset(url === '' ? [] : [...waiting, ...unsent])
     return true
   }
 
-  #beginning(problem: Problem, self: PeerId | undefined): Alert {
+  #beginAlertFor(problem: Problem, self: PeerId | undefined): Alert {
     const { kind, peer, folder, what, mend } = forOutside(problem)
     const names = this.#deps.names()
     const stamp = this.#stamp()
 
+    // Replace each peer ID in the text by the name of its machine.
     const withNames = (text: string): string =>
       text.replace(/\b12D3KooW\w{44}\b/g, (id) => names.get(id as PeerId) ?? id)
     const isRemote = peer !== undefined && peer !== self
@@ -238,7 +248,7 @@ export class Alerts {
     return { event: 'begin', kind, ...stamp, title, message: `${title}; ${mend}`, machine, folder }
   }
 
-  #end(begun: Alert): Alert {
+  #endAlertFor(begun: Alert): Alert {
     const title = `resolved: ${begun.title}`
     return { ...begun, ...this.#stamp(), event: 'end', id: begun.id, title, message: title }
   }
@@ -270,8 +280,8 @@ export class Alerts {
       if (alert) incidents.push({ id, isOpen: isOpen(incident), repeats, alert })
     }
 
-    const waiting = { url: this.#url.waiting, desktop: this.#desktop.waiting }
-    return this.#row.write({ incidents, ...waiting, target: this.#target } as State)
+    const waiting = { url: this.#urlOutbox.waiting, desktop: this.#desktopOutbox.waiting }
+    return this.#row.write({ incidents, ...waiting, target: this.#urlHash } as State)
   }
 }
 

@@ -1,5 +1,5 @@
-// Delivers alerts over HTTP and to the desktop. Names that users chose travel only as a body, an encoded header, an argument of
-// a program or a variable of its environment, and are never parsed as code.
+// Delivers alerts over HTTP and to the desktop. Names that users chose travel only as a body, an encoded header, an
+// argument of a program or a variable of its environment, and are never parsed as code.
 import { execFile } from 'node:child_process'
 import { codeOf } from '../../../base/errors.ts'
 import { platform, windowsProgram } from '../../../base/platform.ts'
@@ -50,7 +50,7 @@ async function send(url: string, { method, headers, body }: Request, signal: Abo
   throw new Error(`the server answered with status ${status}${hint}`)
 }
 
-const balloon = [
+const balloonScript = [
   'Add-Type -AssemblyName System.Windows.Forms, System.Drawing',
   '$icon = New-Object System.Windows.Forms.NotifyIcon',
   '$icon.Icon = [System.Drawing.SystemIcons]::Information',
@@ -69,13 +69,14 @@ export function notifierOf(
   system: NodeJS.Platform,
   alert: Pick<Alert, 'event' | 'title' | 'message'>,
 ): { program: string; args: string[]; env?: Record<string, string> } {
+  // Replace control characters, such as line breaks, by spaces.
   const title = alert.title.replace(/\p{Cc}/gu, ' ')
   const message = alert.message.replace(/\p{Cc}/gu, ' ')
 
   if (system === 'win32') {
     const program = windowsProgram('WindowsPowerShell\\v1.0\\powershell')
     const env = { POTLUCK_TITLE: shortened(title, 63), POTLUCK_MESSAGE: shortened(message, 255) }
-    return { program, args: ['-NoProfile', '-NonInteractive', '-Command', balloon], env }
+    return { program, args: ['-NoProfile', '-NonInteractive', '-Command', balloonScript], env }
   }
 
   if (system === 'darwin') {
@@ -104,6 +105,7 @@ function notify(alert: Alert, signal: AbortSignal | undefined): Promise<Delivere
 
   return new Promise((resolve, reject) => {
     execFile(program, args, options, (error, output) => {
+      // The macOS dialog prints `gave up:true` if it closed by itself, because nobody dismissed it.
       if (!error) resolve(output.includes('gave up:true') ? 'unseen' : 'sent')
       else if (signal?.aborted) reject(signal.reason)
       else if (error.code === 'ENOENT') resolve('unavailable')

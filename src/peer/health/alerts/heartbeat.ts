@@ -17,7 +17,7 @@ export class Heartbeat extends WakeableWorker {
   /** Why the last request failed, until one succeeds. */
   failure: string | undefined
   readonly #deps: HeartbeatDeps
-  #last = { url: '', atMs: 0, failures: 0 }
+  #lastRequest = { url: '', atMs: 0, failures: 0 }
 
   constructor(deps: HeartbeatDeps) {
     super()
@@ -34,25 +34,28 @@ export class Heartbeat extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, log, environment, config, isWell } = this.#deps
     const url = config()['alerts.heartbeat']
-    if (url !== this.#last.url) {
-      this.#last = { url, atMs: Number.NEGATIVE_INFINITY, failures: 0 }
+    if (url !== this.#lastRequest.url) {
+      this.#lastRequest = { url, atMs: Number.NEGATIVE_INFINITY, failures: 0 }
       this.failure = undefined
     }
     if (url === '' || !isWell()) return { next: 'later', delayMs: alertLimits.rememberedMs }
 
-    const { atMs, failures } = this.#last
+    const { atMs, failures } = this.#lastRequest
+    // The interval is at most the setting `alerts.after`. After a failure the next attempt comes sooner.
     const mostMs = soon(alertLimits.heartbeatMs, config())
     const everyMs = failures === 0 ? mostMs : backOffMs(failures, { ...alertLimits.retry, mostMs })
     const dueMs = atMs + everyMs
     if (clock.monotonicMs() < dueMs) return { next: 'later', delayMs: dueMs - clock.monotonicMs() }
 
     const request = (signal: AbortSignal): Promise<void> => environment.alerts.heartbeat(url, { signal })
-    const why = await withDeadline(clock, alertLimits.requestMs, 'the request', request, { signal }).catch(sentenceOf)
+    const failure = await withDeadline(clock, alertLimits.requestMs, 'the request', request, { signal }).catch(
+      sentenceOf,
+    )
     signal.throwIfAborted()
 
-    if (why && why !== this.failure) log.warn(`requesting alerts.heartbeat failed, and is retried: ${why}`)
-    this.failure = why || undefined
-    this.#last = { url, atMs: clock.monotonicMs(), failures: why ? failures + 1 : 0 }
+    if (failure && failure !== this.failure) log.warn(`requesting alerts.heartbeat failed, and is retried: ${failure}`)
+    this.failure = failure || undefined
+    this.#lastRequest = { url, atMs: clock.monotonicMs(), failures: failure ? failures + 1 : 0 }
     return { next: 'now' }
   }
 }

@@ -4,32 +4,41 @@ import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { platform } from '../../../base/platform.ts'
 
+const linkLocal = /^(169\.254\.|fe80:)/
+
+/** Each entry is `ADDRESS/PREFIX_LENGTH`, followed by `/ROUTER` if the router's hardware address is known. */
 export function networks(): string[] {
   const routers = platform.hasLinuxCalls ? routersIn(textOf('/proc/net/route'), textOf('/proc/net/arp')) : undefined
 
   try {
-    return Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
-      addresses.flatMap(({ cidr, internal }) => {
-        if (!cidr || internal || /^(169\.254\.|fe80:)/.test(cidr)) return []
-        return routers?.has(name) ? `${cidr}/${routers.get(name)}` : cidr
-      }),
-    )
+    const found: string[] = []
+    for (const [name, addresses = []] of Object.entries(networkInterfaces())) {
+      for (const { cidr, internal } of addresses) {
+        if (!cidr || internal || linkLocal.test(cidr)) continue
+        found.push(routers?.has(name) ? `${cidr}/${routers.get(name)}` : cidr)
+      }
+    }
+    return found
   } catch {
     // Some sandboxes refuse to list the network interfaces.
     return []
   }
 }
 
-/** For each interface with a default route, the hardware address of its gateway. Pure. */
+/** For each interface with a default route, the hardware address of its gateway, from /proc/net/route and arp. */
 export function routersIn(routes: string, neighbors: string): Map<string, string> {
   const rowsOf = (text: string): string[][] => text.split('\n').map((line) => line.trim().split(/\s+/))
   const routers = new Map<string, string>()
 
   for (const [name, destination, gateway = ''] of rowsOf(routes)) {
-    if (destination !== '00000000') continue
+    const isDefaultRoute = destination === '00000000'
+    if (!isDefaultRoute) continue
 
-    const address = Buffer.from(gateway, 'hex').reverse().join('.')
-    const [, , flags, hardware] = rowsOf(neighbors).find((row) => row[0] === address && row[5] === name) ?? []
+    // The route table gives addresses in hexadecimal, with the bytes reversed.
+    const gatewayIp = Buffer.from(gateway, 'hex').reverse().join('.')
+    const isGateway = ([ip, _type, _flags, _hardware, _mask, device]: string[]) => ip === gatewayIp && device === name
+    const [_ip, _type, flags, hardware] = rowsOf(neighbors).find(isGateway) ?? []
+
     // An ARP entry without flags is incomplete: the gateway has not answered.
     if (hardware && flags !== '0x0') routers.set(name!, hardware)
   }

@@ -1,4 +1,5 @@
-// The queue of alerts for one channel, the URL or the desktop. They are sent in order, with a limited number of retries.
+// The queue of alerts for one channel, the URL or the desktop. They are sent in order, with a limited number of
+// retries.
 import { withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'

@@ -23,6 +23,7 @@ export function formatOfUrl(url: string): AlertFormat {
   // Only Slack's incoming webhooks need its format. Its workflows, which use other paths, accept any JSON.
   if (/^hooks\.slack(-gov)?\.com$/.test(hostname) && pathname.startsWith('/services/')) return 'slack'
   if (/(^|\.)discord(app)?\.com$/.test(hostname)) return 'discord'
+  // Mattermost is self-hosted, so it is recognized by its path: `/hooks/` and an ID of 26 characters.
   if (/\/hooks\/[a-z\d]{26}$/.test(pathname)) return 'mattermost'
   if (pathname.endsWith('/message') && searchParams.has('token')) return 'gotify'
   return 'json'
@@ -44,7 +45,9 @@ export function requestOf(alert: Alert, format: AlertFormat): Request {
   }
 
   const title = cut(alert.title, titleBytesMax)
-  const isPlain = /^[ -~]*$/.test(title) && !title.includes('=?')
+  const isPrintableAscii = /^[ -~]*$/.test(title)
+  // `=?` would be mistaken for the start of an encoded title.
+  const isPlain = isPrintableAscii && !title.includes('=?')
   const headers = {
     'content-type': 'text/plain; charset=utf-8',
     // Encode a title that is not plain ASCII as in RFC 2047. ntfy decodes it.

@@ -1,4 +1,5 @@
-// What `doctor` and the alerts say about the configured TLS certificate. Clients refuse an expired one, so scheduled backups would stop.
+// What `doctor` and the alerts say about the configured TLS certificate. Clients refuse an expired one, so scheduled
+// backups would stop.
 import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -9,7 +10,7 @@ import { failedCheck, passedCheck } from '../safety.ts'
  * Automatic renewal happens when about a third of the validity is left, so the check assumes that renewal has failed
  * when only this fraction is left.
  */
-const latePart = 0.1
+const overdueFraction = 0.1
 
 /** Returns undefined if no certificate is configured. */
 export async function certificateCheck(settings: TlsSettings, nowMs: number): Promise<CheckResult | undefined> {
@@ -26,18 +27,18 @@ export async function certificateCheck(settings: TlsSettings, nowMs: number): Pr
 }
 
 function validityCheck(from: Date, to: Date, nowMs: number): CheckResult {
-  const on = (date: Date): string => date.toISOString().slice(0, 10)
+  const dayOf = (date: Date): string => date.toISOString().slice(0, 10)
   if (nowMs < from.getTime())
-    return failedCheck('certificate', `tls.cert is not valid before ${on(from)}`, 'check the clock of this machine')
+    return failedCheck('certificate', `tls.cert is not valid before ${dayOf(from)}`, 'check the clock of this machine')
 
   const leftMs = to.getTime() - nowMs
   const validMs = to.getTime() - from.getTime()
-  if (leftMs > validMs * latePart) return passedCheck('certificate', `tls.cert is valid until ${on(to)}`)
+  if (leftMs > validMs * overdueFraction) return passedCheck('certificate', `tls.cert is valid until ${dayOf(to)}`)
 
   const verb = leftMs < 0 ? 'expired' : 'expires'
   return failedCheck(
     'certificate',
-    `tls.cert ${verb} on ${on(to)}`,
+    `tls.cert ${verb} on ${dayOf(to)}`,
     'renew it; a running peer uses the new files within a minute',
   )
 }

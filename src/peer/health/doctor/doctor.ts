@@ -73,11 +73,11 @@ const checkNames: Partial<Record<Problem['kind'], string>> = {
  * problem is listed under the same name.
  */
 export function diagnose(facts: Facts): CheckResult[] {
-  const found = facts.problems.map((problem) => failedCheck(checkNameOf(problem), problem.what, problem.mend))
-  const failedNames = new Set(found.map(({ check }) => check))
+  const problemChecks = facts.problems.map((problem) => failedCheck(checkNameOf(problem), problem.what, problem.mend))
+  const failedNames = new Set(problemChecks.map(({ check }) => check))
   const checks = checksOf(facts).filter(({ check, ok }) => !ok || !failedNames.has(check))
 
-  return facts.online ? [...found, ...checks] : [...checks, ...found]
+  return facts.online ? [...problemChecks, ...checks] : [...checks, ...problemChecks]
 }
 
 function checkNameOf({ kind, folder }: Problem): string {
@@ -198,21 +198,21 @@ export function bootstrapCheck({
 /** The bootstrap check for the open network. It fails without connections, since the peer can then find nothing. */
 function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unreached' | 'connections'>): CheckResult {
   // Do not list unreachable public bootstrap peers: the user cannot repair them, and one that answers is enough.
-  const own = unreached.filter((address) => !publicBootstrapAddresses.includes(address))
-  if (connections > 0) return bootstrapCheck({ unreached: own, connections })
+  const ownAddresses = unreached.filter((address) => !publicBootstrapAddresses.includes(address))
+  if (connections > 0) return bootstrapCheck({ unreached: ownAddresses, connections })
 
   const alone = 'this peer is in the open network but is connected to no peers'
-  if (own.length < unreached.length)
+  if (ownAddresses.length < unreached.length)
     return failedCheck(
       'bootstrap',
       `${alone}: the public bootstrap peers do not answer`,
       'check that this machine can resolve DNS names and connect to TCP port 4001 on the internet',
     )
 
-  if (own.length === 0) return failedCheck('bootstrap', alone, publicBootstrapHint)
+  if (ownAddresses.length === 0) return failedCheck('bootstrap', alone, publicBootstrapHint)
   return failedCheck(
     'bootstrap',
-    `${alone}: ${own[0]} does not answer`,
+    `${alone}: ${ownAddresses[0]} does not answer`,
     `check that this address is right and its machine is on; or, ${publicBootstrapHint}`,
   )
 }
@@ -237,17 +237,17 @@ export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>
     return passedCheck('clock', 'no other peer has reported its time, so the clock was not checked')
 
   const sorted = [...clocksAheadMs].sort((a, b) => a - b)
-  const aheadMs = sorted[Math.floor(sorted.length / 2)]!
-  if (Math.abs(aheadMs) <= healthLimits.clockSkewMs)
+  const medianAheadMs = sorted[Math.floor(sorted.length / 2)]!
+  if (Math.abs(medianAheadMs) <= healthLimits.clockSkewMs)
     return passedCheck('clock', 'the clock agrees with those of other peers')
 
-  const by = formatTime(Math.abs(aheadMs))
-  const direction = aheadMs > 0 ? 'behind' : 'ahead of'
+  const difference = formatTime(Math.abs(medianAheadMs))
+  const direction = medianAheadMs > 0 ? 'behind' : 'ahead of'
   // With only one other clock, either may be the wrong one.
   const where = sorted.length === 1 ? ' of both machines' : ''
   return failedCheck(
     'clock',
-    `the clock of this machine is ${by} ${direction} those of other peers`,
+    `the clock of this machine is ${difference} ${direction} those of other peers`,
     `turn on network time (NTP) in the system settings${where}; the expiry of pins and records depends on the clock`,
   )
 }
@@ -280,11 +280,11 @@ export function membersCheck({
 export function capacityCheck({ disk, added = disk, storeBytes, capacity, online }: Facts): CheckResult {
   if (online && !online.replicas) return passedCheck('capacity', 'this machine offers no space to a cluster')
 
-  const held = online?.replicas?.heldBytes ?? 0
-  const own = online?.folders.length
+  const heldBytes = online?.replicas?.heldBytes ?? 0
+  const storeNote = online?.folders.length
     ? `; its store has ${formatSize(storeBytes)} in all, including open folders and their versions, which do not count toward that limit`
     : ''
-  const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine offers are used${own}`
+  const message = `${formatSize(heldBytes)} of the ${givenSize(capacity)} that this machine offers are used${storeNote}`
 
   // The check passes even if the disk has less room than the capacity. A member that runs out of space reports that in
   // time, and other members take the copies.

@@ -1,5 +1,6 @@
-// The `doctor` check of the rendezvous: whether it works, and if not, why. Pure. While the rendezvous is off, the check
-// reports something only if an unconnected member uses it.
+// The `doctor` check of the rendezvous, an optional network through which machines connect without an open port. It
+// says whether that works, and if not, why. While the rendezvous is off, the check reports something only if an
+// unconnected member uses it. These are pure functions.
 import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -33,12 +34,12 @@ export interface RendezvousFacts {
 }
 
 const check = 'rendezvous'
-const openPort = `forward to one member the TCP port that it listens on (4101 by default) and run '${commands.configAnnounce()}' there, or add a hub`
+const openPortAdvice = `forward to one member the TCP port that it listens on (4101 by default) and run '${commands.configAnnounce()}' there, or add a hub`
 
 export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined {
   const { status, setting } = facts
   if (status.state === 'unavailable')
-    return failedCheck(check, status.why, `${openPort}; then '${commands.configRendezvous('off')}'`)
+    return failedCheck(check, status.why, `${openPortAdvice}; then '${commands.configRendezvous('off')}'`)
   if (status.state === 'starting') return passedCheck(check, 'the rendezvous is starting')
 
   if (status.state === 'blocked') {
@@ -46,7 +47,7 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
     const blocked = failedCheck(
       check,
       `no node of the rendezvous answers: ${cause}, or the bootstrap nodes (${setting}) are down`,
-      `allow outgoing UDP, or ${openPort}`,
+      `allow outgoing UDP, or ${openPortAdvice}`,
     )
     return { ...blocked, ok: facts.isOffline }
   }
@@ -57,13 +58,14 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
 function whileReady(facts: RendezvousFacts, status: Extract<RendezvousStatus, { state: 'ready' }>): CheckResult {
   const { setting, unconnected } = facts
 
-  const stuck = unconnected.filter(({ peer }) => status.uncrossable.includes(peer)).map(({ name }) => name)
+  // `uncrossable` lists the peers that repeatedly could not be reached through the NATs.
+  const stuckNames = unconnected.filter(({ peer }) => status.uncrossable.includes(peer)).map(({ name }) => name)
   const isStuckAtJoin = status.uncrossable.length > 0 && !facts.hasConnections
-  if (stuck.length > 0 || isStuckAtJoin)
+  if (stuckNames.length > 0 || isStuckAtJoin)
     return failedCheck(
       check,
-      `this machine and ${stuck.join(', ') || 'the one that invited it'} both seem to be behind symmetric NATs, which the rendezvous cannot cross`,
-      openPort,
+      `this machine and ${stuckNames.join(', ') || 'the one that invited it'} both seem to be behind symmetric NATs, which the rendezvous cannot cross`,
+      openPortAdvice,
     )
 
   if (status.lacksNodes)
@@ -73,11 +75,11 @@ function whileReady(facts: RendezvousFacts, status: Extract<RendezvousStatus, { 
       'start more nodes in the DHT that is used as the rendezvous',
     )
 
-  const unknown = unconnected.filter(
+  const withoutAddress = unconnected.filter(
     ({ addresses, isElsewhere }) => isElsewhere && !addresses.filter(isAddress).some(worksElsewhere),
   )
-  if (unknown.length > 0) {
-    const names = unknown.map(({ name }) => name).join(', ')
+  if (withoutAddress.length > 0) {
+    const names = withoutAddress.map(({ name }) => name).join(', ')
     const ownAddress = facts.addresses.find(isRendezvous) ?? 'ADDRESS'
     return failedCheck(
       check,
@@ -95,13 +97,15 @@ function whileReady(facts: RendezvousFacts, status: Extract<RendezvousStatus, { 
 function whileOff({ setting, unconnected }: RendezvousFacts): CheckResult | undefined {
   if (setting !== 'off') return passedCheck(check, 'the rendezvous is not used in the open network')
 
-  const waiting = unconnected.filter(({ addresses, isElsewhere }) => isElsewhere && nodesIn(addresses) !== undefined)
-  const [first] = waiting
+  const rendezvousUsers = unconnected.filter(
+    ({ addresses, isElsewhere }) => isElsewhere && nodesIn(addresses) !== undefined,
+  )
+  const [first] = rendezvousUsers
   if (!first) return undefined
 
   return failedCheck(
     check,
-    `this machine is not connected to ${waiting.map(({ name }) => name).join(', ')}; the rendezvous is on there, but off on this machine`,
+    `this machine is not connected to ${rendezvousUsers.map(({ name }) => name).join(', ')}; the rendezvous is on there, but off on this machine`,
     `turn it on with '${commands.configRendezvous(nodesIn(first.addresses)!)}'; '${commands.configRendezvous()}' says what third parties learn`,
   )
 }

@@ -1,5 +1,6 @@
-// The causes of findings, the most urgent first, and the details that each has. A new cause needs an entry in `causes`,
-// detection in list.ts, texts in sentences.ts and remedies.ts, and its meaning for `wait` and `risk` in views.ts.
+// A finding is a reason why content is not safe. This file has the causes of findings, the most urgent first, and the
+// details that each has. A new cause needs an entry in `causes`, detection in list.ts, texts in sentences.ts and
+// remedies.ts, and its meaning for `wait` and `risk` in views.ts.
 // The page's words for it are in src/interfaces/page/headlines.js.
 import type { FindingInfo } from '../../../api/findings.ts'
 import type { MountInfo } from '../../../api/mounts.ts'
@@ -12,6 +13,9 @@ import type { LocalChange } from '../../../folders/types.ts'
 import type { EndedKey } from '../../access-keys/record.ts'
 import type { FolderCopies } from './folder-copies.ts'
 
+/**
+ * How serious the finding usually is, what it puts at risk, and the loss of what (a machine or a zone) would do harm.
+ */
 type Traits = [usualLevel: FindingInfo['level'], subject: FindingInfo['subject'], loss: FindingInfo['loss']]
 
 export const causes = {
@@ -121,6 +125,7 @@ interface Common {
   isExcused?: boolean
 }
 
+/** A union with one member for each cause in `C`: the cause, the common fields, and that cause's `Details`, if any. */
 export type Finding<C extends Cause = Cause> = {
   [K in C]: { cause: K } & Common & (K extends keyof Details ? Details[K] : unknown)
 }[C]

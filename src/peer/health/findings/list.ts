@@ -1,6 +1,7 @@
-// Computes all findings: which content would not survive which loss, and why. Pure; sentences.ts has the texts. The
-// first finding that is not a note is the verdict of `status`. problems/content.ts turns lasting findings into problems,
-// and views.ts translates them for `wait` and `risk`.
+// Computes all findings: which content would not survive which loss, and why. These are pure functions; sentences.ts
+// has the texts. The first finding that is not a note is the verdict of `status`. problems/content.ts turns lasting
+// findings into problems, and views.ts translates them for `wait` and `risk`. A sleeper is a machine that is often off.
+// A sparse folder is one of which this machine keeps no copy that counts.
 import type { LostFiles } from '../../../api/pins.ts'
 import { isTemporary } from '../off-site.ts'
 import type { SafetyFacts } from '../safety.ts'
@@ -24,6 +25,7 @@ function rankOf(finding: Finding): number {
   const level = levelOf(finding)
   if (level === usualLevelOf(finding.cause)) return order.indexOf(finding.cause)
 
+  // Sort it right after a cause of its actual level, which is `note` or `pending`.
   const neighbor = level === 'note' ? 'paused' : 'sleepers'
   return order.indexOf(neighbor) + 0.5
 }
@@ -66,11 +68,12 @@ function* ofCopies(facts: SafetyFacts): Generator<Finding> {
     yield { ...loss, cause: isAsleep ? 'asleep' : 'unreadable' }
   }
 
-  const found = [...ofFolders(facts), ...ofPins(facts)]
+  const shortages = [...ofFolders(facts), ...ofPins(facts)]
   const isUnsafe = ({ cause }: Finding): boolean => usualLevelOf(cause) === 'unsafe'
-  const isShort = found.some(isUnsafe)
+  const isShort = shortages.some(isUnsafe)
   const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
 
+  // Missing copies are excused, and count as pending, while this machine is offline or only sleepers are away.
   const needsOthers = canBeCopied && (isShort || waiting?.isPartial)
   const awaitsNetwork = isOffline && (losses.length > 0 || needsOthers)
   const isAwaited = isShort && canBeCopied && awaitsSleepers(facts)
@@ -78,7 +81,7 @@ function* ofCopies(facts: SafetyFacts): Generator<Finding> {
   else if (isAwaited) yield { cause: 'sleepers' }
 
   if (waiting?.isPartial) yield { cause: 'hidden', ...(awaitsNetwork && { isExcused: true }) }
-  for (const finding of found) {
+  for (const finding of shortages) {
     const isExcused = isUnsafe(finding) && (awaitsNetwork || isAwaited)
     yield isExcused ? { ...finding, isExcused: true } : finding
   }
@@ -132,18 +135,19 @@ function causeOf(
 function* ofPins({ replicas, waiting }: SafetyFacts): Generator<Finding> {
   if (!replicas || !waiting) return
 
-  // The other reasons mean that copying is blocked, however many copies there are.
+  // A reason's number of copies counts only if more members are needed, or if offline ones leave two copies or more.
+  // Any other reason means that copying is blocked, and is treated as having no copies.
   const { reasons } = waiting
-  const counted = reasons.map(({ cause, copies = 0, pins }) => {
+  const pinsByCopies = reasons.map(({ cause, copies = 0, pins }) => {
     const countsCopies = cause === 'members' || (cause === 'away' && copies > 1)
     return { pins, copies: countsCopies ? copies : 0 }
   })
-  const short = pinsIn(counted.filter(({ copies }) => copies === 0))
-  const single = pinsIn(counted.filter(({ copies }) => copies === 1))
+  const pinsWithoutCopies = pinsIn(pinsByCopies.filter(({ copies }) => copies === 0))
+  const pinsWithOneCopy = pinsIn(pinsByCopies.filter(({ copies }) => copies === 1))
   const hasUnexplained = pinsIn(reasons) < waiting.pins
 
-  if (hasUnexplained || short > 0) yield { cause: 'pinsShort' }
-  else if (single > 0) yield { cause: 'pinsSingle', count: single }
+  if (hasUnexplained || pinsWithoutCopies > 0) yield { cause: 'pinsShort' }
+  else if (pinsWithOneCopy > 0) yield { cause: 'pinsSingle', count: pinsWithOneCopy }
 
   if (waiting.isCopying) yield { cause: 'pinsCopying' }
 }

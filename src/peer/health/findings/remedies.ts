@@ -9,15 +9,15 @@ import type { Cause, Finding, Lapse } from './causes.ts'
 
 export type Advice = Remedy & { text: string }
 
-const invite = `add a machine with '${commands.invite()}'`
-const start: Advice = {
+const inviteText = `add a machine with '${commands.invite()}'`
+const startMachines: Advice = {
   action: 'start',
   text: `start the machines that are offline: '${commands.members()}' shows them`,
 }
 const whoIsAway = `'${commands.members()}' shows which machines are offline`
 const makeRoom: Advice = {
   action: 'giveSpace',
-  text: `'${commands.members()}' shows how full each machine is; if '${commands.doctor()}' there finds no disk missing or full, run '${commands.configCapacity('SIZE')}' there, or ${invite}`,
+  text: `'${commands.members()}' shows how full each machine is; if '${commands.doctor()}' there finds no disk missing or full, run '${commands.configCapacity('SIZE')}' there, or ${inviteText}`,
 }
 
 export const restoreHome: Advice = {
@@ -55,8 +55,8 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   sparse: forSingle,
   onlyMachine: forSingle,
   single: forSingle,
-  awaited: () => start,
-  uncounted: (_, { isStorerAway }) => (isStorerAway ? start : undefined),
+  awaited: () => startMachines,
+  uncounted: (_, { isStorerAway }) => (isStorerAway ? startMachines : undefined),
   blocked: ({ copies: { cause } }) => (cause === 'room' ? makeRoom : { action: 'inspect', text: whoIsAway }),
   pinsShort(_, { isStorage, isOnlyPrivateShort, waiting }) {
     const lacksRoom = waiting?.reasons.some(({ cause }) => cause === 'room')
@@ -74,7 +74,7 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   stranded: ({ mount }) => ({ action: 'decide', text: strandedAdvice(mount) }),
   offSite: forOffSite,
   offSitePending: forOffSite,
-  hidden: () => start,
+  hidden: () => startMachines,
   held: ({ folder }) => ({ action: 'decide', text: heldAdvice(folder) }),
   unshareable: ({ folder }) => ({ action: 'repair', text: unshareableAdvice(folder) }),
   localChanges: ({ folder }) => ({
@@ -117,20 +117,24 @@ function forLost(finding: Finding<'unreadable' | 'asleep'>, { isAlone, hasNoPres
   const restore = restoreAdvice(finding)
   const hint =
     isAlone && hasNoPresence ? `; if this machine is often offline, run '${commands.configPresence('sometimes')}'` : ''
-  const rest = waiting?.isPartial ? hint : `; everything else can be read${hint}`
+  const closingText = waiting?.isPartial ? hint : `; everything else can be read${hint}`
 
   if (away.length > 0) {
     const otherwise = restore ? `; if that is impossible, ${restore}` : ''
-    return { action: 'start', peers: away, text: `start ${away.join(', ')}, which may have them${otherwise}${rest}` }
+    return {
+      action: 'start',
+      peers: away,
+      text: `start ${away.join(', ')}, which may have them${otherwise}${closingText}`,
+    }
   }
 
   if (restore)
     return {
       action: 'restoreVersion',
-      text: `unless a backup or a missing disk has the newest version, ${restore}${rest}`,
+      text: `unless a backup or a missing disk has the newest version, ${restore}${closingText}`,
     }
 
-  return { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${rest}` }
+  return { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${closingText}` }
 }
 
 /** How to restore the first lost file that has a readable earlier version, if any has. */
@@ -153,24 +157,24 @@ function forSingle(
   { cause, folder, copies }: Finding<'sparse' | 'onlyMachine' | 'single'>,
   facts: SafetyFacts,
 ): Advice {
-  if (copies.is === 'awaited' || facts.isStorerAway) return start
+  if (copies.is === 'awaited' || facts.isStorerAway) return startMachines
 
   const canBeOpened = facts.withoutCapacity?.length && (cause === 'sparse' || !facts.isOnlyReader)
   if (facts.machines < 2 && !canBeOpened) return forTooFew(facts)
 
   return {
     action: 'keepWhole',
-    text: `${invite}, or keep the whole folder on one more machine: open it there without --lean or --only, or run '${commands.folderSelectAll(folder)}' and '${commands.folderSetNoLean(folder)}'`,
+    text: `${inviteText}, or keep the whole folder on one more machine: open it there without --lean or --only, or run '${commands.folderSelectAll(folder)}' and '${commands.folderSetNoLean(folder)}'`,
   }
 }
 
-/** For a cluster with too few machines that store copies. A capacity of 0 is usually deliberate, so raising it comes second. */
+/** For a cluster in which too few machines store copies. A capacity of 0 is usually deliberate, so it is named last. */
 function forTooFew({ withoutCapacity = [] }: SafetyFacts): Advice {
-  if (withoutCapacity.length === 0) return { action: 'invite', text: `${invite}; it gets a copy automatically` }
+  if (withoutCapacity.length === 0) return { action: 'invite', text: `${inviteText}; it gets a copy automatically` }
 
   const machines = withoutCapacity.slice(0, 3).join(' or ')
   const raise = `run '${commands.configCapacity('SIZE')}' on ${machines}, where the capacity is 0`
-  return { action: 'invite', text: `${invite}, or ${raise}` }
+  return { action: 'invite', text: `${inviteText}, or ${raise}` }
 }
 
 function forOffSite({ lack: { cause, mend } }: Finding<'offSite' | 'offSitePending'>): Advice | undefined {
@@ -180,7 +184,7 @@ function forOffSite({ lack: { cause, mend } }: Finding<'offSite' | 'offSitePendi
 export const lapseId = (peer: string): string => `off-site/${peer}`
 
 function forLapse({ peer, site, how }: Lapse): Advice {
-  const all: Record<Lapse['how'], Advice> = {
+  const adviceByLapse: Record<Lapse['how'], Advice> = {
     left: {
       action: 'inviteStorage',
       text: `invite that machine again, or another one in its zone, with '${commands.inviteStorageOnce(site)}'`,
@@ -188,7 +192,7 @@ function forLapse({ peer, site, how }: Lapse): Advice {
     noSpace: { action: 'giveSpace', text: `run '${commands.configCapacity('SIZE')}' there` },
     moved: { action: 'nameZone', text: `if that machine has not moved, run '${commands.configZone(site)}' there` },
   }
-  const { action, text } = all[how]
+  const { action, text } = adviceByLapse[how]
 
   return {
     action,

@@ -1,5 +1,5 @@
-// What a finding says to people. The verdict shows only the first finding, so some sentences also count the others of
-// their kind. remedies.ts has the advice. Pure.
+// The sentence for each finding, that is, for each reason why content is not safe. The verdict shows only the first
+// finding, so some sentences also count the others of their kind. remedies.ts has the advice. These are pure functions.
 import * as commands from '../../../advice/commands.ts'
 import type { LostFiles } from '../../../api/pins.ts'
 import type { Doubt, Shortage } from '../../../content/pins/ports.ts'
@@ -29,13 +29,13 @@ export const doubts: Record<Doubt, string> = {
   presence: 'a machine has just gone offline, and the others are still counting the copies without it',
 }
 
-const lapses: Record<Lapse['how'], string> = {
+const lapseTexts: Record<Lapse['how'], string> = {
   left: 'has left the cluster',
   noSpace: 'no longer offers storage space',
   moved: 'is in another zone now',
 }
 
-const alone = 'on this machine alone, and would be lost if its disk failed'
+const aloneText = 'on this machine alone, and would be lost if its disk failed'
 
 const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => string } = {
   excluded: ({ trouble }) => trouble.what,
@@ -44,7 +44,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   unreadable: ({ folder, lost }) => `in ${folder} ${lostText(lost)}`,
   unopened: ({ folder, why }) => `the folder ${folder} cannot be opened: ${why}`,
   failing: ({ folder, why }) => `in the folder ${folder} ${why}`,
-  onlyStorage: ({ folder }) => `the folder ${folder} is ${alone}`,
+  onlyStorage: ({ folder }) => `the folder ${folder} is ${aloneText}`,
   sparse({ folder, copies: { copies, hasDirectory } }) {
     const amount = copies === 0 ? 'no proven copy' : 'only one proven copy'
     const text = `the folder ${folder} has ${amount}`
@@ -54,7 +54,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   },
   onlyMachine({ folder }, context) {
     const subject = context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`
-    return `${subject} ${alone}${othersAlone(context)}`
+    return `${subject} ${aloneText}${othersAloneSuffix(context)}`
   },
   uncounted({ folder }, { facts }) {
     const when = facts.isStorerAway
@@ -64,19 +64,19 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   },
   blocked: ({ folder, copies: { why } }) =>
     `the folder ${folder} has fewer copies than wanted, and no more can be made for now (${why})`,
-  single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
+  single: (finding, context) => `${foldersSubject(finding, context)} ${aloneText}${othersAloneSuffix(context)}`,
   pinsShort(_, context) {
     const { waiting, isStorage, isOnlyPrivateShort } = context.facts
     const noun = isStorage || isOnlyPrivateShort ? 'private folder' : 'pin'
-    return afterAwaited(context) + waitingText(waiting!, noun)
+    return awaitedPrefix(context) + waitingText(waiting!, noun)
   },
   pinsSingle({ count }, context) {
     const noun = context.facts.isStorage ? 'private folder' : 'pin'
     const subject = counted(count, `${noun} is`, `${noun}s are`)
-    return `${afterAwaited(context)}${subject} on one machine alone, and would be lost if its disk failed`
+    return `${awaitedPrefix(context)}${subject} on one machine alone, and would be lost if its disk failed`
   },
   offSiteEnded: ({ lapse: { name, site, how } }) =>
-    `nothing has an off-site copy any more: ${name}, in zone '${site}', ${lapses[how]}`,
+    `nothing has an off-site copy any more: ${name}, in zone '${site}', ${lapseTexts[how]}`,
   stuck: ({ mount }) => stagedIn(mount),
   offline: (_, { facts }) =>
     facts.isAlone
@@ -99,7 +99,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   staged: ({ mount }) => stagedIn(mount),
   sleepers(_, { facts }) {
     const names = facts.folders.filter(({ is }) => is === 'alone' || is === 'awaited').map(({ name }) => name)
-    const subject = names.length > 0 ? newIn(names) : 'some content'
+    const subject = names.length > 0 ? newContentIn(names) : 'some content'
     return `${subject} is on one machine alone until another machine is online`
   },
   unconnected: () => 'new content is on this machine alone until another machine is online',
@@ -107,13 +107,13 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     if (finding.copies.awaitsKeys)
       return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run '${commands.folderGrant()}' on a machine that can read the folder`
 
-    const isCopied = alike(finding, context).some(({ copies }) => !copies.why)
+    const isCopied = withSameCause(finding, context).some(({ copies }) => !copies.why)
     const activity = isCopied ? 'copied to other machines' : 'checked for changes'
-    return `${withAlike(finding, context)} being ${activity}`
+    return `${foldersSubject(finding, context)} being ${activity}`
   },
   awaited(finding, context) {
-    const names = alike(finding, context).map(({ folder }) => folder)
-    return `${newIn(names)} is on this machine alone until another machine is online`
+    const names = withSameCause(finding, context).map(({ folder }) => folder)
+    return `${newContentIn(names)} is on this machine alone until another machine is online`
   },
   pinsCopying: () => 'some pins or folders are being copied',
   offSitePending: ({ lack }) => lack.message,
@@ -190,7 +190,7 @@ const lostPlace = ({ loss, reader }: KeyFinding): string =>
  */
 function keylessFolders(finding: KeyFinding, context: Context): string {
   const hasSameLoss = (other: KeyFinding): boolean => finding.loss === 'zone' || lostPlace(other) === lostPlace(finding)
-  const all = alike(finding, context).filter(hasSameLoss)
+  const all = withSameCause(finding, context).filter(hasSameLoss)
 
   const names = all.flatMap(({ folder }) => folder ?? []).slice(0, 3)
   const unnamed = all.length - names.length
@@ -203,16 +203,17 @@ function keylessFolders(finding: KeyFinding, context: Context): string {
   return [allButLast, names.at(-1)].filter(Boolean).join(' and ')
 }
 
-const newIn = (names: readonly string[]): string => `new content in ${names.slice(0, 3).join(', ')}`
+const newContentIn = (names: readonly string[]): string => `new content in ${names.slice(0, 3).join(', ')}`
 
 /** The finding, followed by the others with its cause. */
-function alike<F extends Finding>(finding: F, { findings }: Context): F[] {
+function withSameCause<F extends Finding>(finding: F, { findings }: Context): F[] {
   const others = findings.filter((other): other is F => other !== finding && other.cause === finding.cause)
   return [finding, ...others]
 }
 
-function withAlike(finding: Finding, context: Context): string {
-  const more = alike(finding, context).length - 1
+/** The subject and verb for the folders that have this finding's cause: `the folders docs and 2 more are`. */
+function foldersSubject(finding: Finding, context: Context): string {
+  const more = withSameCause(finding, context).length - 1
   return more > 0 ? `the folders ${finding.folder} and ${more} more are` : `the folder ${finding.folder} is`
 }
 
@@ -222,13 +223,14 @@ function allFolders({ folders }: SafetyFacts): string {
   return `all ${folders.length} folders are`
 }
 
-function afterAwaited({ findings }: Context): string {
+/** A prefix that names the folders whose new content waits for another machine; empty if there are none. */
+function awaitedPrefix({ findings }: Context): string {
   const names = findings.filter((finding) => finding.cause === 'awaited').map(({ folder }) => folder)
-  return names.length > 0 ? `${newIn(names)} is on this machine alone, and ` : ''
+  return names.length > 0 ? `${newContentIn(names)} is on this machine alone, and ` : ''
 }
 
 /** A suffix that counts the pins, and the folders not open here, that also have only one copy. */
-function othersAlone({ facts: { waiting }, findings }: Context): string {
+function othersAloneSuffix({ facts: { waiting }, findings }: Context): string {
   if (findings.length === 0) return ''
 
   const single = waiting?.reasons.filter(({ copies }) => copies === 1) ?? []

@@ -1,5 +1,6 @@
-// Builds the verdict, one sentence on whether all content is safe, and the list of findings behind it. `potluck status`,
-// `doctor`, the metrics and the web page all use this verdict. Pure.
+// Builds the verdict, one sentence on whether all content is safe, and the list of findings behind it. `potluck
+// status`, `doctor`, the metrics and the web page all use this verdict. A finding is a reason why content is not safe;
+// one of the level `note` is only a caveat. These are pure functions.
 import * as commands from '../../../advice/commands.ts'
 import type { FindingInfo } from '../../../api/findings.ts'
 import type { CheckResult } from '../../../api/peer.ts'
@@ -10,7 +11,7 @@ import { findingsOf } from './list.ts'
 import { adviceFor } from './remedies.ts'
 import { type Context, safeText, sentenceOfFinding } from './sentences.ts'
 
-const notesMost = 3
+const notesMax = 3
 
 const isNote = (finding: Finding): boolean => levelOf(finding) === 'note'
 
@@ -64,11 +65,12 @@ export function findingInfos(facts: SafetyFacts): FindingInfo[] {
   })
 }
 
-/** The caveats that are appended to a good verdict: up to `notesMost` notes, and at most one per folder. */
+/** The caveats that are appended to a good verdict: up to `notesMax` notes, and at most one per folder. */
 function notesText(context: Context): string {
   const notes = context.findings.filter(isNote)
+  // A note without a folder is its own key, and so forms a group of one.
   const byFolder = Map.groupBy(notes, (note) => note.folder ?? note)
-  const shown = Array.from(byFolder.values(), ([first]) => first!).slice(0, notesMost)
+  const shown = Array.from(byFolder.values(), ([first]) => first!).slice(0, notesMax)
   if (shown.length === 0) return ''
 
   const texts = shown.map((note) => sentenceOfFinding(note, context))

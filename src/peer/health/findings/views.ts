@@ -1,5 +1,5 @@
-// What each cause of a finding means for `wait` and for `risk`. The table must name every cause, so neither can
-// overlook one. Pure.
+// A finding is a reason why content is not safe. This file says what each cause of a finding means for the commands
+// `wait` and `risk`; that is its view. The table must name every cause, so neither command can overlook one.
 import type { MountInfo } from '../../../api/mounts.ts'
 import type { RiskFinding } from '../../../api/risk.ts'
 import type { WaitReason } from '../../../api/wait.ts'

@@ -1,5 +1,9 @@
 // Counts how long each other member has been absent, from successive observations that the caller passes in. It reads
 // neither the clock nor the network.
+//
+// An absence counts only while this machine is a witness: it has been awake for a while, and is in a place from which
+// it could reach the member. Otherwise a travelling laptop would report everybody else as absent. Time without any
+// member in reach counts as isolation instead. A sleeper is a machine whose presence is `sometimes`.
 import { gapBetween } from '../../../base/sleep.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -48,6 +52,7 @@ interface Vantage {
   awakeMs: number
   /** This machine has been awake for long enough to believe that a member is alive without a proof. */
   isTrusted: boolean
+  /** The members that are known to be online. */
   here: Observation['others']
   /** This machine is always on, or is in its usual network. */
   isHome: boolean
@@ -62,20 +67,23 @@ function sightOf(member: Observation['others'][number], settings: AbsenceSetting
   return member.liveness === 'dead' && vantage.isWitness && isSettled ? 'gone' : 'unknown'
 }
 
+/** How long this machine must have been awake before it counts a member as gone. */
 function settleMsFor({ presence }: Pick<Member, 'presence'>, settings: AbsenceSettings): number {
   return Math.min(soon(problemLimits.settleMs, settings), Math.max(1_000, allowedMs(presence, settings)))
 }
 
 export class AbsenceTracker {
+  /** How long this machine has run outside its usual network without reaching a member. */
   isolatedMs: number
   /** Other members are unreachable, as expected: this machine is a sleeper, or is not in its usual network. */
   isOffline = false
   #absences: Map<PeerId, Absence>
   #networks: readonly string[]
+  /** What the last observation said about each member. */
   #sights = new Map<PeerId, Sight>()
   #wasIsolated = false
   #hasSlept = false
-  #last: Observation | undefined
+  #lastObservation: Observation | undefined
   /** Monotonic time of the first observation after the start or the last sleep. */
   #awakeAtMs = 0
 
@@ -107,20 +115,20 @@ export class AbsenceTracker {
   }
 
   /** Records an observation, and returns how long this machine has been running since the previous one. */
-  observe(look: Observation): number {
-    const passedMs = this.#advance(look)
-    const awakeMs = look.monotonicMs - this.#awakeAtMs
+  observe(observation: Observation): number {
+    const passedMs = this.#advanceTime(observation)
+    const awakeMs = observation.monotonicMs - this.#awakeAtMs
     const isTrusted = awakeMs >= problemLimits.assumedAliveMs
 
-    const here = look.others.filter(({ liveness, isProven }) => liveness === 'alive' && (isProven || isTrusted))
-    this.#noteNetworks(look, here)
+    const here = observation.others.filter(({ liveness, isProven }) => liveness === 'alive' && (isProven || isTrusted))
+    this.#noteNetworks(observation, here)
 
-    const isHome = look.settings.presence === 'always' || isInNetworks(this.#networks, look.networks)
+    const isHome = observation.settings.presence === 'always' || isInNetworks(this.#networks, observation.networks)
     const isWitness = isHome || here.some(({ presence }) => presence !== 'sometimes')
     const vantage = { passedMs, awakeMs, isTrusted, here, isHome, isWitness }
 
-    this.#countAbsences(look, vantage)
-    this.#countIsolation(look, vantage)
+    this.#countAbsences(observation, vantage)
+    this.#countIsolation(observation, vantage)
     return passedMs
   }
 
@@ -130,16 +138,18 @@ export class AbsenceTracker {
 
     for (const member of others) {
       const { peer } = member
-      const before = this.absenceOf(peer)
-      const was = this.#sights.get(peer)
+      const previousAbsence = this.absenceOf(peer)
+      const previousSight = this.#sights.get(peer)
       const sight = sightOf(member, settings, vantage)
 
-      const countedMs = was === 'gone' && sight === 'gone' ? vantage.passedMs : 0
-      const watchedMs = sight === 'here' ? 0 : before.watchedMs + countedMs
+      const countedMs = previousSight === 'gone' && sight === 'gone' ? vantage.passedMs : 0
+      const watchedMs = sight === 'here' ? 0 : previousAbsence.watchedMs + countedMs
 
       // Right after a sleep, a dead connection still looks open, so it does not count as having seen the member.
-      const isSeen = was === 'here' ? vantage.isTrusted || !this.#hasSlept : sight === 'here'
-      const earlierMs = before.seenAtMs && Math.max(0, Math.min(before.seenAtMs, nowMs - watchedMs))
+      const isSeen = previousSight === 'here' ? vantage.isTrusted || !this.#hasSlept : sight === 'here'
+
+      // If the clock was set back, the last sighting must still lie at least `watchedMs` in the past.
+      const earlierMs = previousAbsence.seenAtMs && Math.max(0, Math.min(previousAbsence.seenAtMs, nowMs - watchedMs))
 
       absences.set(peer, { seenAtMs: isSeen ? nowMs : earlierMs, watchedMs })
       sights.set(peer, sight)
@@ -158,35 +168,37 @@ export class AbsenceTracker {
 
     const hasMoved = !isHome && !isTrusted && this.#hasSlept
     const isLoneSleeper = isAlone && settings.presence === 'sometimes'
-    const lacksFixed = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
-    this.isOffline = isIsolated || hasMoved || isLoneSleeper || (!isWitness && lacksFixed)
+    const isNonSleeperDead = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
+    this.isOffline = isIsolated || hasMoved || isLoneSleeper || (!isWitness && isNonSleeperDead)
   }
 
   /** True while the absence of a machine that should be on is being counted. */
   get isWatching(): boolean {
-    return this.#counting().some(({ presence }) => presence !== 'sometimes')
+    return this.#notYetOverdue().some(({ presence }) => presence !== 'sometimes')
   }
 
   /** The time from the last observation until the next one is needed, if no event comes first. */
   get dueInMs(): number {
-    if (!this.#last) return Number.POSITIVE_INFINITY
+    if (!this.#lastObservation) return Number.POSITIVE_INFINITY
 
-    const { monotonicMs, settings, others } = this.#last
+    const { monotonicMs, settings, others } = this.#lastObservation
     const awakeMs = monotonicMs - this.#awakeAtMs
-    const marks = others.map((member) => settleMsFor(member, settings))
-    if (others.length > 0) marks.push(problemLimits.assumedAliveMs)
 
-    const untilMarks = marks.map((markMs) => markMs - awakeMs).filter((ms) => ms > 0)
-    const untilOverdue = this.#counting().map(({ leftMs }) => leftMs)
+    // Observe again when this machine has been awake long enough to judge a member, or when an absence becomes overdue.
+    const thresholdsMs = others.map((member) => settleMsFor(member, settings))
+    if (others.length > 0) thresholdsMs.push(problemLimits.assumedAliveMs)
+
+    const untilThresholds = thresholdsMs.map((markMs) => markMs - awakeMs).filter((ms) => ms > 0)
+    const untilOverdue = this.#notYetOverdue().map(({ leftMs }) => leftMs)
     const intervalMs = this.isWatching ? problemLimits.watchMs : Number.POSITIVE_INFINITY
-    return Math.min(...untilMarks, ...untilOverdue, intervalMs)
+    return Math.min(...untilThresholds, ...untilOverdue, intervalMs)
   }
 
   /** The members that are gone but not overdue yet, with the time that they have left. */
-  #counting(): (Pick<Member, 'presence'> & { leftMs: number })[] {
-    if (!this.#last) return []
+  #notYetOverdue(): (Pick<Member, 'presence'> & { leftMs: number })[] {
+    if (!this.#lastObservation) return []
 
-    const { others, settings } = this.#last
+    const { others, settings } = this.#lastObservation
     return others
       .filter(({ peer }) => this.#sights.get(peer) === 'gone')
       .map(({ peer, presence }) => ({
@@ -196,13 +208,17 @@ export class AbsenceTracker {
       .filter(({ leftMs }) => leftMs > 0)
   }
 
-  #advance(look: Observation): number {
-    const { monotonicMs, dueMs, settings } = look
-    const last = this.#last
-    this.#last = look
+  /**
+   * Returns the running time since the last observation, and detects a sleep in between: either the wall clock has
+   * jumped ahead of the monotonic one, or the observation is much later than it was due.
+   */
+  #advanceTime(observation: Observation): number {
+    const { monotonicMs, dueMs, settings } = observation
+    const last = this.#lastObservation
+    this.#lastObservation = observation
 
     const patienceMs = Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
-    const { jumpMs, lateMs } = gapBetween(last, look, dueMs)
+    const { jumpMs, lateMs } = gapBetween(last, observation, dueMs)
     const isLate = settings.presence !== 'always' && lateMs > patienceMs
     const hasJumped = jumpMs >= times.sleptMs
     const hasGap = isLate || hasJumped
@@ -218,12 +234,13 @@ export class AbsenceTracker {
    * different network: an older connection may be a stale one from the previous network.
    */
   #noteNetworks({ networks, others }: Observation, here: Observation['others']): void {
-    const hasFixed = others.some(({ presence }) => presence !== 'sometimes')
-    const anchors = here.filter(({ presence, isProven }) => isProven && (!hasFixed || presence !== 'sometimes'))
+    const hasNonSleeper = others.some(({ presence }) => presence !== 'sometimes')
+    // An anchor is a connected member that shows where home is. Sleepers may travel too, so they serve only if all do.
+    const anchors = here.filter(({ presence, isProven }) => isProven && (!hasNonSleeper || presence !== 'sometimes'))
     const shared = sharedNetworks(networks, anchors[0]?.addresses ?? [])
-    const hasMet = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')
+    const hasNewAnchor = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')
 
-    if (hasMet) {
+    if (hasNewAnchor) {
       this.#networks = shared.length > 0 ? shared : lasting(networks)
     } else if (shared.length > 0 && isInNetworks(this.#networks, networks)) {
       this.#networks = withRouters(shared, this.#networks)

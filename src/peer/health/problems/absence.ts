@@ -9,6 +9,7 @@ export type AbsenceSettings = Pick<Config, 'presence' | 'alerts.after' | 'repair
 
 export interface Absence {
   /** The wall time at which the member was last seen. It is used for display and for merging reports. */
+  /** How long it has been absent while a member could have noticed that. */
   seenAtMs: number | undefined
   watchedMs: number
 }
@@ -56,6 +57,7 @@ export function mergeAbsence(own: Absence, reported: ReportedAbsence, nowMs: num
   return { seenAtMs, watchedMs: Math.min(watchedMs, ownAgoMs, reportedAgoMs) }
 }
 
+/** Whether an IP address is in a network. */
 function contains(cidr: string, address: string): boolean {
   const [base = '', bits] = cidr.split('/')
   const list = new BlockList()
@@ -64,6 +66,7 @@ function contains(cidr: string, address: string): boolean {
   return list.check(address, family)
 }
 
+// A network is written as `ADDRESS/PREFIX_LENGTH`, followed by `/ROUTER` if the router's hardware address is known.
 const addressOf = (network: string): string => network.split('/')[0]!
 const routerOf = (network: string): string | undefined => network.split('/')[2]
 
@@ -73,6 +76,7 @@ const routerOf = (network: string): string | undefined => network.split('/')[2]
  */
 export function sharedNetworks(networks: readonly string[], multiaddrs: readonly string[]): string[] {
   const own = new Set(networks.map(addressOf))
+  // Take the IP address from each multiaddr that begins with `/ip4/` or `/ip6/`.
   const ips = multiaddrs.flatMap((multiaddr) => /^\/ip[46]\/([^/]+)/.exec(multiaddr)?.[1] ?? [])
   const hosts = ips.filter((ip) => !own.has(ip))
 

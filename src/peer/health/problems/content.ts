@@ -1,5 +1,6 @@
-// Turns lasting findings about content into problems. Each candidate is tracked as a `Lack`, which counts how long the
-// finding has lasted. Pure.
+// Turns lasting findings about content into problems. A finding is a reason why content is not safe now; a problem is a
+// condition that needs a person. Each candidate is tracked as a `Lack`, which counts how long the finding has lasted.
+// These are pure functions.
 
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -28,7 +29,7 @@ export interface Patience {
   keylessMs: number
 }
 
-type Found = Pick<Lack, 'problem' | 'allowedMs'>
+type Candidate = Pick<Lack, 'problem' | 'allowedMs'>
 
 export const isDue = ({ lastedMs, allowedMs }: Lack): boolean => lastedMs >= allowedMs
 
@@ -46,19 +47,20 @@ export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
 
 /** Updates the lacks from new facts. Incomplete evidence neither ends a lack nor prolongs it. */
 export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience: Patience): Lack[] {
-  const found = facts.isOffline || facts.hasMetNobody ? [] : foundIn(facts, patience)
-  const earlier = new Map(before.map((lack) => [lack.problem.id, lack]))
+  const candidates = facts.isOffline || facts.hasMetNobody ? [] : candidatesIn(facts, patience)
+  const previousById = new Map(before.map((lack) => [lack.problem.id, lack]))
   const lacks: Lack[] = []
 
-  for (const { problem, allowedMs } of found) {
-    const old = earlier.get(problem.id)
-    earlier.delete(problem.id)
+  for (const { problem, allowedMs } of candidates) {
+    const old = previousById.get(problem.id)
+    previousById.delete(problem.id)
 
     const wasDue = old !== undefined && isDue(old)
     lacks.push({ problem, allowedMs: wasDue ? 0 : allowedMs, lastedMs: old?.lastedMs ?? 0, isConfirmed: true })
   }
 
-  for (const lack of earlier.values()) {
+  // What is left in the map was not found again.
+  for (const lack of previousById.values()) {
     if (!isOver(lack, facts)) lacks.push({ ...lack, isConfirmed: false })
   }
 
@@ -70,31 +72,32 @@ function isOver({ problem }: Lack, { waiting, folders, isOffline }: SafetyFacts)
   const isIncomplete = isOffline || waiting?.doubt || waiting?.isPartial || folders.some(({ is }) => is === 'unknown')
   if (!isIncomplete) return true
 
+  // With incomplete evidence, only a folder that is known to be safe ends its own lack.
   return problem.id.startsWith('content/') && folders.some(({ name, is }) => name === problem.folder && is === 'safe')
 }
 
-function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
+function candidatesIn(facts: SafetyFacts, patience: Patience): Candidate[] {
   const findings = findingsOf(facts)
-  const short = findings.flatMap((finding) => lacking(finding, facts) ?? [])
+  const copyProblems = findings.flatMap((finding) => tooFewCopiesProblem(finding, facts) ?? [])
 
   // One problem for all missing off-site copies, since the cause is usually the same. It skips folders that are already
   // reported for too few copies.
   const offSite = findings.find(
-    (finding) => 'lack' in finding && !short.some(({ folder }) => folder === finding.folder),
+    (finding) => 'lack' in finding && !copyProblems.some(({ folder }) => folder === finding.folder),
   )
-  if (offSite) short.push(offSiteProblem(troubleOf(offSite, facts)))
+  if (offSite) copyProblems.push(offSiteProblem(troubleOf(offSite, facts)))
 
-  const all: Found[] = short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs }))
+  const all: Candidate[] = copyProblems.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs }))
   for (const finding of findings) {
-    if ('lost' in finding && finding.lost.files > 0) all.push(unreadable(finding, facts, patience))
+    if ('lost' in finding && finding.lost.files > 0) all.push(unreadableCandidate(finding, facts, patience))
   }
   for (const finding of findings) {
-    const problem = ended(finding, facts)
+    const problem = endedProtectionProblem(finding, facts)
     if (problem) all.push({ problem, allowedMs: 0 })
   }
-  for (const problem of keyless(findings, facts)) all.push({ problem, allowedMs: patience.keylessMs })
+  for (const problem of keylessProblems(findings, facts)) all.push({ problem, allowedMs: patience.keylessMs })
 
-  const byId = new Map(all.map((found) => [found.problem.id, found]))
+  const byId = new Map(all.map((candidate) => [candidate.problem.id, candidate]))
   return [...byId.values()]
 }
 
@@ -103,7 +106,11 @@ function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
   return { what: sentenceOfFinding(finding, { facts, findings: [] }), mend }
 }
 
-function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFacts, patience: Patience): Found {
+function unreadableCandidate(
+  finding: Finding<'unreadable' | 'asleep'>,
+  facts: SafetyFacts,
+  patience: Patience,
+): Candidate {
   const { folder, lost, copies } = finding
   const summary = (label: string): string => `some files in ${label} cannot be read from any machine that is online`
   const details = troubleOf({ ...finding, cause: 'unreadable' }, facts)
@@ -111,13 +118,15 @@ function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFact
     ? inFolder(copies, details, summary)
     : { ...details, outside: { what: summary(folder), mend: seeStatus } }
 
+  // Wait as long as the machines that may have the files are allowed to be offline, but at least `lostMs` and at most
+  // `lackingMs`.
   const waitMs = isOnSleepers(lost, facts) ? problemLimits.lackingMs : Math.max(...lost.away.map(patience.allowedMs))
   const allowedMs = Math.min(problemLimits.lackingMs, Math.max(patience.lostMs, waitMs))
 
   return { problem: { id: `content/${folder}`, kind: 'lost', ...text, finding }, allowedMs }
 }
 
-function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
+function tooFewCopiesProblem(finding: Finding, facts: SafetyFacts): Problem | undefined {
   if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
     // The details quote other members and may contain private names, so alerts get only the summary and the remedy.
     const details = troubleOf(finding, facts)
@@ -155,7 +164,7 @@ function offSiteProblem({ what: details, mend }: Trouble): Problem {
 }
 
 /** The problem that private folders have no printed key. There is one for all folders, since one kit opens them all. */
-function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
+function keylessProblems(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
   const finding = findings.find(({ cause }) => cause === 'keyUnprinted')
   if (!finding) return []
 
@@ -166,7 +175,7 @@ function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
 }
 
 /** The problem for an ended off-site copy, an access key that has stopped working, or an outdated kit. */
-function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
+function endedProtectionProblem(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const trouble = (): Trouble => troubleOf(finding, facts)
   if (finding.cause === 'offSiteEnded')
     return { id: lapseId(finding.lapse.peer), kind: 'copies', ...trouble(), finding }

@@ -26,8 +26,11 @@ const householdMembers = 8
 export class CopiesWatch extends WakeableWorker {
   readonly name = 'checking copies'
   readonly #deps: CopiesWatchDeps
+  /** The monotonic time of the next check. */
   #dueMs = Number.POSITIVE_INFINITY
-  #checks = 0
+  /** Counts the checks since the last event that found something open. The delay grows with it. */
+  #unsettledCheckCount = 0
+  /** The last check found nothing to do, and no event has come since it began. An idle peer then stops checking. */
   #isCalm = false
 
   constructor(deps: CopiesWatchDeps) {
@@ -40,9 +43,9 @@ export class CopiesWatch extends WakeableWorker {
   }
 
   checkSoon(): void {
-    this.#checks = 0
+    this.#unsettledCheckCount = 0
     this.#isCalm = false
-    this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + this.#firstMs)
+    this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + this.#firstDelayMs)
     this.wake()
   }
 
@@ -51,14 +54,16 @@ export class CopiesWatch extends WakeableWorker {
     const { copiesMostMs: mostMs } = problemLimits
 
     if (clock.monotonicMs() >= this.#dueMs) {
+      // Clear the due time. If it is set again when the check ends, `checkSoon` was called meanwhile.
       this.#dueMs = Number.POSITIVE_INFINITY
+
       // A check can fail when members connect or disconnect during it. It is then simply repeated.
       const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
       this.#isCalm = isCalm && this.#dueMs === Number.POSITIVE_INFINITY
 
-      if (!isCalm) this.#checks++
-      const delayMs = isCalm ? mostMs : backOffMs(this.#checks, { firstMs: this.#firstMs, mostMs })
-      const beforeProblemMs = Math.max(this.#firstMs, this.#deps.dueInMs() - this.#firstMs)
+      if (!isCalm) this.#unsettledCheckCount++
+      const delayMs = isCalm ? mostMs : backOffMs(this.#unsettledCheckCount, { firstMs: this.#firstDelayMs, mostMs })
+      const beforeProblemMs = Math.max(this.#firstDelayMs, this.#deps.dueInMs() - this.#firstDelayMs)
       const nextMs = clock.monotonicMs() + Math.min(delayMs, beforeProblemMs)
       this.#dueMs = Math.min(this.#dueMs, nextMs)
     }
@@ -67,7 +72,7 @@ export class CopiesWatch extends WakeableWorker {
     return whileActive(waitMs, { unless: !this.#isCalm })
   }
 
-  get #firstMs(): number {
+  get #firstDelayMs(): number {
     const { config, members } = this.#deps
     return soon(problemLimits.copiesFirstMs, config()) * Math.max(1, members() / householdMembers)
   }

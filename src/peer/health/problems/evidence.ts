@@ -46,17 +46,17 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
 
   // Without a measurement there is no warning about space. A missing home directory stops the peer.
   const space = await home.space().catch(() => undefined)
-  const added = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
-  const filling = added ?? space
-  const trend = filling && fullInMs(deps.spaceSamples(), { ...filling, atMs: clock.nowMs() })
+  const addedDisksSpace = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
+  const blockSpace = addedDisksSpace ?? space
+  const trend = blockSpace && fullInMs(deps.spaceSamples(), { ...blockSpace, atMs: clock.nowMs() })
 
   // The trend is that of the space for blocks, which is on the added disks if there are any.
   const disks: DiskEvidence[] = []
-  if (space) disks.push({ path: home.path, ...space, fullInMs: added ? undefined : trend })
-  if (added?.totalBytes) disks.push({ path: undefined, ...added, fullInMs: trend })
+  if (space) disks.push({ path: home.path, ...space, fullInMs: addedDisksSpace ? undefined : trend })
+  if (addedDisksSpace?.totalBytes) disks.push({ path: undefined, ...addedDisksSpace, fullInMs: trend })
 
   const pins = online?.components.members.standing === 'member' ? online.components.pins : undefined
-  const open = online?.folders?.all() ?? []
+  const openFolders = online?.folders?.all() ?? []
   const outdatedFor = online ? outdatedMembers(online) : () => []
 
   return {
@@ -66,7 +66,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     exclusion: online && exclusionOf(online),
     voting: pins && online?.components.records.votes.status(),
     folders: await Promise.all(
-      open.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
+      openFolders.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
     ),
     unopened: online?.folders?.unopened().map((folder) => ({ ...folder, isPrivate: isPrivateId(folder.id) })),
     hasIncompleteLocks: online && lockedHere(online.components).some(({ incomplete }) => incomplete),
@@ -108,6 +108,7 @@ function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId
   const withoutForm4 = upgrades.knownWithoutForm4()
 
   return (folder) => {
+    // `form` is the format version of the folder's state. Version 2 needs members that support groups of blocks.
     const { form } = folder.state.state
     const outdated: PeerId[] = []
     if (form >= 2) outdated.push(...withoutGroups)
@@ -119,7 +120,7 @@ function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId
 
 type Measured = Pick<FolderEvidence, 'massChanges' | 'shortage'>
 
-const measured = new WeakMap<OpenFolder, Measured>()
+const lastMeasured = new WeakMap<OpenFolder, Measured>()
 
 /**
  * Measures a folder's mass changes and shortage of space. If its map cannot be read in time, returns the previous
@@ -129,7 +130,7 @@ async function measure(folder: OpenFolder, { clock, signal }: Abortable & { cloc
   const read = async (signal: AbortSignal): Promise<void> => {
     const { shortage } = await spaceOf(folder, { signal })
     const changes = await massChangesOf(folder, { signal })
-    measured.set(folder, {
+    lastMeasured.set(folder, {
       massChanges: changes.map((change) => ({
         snapshot: change.snapshot,
         ...massChangeText(folder.options.name, change),
@@ -144,7 +145,7 @@ async function measure(folder: OpenFolder, { clock, signal }: Abortable & { cloc
     signal?.throwIfAborted(),
   )
 
-  return measured.get(folder) ?? { massChanges: [] }
+  return lastMeasured.get(folder) ?? { massChanges: [] }
 }
 
 async function folderEvidence(

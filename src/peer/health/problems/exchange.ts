@@ -84,6 +84,7 @@ export class ReportExchange extends WakeableWorker {
   async #exchange(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { clock, online, report, onReport } = this.#deps
     const version = this.#version
+    // The count that applies if this attempt fails too.
     const failures = (this.#sent.get(peer)?.failures ?? 0) + 1
 
     try {

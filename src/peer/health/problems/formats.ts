@@ -55,6 +55,7 @@ export const reports = message(report, {
   refuse: (what) => new NodeError('REQUEST_INVALID', `a member sent ${what}`),
 })
 
+/** Content that lacks copies, with how long that has lasted and may last before it is a problem. */
 const lack = row('lack', {
   problem: row('problem', { ...problemFields, isPrivate: flag, outside: maybe(row('summary', trouble)) }),
   allowedMs: milliseconds,
@@ -69,6 +70,7 @@ const state = row('monitor', {
   isolatedMs: milliseconds,
   networks: list('networks', text('network', 200), Number.POSITIVE_INFINITY),
   lacks: list('lacks', lack, problemLimits.problemsMax),
+  /** Damaged blocks: their number, which uses the same integer encoding as times, and the time since the last one. */
   rot: row('rot', { blocks: milliseconds, quietMs: milliseconds }),
   reported: ofMembers('reports', row('report', { peer: peerId, problems })),
   listed: list('IDs', words, Number.POSITIVE_INFINITY),

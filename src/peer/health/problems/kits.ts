@@ -1,5 +1,6 @@
-// What status and alerts say about recovery kits. A kit that waits for a confirmation is a problem; making, confirming or revoking
-// one is an event, since a thief may have done it. The texts name no folder.
+// What status and alerts say about recovery kits, the printed pages that restore private folders. A kit that waits for
+// a confirmation is a problem. Making, confirming or revoking one is an event, since a thief may have done it. The
+// texts name no folder. A kit's sponsors are the machines that made or confirmed it.
 import * as commands from '../../../advice/commands.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { may } from '../../../core/rights.ts'
@@ -14,12 +15,12 @@ export function kitProblems({ components, machines }: Online): Problem[] {
 
   return waiting.map(([statement, { sponsors }]) => {
     const id = kitIdOf(statement)
-    const last = sponsors.at(-1)!
+    const lastSponsor = sponsors.at(-1)!
 
     return {
       id: `kit/${id}`,
       kind: 'kit',
-      what: `the recovery kit ${id} gets no new keys for private folders, since ${machines.names.get(last) ?? last}, which made or confirmed the kit, has lost its access`,
+      what: `the recovery kit ${id} gets no new keys for private folders, since ${machines.names.get(lastSponsor) ?? lastSponsor}, which made or confirmed the kit, has lost its access`,
       mend: `if you have that kit and nobody else does, run '${commands.kitConfirm(id)}', which lets the kit open every private folder of this machine; otherwise run '${commands.kitRevoke(id)}'`,
     }
   })
@@ -52,7 +53,7 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
       events.push({ id, author, kind: content.kind, kit: content.kit })
   }
 
-  return events.map((event, at) => {
+  return events.map((event, index) => {
     const { id, author, kind, kit } = event
     const isOwnKit = author === members.self && kind === 'kit'
 
@@ -62,7 +63,7 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
       peer: author,
       what: `the recovery kit ${kitIdOf(kit)} was ${verbs[kind]} on ${machines.names.get(author) ?? author}`,
       mend: adviceFor(event, components),
-      isLast: !isOwnKit && events.findLastIndex((other) => other.kit === kit) === at,
+      isLast: !isOwnKit && events.findLastIndex((other) => other.kit === kit) === index,
     }
   })
 }

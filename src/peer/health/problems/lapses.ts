@@ -24,23 +24,25 @@ export type LapsesDeps = ConstructorParameters<typeof StoredRow>[0] & {
 }
 
 const keeperShape = row('keeper', { peer: peerId, name: words, site: words, incarnation: count('incarnation') })
-const keepers = message(list('keepers', keeperShape, limits.membersMax), { refuse: refuseStored })
+const keeperListCodec = message(list('keepers', keeperShape, limits.membersMax), { refuse: refuseStored })
 /**
- * The value of a dismissal record: an incarnation, the counter in a member's claim. The dismissal applies only if the
- * machine last offered space with a lower incarnation, so a machine that returns and stops again is reported again.
+ * The value of a dismissal record. It is an incarnation: a counter that a member raises whenever it changes its
+ * description. The dismissal applies only if the machine last offered space with a lower incarnation, so a machine that
+ * returns and stops again is reported again.
  */
-const incarnations = message(count('incarnation'), { refuse: refuseStored })
+const incarnationCodec = message(count('incarnation'), { refuse: refuseStored })
 const dismissalKey = (peer: PeerId): string => `dismissed/${lapseId(peer)}`
 
 export class Lapses {
   readonly #deps: LapsesDeps
   readonly #row: StoredRow<readonly Keeper[]>
   #keepers: readonly Keeper[]
+  /** There is no second zone any more. `#keepers` then lists the machines that used to provide it. */
   #hasEnded = false
 
   constructor(deps: LapsesDeps) {
     this.#deps = deps
-    this.#row = new StoredRow(deps, 'keepers', keepers)
+    this.#row = new StoredRow(deps, 'keepers', keeperListCodec)
     this.#keepers = this.#row.read() ?? []
   }
 
@@ -48,17 +50,18 @@ export class Lapses {
   observe({ components: { members, ledger, circles }, machines }: Online): boolean {
     if (members.standing !== 'member' || ledger.roleOf(members.self) === 'storage') return false
 
-    const named = circles.vault.membership.view().members.map((member) => ({
+    const vaultMembers = circles.vault.membership.view().members.map((member) => ({
       ...member,
       name: machines.names.get(member.peer) ?? member.peer,
       incarnation: members.member(member.peer)?.incarnation ?? 0,
     }))
+    // Only a machine that is not an admin counts as a keeper: an admin that stops does so on purpose.
     const isGuest = (peer: PeerId): boolean => {
       if (peer === members.self || members.isForgotten(peer)) return false
       return ['member', 'storage', 'left'].includes(ledger.standingOf(peer) ?? '')
     }
     const hasPrivateFolders = ledger.state.folders.size > 0
-    const { keepers, hasEnded } = keepersAfter(this.#keepers, { members: named, isGuest, hasPrivateFolders })
+    const { keepers, hasEnded } = keepersAfter(this.#keepers, { members: vaultMembers, isGuest, hasPrivateFolders })
 
     const isChanged = hasEnded !== this.#hasEnded
     this.#hasEnded = hasEnded
@@ -99,16 +102,16 @@ export class Lapses {
     const { members, records } = online.components
     this.observe(online)
 
-    const found = this.#formerKeepers.find(({ peer }) => lapseId(peer) === id)
-    if (!found)
+    const formerKeeper = this.#formerKeepers.find(({ peer }) => lapseId(peer) === id)
+    if (!formerKeeper)
       throw new NodeError(
         'REQUEST_INVALID',
         `only an alert about a lost off-site copy can be dismissed, and there is none with this ID; '${commands.status()}' says how to fix each problem`,
       )
 
-    const incarnation = Math.max(found.incarnation + 1, members.member(found.peer)?.incarnation ?? 0)
-    await records.put(dismissalKey(found.peer), incarnations.encode(incarnation), options)
-    await this.#forget(found.peer)
+    const incarnation = Math.max(formerKeeper.incarnation + 1, members.member(formerKeeper.peer)?.incarnation ?? 0)
+    await records.put(dismissalKey(formerKeeper.peer), incarnationCodec.encode(incarnation), options)
+    await this.#forget(formerKeeper.peer)
   }
 
   #forget(gone: PeerId): Promise<void> {
@@ -132,7 +135,7 @@ async function isDismissed(
   const byAdmins = siblings.filter(({ author, atMs }) => components.ledger.wasAdmin(author, atMs))
 
   return byAdmins.some(
-    ({ value }) => value && decoded(incarnations, value).some((dismissed) => dismissed > incarnation),
+    ({ value }) => value && decoded(incarnationCodec, value).some((dismissed) => dismissed > incarnation),
   )
 }
 

@@ -1,5 +1,6 @@
-// The one list of problems, from which status, doctor, the page, the metrics and the alerts are made. Pure.
-// To add a kind, add its facts to `Evidence` (evidence.ts gathers them) and a function to `rows`.
+// The one list of problems, from which status, doctor, the page, the metrics and the alerts are made. In a problem,
+// `what` describes it and `mend` says how to fix it. To add a kind, add its facts to `Evidence` (evidence.ts gathers
+// them) and a pure function to `detectors`.
 
 import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
@@ -88,7 +89,7 @@ export interface DiskEvidence extends DiskSpace {
 }
 
 /** The most urgent first. */
-const rows: readonly ((evidence: Evidence) => Problem[])[] = [
+const detectors: readonly ((evidence: Evidence) => Problem[])[] = [
   exclusions,
   openNetwork,
   absences,
@@ -109,7 +110,7 @@ const rows: readonly ((evidence: Evidence) => Problem[])[] = [
 ]
 
 export function problemsOf(evidence: Evidence): Problem[] {
-  return rows.flatMap((row) => row(evidence))
+  return detectors.flatMap((detect) => detect(evidence))
 }
 
 function exclusions({ exclusion, machines }: Evidence): Problem[] {

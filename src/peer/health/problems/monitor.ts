@@ -1,6 +1,7 @@
 // Keeps the list of problems current, along with the history that it needs: how long members have been absent, which
 // content has too few copies, and what other members have reported. It checks on events and at deadlines, and passes
-// each list to the alerts.
+// each list to the alerts. A problem is a condition that needs a person. A lack is a shortage of copies that becomes a
+// problem if it lasts, and a lapse is a protection that has ended, such as an off-site copy.
 import type { Abortable } from '../../../base/abort.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import type { Member } from '../../../core/member.ts'
@@ -45,14 +46,17 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   readonly #tracker: AbsenceTracker
   readonly #notices: Notices
   readonly #lapses: Lapses
-  readonly #copies: CopiesWatch
+  readonly #copiesWatch: CopiesWatch
   readonly #exchange: ReportExchange
-  readonly #reported: Map<PeerId, Reported>
+  /** The problems that each other member has last reported about itself. */
+  readonly #reportedByPeer: Map<PeerId, Reported>
   #lacks: Lack[]
+  /** The number of damaged blocks that were found lately, and the time since the last one. */
   #rot: MonitorState['rot']
-  #listed: ReadonlySet<string>
+  /** The IDs of the problems in the last list. */
+  #listedIds: ReadonlySet<string>
   /** This machine's problems as reported to the other members; undefined until they are known. */
-  #own: Reported | undefined
+  #ownProblems: Reported | undefined
   /** The current `Online`, and the monotonic time of the first step that used it. */
   #started: { online: Online | undefined; atMs: number } | undefined
   /** The monotonic time of the last step. */
@@ -61,6 +65,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #dueMs = Number.POSITIVE_INFINITY
   /** How long after the last step an event may trigger the next. */
   #restMs = 0
+  /** The `#signature` at the last save, and the monotonic time of that save. */
   #saved: { signature: string; atMs: number }
   #cancelStep: (() => void) | undefined
   #wake = (): void => {}
@@ -75,12 +80,12 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
     this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
     this.#rot = state.rot
-    this.#listed = new Set(state.listed)
-    this.#reported = new Map(state.reported.map(({ peer, problems }) => [peer, problems]))
+    this.#listedIds = new Set(state.listed)
+    this.#reportedByPeer = new Map(state.reported.map(({ peer, problems }) => [peer, problems]))
     this.#saved = { signature: this.#signature, atMs: deps.clock.monotonicMs() }
 
     this.alerts = new Alerts({ ...deps, names: () => deps.online()?.machines.names ?? new Map() })
-    this.#copies = new CopiesWatch({
+    this.#copiesWatch = new CopiesWatch({
       clock: deps.clock,
       config: deps.config,
       members: () => this.#others().length,
@@ -93,7 +98,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       report: () => this.#report(),
       onReport: (from, report) => this.#onReport(from, report),
     })
-    this.workers = [this, this.#copies, this.#exchange, ...this.alerts.workers]
+    this.workers = [this, this.#copiesWatch, this.#exchange, ...this.alerts.workers]
 
     deps.activity?.onResume(() => this.#stepSoon())
     deps.store.disks.changes.add(() => this.#stepSoon())
@@ -108,18 +113,18 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   status(): string {
-    return this.#listed.size === 1 ? '1 problem' : `${this.#listed.size} problems`
+    return this.#listedIds.size === 1 ? '1 problem' : `${this.#listedIds.size} problems`
   }
 
   wake(): void {
     this.#wake()
-    this.#copies.checkSoon()
+    this.#copiesWatch.checkSoon()
     this.alerts.wake()
   }
 
   membersChanged(): void {
     this.#exchange.membersChanged()
-    if (this.#started) this.#observe()
+    if (this.#started) this.#advanceCounters()
     this.#wake()
   }
 
@@ -149,7 +154,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
    * For each other member, the wall time at which it was last seen, by this machine or by a member that reported it.
    */
   lastSeen(): ReadonlyMap<PeerId, number | undefined> {
-    this.#observe()
+    this.#advanceCounters()
     return new Map(this.#tracker.state.absences.map(({ peer, seenAtMs }) => [peer, seenAtMs]))
   }
 
@@ -169,7 +174,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const protections = await this.#lapses.find(online, options)
     if (lockedHere(online.components).some(({ incomplete }) => incomplete)) protections.push({ cause: 'lock' })
 
-    this.#observe()
+    this.#advanceCounters()
     const facts = { ...copies, hasLooseBlocks, mounts: mountInfos, protections, ...this.#absenceFacts(online) }
     this.#updateLacks(online, facts)
 
@@ -214,7 +219,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   /** Lists the current problems without querying members. Those about content date from the last call of `safety`. */
   async list(options: Abortable): Promise<Problem[]> {
     const local = await localEvidence(this.#deps, options)
-    this.#observe()
+    this.#advanceCounters()
 
     const problems = problemsOf({
       ...local,
@@ -222,16 +227,16 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       isolatedMs: this.#tracker.isolatedMs,
       content: this.#lacks.filter(isDue).map(({ problem }) => problem),
       rotten: this.#rot.blocks,
-      listed: this.#listed,
+      listed: this.#listedIds,
     })
 
     const listed = new Set(problems.map(({ id }) => id))
-    const isChanged = listed.symmetricDifference(this.#listed).size > 0
+    const isChanged = listed.symmetricDifference(this.#listedIds).size > 0
     if (local.self !== undefined && isChanged) {
-      this.#listed = listed
+      this.#listedIds = listed
       this.#wake()
       // A new problem, such as damaged blocks or a failed disk, may have destroyed copies.
-      this.#copies.checkSoon()
+      this.#copiesWatch.checkSoon()
     }
 
     return problems
@@ -249,9 +254,9 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
     if (!this.#started || this.#started.online !== online) {
       this.#started = { online, atMs: clock.monotonicMs() }
-      this.#copies.checkSoon()
+      this.#copiesWatch.checkSoon()
     }
-    if (online && this.#lapses.observe(online)) this.#copies.checkSoon()
+    if (online && this.#lapses.observe(online)) this.#copiesWatch.checkSoon()
 
     const beganMs = clock.monotonicMs()
     const problems = await this.list({ signal })
@@ -259,9 +264,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const tookMs = this.#steppedMs - beganMs
     this.#restMs = Math.max(problemLimits.folderLookMs, tookMs * problemLimits.folderLookFactor)
 
+    // Shortly after a start, folders and disks may not have reported their faults yet, so the list may lack problems.
     const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#steppedMs
     const isComplete = online !== undefined && startLeftMs <= 0
-    this.#share(problems, isComplete)
+    this.#shareOwnProblems(problems, isComplete)
     if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
     if (this.#isSaveDue()) await this.#save()
 
@@ -287,7 +293,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
   /** The longest time between two steps. */
   #intervalMs(): number {
-    const hasPausedFolder = this.#own?.some(({ kind }) => kind === 'paused')
+    const hasPausedFolder = this.#ownProblems?.some(({ kind }) => kind === 'paused')
     const usualMs = hasPausedFolder ? problemLimits.pausedLookMs : problemLimits.lookMs
     return soon(usualMs, this.#deps.config())
   }
@@ -295,7 +301,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelStep?.()
     this.#wake = () => {}
-    if (this.#started) this.#observe()
+    if (this.#started) this.#advanceCounters()
     const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
 
     // Folders and the store close later and may still trigger `#stepSoon`. This keeps it from starting a timer.
@@ -303,6 +309,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     if (isChanged) await this.#save()
   }
 
+  /** Schedules a step, but no sooner than `#restMs` after the last one. */
   #stepSoon(): void {
     const { clock } = this.#deps
     const delayMs = this.#steppedMs + this.#restMs - clock.monotonicMs()
@@ -322,7 +329,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   /** Adds the time since the last call to the counters of absences, missing copies and damage. */
-  #observe(): void {
+  #advanceCounters(): void {
     const { clock, config, environment } = this.#deps
     const members = this.#deps.online()?.components.members
     if (!members) return
@@ -341,22 +348,22 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const isRotRecent = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs
     this.#rot = isRotRecent ? { ...this.#rot, quietMs } : emptyState.rot
 
-    for (const peer of this.#reported.keys()) {
-      if (!others.some((member) => member.peer === peer)) this.#reported.delete(peer)
+    for (const peer of this.#reportedByPeer.keys()) {
+      if (!others.some((member) => member.peer === peer)) this.#reportedByPeer.delete(peer)
     }
 
     if (this.#tracker.signature === before) return
-    this.#copies.checkSoon()
+    this.#copiesWatch.checkSoon()
     this.#wake()
   }
 
   #machines(): MachineEvidence[] {
     const names = this.#deps.online()?.machines.names ?? new Map<PeerId, string>()
-    const uses = Map.groupBy(names.values(), (name) => name)
+    const machinesByName = Map.groupBy(names.values(), (name) => name)
 
     return this.#others().map(({ peer, presence, trouble }) => {
       const name = names.get(peer) ?? peer
-      const isUnique = uses.get(name)?.length === 1
+      const isUnique = machinesByName.get(name)?.length === 1
       const absence = this.#tracker.absenceOf(peer)
 
       return {
@@ -366,11 +373,12 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
         name: isUnique ? name : peer,
         watchedMs: absence.watchedMs,
         seenAgoMs: seenAgoMs(absence, this.#deps.clock.nowMs()),
-        reported: this.#reported.get(peer) ?? [],
+        reported: this.#reportedByPeer.get(peer) ?? [],
       }
     })
   }
 
+  /** True if there is no reason to check again soon. */
   async #checkCopies(signal: AbortSignal): Promise<boolean> {
     const online = this.#deps.online()
     if (online?.components.members.standing !== 'member') return true
@@ -381,7 +389,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return isOffline === true || (this.#lacks.length === 0 && !isUnsettled)
   }
 
-  #share(problems: readonly Problem[], isComplete: boolean): void {
+  #shareOwnProblems(problems: readonly Problem[], isComplete: boolean): void {
     // Share nothing right after a start. The list is still incomplete, and other members would take the missing
     // problems as resolved.
     if (!isComplete) return
@@ -390,24 +398,27 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const own = problems.filter(({ peer }) => peer !== undefined && peer === self).slice(0, problemLimits.problemsMax)
     const idsOf = (list: readonly Pick<Problem, 'id'>[] | undefined): string | undefined =>
       list?.map(({ id }) => id).join()
-    if (idsOf(own) !== idsOf(this.#own)) this.#exchange.problemsChanged()
+    if (idsOf(own) !== idsOf(this.#ownProblems)) this.#exchange.problemsChanged()
 
-    this.#own = own.map(forOutside).map(({ id, kind, folder, what, mend }) => ({ id, kind, folder, what, mend }))
+    this.#ownProblems = own
+      .map(forOutside)
+      .map(({ id, kind, folder, what, mend }) => ({ id, kind, folder, what, mend }))
   }
 
   #report(): Report {
-    this.#observe()
+    this.#advanceCounters()
 
     const dead = this.#others().filter(({ liveness }) => liveness === 'dead')
     const away = new Set(dead.map(({ peer }) => peer))
-    return { problems: this.#own, absences: this.#machines().filter(({ peer }) => away.has(peer)) }
+    return { problems: this.#ownProblems, absences: this.#machines().filter(({ peer }) => away.has(peer)) }
   }
 
   #onReport(from: PeerId, { problems, absences }: Report): void {
-    this.#observe()
+    this.#advanceCounters()
 
-    if (problems?.length) this.#reported.set(from, problems.filter(isKnownKind))
-    else if (problems) this.#reported.delete(from)
+    // An empty list clears the member's problems. Undefined means that it does not know them yet, and changes nothing.
+    if (problems?.length) this.#reportedByPeer.set(from, problems.filter(isKnownKind))
+    else if (problems) this.#reportedByPeer.delete(from)
 
     for (const { peer, ...absence } of absences) this.#tracker.mergeReport(peer, absence, this.#deps.clock.nowMs())
     this.#wake()
@@ -419,7 +430,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const lasting = this.#lacks.filter(({ lastedMs }) => lastedMs > problemLimits.saveMs)
     const lackIds = lasting.map(({ problem }) => problem.id)
 
-    return JSON.stringify([this.#tracker.signature, lackIds, this.#rot.blocks > 0, [...this.#listed]])
+    return JSON.stringify([this.#tracker.signature, lackIds, this.#rot.blocks > 0, [...this.#listedIds]])
   }
 
   async #save(): Promise<void> {
@@ -428,8 +439,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       ...this.#tracker.state,
       lacks: this.#lacks.map(toStoredLack),
       rot: this.#rot,
-      reported: Array.from(this.#reported, ([peer, problems]) => ({ peer, problems })),
-      listed: [...this.#listed],
+      reported: Array.from(this.#reportedByPeer, ([peer, problems]) => ({ peer, problems })),
+      listed: [...this.#listedIds],
     })
   }
 }

@@ -1,4 +1,5 @@
-// Determines which machines keep the off-site copies, and which have stopped without an admin's request. Pure.
+// Determines which machines keep the off-site copies (the keepers), and which have stopped without an admin's request.
+// A site is a zone, such as one house. These are pure functions.
 
 import { type RingMember, siteOf, sitesOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -28,15 +29,15 @@ export function keepersAfter(
   before: readonly Keeper[],
   { members, isGuest, hasPrivateFolders }: KeeperFacts,
 ): { keepers: Keeper[]; hasEnded: boolean } {
-  const givers = members.filter(({ capacity, isStorage }) => capacity > 0 && (hasPrivateFolders || !isStorage))
-  const sites = sitesOf(givers)
+  const storingMembers = members.filter(({ capacity, isStorage }) => capacity > 0 && (hasPrivateFolders || !isStorage))
+  const sites = sitesOf(storingMembers)
   if (sites.size < 2) {
     const keepers = before.filter(({ peer, site }) => isGuest(peer) && !sites.has(site))
     return { keepers, hasEnded: keepers.length > 0 }
   }
 
   const keepers: Keeper[] = []
-  for (const member of givers) {
+  for (const member of storingMembers) {
     const { peer, name, incarnation } = member
     const site = siteOf(member)
     if (site !== undefined && isGuest(peer)) keepers.push({ peer, name, site, incarnation })

@@ -13,7 +13,9 @@ export interface Problem extends Trouble {
   /** The machine that it concerns. Problems that carry this machine's ID are reported to the other members. */
   peer?: PeerId | undefined
   folder?: string | undefined
-  /** Replaces `what` and `mend` in alerts and for other members. Required if those may name a file or a private folder. */
+  /**
+   * Replaces `what` and `mend` in alerts and for other members. Required if those may name a file or a private folder.
+   */
   outside?: Trouble | undefined
   /** Its folder must not be named in alerts or to other members. */
   isPrivate?: boolean | undefined
@@ -28,7 +30,8 @@ export interface FolderName {
 
 /**
  * Builds the texts of a problem about a folder. `summary` makes the text for alerts and other members from "the folder
- * NAME" or "a private folder". `isHarmless`: the details name no file, so for a plain folder they may leave the machine.
+ * NAME" or "a private folder". `isHarmless`: the details name no file, so for a plain folder they may leave the
+ * machine.
  */
 export function inFolder(
   { name, isPrivate }: FolderName,

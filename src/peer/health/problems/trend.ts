@@ -1,5 +1,6 @@
 // Estimates when a disk will be full, from past measurements of its free space. Pure.
-const halfMs = 2 * 24 * 3_600_000
+
+const periodMs = 2 * 24 * 3_600_000
 
 interface Reading {
   atMs: number
@@ -11,8 +12,8 @@ interface Reading {
  * warning. Undefined unless free space shrank in both. `earlier` is oldest first.
  */
 export function fullInMs(earlier: readonly Reading[], now: Reading): number | undefined {
-  const middle = earlier.findLast(({ atMs }) => atMs <= now.atMs - halfMs)
-  const first = middle && earlier.findLast(({ atMs }) => atMs <= middle.atMs - halfMs)
+  const middle = earlier.findLast(({ atMs }) => atMs <= now.atMs - periodMs)
+  const first = middle && earlier.findLast(({ atMs }) => atMs <= middle.atMs - periodMs)
   if (!first) return undefined
 
   const rate = (from: Reading, to: Reading): number => (from.freeBytes - to.freeBytes) / (to.atMs - from.atMs)

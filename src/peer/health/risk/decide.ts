@@ -1,5 +1,7 @@
-// Builds the risk report's findings about records and rights, and derives the verdict from all findings. Pure.
-// exposure.ts evaluates content, and defines exposure: whether an item survives a loss.
+// Builds the risk report's findings about records and rights, and derives the verdict from all findings. The report
+// assumes that some machines, the `targets`, are lost. An item's exposure says whether it survives that: its level is
+// `proven`, `unknown` or `loss`, and its obstacles say why there is no proven copy elsewhere. A record is a small
+// replicated value, such as the one that describes a pin. exposure.ts evaluates content. These are pure functions.
 import type { Obstacle, RiskFinding, RiskFolder, RiskReport } from '../../../api/risk.ts'
 import type { RecordCopy } from '../../../content/records/types.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -19,32 +21,37 @@ export function exposureOfRecord(copies: readonly RecordCopy[], { targets, silen
   return { level: obstacles.length > 0 ? levels.unknown : levels.loss, obstacles }
 }
 
-/** Caps the exposure of a record at `unknown`: content whose record is lost may or may not be found again. */
+/**
+ * Converts the exposure of a record into that of the content that it describes. The level is at most `unknown`, because
+ * content whose record is lost still exists, and may be found again.
+ */
 export function untracked({ level, obstacles }: Exposure): Exposure {
   return level === levels.proven ? proven : { level: levels.unknown, obstacles }
 }
 
 /**
- * Whether a finding about records is redundant, because `content` already reports a loss or names all of the finding's
- * machines. Always false if some plain folder has a complete surviving copy and no finding: that folder would seem
- * safe, although the records at risk may be its own.
+ * Whether a finding about records can be left out, because the findings about content already say the same: they report
+ * a loss, or they name all the machines that it names.
  */
 export function repeats(
   { obstacles }: RiskFinding,
-  content: readonly RiskFinding[],
+  contentFindings: readonly RiskFinding[],
   folders: readonly RiskFolder[],
 ): boolean {
-  const reported = new Set(content.map(({ folder }) => folder))
-  const seemsSafe = (folder: RiskFolder): boolean => folder.complete && !folder.private && !reported.has(folder.name)
+  // Keep the finding if some plain folder would otherwise seem safe, since the records at risk may be that folder's.
+  const foldersWithFindings = new Set(contentFindings.map(({ folder }) => folder))
+  const seemsSafe = (folder: RiskFolder): boolean =>
+    folder.complete && !folder.private && !foldersWithFindings.has(folder.name)
   if (folders.some(seemsSafe)) return false
 
-  const named = new Set(content.flatMap((finding) => finding.obstacles.map(({ peerId }) => peerId)))
-  const isNamed = obstacles.length > 0 && obstacles.every(({ peerId }) => named.has(peerId))
-  return isNamed || content.some(({ severity }) => severity === 'loss')
+  const machinesNamed = new Set(contentFindings.flatMap((finding) => finding.obstacles.map(({ peerId }) => peerId)))
+  const isNamed = obstacles.length > 0 && obstacles.every(({ peerId }) => machinesNamed.has(peerId))
+  return isNamed || contentFindings.some(({ severity }) => severity === 'loss')
 }
 
 /**
- * Reports an unknown risk if all `heirs`, the surviving readers or admins, are absent: they may all be lost already.
+ * `heirs` are the readers of a folder, or the admins, that would survive. If all of them are absent, they may be lost
+ * already, which is reported as an unknown risk.
  */
 export function absentHeirs(
   kind: 'soleReader' | 'soleAdmin',
@@ -66,7 +73,7 @@ export function findingOf(
 /** Accumulates the items of one kind that are at risk into one finding per severity. */
 export class RiskTally {
   readonly #kind: RiskFinding['kind']
-  readonly #found = new Map<Level, RiskFinding>()
+  readonly #findingsByLevel = new Map<Level, RiskFinding>()
 
   constructor(kind: RiskFinding['kind']) {
     this.#kind = kind
@@ -76,8 +83,8 @@ export class RiskTally {
     if (level === levels.proven) return
 
     const severity = level === levels.loss ? 'loss' : 'unknown'
-    const finding = this.#found.get(level) ?? findingOf(this.#kind, severity)
-    this.#found.set(level, finding)
+    const finding = this.#findingsByLevel.get(level) ?? findingOf(this.#kind, severity)
+    this.#findingsByLevel.set(level, finding)
 
     finding.count++
     finding.bytes += bytes
@@ -88,12 +95,13 @@ export class RiskTally {
   }
 
   get findings(): RiskFinding[] {
-    return Array.from(this.#found.values(), (finding) => ({ ...finding, items: finding.items.toSorted() }))
+    return Array.from(this.#findingsByLevel.values(), (finding) => ({ ...finding, items: finding.items.toSorted() }))
   }
 }
 
 const severities = ['loss', 'unknown', 'access'] as const
 
+/** Sorts the findings by severity, the worst first. The worst severity is the verdict. */
 export function conclude(found: readonly RiskFinding[]): Pick<RiskReport, 'verdict' | 'findings'> {
   const findings = severities.flatMap((severity) => found.filter((finding) => finding.severity === severity))
   return { verdict: findings[0]?.severity ?? 'nothing', findings }

@@ -1,5 +1,6 @@
 // Collects evidence for the risk report from the other members: which of them store each record, and what the
-// coordinators know about the copies. decide.ts evaluates it.
+// coordinators know about the copies. decide.ts evaluates it. A coordinator is the member that audits the copies of a
+// pin or group of blocks. The `targets` are the machines that are assumed to be lost; `silent` members did not answer.
 
 import { isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
 import type { Pool } from '../../../content/pins/pool.ts'
@@ -30,12 +31,13 @@ export interface ListedRecord extends Found {
 
 /** Lists the records under `prefix` from all members, and adds members that do not answer to `check.silent`. */
 export async function* recordsBelow(records: Records, prefix: string, check: Check): AsyncGenerator<ListedRecord> {
-  for await (const read of pagesBelow(records, prefix, { r: 'one', withCopies: true, signal: check.signal })) {
-    const page = acceptPartial(read)
+  for await (const listing of pagesBelow(records, prefix, { r: 'one', withCopies: true, signal: check.signal })) {
+    const page = acceptPartial(listing)
     for (const peer of page.unreached) check.silent.add(peer)
 
     for (const found of page.entries) {
       const listed = { ...found, copies: page.copies?.get(found.key) ?? [] }
+      // `patience` repeats a test for a limited time. Here it waits for the record to reach a surviving machine.
       if (check.patience && !isCopied(listed, check)) await check.patience(() => relist(records, listed, check))
       yield listed
     }
@@ -48,8 +50,8 @@ function isCopied({ copies }: ListedRecord, check: Check): boolean {
 
 /** Updates the copies of a record. True if another member has it now. */
 async function relist(records: Records, listed: ListedRecord, check: Check): Promise<boolean> {
-  const read = await records.list(listed.key, { r: 'one', withCopies: true, limit: 1, signal: check.signal })
-  listed.copies = acceptPartial(read).copies?.get(listed.key) ?? listed.copies
+  const listing = await records.list(listed.key, { r: 'one', withCopies: true, limit: 1, signal: check.signal })
+  listed.copies = acceptPartial(listing).copies?.get(listed.key) ?? listed.copies
 
   return isCopied(listed, check)
 }
@@ -63,18 +65,19 @@ export function wantedPin(record: Found): Pin | undefined {
 /** The coordinators' reports on groups or whole pins, by key. */
 export async function statesOf(
   groups: Pick<Pool['groups'], 'states'>,
-  known: Iterable<readonly [key: string, pin: Pin | undefined]>,
+  pinsByKey: Iterable<readonly [key: string, pin: Pin | undefined]>,
   { patience = noPatience, self, signal }: Check,
 ): Promise<GroupState[]> {
-  const awaited = new Map(Array.from(known, ([key, pin]) => [key, isGroup(pin) ? pin : undefined]))
+  const awaitedGroups = new Map(Array.from(pinsByKey, ([key, pin]) => [key, isGroup(pin) ? pin : undefined]))
   const states = new Map<string, GroupState>()
 
+  // Ask again, for a limited time, about the groups whose copy is still on its way. Empty groups need no copy.
   await patience(async () => {
-    for (const state of await groups.states(awaited, { signal })) {
+    for (const state of await groups.states(awaitedGroups, { signal })) {
       states.set(state.key, state)
-      if (state.pin?.group?.blocks === 0 || !isAwaitingCopy(state, self)) awaited.delete(state.key)
+      if (state.pin?.group?.blocks === 0 || !isAwaitingCopy(state, self)) awaitedGroups.delete(state.key)
     }
-    return awaited.size === 0
+    return awaitedGroups.size === 0
   })
 
   return [...states.values()]
@@ -94,6 +97,7 @@ export function exposureOfState(
 
   const { preferred = [], excluded = [] } = group?.placement ?? {}
   const writers = pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
+  // The label of a group names the machine that wrote it.
   if (group && label) writers.push(label.by)
 
   const evidence = {

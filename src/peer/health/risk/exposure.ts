@@ -53,6 +53,8 @@ const reasons: Record<PlaceInfo['state'], Obstacle['reason']> = {
 
 export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, offline }: Scenario): Exposure {
   const { holders, isBehind, keepers, involved } = evidence
+
+  // Without a report from the coordinator (the member that audits the copies), little can be said.
   if (!holders && offline) {
     const obstacles = offline.map((peerId): Obstacle => ({ reason: 'offline', peerId }))
     return { level: offline.length > 0 ? levels.unknown : levels.loss, obstacles }
@@ -63,6 +65,7 @@ export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, offl
   const hasProvenCopy = survivors.some(({ peer, state }) => state === 'held' && !silent.has(peer))
   if (hasProvenCopy) return proven
 
+  // No survivor has a proven copy. That matters only if the lost machines have some of the content.
   const assigned = holders.filter(({ state }) => state !== 'full').map(({ peer }) => peer)
   const isOnLostMachine = [...assigned, ...keepers, ...involved].some((peer) => targets.has(peer))
   if (!isOnLostMachine) return proven

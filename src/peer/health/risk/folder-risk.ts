@@ -1,5 +1,7 @@
 // What one folder would lose with a machine or zone: the files and versions with a block that no surviving machine has
-// proven. The folder is walked only if its groups are incomplete or not all proven.
+// proven. A folder's blocks are replicated in groups; index groups hold its file list. Each group, block and file gets
+// a level: `proven`, `unknown` or `loss`, in rising order. The folder is walked only if its groups are incomplete or
+// not all proven.
 
 import type { CID } from 'multiformats/cid'
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
@@ -57,28 +59,31 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
 
   const involved = folder.options.isView ? [] : [check.self]
   const groups = states.map((group): Judged => ({ ...group, ...exposureOfState(group, check, { involved }) }))
-  const all = worstOf(groups)
+  const overall = worstOf(groups)
 
+  // These cases need no walk: the folder has no state here, cannot be checked, or is proven as a whole.
   if (!cid) {
-    if (all.level === levels.proven) return []
-    return [findingOf('changes', 'unknown', { obstacles: all.obstacles })]
+    if (overall.level === levels.proven) return []
+    return [findingOf('changes', 'unknown', { obstacles: overall.obstacles })]
   }
   if (groups.length === 0 && check.hasOutdatedMembers)
     return [findingOf('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
-  if (isComplete && all.level === levels.proven) return []
+  if (isComplete && overall.level === levels.proven) return []
 
   const levelOf = await blockLevels(folder, groups, check)
   const indexLevels = groups.filter(({ pin }) => pin?.group.kind === 'index').map(({ level }) => level)
   // A file is no safer than the safest index group: if all of the file list is lost, no file can be found.
-  const floor = indexLevels.length > 0 ? (Math.min(...indexLevels) as Level) : levelOf(cid)
-  const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
-  const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
+  const minimumLevel = indexLevels.length > 0 ? (Math.min(...indexLevels) as Level) : levelOf(cid)
+  const obstacles = distinct([...overall.obstacles, ...leanMachines(folder, check)])
+  const lastSeenMs = lastSeenOf(folder, overall.obstacles, check)
 
+  // Rate every file and version by its least safe block.
   const files = new RiskTally('files')
   const versions = new RiskTally('versions')
   for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
-    const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
-    const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
+    const ofBlocks =
+      minimumLevel === levels.loss ? minimumLevel : await levelOfContent(folder, entry.cid, levelOf, check)
+    const level = levelOfWrite(Math.max(minimumLevel, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
     const tally = entry.isCurrent ? files : versions
     tally.add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
   }
@@ -86,13 +91,16 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
 
   // Even if no file is at risk, report missing proof as unknown changes. An unproven group may hold renames and
   // deletions, or files of a state that has not been merged here.
-  const isProven = all.level === levels.proven && levelOf(cid) === levels.proven
+  const isProven = overall.level === levels.proven && levelOf(cid) === levels.proven
   if (isProven || found.length > 0) return found
 
   return [findingOf('changes', 'unknown', { obstacles })]
 }
 
-/** Waits until the groups have a state or a later one, and until each of them has been proven once since then. */
+/**
+ * Waits, for a limited time, until the groups cover `state` or a later state, and then until each group has been seen
+ * with a proven copy once.
+ */
 async function surveyPatiently(
   folder: OpenFolder,
   state: State,
@@ -127,45 +135,47 @@ async function surveyPatiently(
 
 /** Returns a function that gives a block's risk level: the level of the safest group that lists the block. */
 async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
-  const listed = await folder.replication.set.levels(groups, check)
-  const isSelf = isOnlyThisMachine(check)
-  const ungrouped = isSelf && listed.isComplete ? levels.loss : levels.unknown
+  const groupedBlocks = await folder.replication.set.levels(groups, check)
+  const isAboutThisMachine = isOnlyThisMachine(check)
+  const levelIfUngrouped = isAboutThisMachine && groupedBlocks.isComplete ? levels.loss : levels.unknown
 
   return (cid) => {
     if (impliedBytes(cid)) return levels.proven
 
-    const level = (listed.levelOf(cid) as Level | undefined) ?? ungrouped
-    if (level === levels.proven || !isSelf) return level
+    const level = (groupedBlocks.levelOf(cid) as Level | undefined) ?? levelIfUngrouped
+    if (level === levels.proven || !isAboutThisMachine) return level
 
     // A block that is not here is not lost with this machine.
-    return listed.isHere(cid) ? level : levels.proven
+    return groupedBlocks.isHere(cid) ? level : levels.proven
   }
 }
 
+/** The worst level among the blocks of a file. */
 async function levelOfContent(
   { replication, state }: OpenFolder,
   root: CID,
   levelOf: (cid: CID) => Level,
   { signal }: Check,
 ): Promise<Level> {
-  const waiting = [root]
+  const toVisit = [root]
   const seen = new Seen()
   let worst: number = levels.proven
 
-  for (let cid = waiting.pop(); cid && worst < levels.loss; cid = waiting.pop()) {
+  for (let cid = toVisit.pop(); cid && worst < levels.loss; cid = toVisit.pop()) {
     worst = Math.max(worst, levelOf(cid))
     if (cid.code === codecs.raw || !seen.add(cid)) continue
 
     // Probe first, because fetching a block that no member has would wait until the timeout.
     const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0
     const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(() => signal.throwIfAborted())
-    if (block) waiting.push(...linksOf(block))
+    if (block) toVisit.push(...linksOf(block))
     else worst = Math.max(worst, levels.unknown)
   }
 
   return worst as Level
 }
 
+/** The surviving machines that keep the folder lean, only as files, which do not count as a proven copy. */
 function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): Obstacle[] {
   const machines = [...others, { peer: self, keeps: state.roots.keeps }]
   const lean = machines.filter(({ peer, keeps }) => keeps === 'files' && !targets.has(peer))

@@ -13,6 +13,9 @@ export const riskLimits = {
   remoteMs: 150_000,
   /** How long `stop --check` waits for a copy that is on its way: several rounds of grouping and proving. */
   patienceMs: 30_000,
-  /** Its pause between two looks. A busy group is proven only until its next append, which may follow in a second. */
+  /**
+   * The pause between two checks during that wait. It is short because a group of blocks that keeps growing stays
+   * proven only until its next append, which may follow within a second.
+   */
   pollMs: 300,
 } as const

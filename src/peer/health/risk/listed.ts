@@ -1,5 +1,5 @@
-// Merges the findings that `status` shows (`listed`) into the risk report's own per-file results (`detailed`), so that
-// the report does not miss a risk that `status` knows. Findings that the results already cover are skipped. Pure.
+// Merges the findings that `status` shows into the risk report's own per-file results, so that the report does not miss
+// a risk that `status` knows. Findings that the results already cover are skipped. These are pure functions.
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Finding } from '../findings/causes.ts'
@@ -7,34 +7,39 @@ import { risksOf } from '../findings/views.ts'
 import { distinct } from './exposure.ts'
 
 interface Loss {
+  /** The machines that are assumed to be lost. */
   targets: ReadonlySet<PeerId>
   isSelfLost: boolean
   /** True if another machine of the zone requested this report. That machine detects unreadable files itself. */
   isOwnPart: boolean
 }
 
-export function withListed(detailed: readonly RiskFinding[], listed: readonly Finding[], loss: Loss): RiskFinding[] {
-  const withoutSpace = survivorsWithoutSpace(listed, loss)
-  const all = detailed.map((finding) => {
+export function withListed(
+  fileResults: readonly RiskFinding[],
+  statusFindings: readonly Finding[],
+  loss: Loss,
+): RiskFinding[] {
+  const withoutSpace = survivorsWithoutSpace(statusFindings, loss)
+  const merged = fileResults.map((finding) => {
     if (finding.kind !== 'files' && finding.kind !== 'versions') return finding
     return { ...finding, obstacles: distinct([...finding.obstacles, ...withoutSpace]) }
   })
 
   const isCovered = (risk: RiskFinding): boolean => {
-    if (risk.unreadable) return loss.isOwnPart || detailed.some((other) => covers(other, risk))
-    return all.some((other) => repeatsScan(other, risk))
+    if (risk.unreadable) return loss.isOwnPart || fileResults.some((other) => covers(other, risk))
+    return merged.some((other) => isSameScanFinding(other, risk))
   }
-  for (const risk of risksOf(listed, loss)) {
-    if (!isCovered(risk)) all.push(risk)
+  for (const risk of risksOf(statusFindings, loss)) {
+    if (!isCovered(risk)) merged.push(risk)
   }
 
-  return all
+  return merged
 }
 
 /** An obstacle for each surviving machine whose off-site copy has ended because it offers no space. */
-function survivorsWithoutSpace(listed: readonly Finding[], { targets }: Loss): Obstacle[] {
+function survivorsWithoutSpace(statusFindings: readonly Finding[], { targets }: Loss): Obstacle[] {
   const obstacles: Obstacle[] = []
-  for (const finding of listed) {
+  for (const finding of statusFindings) {
     if (finding.cause !== 'offSiteEnded') continue
 
     const { how, peer } = finding.lapse
@@ -50,6 +55,6 @@ function covers({ kind, folder, items, severity }: RiskFinding, unreadable: Risk
   return kind === 'files' && folder === unreadable.folder && unreadable.items.every((path) => items.includes(path))
 }
 
-function repeatsScan(a: RiskFinding, b: RiskFinding): boolean {
+function isSameScanFinding(a: RiskFinding, b: RiskFinding): boolean {
   return a.kind === 'unscanned' && b.kind === 'unscanned' && a.folder === b.folder
 }

@@ -1,5 +1,5 @@
-// Lets a check wait for the copies that are on their way. On a busy cluster the newest write is never proven, so a check
-// that looked only once could never pass. Each item is awaited as it was first seen; later writes do not count.
+// Lets a check wait for the copies that are on their way. On a busy cluster the newest write is never proven, so a
+// check that looked only once could never pass. Each item is awaited as it was first seen; later writes do not count.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { riskLimits } from './limits.ts'
 

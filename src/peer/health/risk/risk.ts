@@ -1,6 +1,10 @@
-// The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names, folders and rights, and
-// reports as unknown whatever it cannot check. It changes nothing, apart from sharing the pending changes in this
-// machine's folders and mounts.
+// The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names,
+// folders and rights, and reports as unknown whatever it cannot check. It changes nothing, apart from sharing the
+// pending changes in this machine's folders and mounts.
+//
+// The `targets` are the machines that are assumed to be lost, and an exposure says whether an item survives that.
+// Content is replicated in groups of blocks; those of one folder or large pin are a set. `untracked` rates content
+// whose record would be lost. The vault is the separate instance of records and pins for private folders.
 
 import type { Obstacle, RiskFinding, RiskFolder, RiskReport } from '../../../api/risk.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -66,7 +70,7 @@ interface KnownFolder {
   open?: OpenFolder
 }
 
-const none: Section = { checked: 0, findings: [] }
+const emptySection: Section = { checked: 0, findings: [] }
 
 export interface RiskQuestion {
   machine: string | undefined
@@ -101,19 +105,21 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   const isSelfLost = targets.has(self)
   const isStorage = ledger.roleOf(self) === 'storage'
 
-  const own = isSelfLost ? (online.folders?.all() ?? []) : []
-  const scope = { folders: own, mounts: isSelfLost ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
-  const left = await commitPending({ mounts: () => mounts, clock }, scope)
-  const scans = [...(await localRisks(left.mounts)), ...own.flatMap((folder) => scanRisk(folder, left))]
+  // If this machine is among the lost ones, share its pending changes first. What remains unshared is at risk.
+  const ownFolders = isSelfLost ? (online.folders?.all() ?? []) : []
+  const scope = { folders: ownFolders, mounts: isSelfLost ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
+  const unshared = await commitPending({ mounts: () => mounts, clock }, scope)
+  const scans = [...(await localRisks(unshared.mounts)), ...ownFolders.flatMap((folder) => scanRisk(folder, unshared))]
 
   // Run this concurrently with the checks below, since both wait for members that do not answer.
   const facts = safety(check)
   facts.catch(handledElsewhere)
 
+  // Check names, pins and folders. Each step also adds the records that would be lost to `records`.
   const records = new RiskTally('records')
   const replaced = isStorage ? [] : ((await online.folders?.conversions.replaced(check)) ?? [])
-  const named = isStorage ? none : await nameRisk(components, records, check, replaced)
-  const pinned = isStorage ? none : await pinRisk(components, records, check)
+  const nameSection = isStorage ? emptySection : await nameRisk(components, records, check, replaced)
+  const pinSection = isStorage ? emptySection : await pinRisk(components, records, check)
   const unchecked = uncheckedRecords(check, copies)
 
   const vault = components.vault()
@@ -121,13 +127,15 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   const privateSets = vault ? await folderSets(vault, check) : []
   const folders = await folderRisk(online, new Map([...plainSets, ...privateSets]), check)
 
-  const listed = findingsOf({ ...(await facts), mounts: left.mounts, exclusion: exclusionOf(online) })
+  const statusFindings = findingsOf({ ...(await facts), mounts: unshared.mounts, exclusion: exclusionOf(online) })
   // Always report a lost catalog: other members cannot know about content that only this machine's catalog listed.
-  if (store.hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
+  if (store.hasLostCatalog && !statusFindings.some(({ cause }) => cause === 'catalog'))
+    statusFindings.push({ cause: 'catalog' })
 
+  // Combine the results. `repeats` drops findings about records that add nothing to those about content.
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
-  const detailed = [...folders.findings, ...scans, ...pinned.findings, ...named.findings]
-  const content = withListed(detailed, listed, { isSelfLost, targets, isOwnPart })
+  const fileResults = [...folders.findings, ...scans, ...pinSection.findings, ...nameSection.findings]
+  const content = withListed(fileResults, statusFindings, { isSelfLost, targets, isOwnPart })
   const { verdict, findings } = conclude([
     ...content,
     ...records.findings.filter((finding) => !repeats(finding, content, folders.sources)),
@@ -151,7 +159,7 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
     findings,
     ...subject,
     folders: folders.sources,
-    checked: { folders: folders.checked, pins: pinned.checked, names: named.checked },
+    checked: { folders: folders.checked, pins: pinSection.checked, names: nameSection.checked },
     itemsMax: riskLimits.itemsMax,
     proofAgeMs: times.proofCountsMs,
   }
@@ -246,24 +254,24 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
   // An add that begins during the listing may have its root here before it has a record.
   const rootsBefore = new Set(check.patience && Array.from(components.roots.list(), pinKey))
 
-  const known = new Set<string>()
-  const wanted: { pin: Pin; keys: string[]; record: Exposure }[] = []
+  const recordKeys = new Set<string>()
+  const wantedPins: { pin: Pin; keys: string[]; record: Exposure }[] = []
   for await (const found of recordsBelow(components.records, pinPrefix, check)) {
-    known.add(found.key)
+    recordKeys.add(found.key)
     const pin = wantedPin(found)
     // `folderRisk` checks the states of folders.
     if (!pin || isFolderState(pin)) continue
 
     const keys = pin.set ? keysOfSet(pin.set) : [found.key]
-    wanted.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
+    wantedPins.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
   }
 
-  const asked = wanted.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
-  const reports = await statesOf(components.pins.pool.groups, asked, check)
+  const keysToAsk = wantedPins.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
+  const reports = await statesOf(components.pins.pool.groups, keysToAsk, check)
   const states = new Map(reports.map((state) => [state.key, state]))
 
   const pins = new RiskTally('pins')
-  for (const { pin, keys, record } of wanted) {
+  for (const { pin, keys, record } of wantedPins) {
     const keepers = pin.pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
     const exposure = worstOf(keys.map((key) => exposureOfState(states.get(key)!, check, { keepers })))
 
@@ -272,14 +280,15 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
     if (exposure.level === levels.proven) records.add(untracked(record), label)
   }
 
+  // A root that is pinned here without a record has no other copy.
   const ownRoots = check.targets.has(check.self) ? [...components.roots.list()] : []
-  const unrecorded = ownRoots.filter((cid) => !known.has(pinKey(cid)))
+  const unrecorded = ownRoots.filter((cid) => !recordKeys.has(pinKey(cid)))
   for (const cid of unrecorded) {
     const isNew = check.patience !== undefined && !rootsBefore.has(pinKey(cid))
     if (!isNew) pins.add(exposureOfRecord([], check), cid.toString())
   }
 
-  return { checked: wanted.length + unrecorded.length, findings: pins.findings }
+  return { checked: wantedPins.length + unrecorded.length, findings: pins.findings }
 }
 
 async function blockstoreRisk(
@@ -299,17 +308,17 @@ async function folderSets(
   check: Check,
   { records, replaced = [] }: { records?: RiskTally; replaced?: readonly string[] } = {},
 ): Promise<Map<string, GroupSet>> {
-  const known = new Map<string, Pin>()
+  const folderGroups = new Map<string, Pin>()
   for await (const found of recordsBelow(circle.records, groupPrefix, check)) {
     if (replaced.includes(setOfKey(found.key))) continue
     const pin = wantedPin(found)
     if (!pin) continue
 
     records?.add(untracked(exposureOfRecord(found.copies, check)), pin.label?.name)
-    if (!isOfPin(found.key)) known.set(found.key, pin)
+    if (!isOfPin(found.key)) folderGroups.set(found.key, pin)
   }
 
-  const states = await statesOf(circle.pins.pool.groups, known, check)
+  const states = await statesOf(circle.pins.pool.groups, folderGroups, check)
   const sets = new Map<string, GroupSet>()
   for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) {
     const judged = groups.map((state) => ({ ...exposureOfState(state, check), bytes: state.pin?.sizeBytes ?? 0 }))
@@ -352,17 +361,18 @@ async function folderRisk(
     for (const finding of [...content, ...ofReaders]) findings.push({ ...finding, folder: name })
   }
 
+  // Private folders that this machine cannot read are judged only by their encrypted groups.
   const readable = all.filter(({ open }) => open?.access !== 'none')
   const readableIds = new Set(readable.flatMap(({ ids }) => ids))
-  const sealed = [...sets].filter(([id]) => !readableIds.has(id) && isPrivate(id))
+  const unreadableSets = [...sets].filter(([id]) => !readableIds.has(id) && isPrivate(id))
   const encrypted = new RiskTally('encrypted')
-  for (const [id, set] of sealed) {
+  for (const [id, set] of unreadableSets) {
     encrypted.add(set, undefined, set.exposedBytes)
     findings.push(...(await readerRisk(id)))
   }
 
   const sources = all.filter(({ open }) => open?.access !== 'none').map((folder) => sourcesOf(online, folder, sets))
-  return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings], sources }
+  return { checked: all.length + unreadableSets.length, findings: [...findings, ...encrypted.findings], sources }
 }
 
 /** The risk to a folder's content. One that is not open here is read only if some of its groups are exposed. */
@@ -432,8 +442,8 @@ async function foldersOf({ folders, components: { ledger } }: Online, { self, si
 
   const openIds = new Set(here.flatMap(({ ids }) => ids))
   // The listings of pins and groups report the silent members.
-  const known = acceptPartial(await folders.known({ signal }))
-  return [...here, ...known.filter(({ ids }) => !ids.some((id) => openIds.has(id)))]
+  const clusterFolders = acceptPartial(await folders.known({ signal }))
+  return [...here, ...clusterFolders.filter(({ ids }) => !ids.some((id) => openIds.has(id)))]
 }
 
 function adminRisk({ members, ledger }: Components, check: Check): RiskFinding[] {

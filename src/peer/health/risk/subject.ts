@@ -24,10 +24,10 @@ export function subjectOf(
   if (zone !== undefined) {
     if (machine !== undefined) throw new NodeError('REQUEST_INVALID', 'name a machine or a zone, not both')
 
-    const found = zoneNamed(online, zone)
-    if (!found)
+    const zoneSubject = zoneNamed(online, zone)
+    if (!zoneSubject)
       throw new NodeError('REF_NOT_FOUND', `no machine is in zone '${zone}'; '${commands.members()}' shows the zones`)
-    return found
+    return zoneSubject
   }
 
   if (machine === undefined) return { peers: [members.self] }
@@ -35,8 +35,8 @@ export function subjectOf(
   try {
     return { peers: [memberNamed(members, online.machines.names, machine).peer] }
   } catch (error) {
-    const found = codeOf(error) === 'REF_NOT_FOUND' && zoneNamed(online, machine)
-    if (found) return found
+    const zoneSubject = codeOf(error) === 'REF_NOT_FOUND' && zoneNamed(online, machine)
+    if (zoneSubject) return zoneSubject
 
     if (error instanceof NodeError && error.code === 'REF_NOT_FOUND') error.message += ', and their zones'
     throw error
@@ -55,6 +55,8 @@ export function zoneNamed({ components }: Pick<Online, 'components'>, name: stri
     return site === undefined || site === siteOfZone(name)
   }
   const peers = present.filter(isInZone).map(({ peer }) => peer)
+
+  // Move this machine to the front.
   peers.sort((a, b) => Number(b === members.self) - Number(a === members.self))
 
   return { peers, zone: named.zone }
