@@ -1,4 +1,5 @@
-// The TLS certificate that `tls.cert` and `tls.key` name, read and checked in the same way for every listener and for `doctor`.
+// Reads and checks the TLS certificate that `tls.cert` and `tls.key` name, in the same way for every listener and for
+// `doctor`.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { sentenceOf } from '../../base/errors.ts'

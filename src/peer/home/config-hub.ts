@@ -44,6 +44,7 @@ export const hubKeys = {
 } as const
 
 function isNetwork(text: string): boolean {
+  // Split `ADDRESS` or `ADDRESS/BITS`. Without a prefix length, any valid one stands in, here 1.
   const [, ip = '', bits = 1] = /^([^/%]+)(?:\/([1-9]\d*))?$/.exec(text) ?? []
   const family = isIP(ip)
   const bitsMax = family === 4 ? 32 : 128

@@ -17,8 +17,10 @@ export const textList = (value: unknown): string[] => {
 export const hostPort = (example: string) => (value: unknown) => {
   // Also accept a URL, because `start` prints these addresses in that form.
   const match = typeof value === 'string' && /^(?:http:\/\/)?([^\s/]+:(\d{1,5}))\/?$/.exec(value)
-  if (!match || Number(match[2]) > 65_535) throw invalid(`HOST:PORT, such as ${example}`)
-  return match[1]!
+  const [, address, port] = match || []
+  if (address === undefined || Number(port) > 65_535) throw invalid(`HOST:PORT, such as ${example}`)
+
+  return address
 }
 
 /** A parser for the address of an optional listener; `off` becomes ''. `port` is only the example in its error. */
@@ -35,6 +37,9 @@ export function httpsOrigin(value: unknown): string {
   throw invalid('an https URL without a path, such as https://nas.lan:8443')
 }
 
+/** Labels of up to 63 characters, separated by dots. The last is not a number, which rules out IPv4 addresses. */
+const hostNamePattern = /^([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/
+
 /** Parses a host name, and converts it to lowercase and Punycode, as clients send it. */
 export function domainName(value: unknown): string {
   if (value === '') return value
@@ -42,7 +47,7 @@ export function domainName(value: unknown): string {
   const isBareHost = typeof value === 'string' && !/[/:?#@\\]/.test(value)
   const url = isBareHost ? URL.parse(`http://${value}`) : null
   const name = url?.hostname.replace(/\.$/, '') ?? ''
-  if (name.length <= 253 && /^([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/.test(name)) return name
+  if (name.length <= 253 && hostNamePattern.test(name)) return name
 
   throw invalid('a host name without a scheme, port or wildcard, such as s3.example.org')
 }
@@ -94,8 +99,8 @@ export const countTo = (most: number) => (value: unknown) => {
 
 /** A parser for an integer from 0 to `most`. Numbers are used as they are; text with a unit goes through `parse`. */
 export const amount = (parse: (text: string) => number, most: number, expected: string) => (value: unknown) => {
-  const read = typeof value === 'string' ? readOr(parse, value, expected) : value
-  if (isIntegerBetween(read, 0, most)) return read
+  const parsed = typeof value === 'string' ? parseOrExplain(parse, value, expected) : value
+  if (isIntegerBetween(parsed, 0, most)) return parsed
   throw invalid(expected)
 }
 
@@ -124,7 +129,7 @@ export function transferRate(value: unknown): number {
   return rate
 }
 
-function readOr(parse: (text: string) => number, text: string, expected: string): number {
+function parseOrExplain(parse: (text: string) => number, text: string, expected: string): number {
   try {
     return parse(text)
   } catch (error) {

@@ -399,10 +399,10 @@ export async function keepFlags(home: Home, flags: Partial<Config>): Promise<Con
 
   // If the network is open for this start only, saving `bootstrap: public` would make the next start fail.
   const { bootstrap: _, ...withoutBootstrap } = flags
-  const kept = isBootstrapAllowed(mergeConfig(settings, flags)) ? flags : withoutBootstrap
+  const flagsToSave = isBootstrapAllowed(mergeConfig(settings, flags)) ? flags : withoutBootstrap
 
-  const isNew = (key: string) => Object.hasOwn(kept, key) && !Object.hasOwn(settings, key)
-  if (Object.keys(flags).some(isNew)) await writeSettings(home, { ...kept, ...settings })
+  const isNew = (key: string) => Object.hasOwn(flagsToSave, key) && !Object.hasOwn(settings, key)
+  if (Object.keys(flags).some(isNew)) await writeSettings(home, { ...flagsToSave, ...settings })
 
   const keys = Object.keys(flags) as ConfigKey[]
   return keys.filter((key) => !isNew(key) && JSON.stringify(flags[key]) !== JSON.stringify(settings[key]))
@@ -446,6 +446,7 @@ function requireKnownKey(key: string, where: string): asserts key is ConfigKey {
 export function parseSetting(key: string, value: unknown, where = 'config'): Config[ConfigKey] {
   requireKnownKey(key, where)
 
+  // Pasted text may contain other kinds of spaces, such as non-breaking ones.
   const trimmed = typeof value === 'string' ? value.replace(/\p{Zs}/gu, ' ').trim() : value
   try {
     return configKeys[key].parse(trimmed)

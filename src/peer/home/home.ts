@@ -219,6 +219,7 @@ export class Home {
       const write = (content: string, flag: string): Promise<void> =>
         retry(() => whenFree(() => writeFile(temporary, content, { flag, mode: 0o600, flush: true })))
 
+      // Without modes, as on Windows, restrict the file while it is empty. `r+` then writes into that same file.
       if (!platform.hasModes) {
         await write('', 'w')
         this.#lacksAccessList = !(await restrictToUser(temporary, 'file'))

@@ -62,34 +62,40 @@ export async function siteOf(home: Home): Promise<string | undefined> {
   return type === 'unknown' || remote ? undefined : 'local disk'
 }
 
+/** Uses the process ID and start time where they identify the holder, and its liveness socket where they do not. */
 export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
   const own = await thisProcess()
-  const byPulse = async (): Promise<boolean> => holder.pulse === undefined || (await hasPulse(home.at(holder.pulse)))
+  const answersOnSocket = async (): Promise<boolean> =>
+    holder.pulse === undefined || (await hasPulse(home.at(holder.pulse)))
 
   const isSameBoot = own.boot !== undefined && holder.boot === own.boot
   // Containers on one machine have separate process IDs, but can connect to each other's liveness socket.
-  if (isSameBoot && holder.namespace !== own.namespace) return await byPulse()
+  if (isSameBoot && holder.namespace !== own.namespace) return await answersOnSocket()
 
-  const isRenamed = !isSameBoot && holder.host !== own.host
-  const mayBeElsewhere = isRenamed && (holder.site === undefined || holder.site !== (await siteOf(home)))
+  // Another host name may mean another machine, whose processes cannot be checked, or this machine under a new name.
+  const hasOtherHostName = !isSameBoot && holder.host !== own.host
+  const mayBeElsewhere = hasOtherHostName && (holder.site === undefined || holder.site !== (await siteOf(home)))
   if (mayBeElsewhere) return true
 
+  // The holder is on this machine. Without start times, a reused process ID cannot be told from the holder's.
   const hasStartTimes = holder.started !== '' && own.started !== ''
-  if (!hasStartTimes && (holder.pulse !== undefined || isRenamed)) return await byPulse()
+  if (!hasStartTimes && (holder.pulse !== undefined || hasOtherHostName)) return await answersOnSocket()
 
   // Some containers have their own boot ID, so the holder may be running here with a PID that we cannot see.
-  if (isRenamed && holder.pulse !== undefined) return await byPulse()
+  if (hasOtherHostName && holder.pulse !== undefined) return await answersOnSocket()
 
+  // The process must exist, and must have started when the holder did.
   if (!exists(holder.pid)) return false
   const started = hasStartTimes ? await startOf(holder.pid) : undefined
-  if (started === undefined) return await byPulse()
+  if (started === undefined) return await answersOnSocket()
   if (started !== holder.started) return false
 
-  return holder.isThread ? await byPulse() : true
+  return holder.isThread ? await answersOnSocket() : true
 }
 
 function exists(pid: number): boolean {
   try {
+    // Signal 0 only tests whether the process exists. EPERM means that it does, but belongs to another user.
     return process.kill(pid, 0)
   } catch (error) {
     return codeOf(error) === 'EPERM'

@@ -39,6 +39,7 @@ export async function lockHome(
   options: LockOptions,
 ): Promise<() => Promise<void>> {
   const { home, random } = deps
+  // The draft is the finished lock file under a name of its own. The pulse is a socket that shows that we are alive.
   const draft = `lock.${process.pid}.${Buffer.from(random.bytes(6)).toString('hex')}`
   const pulse = `${draft}.pulse`
   const stopPulse = await startPulse(home.at(pulse))
@@ -154,6 +155,7 @@ async function readIfPresent(path: string): Promise<string | undefined> {
   }
 }
 
+/** Reads a lock file, and waits up to `incompleteMs` for its content to be complete. Undefined if there is no file. */
 async function readComplete(path: string, clock: Clock): Promise<string | undefined> {
   const untilMs = clock.monotonicMs() + incompleteMs
   for (;;) {
@@ -167,10 +169,10 @@ async function readComplete(path: string, clock: Clock): Promise<string | undefi
 // takes a guard file and rereads the lock while holding it. Returns false if the caller should wait before retrying.
 async function removeStale(
   { home, clock }: { home: Home; clock: Clock },
-  stale: string | undefined,
+  staleText: string | undefined,
   draft: string,
 ): Promise<boolean> {
-  if (stale === undefined) return false
+  if (staleText === undefined) return false
 
   const path = home.at('lock')
   const guard = `${path}.recovery`
@@ -185,9 +187,9 @@ async function removeStale(
   }
 
   try {
-    if ((await readComplete(path, clock)) !== stale) return true
+    if ((await readComplete(path, clock)) !== staleText) return true
 
-    const { pulse } = parseHolder(stale) ?? {}
+    const { pulse } = parseHolder(staleText) ?? {}
     if (pulse !== undefined) await remove(home.at(pulse))
     await remove(path)
     return true
@@ -200,6 +202,8 @@ function parseHolder(text = ''): Holder | undefined {
   try {
     const holder = JSON.parse(text) as Holder
     if (!Number.isInteger(holder.pid)) return undefined
+
+    // The socket's name is later used to delete a file, so ignore any name that `lockHome` would not have made.
     if (holder.pulse === undefined || /^lock\.\d+\.[0-9a-f]+\.pulse$/.test(holder.pulse)) return holder
 
     const { pulse: _unknown, ...rest } = holder

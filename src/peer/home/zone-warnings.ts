@@ -1,4 +1,5 @@
-// Warns of zones whose names differ only in case. Placement takes them for two locations, and safety for one.
+// Warns of zones whose names differ only in case. They count as two locations when copies are placed, but as one when
+// safety is judged.
 import * as commands from '../../advice/commands.ts'
 import type { Peer } from '../../api/operations.ts'
 import { codeOf } from '../../base/errors.ts'
