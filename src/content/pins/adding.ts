@@ -1,5 +1,10 @@
 // Pinning: adds a pin request to a pin's record, and keeps the content locally until the request ends or the local copy
-// is released. Content that is larger than a group is divided into groups first.
+// is released. Content that is larger than a group (a bounded list of blocks that is replicated as a unit) is divided
+// into groups first; together they are the pin's *set*. A *series* is a line of pins that extend one another and so
+// share their holders (series.ts).
+//
+// The steps are: store the request locally, build the groups, write the record, and note locally that it was written.
+// A failure undoes the first two. With `streamed`, the caller has built the groups and remains responsible for them.
 
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
@@ -39,59 +44,65 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
 
   const key = pinKey(cid)
   const followsEarlier = options.base || options.replaced
-  const joined = followsEarlier ? await seriesFor(parts, cid, { ...options, copies }) : undefined
+  const inheritedSeries = followsEarlier ? await seriesFor(parts, cid, { ...options, copies }) : undefined
   const seriesOf = (pin: Pin | undefined) => {
-    // A pin that exists already stays where it is.
+    // A pin that exists already keeps its series, so that its copies do not move.
     const exists = pin?.pinRequests.length || pin?.set
-    return options.series ?? (exists ? pin.series : joined)
+    return options.series ?? (exists ? pin.series : inheritedSeries)
   }
 
   const { pinRequest, label } = newRequest(parts, cid, { ...options, copies, offload })
   const { id } = pinRequest
-  const requested = (pin: Pin | undefined) =>
+  const withNewRequest = (pin: Pin | undefined) =>
     withLabel(withRequest(pin, cid, sizeBytes, pinRequest, seriesOf(pin)), label)
 
-  const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
+  const pendingRequest = streamed
+    ? undefined
+    : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
   // Store the request locally first, so that after a crash the next process can check whether the record was written.
-  if (pending) await holdings.addOwn(cid, requested(pending.before), pending, options.writer)
+  if (pendingRequest) await holdings.addOwn(cid, withNewRequest(pendingRequest.before), pendingRequest, options.writer)
 
-  let built: SetBuilder | undefined
+  let newGroups: SetBuilder | undefined
   try {
     let record = knownAbsent(parts, key, options) ?? (await parts.groups.read(key, { signal }))
     const existing = pinOf(record)
-    built = await groupsFor(parts, cid, existing, { ...options, copies, offload, series: seriesOf(existing) })
+    newGroups = await groupsFor(parts, cid, existing, { ...options, copies, offload, series: seriesOf(existing) })
     // Read the record again, because building the groups may have taken minutes.
-    if (built) record = await parts.groups.read(key, { signal })
+    if (newGroups) record = await parts.groups.read(key, { signal })
 
-    const known = pinOf(record)
+    const currentPin = pinOf(record)
     // A concurrent unpin has ended this request and released the local copy. Start over with a new request.
-    if (known?.ended.some((ended) => ended.id === id)) {
-      await built?.abandon()
+    if (currentPin?.ended.some((ended) => ended.id === id)) {
+      await newGroups?.abandon()
       return await addPin(parts, cid, options)
     }
 
-    const pin = placed(parts, requested(known), { known, built, hasSeries: Boolean(seriesOf(known)) })
-    built?.requireUnexpired()
+    const hasSeries = Boolean(seriesOf(currentPin))
+    const pin = withGroupsAndPlacement(parts, withNewRequest(currentPin), { currentPin, newGroups, hasSeries })
+
+    // The groups of an unfinished add expire. This throws if that has happened, since they may have lost their copies.
+    newGroups?.requireUnexpired()
     await records.put(key, encodePin(pin), { context: record.context, signal })
 
     // If this machine stores the record, it can defer noting that the request was written: after a crash, it finds the
     // request in its own copy of the record.
     const logFailure = (error: unknown) => log.debug(sentenceOf(error))
     const isDeferred = hasRequest(parts.coordinator.get(key)?.pin, id)
-    if (pending) await holdings.requestWritten(pending, { isDeferred }).catch(logFailure)
+    if (pendingRequest) await holdings.requestWritten(pendingRequest, { isDeferred }).catch(logFailure)
 
     // Copy the pin's requests to its groups. If this fails, the pin's coordinator does it later.
     if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(logFailure)
     await holdings.notePlacement(key, pin).catch(logFailure)
 
-    if (built === streamed) streamed?.requireUnexpired()
+    // The groups may have expired during the writes above.
+    if (newGroups === streamed) streamed?.requireUnexpired()
     return pin
   } catch (error) {
-    if (built !== streamed) await built?.abandon()
+    if (newGroups !== streamed) await newGroups?.abandon()
 
     // A request that was reported as failed must not take effect later, perhaps after the content has been unpinned.
-    if (pending) {
-      await holdings.withdraw(pending).catch((failure: unknown) => {
+    if (pendingRequest) {
+      await holdings.withdraw(pendingRequest).catch((failure: unknown) => {
         log.warn(`pinning ${cid} failed, and its local pin request could not be withdrawn: ${sentenceOf(failure)}`)
       })
     }
@@ -120,24 +131,25 @@ function newRequest(
   }
 }
 
-/** Completes `next`, which is `known` with the new request, by the pin's groups and kind of placement. */
-function placed(
+/** Completes `next`, which is `currentPin` with the new request, by the pin's groups and kind of placement. */
+function withGroupsAndPlacement(
   { membership, upgrades, time }: Parts,
   next: Pin,
-  { known, built, hasSeries }: { known: Pin | undefined; built: SetBuilder | undefined; hasSeries: boolean },
+  facts: { currentPin: Pin | undefined; newGroups: SetBuilder | undefined; hasSeries: boolean },
 ): Pin {
-  const nextStamp = (known?.set?.stamp ?? -1) + 1
-  const set = built ? { ...built.set, stamp: nextStamp } : known?.set
+  const { currentPin, newGroups, hasSeries } = facts
+  const nextStamp = currentPin?.set ? currentPin.set.stamp + 1 : 0
+  const set = newGroups ? { ...newGroups.set, stamp: nextStamp } : currentPin?.set
 
   // Balanced placement (see `walkOfPin`) applies only to new pins, so that no copy moves, and only if every member's
   // software version supports it.
-  const mayBalance = !known && !hasSeries && upgrades.pending().length === 0
+  const mayBalance = !currentPin && !hasSeries && upgrades.pending().length === 0
   const isBalanced = mayBalance && isUneven(membership.view())
 
   // If the pin has groups, mark the requests that the new one replaces as ended. Requests are merged into the groups'
   // records, so a request that was only left out would remain there.
   const isReplaced = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
-  const { ended } = known?.set ? withoutRequests(known, isReplaced, time.nowMs()) : next
+  const { ended } = currentPin?.set ? withoutRequests(currentPin, isReplaced, time.nowMs()) : next
 
   return { ...next, ended, set, ...(isBalanced && { isBalanced }) }
 }
@@ -157,22 +169,29 @@ function knownAbsent({ records }: Parts, key: string, { sizeBytes }: PinOptions)
 async function groupsFor(
   { pinSets }: Parts,
   cid: CID,
-  known: Pin | undefined,
+  currentPin: Pin | undefined,
   options: PinOptions & { copies: number; offload: boolean },
 ): Promise<SetBuilder | undefined> {
   const { sizeBytes, copies, offload, series, streamed, signal } = options
 
-  if (known?.set && !options.regroups && (await pinSets.isUsable(known.set, { signal }))) {
+  if (currentPin?.set && !options.regroups && (await pinSets.isUsable(currentPin.set, { signal }))) {
     await streamed?.abandon()
     return undefined
   }
 
   if (streamed) return streamed
-  if (!known?.set) {
+  if (!currentPin?.set) {
     if (series) return undefined
     if (!(await pinSets.isGrouped(options, { signal }))) return undefined
   }
 
-  const offloaders = known && isWanted(known) ? offloadersOf(known) : undefined
-  return await pinSets.build(cid, { sizeBytes, copies, offload, offloaders, holders: known?.holders ?? [], signal })
+  const offloaders = currentPin && isWanted(currentPin) ? offloadersOf(currentPin) : undefined
+  return await pinSets.build(cid, {
+    sizeBytes,
+    copies,
+    offload,
+    offloaders,
+    holders: currentPin?.holders ?? [],
+    signal,
+  })
 }

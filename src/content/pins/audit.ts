@@ -5,7 +5,8 @@
 //
 // There are two schedules. A *round*, about every `auditEveryMs`, audits the pins that have waited longest, and pauses
 // while the cluster is idle, unless a pin awaits its first audit or a retry. A *batch*, every `batchEveryMs`, audits
-// all pins that this machine coordinates and has in memory. Both add a sample of the dormant pins.
+// all pins that this machine coordinates and has in memory. Both add a sample of the *dormant* pins, which need no work
+// and are not kept in memory.
 
 import { CID } from 'multiformats/cid'
 import { chunksOf } from '../../base/parallel.ts'
@@ -36,16 +37,17 @@ export class AuditWorker implements Worker {
   readonly name = 'auditing holders'
   readonly #deps: AuditDeps
   /** For each online member, the number of consecutive calls of `#auditAll` in which it has answered no audit. */
-  readonly #unanswered = new Map<PeerId, number>()
+  readonly #silenceCounts = new Map<PeerId, number>()
   /** Monotonic time of the next round. */
   #nextRoundMs = Number.NEGATIVE_INFINITY
   /** Monotonic time of the next scan for pins that need an audit. */
   #nextScanMs = Number.NEGATIVE_INFINITY
   /** The current batch: its sequence number (see `batchAt`), and the keys of the pins that it has yet to audit. */
   #batch: { number: number; keys: string[] }
+  /** True if some pin still awaits its first audit or a retry. Rounds then continue while the cluster is idle. */
   #isUnfinished = false
-  #passed = 0
-  #failed = 0
+  #passedCount = 0
+  #failedCount = 0
 
   constructor(deps: AuditDeps) {
     this.#deps = deps
@@ -57,7 +59,7 @@ export class AuditWorker implements Worker {
   }
 
   status(): string {
-    return `audits since this peer started: ${this.#passed} passed, ${this.#failed} failed`
+    return `audits since this peer started: ${this.#passedCount} passed, ${this.#failedCount} failed`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -75,7 +77,7 @@ export class AuditWorker implements Worker {
 
     const done = [...unproven, ...batched]
     const maySkipScan = done.length > 0 && nowMs < this.#nextScanMs && !done.some(isInDoubt)
-    if (maySkipScan) return this.#later(this.#nextScanMs - nowMs)
+    if (maySkipScan) return this.#nextStep(this.#nextScanMs - nowMs)
 
     const { coordinated, chosen, hasDoubts } = this.#scan(nowMs)
     await this.#auditAll(chosen, { isFirst: false, signal })
@@ -87,7 +89,7 @@ export class AuditWorker implements Worker {
     // Keep auditing while idle until every pin has had an audit: this machine may never be on when a batch is due.
     const needsAudit = (tracked: TrackedPin): boolean => isInDoubt(tracked) || !Number.isFinite(tracked.auditedAtMs)
     this.#isUnfinished = coordinated.some((tracked) => needsAudit(tracked) && this.#isClaimed(tracked))
-    return this.#later(delayMs)
+    return this.#nextStep(delayMs)
   }
 
   /** Chooses the pins to audit now: some that are in doubt and, if a round is due, those of the round. */
@@ -104,16 +106,17 @@ export class AuditWorker implements Worker {
     if (isRoundDue) {
       const jitter = 0.75 + 0.5 * random.unit()
       this.#nextRoundMs = nowMs + pinTimes.auditEveryMs * jitter
-      for (const tracked of this.#round(coordinated)) chosen.add(tracked)
+      for (const tracked of this.#pinsOfRound(coordinated)) chosen.add(tracked)
     }
 
     return { coordinated, chosen: [...chosen], hasDoubts: inDoubt.length > 0 }
   }
 
-  #later(delayMs: number): StepResult {
-    const isAwaited = this.#unanswered.keys().some((peer) => !this.#isUnresponsive(peer))
+  #nextStep(delayMs: number): StepResult {
+    // If the batch has pins left, continue soon. Leave more time if a member has just failed to answer.
+    const awaitsAnswer = this.#silenceCounts.keys().some((peer) => !this.#isUnresponsive(peer))
     if (this.#batch.keys.length > 0)
-      return { next: 'later', delayMs: isAwaited ? pinTimes.auditRetryMs : pinTimes.auditBatchPauseMs }
+      return { next: 'later', delayMs: awaitsAnswer ? pinTimes.auditRetryMs : pinTimes.auditBatchPauseMs }
 
     const untilBatchMs = (this.#batch.number + 1) * times.batchEveryMs - this.#deps.clock.nowMs()
     if (untilBatchMs <= delayMs) return { next: 'later', delayMs: Math.max(1, untilBatchMs) }
@@ -131,6 +134,7 @@ export class AuditWorker implements Worker {
       this.#batch = { number, keys: [...new Set([...latestFirst.map(({ key }) => key), ...sampled])] }
     }
 
+    // The keys are taken from the end: the dormant sample first, then the pins that have waited longest.
     return this.#load(this.#batch.keys.splice(-pinLimits.audited))
   }
 
@@ -139,11 +143,11 @@ export class AuditWorker implements Worker {
   }
 
   /** Audits these pins and records the results. Returns the unanswered audits that do not count as failed yet. */
-  async #auditAll(open: readonly TrackedPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
-    if (open.length === 0) return []
+  async #auditAll(pins: readonly TrackedPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
+    if (pins.length === 0) return []
 
     const audited: Audited[] = []
-    for (const batch of chunksOf(open, pinLimits.audited)) {
+    for (const batch of chunksOf(pins, pinLimits.audited)) {
       const results = await Promise.all(batch.map((tracked) => this.#audit(tracked, how)))
       audited.push(...results.flat())
     }
@@ -155,14 +159,14 @@ export class AuditWorker implements Worker {
   }
 
   #isUnresponsive(peer: PeerId): boolean {
-    return (this.#unanswered.get(peer) ?? 0) >= pinLimits.auditsFailedMax
+    return (this.#silenceCounts.get(peer) ?? 0) >= pinLimits.auditsFailedMax
   }
 
   /**
    * The pins to audit in this round. Auditing content that is not stored locally needs a download, so those pins are
    * audited only as often as `proofEveryMs` requires.
    */
-  #round(coordinated: readonly TrackedPin[]): TrackedPin[] {
+  #pinsOfRound(coordinated: readonly TrackedPin[]): TrackedPin[] {
     const { holdings, clock } = this.#deps
     const isDue = ({ pin, auditedAtMs }: TrackedPin) =>
       !pin.group || clock.monotonicMs() - auditedAtMs >= groupTimes.auditMs
@@ -172,11 +176,12 @@ export class AuditWorker implements Worker {
     const here = held.filter(isHere)
     const elsewhere = held.filter((tracked) => !isHere(tracked))
 
-    const share = ({ length }: readonly TrackedPin[]) =>
+    // How many pins each round must audit so that all get their turn within `proofEveryMs`.
+    const countPerRound = ({ length }: readonly TrackedPin[]) =>
       Math.ceil((length * pinTimes.auditEveryMs) / pinTimes.proofEveryMs)
     return [
-      ...oldest(here, Math.max(share(here), pinLimits.audited)),
-      ...oldest(elsewhere, Math.max(share(elsewhere), 1)),
+      ...oldest(here, Math.max(countPerRound(here), pinLimits.audited)),
+      ...oldest(elsewhere, Math.max(countPerRound(elsewhere), 1)),
     ]
   }
 
@@ -227,8 +232,8 @@ export class AuditWorker implements Worker {
     return [...peers].filter((peer) => peer !== membership.self && presence.seesPeer(peer))
   }
 
-  // Updates `#unanswered`. A member fails only after repeated silence, because a single answer can be lost. Its count
-  // is reset when it answers or is offline.
+  // Updates `#silenceCounts`. A member fails only after repeated silence, because a single answer can be lost. Its
+  // count is reset when it answers or is offline.
   #countSilence(audited: readonly Audited[]): void {
     const { presence } = this.#deps
 
@@ -236,12 +241,12 @@ export class AuditWorker implements Worker {
     const asked = new Set(audited.map(({ peer }) => peer))
 
     for (const peer of asked) {
-      if (answered.has(peer) || !presence.seesPeer(peer)) this.#unanswered.delete(peer)
-      else this.#unanswered.set(peer, (this.#unanswered.get(peer) ?? 0) + 1)
+      if (answered.has(peer) || !presence.seesPeer(peer)) this.#silenceCounts.delete(peer)
+      else this.#silenceCounts.set(peer, (this.#silenceCounts.get(peer) ?? 0) + 1)
     }
 
-    for (const peer of this.#unanswered.keys()) {
-      if (!presence.seesPeer(peer)) this.#unanswered.delete(peer)
+    for (const peer of this.#silenceCounts.keys()) {
+      if (!presence.seesPeer(peer)) this.#silenceCounts.delete(peer)
     }
   }
 
@@ -256,13 +261,13 @@ export class AuditWorker implements Worker {
     if (answer?.state !== 'held' || (tracked.pin.group && tracked.pin.cid !== root)) return
 
     if (verdict === 'proven') {
-      this.#passed++
+      this.#passedCount++
       const didCount = coordinator.confirms(tracked, peer)
       noteAuditPassed(answer, clock.monotonicMs())
       if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
       if (!didCount) coordinator.recheck(tracked.key)
     } else if (verdict === 'failed' || isUnresponsive) {
-      this.#failed++
+      this.#failedCount++
       noteAuditFailed(answer)
       if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
       if (answer.failedAudits <= pinLimits.auditsFailedMax) {

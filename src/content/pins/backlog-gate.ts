@@ -1,10 +1,12 @@
-// Paces a pass over dormant pins or copies by the work that its earlier slices have caused, so that few are in memory at
-// a time. Work that is stuck only slows the pass, since the remaining pins may need repair too.
+// Paces a pass over the dormant pins or copies, which are those that are not kept in memory. The pass loads them in
+// slices, and the next slice waits until the *backlog* (the loaded ones that still need work) is small. If the backlog
+// stops shrinking, a slice is admitted after a while anyway, because the remaining pins may need repair too.
 import type { Clock } from '../../base/clock.ts'
 import { pinLimits, pinTimes } from './limits.ts'
 
 export class BacklogGate {
   readonly #clock: Clock
+  /** The backlog at the last call, and when it last shrank or a slice was admitted. */
   #last = { backlog: 0, movedAtMs: 0 }
 
   constructor(clock: Clock) {

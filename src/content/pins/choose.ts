@@ -18,7 +18,7 @@ export interface Candidate {
  * before a second of either kind. The walk must list each peer once.
  */
 export function chooseHolders(walk: readonly Candidate[], copies: number): PeerId[] {
-  const left = [...walk]
+  const remaining = [...walk]
   const chosen: PeerId[] = []
   const countByZone = new Map<string, number>()
   const chosenKinds = new Set<Candidate['isStorage']>()
@@ -27,13 +27,13 @@ export function chooseHolders(walk: readonly Candidate[], copies: number): PeerI
   const rank = ({ zone, isStorage }: Candidate): number =>
     2 * (countByZone.get(zone) ?? 0) + Number(chosenKinds.has(isStorage))
 
-  while (chosen.length < copies && left.length > 0) {
-    let best = chosen.length === 0 ? firstStayingOn(left) : 0
-    for (const [at, candidate] of left.entries()) {
-      if (rank(candidate) < rank(left[best]!)) best = at
+  while (chosen.length < copies && remaining.length > 0) {
+    let bestIndex = chosen.length === 0 ? firstStayingOn(remaining) : 0
+    for (const [at, candidate] of remaining.entries()) {
+      if (rank(candidate) < rank(remaining[bestIndex]!)) bestIndex = at
     }
 
-    const [{ peer, zone, isStorage }] = left.splice(best, 1) as [Candidate]
+    const [{ peer, zone, isStorage }] = remaining.splice(bestIndex, 1) as [Candidate]
     chosenKinds.add(isStorage)
     countByZone.set(zone, (countByZone.get(zone) ?? 0) + 1)
     chosen.push(peer)

@@ -10,7 +10,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 
-/** A reading is recent for this long, and a smaller step of cluster time is no jump. */
+/** A reading counts as recent for this long. Cluster time *jumps* if one reading advances it by more than this. */
 const toleranceMs = 60_000
 
 interface Reading {
@@ -35,10 +35,12 @@ export class ClusterTime {
     const takenMs = this.#clock.monotonicMs()
     const aheadMs = nowMs - this.#clock.nowMs()
 
+    // Only a clock that is far ahead can cause a jump, so the medians are not computed for other readings.
     const beforeMs = aheadMs > toleranceMs ? this.#medianAheadMs() : undefined
     this.#readings.set(from, { aheadMs, takenMs })
     if (beforeMs === undefined || this.#medianAheadMs() - beforeMs <= toleranceMs) return
 
+    // Cluster time would jump ahead. Discard the old readings that support the jump.
     for (const [peer, reading] of this.#readings) {
       const supportsJump = reading.aheadMs > beforeMs + toleranceMs
       const isOld = takenMs - reading.takenMs > toleranceMs
@@ -63,8 +65,10 @@ export class ClusterTime {
   }
 
   #medianAheadMs(): number {
-    const all = [0, ...Array.from(this.#readings.values(), ({ aheadMs }) => aheadMs)].sort((a, b) => a - b)
-    return all[Math.ceil(all.length / 2) - 1]!
+    // The local clock takes part as the 0.
+    const offsetsMs = [0, ...Array.from(this.#readings.values(), ({ aheadMs }) => aheadMs)].sort((a, b) => a - b)
+    const lowerMiddle = Math.ceil(offsetsMs.length / 2) - 1
+    return offsetsMs[lowerMiddle]!
   }
 
   #noticeJump(): void {

@@ -1,6 +1,6 @@
-// Compares two members' summaries of pins (summary.ts). One digest covers all partitions in question, and only if it
-// differs is one sent for each. A difference merely starts the checks of single pins, so no copy is ever released on the
-// word of a summary.
+// Compares two members' summaries of pins (summary.ts), which have one digest for each partition (range of key hashes).
+// First one combined digest is compared for all partitions in question. Only if it differs are the single digests sent.
+// A difference merely starts the checks of single pins, so no copy is ever released because of a summary alone.
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { partitionCount } from '../../core/limits.ts'
@@ -14,10 +14,11 @@ type Question = Extract<Request, { kind: 'digests' }>
 export interface Comparison extends Abortable, Pick<Question, 'of'> {
   /** Ascending. */
   partitions: readonly number[]
-  /** One digest for each of them. */
+  /** One digest for each partition, concatenated in the same order. */
   expected: Buffer
 }
 
+/** Encodes partition numbers as one bit each, the lowest bit of a byte first. `partitionsIn` is the inverse. */
 export function bitmapOf(partitions: Iterable<number>): Uint8Array {
   const bitmap = new Uint8Array(partitionCount / 8)
   for (const partition of partitions) bitmap[partition >> 3]! |= 1 << (partition & 7)
@@ -33,7 +34,7 @@ export function partitionsIn(bitmap: Uint8Array): number[] {
   return partitions
 }
 
-/** One digest for many. */
+/** Combines concatenated digests into a single one. */
 export function combined(digests: Uint8Array): Buffer {
   const all = Buffer.alloc(digestBytes)
   for (let at = 0; at < digests.length; at += digestBytes) mix(all, 0, digests, at)
@@ -41,7 +42,7 @@ export function combined(digests: Uint8Array): Buffer {
 }
 
 /**
- * The partitions in which a member's digests differ from the expected ones. `outdated`: its release has no summaries.
+ * The partitions in which a member's digests differ from the expected ones. `outdated`: its software has no summaries.
  * `unsure`: it cannot vouch for its summary at the moment. Throws if it does not answer.
  */
 export async function compareWith(
@@ -63,6 +64,7 @@ export async function compareWith(
       expected.compare(digests, at, at + digestBytes, at, at + digestBytes) !== 0
     return partitions.filter((_, index) => differsAt(index * digestBytes))
   } catch (error) {
+    // A member with older software refuses the unknown request as invalid.
     if (codeOf(error) === 'CALL_REFUSED' && codeOf((error as Error).cause) === 'PIN_INVALID') return 'outdated'
     throw error
   }

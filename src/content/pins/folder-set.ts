@@ -1,8 +1,9 @@
 // The interface between a folder and its replication. A folder calls `FolderSet`; replication reads `ReplicatedFolder`
 // and calls `FolderHooks`. That keeps the formats of groups out of folders, and those of files out of replication.
 //
-// A state is *covered* once all its blocks are listed in groups. To make a commit durable before that, other machines
-// *stage* it: they temporarily hold manifests that list its new blocks.
+// A *group* is a bounded list of blocks that is replicated as a unit, and its *manifest* is that list. A folder's state
+// is *covered* once all its blocks are listed in groups. To make a commit durable before that, other machines *stage*
+// it: they temporarily hold manifests that list its new blocks. A copy is *proven* once its holder has passed an audit.
 import type { CID } from 'multiformats/cid'
 import type { LostFiles, Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'

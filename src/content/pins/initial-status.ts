@@ -14,7 +14,7 @@ import type { Parts } from './parts.ts'
 import { copiesOf, offloadersOf, type Pin } from './pin.ts'
 
 /** A member that last reported this multiple of a pin's size as free is assumed to still have room for the pin. */
-const plenty = 10
+const plentyFactor = 10
 
 /** True if the first-choice holders of a pin are all online and have room for all of it. */
 export async function targetsHaveRoom(
@@ -25,11 +25,12 @@ export async function targetsHaveRoom(
   const view = membership.view()
   const members = new Map(view.members.map((member) => [member.peer, member]))
 
+  // The members in the pin's placement order, without those that asked to keep no copy.
   const offloaders = offloadersOf(pin)
   const walk = walkOfPin(view, key, pin, pinLimits.candidatesFirst).filter(({ peer }) => !offloaders.has(peer))
-  const large = walk.filter(({ capacity }) => capacity >= pin.sizeBytes)
-  const first = chooseHolders(large, copiesOf(pin))
-  if (first.length < Math.min(copiesOf(pin), walk.length)) return false
+  const largeEnough = walk.filter(({ capacity }) => capacity >= pin.sizeBytes)
+  const firstChoices = chooseHolders(largeEnough, copiesOf(pin))
+  if (firstChoices.length < Math.min(copiesOf(pin), walk.length)) return false
 
   const hasRoom = async (peer: PeerId): Promise<boolean> => {
     if (!presence.seesPeer(peer)) return false
@@ -37,7 +38,7 @@ export async function targetsHaveRoom(
     const leftBytes = () => members.get(peer)!.capacity - (peers.usedBytes(peer) ?? Number.POSITIVE_INFINITY)
 
     // Trust the member's last report only if it left plenty of space. Otherwise ask again, since it may be old.
-    if (leftBytes() >= plenty * pin.sizeBytes) return true
+    if (leftBytes() >= plentyFactor * pin.sizeBytes) return true
 
     const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
     const asking = withDeadline(clock, pinTimes.noRoomAnswerMs, 'asking for free space', ask, { signal })
@@ -48,7 +49,7 @@ export async function targetsHaveRoom(
     return leftBytes() >= pin.sizeBytes
   }
 
-  const answers = await Promise.all(first.map(hasRoom))
+  const answers = await Promise.all(firstChoices.map(hasRoom))
   return !answers.includes(false)
 }
 

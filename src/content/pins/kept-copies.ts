@@ -1,5 +1,6 @@
 // Repairs the copies on this machine that no coordinator manages: its own pins, locked manifests, and roots in custody.
-// After the store has lost a block, each copy is compared with the catalog and its missing blocks are fetched.
+// After the store has lost a block, each copy is *doubted* until it has been compared with the catalog and its missing
+// blocks are fetched. Custody and locks keep content that is no longer pinned.
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
@@ -30,12 +31,14 @@ export class KeptCopies extends WakeableWorker {
   readonly name = 'repairing what was pinned here'
   readonly #deps: Context
   /** The copies that may be incomplete. `hasFailed`: a repair was tried and has failed. */
-  #doubted = new Map<string, KeptCopy & { hasFailed?: true }>()
+  #doubtedCopies = new Map<string, KeptCopy & { hasFailed?: true }>()
   /** Monotonic time of the next pass; undefined if none is needed. */
   #dueMs: number | undefined
+  /** True if there has been a loss for which `#doubtedCopies` has not been filled yet. */
   #isLossNew: boolean
-  #losses = 0
-  #passes = 0
+  #lossCount = 0
+  /** The repair passes since the last loss. The delay between them grows. */
+  #passCount = 0
 
   constructor(deps: Context) {
     super()
@@ -44,9 +47,9 @@ export class KeptCopies extends WakeableWorker {
   }
 
   status(): string {
-    return this.#doubted.size === 0
+    return this.#doubtedCopies.size === 0
       ? 'nothing is known to be missing'
-      : `${counted(this.#doubted.size, 'kept copy', 'kept copies')} may lack blocks here`
+      : `${counted(this.#doubtedCopies.size, 'kept copy', 'kept copies')} may lack blocks here`
   }
 
   /** By set, the locks that a loss may have broken here. `checking`: no repair has been tried yet. */
@@ -54,7 +57,7 @@ export class KeptCopies extends WakeableWorker {
     const { groups } = this.#deps.locks
     if (this.#isLossNew) return new Map(groups.keys().map((key) => [setOfKey(key), 'checking']))
 
-    const locks = this.#doubted.values().filter(({ reason, key }) => reason === 'lock' && groups.has(key))
+    const locks = this.#doubtedCopies.values().filter(({ reason, key }) => reason === 'lock' && groups.has(key))
     const states = new Map<string, 'checking' | 'incomplete'>()
     for (const [set, copies] of Map.groupBy(locks, ({ key }) => setOfKey(key))) {
       const hasFailed = copies.some((copy) => copy.hasFailed)
@@ -65,7 +68,7 @@ export class KeptCopies extends WakeableWorker {
 
   noteLoss(): void {
     this.#isLossNew = true
-    this.#losses++
+    this.#lossCount++
     this.wake()
   }
 
@@ -81,8 +84,8 @@ export class KeptCopies extends WakeableWorker {
 
     const kept = this.#isLossNew ? await this.#afterLoss(signal) : new Map<string, KeptCopy>()
     if (kept.size > 0) {
-      this.#doubted = kept
-      this.#passes = 0
+      this.#doubtedCopies = kept
+      this.#passCount = 0
       // Wait a moment, because one lost block is often followed by more.
       this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, clock.monotonicMs() + times.recheckAfterMs)
       await this.#storeDoubt()
@@ -109,7 +112,7 @@ export class KeptCopies extends WakeableWorker {
   /** The copies to check: all that are in memory, and the dormant own copies that lack a block. */
   async #afterLoss(signal: AbortSignal): Promise<Map<string, KeptCopy>> {
     const { holdings, clock } = this.#deps
-    const losses = this.#losses
+    const lossCountBefore = this.#lossCount
     const keys = holdings.ownKeys()
     const pass = { verdicts: new Map<string, boolean>(), signal }
     if (holdings.hasDormant) await this.#storeDoubt()
@@ -122,8 +125,9 @@ export class KeptCopies extends WakeableWorker {
       await sleep(clock, 0, signal)
     }
 
-    this.#isLossNew = losses !== this.#losses
-    return this.#kept(keys)
+    // Another loss during the scan needs another scan.
+    this.#isLossNew = lossCountBefore !== this.#lossCount
+    return this.#listCopies(keys)
   }
 
   #isOnlyOwn(key: string): boolean {
@@ -131,7 +135,7 @@ export class KeptCopies extends WakeableWorker {
     return own !== undefined && !replica?.wasHeld
   }
 
-  #kept(ownKeys: readonly string[]): Map<string, KeptCopy> {
+  #listCopies(ownKeys: readonly string[]): Map<string, KeptCopy> {
     const { locks, custody } = this.#deps
 
     const all: KeptCopy[] = []
@@ -148,23 +152,23 @@ export class KeptCopies extends WakeableWorker {
 
   async #repairAll(signal: AbortSignal): Promise<void> {
     const { table, clock } = this.#deps
-    const kept = this.#kept(Array.from(this.#doubted.values(), ({ key }) => key))
+    const kept = this.#listCopies(Array.from(this.#doubtedCopies.values(), ({ key }) => key))
 
     // Match by key, not by root: a lock's manifest may have been extended or merged, and still lack the same blocks.
-    const keys = new Set(this.#doubted.values().map(({ reason, key }) => `${reason} ${key}`))
-    const open = kept.entries().filter(([, { reason, key }]) => keys.has(`${reason} ${key}`))
-    this.#doubted = new Map(open.map(([id, copy]) => [id, this.#doubted.get(id) ?? copy]))
+    const keys = new Set(this.#doubtedCopies.values().map(({ reason, key }) => `${reason} ${key}`))
+    const stillKept = kept.entries().filter(([, { reason, key }]) => keys.has(`${reason} ${key}`))
+    this.#doubtedCopies = new Map(stillKept.map(([id, copy]) => [id, this.#doubtedCopies.get(id) ?? copy]))
 
-    for (const [id, copy] of this.#doubted) {
+    for (const [id, copy] of this.#doubtedCopies) {
       const isRepaired = await this.#repair(copy, signal)
-      if (isRepaired) this.#doubted.delete(id)
+      if (isRepaired) this.#doubtedCopies.delete(id)
       else copy.hasFailed = true
     }
 
-    this.#passes++
-    const waitMs = backOffMs(this.#passes, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
-    this.#dueMs = this.#doubted.size > 0 ? clock.monotonicMs() + waitMs : undefined
-    if (this.#doubted.size === 0 && !this.#isLossNew) await table.write([{ delete: doubtRow }])
+    this.#passCount++
+    const waitMs = backOffMs(this.#passCount, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
+    this.#dueMs = this.#doubtedCopies.size > 0 ? clock.monotonicMs() + waitMs : undefined
+    if (this.#doubtedCopies.size === 0 && !this.#isLossNew) await table.write([{ delete: doubtRow }])
   }
 
   /** Fetches the missing blocks of a copy. Returns true if the copy is complete now. */

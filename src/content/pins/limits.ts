@@ -1,4 +1,6 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+// A pin's *coordinator* chooses its *holders*, which keep its copies (*replicas*), and *audits* them by asking for a
+// proof of a random block. A pin or copy is *dormant* while it needs no work and is not kept in memory.
 
 import { MiB } from '../../base/quantities.ts'
 
@@ -33,7 +35,7 @@ export const pinLimits = {
   bytesPerMessage: 1 * MiB,
   /** Blocks in one audit request. Also the minimum number of locally stored pins per audit round, if enough are due. */
   audited: 16,
-  /** The links that an audit always follows, if there are as many. No file is that deep. */
+  /** On its way down to a random block, an audit always follows this many links, if it can. No file is that deep. */
   descentDepth: 16,
   /**
    * Consecutive failed audits before a holder is replaced. Also the number of unanswered audits after which silence
@@ -49,7 +51,7 @@ export const pinLimits = {
   candidatesFirst: 16,
   /** Pins that the reconciler checks against their records, or that a leaving member proves elsewhere, concurrently. */
   writesInFlight: 16,
-  /** Refused pins that a holder remembers, so that it need not measure again how much of them is here. */
+  /** How many refused pins a holder remembers, so that it need not measure again how much of them it already stores. */
   holdRefusalsMax: 10_000,
   /** Failures in a row after which a holder's backoff grows no more. */
   holdFailuresCounted: 6,
@@ -62,7 +64,10 @@ export const pinLimits = {
 } as const
 
 export const pinTimes = {
-  /** A wall clock that differs from the elapsed-time count by more than this has jumped. Also the check's interval. */
+  /**
+   * The wall clock counts as having jumped if it differs from the count of elapsed time by more than this. That is also
+   * how often the two are compared.
+   */
   clockDriftMs: 60_000,
   /** Time during which this peer was not running counts as elapsed if all clocks agree on it within this margin. */
   clocksAgreeMs: 300_000,
@@ -74,12 +79,13 @@ export const pinTimes = {
   holdRetryFirstMs: 5_000,
   /** Longest delay between attempts to fetch a replica: a member that has the content may have returned. */
   holdRetryMostMs: 300_000,
+  /** Delay between attempts to reserve space for a replica, while space may still become free. */
   roomRetryMs: 5_000,
   /** How long a wait for copies tolerates full members: one may yet find that it already stores most of the pin. */
   roomCheckMs: 5_000,
   /**
-   * A wait for copies stops counting on failing holders when no byte has moved for so long: by then they have tried
-   * three times.
+   * A command that waits for copies stops counting on failing holders when no byte has moved for this long. By then
+   * they have tried three times.
    */
   waitFailingMs: 120_000,
   /** Minimum interval between sorts of a holder's fetch queue, which may be very long. */
@@ -133,7 +139,9 @@ export const pinTimes = {
   slicePauseMs: 5,
   /** A pass that waits for earlier slices continues if they make no progress for this long. */
   slicesStuckMs: 60_000,
-  /** For each dormant pin that could not be placed, the least time between two attempts at all of them. */
+  /**
+   * Dormant pins that lack copies are retried together. The pause between two attempts is at least this much per pin.
+   */
   reviewMsPerPin: 10,
   /** How often the placement of all dormant pins is checked, and all roots are checked for a record. */
   reviewEveryMs: 7 * 24 * 3_600_000,

@@ -1,7 +1,9 @@
 // Finds the replicas that a lost block has broken, and *withdraws* them: marks and reports them as incomplete. The
 // store does not know which pins list a block, so every copy is compared with the catalog; nothing is fetched and no
-// file data is read. During the check, this peer reports no replica as complete. Beyond a limit, broken dormant replicas
-// are only noted, and are loaded as the earlier ones are repaired.
+// file data is read. During the check, this peer reports no replica as complete.
+//
+// *Dormant* replicas are those that are not in memory. If many replicas await repair already, broken dormant ones are
+// only noted, and are loaded as the earlier ones are repaired.
 
 import { Breaks } from '../../base/breaks.ts'
 import { sleep } from '../../base/clock.ts'
@@ -16,6 +18,7 @@ import { randomDescent } from './proof.ts'
 
 /** What the checks of one pass share. */
 interface Pass {
+  /** A cache for `hasAllBlocks`, so that DAGs which several pins share are walked once. */
   verdicts: Map<string, boolean>
   signal: AbortSignal
 }
@@ -55,8 +58,8 @@ export class LossCheck implements AsyncDisposable {
     for (const keys of holdings.storedKeys()) {
       const unsound: string[] = []
       for (const replica of this.#peekReplicas(keys)) {
-        const read = await randomDescent(this.#deps, replica.cid, (cid) => store.get(cid)).catch(missingBlock)
-        const isSound = read && replica.isHeld && (await this.#isIntact(replica, pass))
+        const sampledBlock = await randomDescent(this.#deps, replica.cid, (cid) => store.get(cid)).catch(missingBlock)
+        const isSound = sampledBlock && replica.isHeld && (await this.#isIntact(replica, pass))
         if (!isSound) unsound.push(replica.key)
       }
       yield unsound

@@ -55,7 +55,10 @@ const rounded = (what: string): Shape<number> => ({
   read: count(what).read,
 })
 
-/** Omits trailing nulls, because potluck at commit 8c92cc0 refuses a nested row with more fields than it knows. */
+/**
+ * Omits the null fields at the end of a row, beyond the first `knownLength`. The earliest versions of potluck (commit
+ * 8c92cc0) refuse a nested row with more fields than they know.
+ */
 function trimmed<T>(shape: Shape<T>, knownLength: number): Shape<T> {
   return {
     read: shape.read,
@@ -181,8 +184,8 @@ const request = rows('request', 'kind', {
   /** Answered with the last revision of a group that the receiver has completed. Refused before 0.5.0. */
   revision: { key },
   /**
-   * Answered with digests of the receiver's `replicas`, or of what its `records` say that the sender has. Refused before
-   * 0.6.0.
+   * Answered with digests of the receiver's `replicas`, or of what its `records` say that the sender has. Refused
+   * before 0.6.0.
    */
   digests: {
     of: word('subject', ['replicas', 'records']),
@@ -194,6 +197,7 @@ const request = rows('request', 'kind', {
 })
 export type Request = TypeOf<typeof request>
 
+/** The fields that begin every answer. */
 const head = { nowMs: rounded('time'), usedBytes: size }
 const perPin = <T>(shape: Shape<T>) => list('list of answers', shape, pinLimits.perMessage)
 

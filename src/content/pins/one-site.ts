@@ -34,12 +34,13 @@ function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, tracked:
   const { members } = membership.view()
   const offloaders = offloadersOf(pin)
 
-  const hasIt = (peer: PeerId): boolean => {
+  const hasProvenCopy = (peer: PeerId): boolean => {
     if (!pin.holders.includes(peer)) return false
     if (presence.seesPeer(peer)) return coordinator.confirms(tracked, peer)
     return !presence.isGone(peer) && (pin.proven?.includes(peer) === true || coordinator.confirms(tracked, peer))
   }
 
+  // Planning is costly, so it is done only if the obstacles are asked for. The result says why a member lacks a copy.
   const obstacles: SiteEvidence['obstacles'] = () => {
     const { target } = coordinator.plan(tracked)
     return (peer) => {
@@ -61,7 +62,7 @@ function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, tracked:
     allowed: members.filter(
       ({ peer, capacity }) => !offloaders.has(peer) && (capacity > 0 || pin.group?.placement.preferred.includes(peer)),
     ),
-    proven: members.filter(({ peer }) => hasIt(peer)),
+    proven: members.filter(({ peer }) => hasProvenCopy(peer)),
     obstacles,
   }
 }

@@ -1,5 +1,5 @@
-// Finds the local copies that no other member can prove at this moment. A coordinator's report is not enough: the holder
-// may have come back from a restart without its disk.
+// Finds the local copies that no other member can prove at this moment. A coordinator's report is not enough: the
+// holder may have come back from a restart without its disk.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -26,46 +26,48 @@ export async function countOnlyHere(parts: Parts, { patience, signal }: OnlyHere
     return replica?.wasHeld ? replica.pin : own
   }
 
-  const silent = new Set<PeerId>()
+  const silentPeers = new Set<PeerId>()
   const isProven = async (pin: Pin, holders: readonly PeerId[]): Promise<boolean> => {
     for (const peer of holders) {
-      if (peer === self || silent.has(peer)) continue
+      if (peer === self || silentPeers.has(peer)) continue
 
       const samples = await randomSamples(parts, CID.parse(pin.cid), [peer], signal, pickOf(pin, random))
       const verdict = await askForProof(parts, peer, samples, signal)
       if (verdict === 'proven') return true
-      if (verdict === 'silent') silent.add(peer)
+      if (verdict === 'silent') silentPeers.add(peer)
     }
     return false
   }
 
-  const awaited = new Set<string>()
-  const unproven: string[] = []
+  // A copy is awaited while another member is still fetching it.
+  const awaitedKeys = new Set<string>()
+  const unprovenKeys: string[] = []
   const audit = async (key: string, report: CoordinatorReport | undefined): Promise<void> => {
     const pin = report ? decodePinOf(key, report.pin) : localPin(key)
     const hasContent = pin !== undefined && isWanted(pin) && !pin.set && pin.group?.blocks !== 0
     if (hasContent && isAwaitingCopy({ report }, self)) {
-      awaited.add(key)
+      awaitedKeys.add(key)
       return
     }
 
     // A failed audit is final: another sample might pass by chance.
-    awaited.delete(key)
-    if (hasContent && !(await isProven(pin, holdersOf({ report })))) unproven.push(key)
+    awaitedKeys.delete(key)
+    if (hasContent && !(await isProven(pin, holdersOf({ report })))) unprovenKeys.push(key)
   }
 
+  // The first round checks every local copy. Later rounds check only those that are still awaited.
   let unchecked: Iterable<string[]> | undefined = keysHere(holdings, (key) => localPin(key) !== undefined)
   await patience(async () => {
-    for (const keys of unchecked ?? chunksOf([...awaited], pinLimits.perMessage)) {
+    for (const keys of unchecked ?? chunksOf([...awaitedKeys], pinLimits.perMessage)) {
       const reports = await askCoordinators(parts, keys, { signal })
       await eachOf(keys, pinLimits.writesInFlight, (key) => audit(key, reports.get(key)))
     }
     unchecked = undefined
-    return awaited.size === 0
+    return awaitedKeys.size === 0
   })
 
   // The groups of one pin or folder count as one.
-  const counted = [...unproven, ...awaited].map((key) => (isGroupKey(key) ? setOfKey(key) : key))
+  const counted = [...unprovenKeys, ...awaitedKeys].map((key) => (isGroupKey(key) ? setOfKey(key) : key))
   return new Set(counted).size
 }
 

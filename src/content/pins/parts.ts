@@ -86,6 +86,7 @@ export async function openParts(
   )
   scope.defer(store.countHeld(() => room.count()))
 
+  // The client and the server of calls need each other, so `calls` and `serving` get their values further down.
   let calls: Calls | undefined
   const peers: PinClient = new PinClient({
     self,

@@ -2,6 +2,9 @@
 // concurrently, and every member merges the siblings to the same value without losing a change. The requests form an
 // observed-remove set: a removal wins over a coordinator's concurrent write, and a new request wins over an older
 // removal.
+//
+// The same record describes a *group*: a bounded list of blocks, stored in a *manifest*, that is replicated as a unit.
+// A *series* is a line of pins that extend one another and share their holders.
 
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
@@ -126,8 +129,8 @@ const pinRow = row('pin', {
   isBalanced: maybe(flag),
 })
 type PinRow = TypeOf<typeof pinRow>
-type Later = 'series' | 'label' | 'proven' | 'group' | 'set' | 'isBalanced'
-export type Pin = Omit<PinRow, Later> & Partial<Pick<PinRow, Later>>
+type OptionalField = 'series' | 'label' | 'proven' | 'group' | 'set' | 'isBalanced'
+export type Pin = Omit<PinRow, OptionalField> & Partial<Pick<PinRow, OptionalField>>
 export type GroupPin = Pin & { readonly group: Group }
 
 export function isGroup(pin: Pin | undefined): pin is GroupPin {
@@ -162,6 +165,7 @@ export const prefixOfSet = (set: string): string => `${groupPrefix}${set}/`
 export const isGroupKey = (key: string): boolean => key.startsWith(groupPrefix)
 export const setOfKey = (key: string): string => key.slice(groupPrefix.length, key.lastIndexOf('/'))
 
+/** True for the key of a group that belongs to a large pin, not to a folder. */
 export const isOfPin = (key: string): boolean => key.startsWith(groupPrefix + pinSetPrefix)
 
 export function keysOfSet({ id, groups }: { id: string; groups: number }): string[] {
@@ -375,8 +379,8 @@ export function withRequest(
  */
 function covers(pinRequest: PinRequest, { by, copies, expiresMs, offload }: PinRequest): boolean {
   const isLonger = pinRequest.expiresMs === undefined || (expiresMs !== undefined && expiresMs <= pinRequest.expiresMs)
-  const isSameHere = pinRequest.offload === offload || !pinRequest.offload
-  return pinRequest.by === by && isSameHere && copies <= pinRequest.copies && isLonger
+  const coversOffload = pinRequest.offload === offload || !pinRequest.offload
+  return pinRequest.by === by && coversOffload && copies <= pinRequest.copies && isLonger
 }
 
 /** Ends the requests for which `isOver` is true, leaving tombstones. */
@@ -389,8 +393,8 @@ export function withoutRequests(pin: Pin, isOver: (pinRequest: PinRequest) => bo
 }
 
 /**
- * Splits a request ID. The request `abc` becomes `abc.1` in the trash, `abc.2` when it is restored, and so on. A change
- * of its copies adds an even number.
+ * Splits a request ID into its constant *stem* and its number of *turns*. The request `abc` becomes `abc.1` in the
+ * trash, `abc.2` when it is restored, and so on. A change of its copies adds an even number.
  */
 export function turnsOf(id: string): { stem: string; turns: number } {
   const [stem = '', turns = '0'] = id.split('.')
@@ -411,6 +415,7 @@ export function tagOf({ id }: Pick<PinRequest, 'id'>): string | undefined {
   return id.includes('~') ? id.slice(0, id.indexOf('~')) : undefined
 }
 
+/** Matches the CID version that `withCidVersion` has added to a request ID. */
 const statedVersion = /:([01])/
 
 /**
@@ -427,18 +432,21 @@ export function cidVersionOf(pin: Pick<Pin, 'cid'>, { id }: Pick<PinRequest, 'id
   return stated ? Number(stated[1]) : recordedVersion(pin)
 }
 
+// Every CIDv0 begins with "Qm".
 const recordedVersion = ({ cid }: Pick<Pin, 'cid'>): number => (cid.startsWith('Qm') ? 0 : 1)
 
 /** The CID under which the content is pinned, and a second one if it is pinned under both versions. */
 export function cidsOf(pin: Pin): { cid: string; alsoAs?: string } {
   const versions = new Set(effectiveRequests(pin).map((pinRequest) => cidVersionOf(pin, pinRequest)))
-  const hasRecorded = versions.delete(recordedVersion(pin))
+  const hasRecorded = versions.has(recordedVersion(pin))
+  versions.delete(recordedVersion(pin))
   const other = versions.size > 0 ? otherVersionOf(CID.parse(pin.cid))?.toString() : undefined
   if (other === undefined) return { cid: pin.cid }
 
   return hasRecorded ? { cid: pin.cid, alsoAs: other } : { cid: other }
 }
 
+/** True for a request in the trash: its number of turns is odd. */
 export function isRemoved({ id }: Pick<PinRequest, 'id'>): boolean {
   return id.includes('.') && turnsOf(id).turns % 2 === 1
 }

@@ -228,11 +228,11 @@ export class Pins implements AsyncDisposable {
   async releaseOwnCopy(cid: CID, { signal }: Abortable = {}): Promise<boolean> {
     const { holdings, local } = this.#parts
     const key = pinKey(cid)
-    const kept = holdings.ownPin(key)
+    const ownCopy = holdings.ownPin(key)
 
     // Groups that were written here for large pins also keep blocks, so release those that their holders have proven.
     await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
-    if (!kept) return true
+    if (!ownCopy) return true
 
     // No proof is needed if a local replica keeps the same root. A replica that was never complete does not count,
     // because the holder may still give it up.
@@ -240,7 +240,7 @@ export class Pins implements AsyncDisposable {
     if (!reason) return false
 
     // The content was pinned again meanwhile, and the new request needs the copy.
-    if (!holdings.isOwn(key, kept)) return false
+    if (!holdings.isOwn(key, ownCopy)) return false
 
     await holdings.removeOwn(key, { ...reason, isVoluntary: true })
     return true
@@ -266,9 +266,9 @@ export class Pins implements AsyncDisposable {
 
     // Ignore a report that the pin is not wanted if it lacks a request from this peer. A new request may have reached a
     // quorum, but not the coordinator yet.
-    const isUnheard = holdings.ownPin(key)?.pinRequests.some(({ id }) => !hasRequest(reported, id))
+    const lacksOwnRequest = holdings.ownPin(key)?.pinRequests.some(({ id }) => !hasRequest(reported, id))
     if (reported && isWanted(reported)) return await this.#describe(reported, report, signal)
-    if (reported && !isUnheard) return undefined
+    if (reported && !lacksOwnRequest) return undefined
 
     // If there is no record, rebuild the pin from its groups: all owners of the record may have been lost.
     const read = await records.get(key, { signal })
@@ -352,10 +352,10 @@ export class Pins implements AsyncDisposable {
     removed = false,
   }: Abortable & { removed?: boolean | undefined } = {}): AsyncGenerator<PinInfo> {
     const { records } = this.#parts
-    let gap: Error | undefined
+    let listingError: Error | undefined
 
     for await (const page of pagesBelow(records, pinPrefix, { signal })) {
-      if (page instanceof Inconclusive) gap = page.error
+      if (page instanceof Inconclusive) listingError = page.error
 
       const { entries } = acceptPartial(page)
       const keys = entries.map(({ key }) => key)
@@ -375,7 +375,7 @@ export class Pins implements AsyncDisposable {
       }
     }
 
-    if (gap) throw pinsUnreached(gap)
+    if (listingError) throw pinsUnreached(listingError)
   }
 
   /**
@@ -386,13 +386,15 @@ export class Pins implements AsyncDisposable {
 
     // The record changes when the copies are confirmed. Polling is still needed for progress, for groups, and in case a
     // notification is lost.
-    let recorded = Promise.withResolvers<void>()
+    let recordChanged = Promise.withResolvers<void>()
     const onRecord = (record: PinRecord): void => {
       const provenCount = pinOf(record)?.proven?.length ?? 0
-      if (provenCount >= count) recorded.resolve()
+      if (provenCount >= count) recordChanged.resolve()
     }
     using _watching = { [Symbol.dispose]: records.watchBriefly(pinKey(cid), onRecord) }
 
+    // `possibleAtMs` is when enough members could last hold the pin. `lastAdvance` is when bytes last arrived; its
+    // `patienceMs` is how long after that `onStalled` is called next.
     let possibleAtMs = clock.monotonicMs()
     let lastAdvance = { doneBytes: -1, atMs: possibleAtMs, patienceMs: 0 }
     for (;;) {
@@ -401,8 +403,8 @@ export class Pins implements AsyncDisposable {
 
       const { pin, info } = inspected
       const stalledMs = clock.monotonicMs() - lastAdvance.atMs
-      const unable = stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full']
-      const possible = this.#possible(inspected, unable)
+      const unableStates = stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full']
+      const possible = this.#countPossibleHolders(inspected, unableStates)
       if (possible >= count) {
         possibleAtMs = clock.monotonicMs()
       } else if (clock.monotonicMs() - possibleAtMs >= pinTimes.roomCheckMs) {
@@ -425,17 +427,17 @@ export class Pins implements AsyncDisposable {
       onProgress?.({ phase: 'copying', done: Math.min(doneBytes, total), total, unit: 'bytes', note })
 
       const pollMs = info.bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2
-      const cancel = clock.timer(pollMs, recorded.resolve)
-      await abortable(recorded.promise, signal).finally(cancel)
-      recorded = Promise.withResolvers()
+      const cancel = clock.timer(pollMs, recordChanged.resolve)
+      await abortable(recordChanged.promise, signal).finally(cancel)
+      recordChanged = Promise.withResolvers()
     }
   }
 
-  /** How many members could hold the pin: those that are large enough, not excluded, and in no `unable` state. */
-  #possible({ pin, info, states }: Inspected, unable: readonly string[]): number {
+  /** How many members could hold the pin: those that are large enough, not excluded, and not in `unableStates`. */
+  #countPossibleHolders({ pin, info, states }: Inspected, unableStates: readonly string[]): number {
     const { coordinator } = this.#parts
     const possibleFor = (pin: Pin, places: readonly Omit<ReportedHolder, 'doneBytes'>[]): number => {
-      const refusing = places.filter((place) => unable.includes(place.state) && !isUndecided(place))
+      const refusing = places.filter((place) => unableStates.includes(place.state) && !isUndecided(place))
       return coordinator.possibleFor(pin, new Set(refusing.map(({ peer }) => peer)))
     }
 

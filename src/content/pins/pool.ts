@@ -1,5 +1,6 @@
 // The *pool* is the interface to groups for code outside src/content/pins.
-// folder-set.ts describes what a folder gets from here.
+// folder-set.ts describes what a folder gets from here. A *group* is a bounded list of blocks that is replicated as a
+// unit, and its *manifest* stores that list. A *set* is the groups of one folder or large pin.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -231,7 +232,7 @@ export class Pool {
     const distinct = new Set([...recorded, ...held, ...staged.map(String)])
     const manifests = Array.from(distinct, (text) => CID.parse(text))
 
-    const sent = new BlockIndex(random)
+    const takenBlocks = new BlockIndex(random)
     let absentCount = 0
     for (const root of manifests) {
       await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
@@ -243,7 +244,8 @@ export class Pool {
       const { live = [], retired = [] } = contents ?? {}
       const isStaged = staged.some((manifest) => manifest.equals(root))
       const last = isStaged ? undefined : live.at(-1)?.cid
-      const blocks = [...live, ...retired].map(({ cid }) => cid).filter((cid) => !sent.has(cid) || cid === last)
+      // Skip blocks that an earlier manifest had, except for the last one, which the caller must see with `isLast`.
+      const blocks = [...live, ...retired].map(({ cid }) => cid).filter((cid) => !takenBlocks.has(cid) || cid === last)
 
       const probed = await groups.probe(blocks, options)
       const absent = new Set(probed.absent)
@@ -259,7 +261,7 @@ export class Pool {
 
         for (const [at, block] of fetched.entries()) {
           if (!block) continue
-          sent.set(block.cid)
+          takenBlocks.set(block.cid)
           await take(block.bytes, batch[at] === last)
         }
       }
@@ -269,7 +271,7 @@ export class Pool {
       absentCount += contents ? live.filter(({ cid }) => absent.has(cid)).length : 1
     }
 
-    await this.readLocked(id, take, options, sent)
+    await this.readLocked(id, take, options, takenBlocks)
     return absentCount
   }
 
@@ -278,26 +280,28 @@ export class Pool {
     id: string,
     take: Parameters<Pool['readAll']>[1],
     options: Abortable,
-    sent: BlockIndex = new BlockIndex(this.#deps.random),
+    takenBlocks: BlockIndex = new BlockIndex(this.#deps.random),
   ): Promise<void> {
-    const pass = async (cid: CID, lockedMs?: number): Promise<void> => {
+    const readAndTake = async (cid: CID, lockedMs?: number): Promise<void> => {
       const block = await this.#deps.readable
         .get(cid, options)
         .catch(loggedUnlessAborted(this.#deps.log, 'read a locked block', options.signal))
-      sent.set(cid)
+      takenBlocks.set(cid)
       if (block) await take(block.bytes, false, lockedMs)
     }
 
     for await (const entries of this.locks.entries(id)) {
       for (const { cid } of entries) {
-        if (!sent.has(cid)) await pass(cid)
+        if (!takenBlocks.has(cid)) await readAndTake(cid)
       }
     }
 
-    for (const { subject, seenMs } of this.locks.states(id)) await pass(subject, seenMs)
+    for (const { subject, seenMs } of this.locks.states(id)) await readAndTake(subject, seenMs)
   }
 
-  /** Reads locally first, which reveals corruption. Probes before fetching, or the session would wait for a lost block. */
+  /**
+   * Reads locally first, which reveals corruption. Probes before fetching, or the session would wait for a lost block.
+   */
   #readOrFetch(cid: CID, session: BlockReader, options: Abortable): Promise<Block> {
     const { readable, groups } = this.#deps
 

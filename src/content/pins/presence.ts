@@ -1,6 +1,7 @@
 // Tracks the members' presence for the coordinator: how many are online, and which have been away for longer than the
 // grace period. Departure times are stored as wall time and survive restarts. A wrong clock can cause an unnecessary
-// copy, but never the loss of a needed one.
+// copy, but never the loss of a needed one. *Voters* are the members that count toward majorities, and *sleepers* are
+// machines that are often off.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../../base/clock.ts'
@@ -12,6 +13,7 @@ import { pinTimes } from './limits.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 
 const prefix = 'away/'
+/** The end of the range of rows with that prefix: '0' is the character after '/'. */
 const prefixEnd = 'away0'
 
 type PresenceDeps = Pick<PinsDeps, 'membership' | 'clock' | 'standby'> & { table: Table }
@@ -86,23 +88,24 @@ export class Presence {
       const { peer } = member
       const sinceMs = this.#awaySince.get(peer)
       if (this.isHere(member)) {
-        if (sinceMs !== undefined) await this.#forget(peer)
+        if (sinceMs !== undefined) await this.#forgetAbsence(peer)
         continue
       }
 
       // An offline member is not expected to answer, so an absence ends its run of unanswered requests.
       this.#unresponsive.delete(peer)
 
+      // Store the departure if it is new, or lies in the future because the clock was set back.
       const wasUnstored = this.#unstored.delete(peer)
       if (wasUnstored || sinceMs === undefined || sinceMs > nowMs) {
-        const leftMs = Math.min(sinceMs ?? nowMs, nowMs)
-        this.#awaySince.set(peer, leftMs)
-        await this.#table.write([{ put: prefix + peer, value: encode(leftMs) }])
+        const departedMs = Math.min(sinceMs ?? nowMs, nowMs)
+        this.#awaySince.set(peer, departedMs)
+        await this.#table.write([{ put: prefix + peer, value: encode(departedMs) }])
       }
     }
 
     for (const peer of this.#awaySince.keys()) {
-      if (!this.#membership.member(peer)) await this.#forget(peer)
+      if (!this.#membership.member(peer)) await this.#forgetAbsence(peer)
     }
     for (const peer of this.#unresponsive.keys()) {
       if (!this.#membership.member(peer)) this.#unresponsive.delete(peer)
@@ -262,7 +265,7 @@ export class Presence {
     return liveness === 'alive' && (!isNew || this.#membership.proven(peer))
   }
 
-  async #forget(peer: PeerId): Promise<void> {
+  async #forgetAbsence(peer: PeerId): Promise<void> {
     this.#awaySince.delete(peer)
     this.#unstored.delete(peer)
     await this.#table.write([{ delete: prefix + peer }])

@@ -115,6 +115,7 @@ export async function allProve(
     return await eachProves(samples)
   }
 
+  // Without `whole`, only the first batch is audited.
   for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
     if (blocks.length === 0 && !whole) {
       const samples = await randomSamples(deps, root, members, signal)
@@ -139,11 +140,11 @@ export async function askForProof(
     const request = { kind: 'audit', blocks: samples.map(({ cid }) => cid), nonce } as const
     const { hashes } = await peers.ask(peer, request, 'hashes', { signal })
 
-    const lacks = samples.find(({ bytes }, index) => {
+    const failedSample = samples.find(({ bytes }, index) => {
       const hash = hashes[index]
       return hash === undefined || (bytes && !equals(hash, proofOf(nonce, bytes)))
     })
-    if (lacks) return 'failed'
+    if (failedSample) return 'failed'
 
     return samples.every(({ bytes }) => bytes) ? 'proven' : 'unchecked'
   } catch (error) {
@@ -154,7 +155,9 @@ export async function askForProof(
   }
 }
 
-/** Picks one or two random blocks of a DAG, reading locally or fetching from `members`. Fetched blocks are not stored. */
+/**
+ * Picks one or two random blocks of a DAG, reading locally or fetching from `members`. Fetched blocks are not stored.
+ */
 export async function randomSamples(
   { fetcher, membership, linksOf, random, clock, log }: Omit<ProofDeps, 'store' | 'peers'>,
   root: CID,
@@ -163,17 +166,17 @@ export async function randomSamples(
   pick?: PickBlock,
 ): Promise<Sample[]> {
   const hints = [...members].flatMap((peer) => membership.member(peer) ?? [])
-  const sought = { cid: root }
+  const lastRequested = { cid: root }
 
   // A long chain on another machine may take longer than the deadline, so the descent ends well before it.
   const endMs = clock.monotonicMs() + pinTimes.auditBlockMs / 4
   const isLate = (): boolean => clock.monotonicMs() > endMs
 
-  const walk = async (each: AbortSignal): Promise<Block[]> => {
-    await using session = fetcher.session(root, undefined, { hints, signal: each })
+  const walk = async (attemptSignal: AbortSignal): Promise<Block[]> => {
+    await using session = fetcher.session(root, undefined, { hints, signal: attemptSignal })
     const read = (cid: CID) => {
-      sought.cid = cid
-      return session.get(cid, { signal: each })
+      lastRequested.cid = cid
+      return session.get(cid, { signal: attemptSignal })
     }
     return pick ? [await pick(read)] : await randomDescent({ linksOf, random }, root, read, isLate)
   }
@@ -182,8 +185,8 @@ export async function randomSamples(
     return await withDeadline(clock, pinTimes.auditBlockMs, `getting a block of ${root}`, walk, { signal })
   } catch (error) {
     signal?.throwIfAborted()
-    log.debug(`could not fetch block ${sought.cid} of ${root} for an audit: ${sentenceOf(error)}`)
-    return [sought]
+    log.debug(`could not fetch block ${lastRequested.cid} of ${root} for an audit: ${sentenceOf(error)}`)
+    return [lastRequested]
   }
 }
 
@@ -207,7 +210,8 @@ export async function randomDescent(
     const isEnd = links.length === 0 || (isDeep && (isLate() || random.unit() < 1 / (2 * depth)))
     if (isEnd) return onTheWay === block ? [block] : [block, onTheWay]
 
-    // One draw chooses the link, and its fraction whether this block replaces the one from further up.
+    // One random number serves twice. Its whole part chooses the link. Its fraction decides whether this block becomes
+    // `onTheWay`, with the probability 1/depth, which gives every block of the path the same chance.
     const draw = random.unit() * links.length
     if (draw % 1 < 1 / depth) onTheWay = block
     block = await read(links[Math.floor(draw)]!)
@@ -230,15 +234,15 @@ async function* blocksHere(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Block[], undefined> {
   let blocks: Block[] = []
-  const found = new Set<string>()
-  const open = [from].flat()
+  const queuedLinks = new Set<string>()
+  const unvisited = [from].flat()
 
-  while (open.length > 0) {
+  while (unvisited.length > 0) {
     // Take a random element, and fill its place with the last one.
-    const at = Math.floor(random.unit() * open.length)
-    const cid = open[at]!
-    open[at] = open.at(-1)!
-    open.pop()
+    const at = Math.floor(random.unit() * unvisited.length)
+    const cid = unvisited[at]!
+    unvisited[at] = unvisited.at(-1)!
+    unvisited.pop()
 
     const block = await store.get(cid, { signal }).catch(missingBlock)
     signal?.throwIfAborted()
@@ -248,9 +252,9 @@ async function* blocksHere(
     const followsLinks = cid.code !== codecs.raw && !Array.isArray(from)
     const links = followsLinks ? linksOf(block) : []
     for (const link of links) {
-      if (found.has(link.toString())) continue
-      found.add(link.toString())
-      open.push(link)
+      if (queuedLinks.has(link.toString())) continue
+      queuedLinks.add(link.toString())
+      unvisited.push(link)
     }
 
     if (blocks.length < pinLimits.audited) continue

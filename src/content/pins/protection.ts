@@ -1,6 +1,6 @@
 // The guard that runs before a garbage collection root is released. It finds the copy that the root belongs to, and
 // keeps that copy under a lock or in custody if `protectionOf` requires it, so that no caller of a release has to
-// remember locks or custody.
+// remember locks or custody. *Custody* keeps removed content for a retention period, in case the removal was forged.
 import type { CID } from 'multiformats/cid'
 import { type Guard, protectionOf, type Reason } from '../../core/roots.ts'
 import type { Copy, Custody } from './custody/custody.ts'
@@ -16,15 +16,15 @@ interface CopyOwner {
 
 export function protectCopies(owners: readonly CopyOwner[], custody: Custody, locks: Locks): Guard {
   async function protect({ kind, ...copy }: GuardedCopy & Copy, reason: Reason): Promise<void> {
-    const { locks: hasLocks, custody: how } = protectionOf(kind, copy.root, reason)
+    const { locks: hasLocks, custody: custodyRule } = protectionOf(kind, copy.root, reason)
     if (hasLocks && copy.pin.group?.locks) await locks.keep(copy)
 
     // Only holders take a large pin's groups into custody; the machine that wrote them does not.
     if (kind === 'written' && isOfPin(copy.key)) return
 
-    if (how?.rule === 'unlessContained') await custody.beforeReplace(copy, how.next)
-    if (how?.rule === 'unlessMoved') await custody.beforeDrop(copy, how.provers)
-    if (how?.rule === 'always') await custody.keep(copy)
+    if (custodyRule?.rule === 'unlessContained') await custody.beforeReplace(copy, custodyRule.next)
+    if (custodyRule?.rule === 'unlessMoved') await custody.beforeDrop(copy, custodyRule.provers)
+    if (custodyRule?.rule === 'always') await custody.keep(copy)
   }
 
   return (name, root, reason) => {

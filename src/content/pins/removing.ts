@@ -1,5 +1,6 @@
-// Unpins content and restores it from the trash. Both need answers from the record's owners: a stand-in may not know
-// the pin, and a request that the removal did not see would remain in force.
+// Unpins content and restores it from the trash. Both need answers from the record's owners: a member that only stands
+// in for an offline owner may not know the pin, and a request that the removal did not see would remain in force.
+// Holders may keep removed content in *custody* for a while, unless an admin releases it.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -40,26 +41,28 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   const key = pinKey(cid)
   const { record, pin } = await recordOf(deps, cid, { signal })
   const own = holdings.ownPin(key)
-  const known = withOwnRequests(pin, own)
+  const currentPin = withOwnRequests(pin, own)
 
-  if (expected && !hasOnlyRequests(known, expected)) return false
-  const hasEnded = !known || (known.pinRequests.length === 0 && !own)
-  if (hasEnded) return releasesCustody && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
-  if (trashMs > 0 && isTrash(known)) return false
+  if (expected && !hasOnlyRequests(currentPin, expected)) return false
+  const hasEnded = !currentPin || (currentPin.pinRequests.length === 0 && !own)
+  // An admin's final removal still has an effect on an ended pin: it releases what the holders have in custody.
+  if (hasEnded) return releasesCustody && isFinal && (await history.releaseEndedPin(cid, currentPin, { signal }))
+  if (trashMs > 0 && isTrash(currentPin)) return false
 
   const after =
     tag === undefined
-      ? removedVersion(known, cid.version, time.nowMs(), trashMs)
-      : removedTag(known, tag, time.nowMs(), trashMs)
-  if (after === known) return false
-  if (hasPublicationRequest(known) && !hasPublicationRequest(after)) await requireUnpublished(deps, cid, { signal })
+      ? removedVersion(currentPin, cid.version, time.nowMs(), trashMs)
+      : removedTag(currentPin, tag, time.nowMs(), trashMs)
+  if (after === currentPin) return false
+  if (hasPublicationRequest(currentPin) && !hasPublicationRequest(after))
+    await requireUnpublished(deps, cid, { signal })
 
   // Release custody first, so that the command can be repeated if this fails.
-  if (releasesCustody && !isWanted(after)) await history.releasePin(cid, known, trashMs, { signal })
+  if (releasesCustody && !isWanted(after)) await history.releasePin(cid, currentPin, trashMs, { signal })
 
-  if (known.pinRequests.length > 0) {
+  if (currentPin.pinRequests.length > 0) {
     const { siblings = [] } = await records.put(key, encodePin(after), { context: record.context, signal })
-    const mustRepeat = wasChanged(known, after, pinOf({ key, siblings }))
+    const mustRepeat = wasRevived(currentPin, after, pinOf({ key, siblings }))
     if (mustRepeat && (await unpin(deps, cid, options))) return true
 
     await alignGroups(deps, after, signal)
@@ -107,13 +110,15 @@ export async function requestsOf(
   options: Abortable,
 ): Promise<{ ids: string[]; copies: number }> {
   const { pin } = await recordOf(deps, cid, options)
-  const known = withOwnRequests(pin, deps.holdings.ownPin(pinKey(cid)))
+  const currentPin = withOwnRequests(pin, deps.holdings.ownPin(pinKey(cid)))
 
-  return known && isWanted(known) ? { ids: activeIds(known), copies: copiesOf(known) } : { ids: [], copies: 0 }
+  return currentPin && isWanted(currentPin)
+    ? { ids: activeIds(currentPin), copies: copiesOf(currentPin) }
+    : { ids: [], copies: 0 }
 }
 
 /** True if a concurrent change of its copies (set-copies.ts) has kept a removed request alive. */
-function wasChanged(before: Pin, after: Pin, merged: Pin | undefined): boolean {
+function wasRevived(before: Pin, after: Pin, merged: Pin | undefined): boolean {
   const removed = before.pinRequests.filter((request) => !after.pinRequests.some(({ id }) => id === request.id))
   const active = merged?.pinRequests.filter((request) => !isRemoved(request)) ?? []
 

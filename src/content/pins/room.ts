@@ -58,15 +58,19 @@ export class HolderSpace {
   /** One entry per running fetch. `needBytes`: what was missing at its start. `leftBytes`: what is still to come. */
   readonly #reservations = new Set<{ lease: Lease; needBytes: number; leftBytes: number }>()
   /** Counts releases. It starts at 1, because the previous process may have left blocks of unfinished fetches. */
-  #releases = 1
-  #collected = 0
+  #releaseCount = 1
+  /**
+   * The value of `#releaseCount` when the last completed garbage collection began. If it is lower, there is garbage.
+   */
+  #collectedReleaseCount = 0
   /** Incremented whenever a pin that was refused may now fit. */
   changes = 0
   /** The part of `store.lostBytes` that has been repaired or never will be. */
   #settledBytes: number
   /** The value of `store.lostBytes` when the last check of all replicas ended. */
   #checkedBytes: number
-  #seenBytes = 0
+  /** The value of `usedBytes` at the last `#noteChange`. */
+  #lastUsedBytes = 0
   #isRepairing = false
 
   constructor(deps: RoomDeps, { capacity }: { capacity: number }) {
@@ -100,7 +104,7 @@ export class HolderSpace {
 
     // Cap at the capacity: a lost block that returned another way, such as by a user's read, still counts as missing.
     const leftBytes = Math.max(0, this.capacity - store.heldBytes)
-    const awaitedBytes = Math.max(0, this.#missingBytes - this.#goneBytes)
+    const awaitedBytes = Math.max(0, this.#missingBytes - this.#unneededLostBytes)
     return store.heldBytes + Math.min(leftBytes, awaitedBytes)
   }
 
@@ -112,7 +116,7 @@ export class HolderSpace {
   }
 
   /** The lost bytes that no replica needs any more. 0 until all replicas have been checked after the latest loss. */
-  get #goneBytes(): number {
+  get #unneededLostBytes(): number {
     const { store, holdings } = this.#deps
     if (this.#isRepairing || store.lostBytes !== this.#checkedBytes) return 0
     return Math.max(0, this.#missingBytes - holdings.brokenBytes)
@@ -123,7 +127,7 @@ export class HolderSpace {
     this.#isRepairing = isRepairing
     if (isRepairing) return
     this.#checkedBytes = this.#deps.store.lostBytes
-    this.#changed()
+    this.#noteChange()
   }
 
   /** Bytes on their way here, at most: some may turn out to be here already. */
@@ -157,7 +161,7 @@ export class HolderSpace {
     let comingBytes = 0
     for (const reservation of this.#reservations) comingBytes += reservation.needBytes
 
-    const isExact = this.#releases === this.#collected && this.#deps.store.heldBytes !== undefined
+    const isExact = this.#releaseCount === this.#collectedReleaseCount && this.#deps.store.heldBytes !== undefined
     const verdict = verdictOn({ needBytes, capacity, usedBytes, comingBytes, isExact })
 
     if (verdict === 'later' && !isExact) this.collect()
@@ -166,7 +170,7 @@ export class HolderSpace {
 
   /** True if only running fetches are in the way, or if this process has released content that awaits collection. */
   mayFitLater(needBytes: number): boolean {
-    const hasGarbage = this.#releases > Math.max(1, this.#collected)
+    const hasGarbage = this.#releaseCount > Math.max(1, this.#collectedReleaseCount)
     return hasGarbage || this.usedBytes + needBytes <= this.capacity
   }
 
@@ -195,14 +199,14 @@ export class HolderSpace {
         if (!isKept && needBytes > 0) this.noteReleased()
 
         this.#settledBytes = Math.min(this.#deps.store.lostBytes, this.#settledBytes + repairedBytes(reservation))
-        this.#changed()
+        this.#noteChange()
       },
     }
   }
 
   /** Records that content which counts against the capacity has been released. */
   noteReleased(): void {
-    this.#releases++
+    this.#releaseCount++
   }
 
   /** Requests a garbage collection soon. */
@@ -212,7 +216,7 @@ export class HolderSpace {
 
   /** Call when a garbage collection begins. The result tells it which roots count against the capacity. */
   count(): HeldCount {
-    const releases = this.#releases
+    const releases = this.#releaseCount
 
     // Collect the roots of replicas, custody and locks; running fetches count through their leases instead. Leave out
     // own copies, since this peer may have refused to hold the same content for the cluster.
@@ -228,17 +232,17 @@ export class HolderSpace {
     return {
       isHeld: (root) => held.has(nameOf(root)) || holdings.isDormantReplica(root),
       done: () => {
-        this.#collected = releases
-        this.#changed()
+        this.#collectedReleaseCount = releases
+        this.#noteChange()
       },
     }
   }
 
-  #changed(): void {
-    this.#settledBytes += this.#goneBytes
+  #noteChange(): void {
+    this.#settledBytes += this.#unneededLostBytes
     const { usedBytes } = this
-    if (usedBytes !== this.#seenBytes) this.changes++
-    this.#seenBytes = usedBytes
+    if (usedBytes !== this.#lastUsedBytes) this.changes++
+    this.#lastUsedBytes = usedBytes
   }
 }
 

@@ -20,6 +20,7 @@ export async function seriesFor(
   const earlierRoots = [base, replaced].filter((root) => root !== undefined)
   if (streamed || earlierRoots.length === 0 || !parts.upgrades.haveSeries) return undefined
 
+  // Content that is larger than a group stays whole only if it extends `base` and enough members have room for it.
   const exceedsGroup = sizeBytes > parts.groups.bytesMax || blocks > groupLimits.blocksMax
   if (exceedsGroup && !(base && fitsWhole(parts, options))) return undefined
 
@@ -34,13 +35,18 @@ export async function seriesFor(
   return undefined
 }
 
-/** True if enough members could hold the whole pin, with as much room to spare. */
+/** True if the pin is within the size limit of a series, and enough members have twice its size as capacity. */
 function fitsWhole({ membership, groups, self }: Parts, options: PinOptions & { copies: number }): boolean {
   const { sizeBytes, copies, offload } = options
-  const able = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !(offload && peer === self))
-  const large = able.filter(({ capacity }) => capacity >= 2 * sizeBytes)
+  const candidates = membership
+    .view()
+    .members.filter(({ peer, capacity }) => capacity > 0 && !(offload && peer === self))
+  const largeEnough = candidates.filter(({ capacity }) => capacity >= 2 * sizeBytes)
 
-  return sizeBytes <= groupLimits.groupsPerSeries * groups.bytesMax && large.length >= Math.min(copies, able.length)
+  return (
+    sizeBytes <= groupLimits.groupsPerSeries * groups.bytesMax &&
+    largeEnough.length >= Math.min(copies, candidates.length)
+  )
 }
 
 async function pinUnder(parts: Parts, key: string, signal: AbortSignal | undefined): Promise<Pin | undefined> {

@@ -45,6 +45,7 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
 /** Handles a request from another member or from this peer itself. */
 export async function handleRequest(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
   const { clock, room, coordinator, holder, reconciler, store } = deps
+  // The fields that begin every answer.
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
   const noted = () =>
     ({

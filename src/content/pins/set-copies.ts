@@ -1,5 +1,6 @@
-// Changes the wanted copies of an existing pin. Each request is replaced by its successor, as in the trash, so members
-// of every release merge the change alike. Coordinators then add holders, or release them once the others are proven.
+// Changes the wanted copies of an existing pin. Each request is ended and replaced by a *successor*, as in the trash,
+// so all versions of potluck merge the change alike. Coordinators then add holders, or release them once the others are
+// proven. A request's ID is `STEM.TURNS`: successors keep the stem, and an odd number of turns means "in the trash".
 import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -55,6 +56,7 @@ export async function setCopies(
   const { key, context } = record
   const { siblings = [] } = await records.put(key, encodePin(after), { context, signal })
 
+  // A concurrent removal has ended the old requests, but not their successors, which would keep the pin alive.
   const concurrent = siblings.flatMap((sibling) => pinOf({ key, siblings: [sibling] }) ?? [])
   const revived = activeIn(after).filter((request) => concurrent.some((other) => hasRemoved(other, request)))
   const final = revived.length > 0 ? await withdraw(parts, cid, revived, { signal }) : after
@@ -68,10 +70,11 @@ const stemOf = ({ id }: { id: string }): string => turnsOf(id).stem
 
 /** The new IDs depend on `copies`, so concurrent changes both survive a merge, and the higher number applies. */
 function withCopies(pin: Pin, copies: number, nowMs: number): Pin {
-  const known = Map.groupBy([...pin.pinRequests, ...pin.ended], stemOf)
+  const requestsByStem = Map.groupBy([...pin.pinRequests, ...pin.ended], stemOf)
   const successors = Array.from(Map.groupBy(activeIn(pin), stemOf), ([stem, requests]): PinRequest => {
-    const last = Math.max(...known.get(stem)!.map(({ id }) => turnsOf(id).turns))
-    const turns = last + (last % 2) + 2 * copies
+    const lastTurns = Math.max(...requestsByStem.get(stem)!.map(({ id }) => turnsOf(id).turns))
+    // Round up to an even number, and add an even number, so that the successor is active.
+    const turns = lastTurns + (lastTurns % 2) + 2 * copies
     if (`${stem}.${turns + spareTurns}`.length > pinLimits.requestIdCharactersMax)
       throw new PinsError('COPIES_INVALID', `${pin.cid} has been changed too often; ${contentAdvice.removeAllPins}`)
 

@@ -1,6 +1,6 @@
 // Which pins and folders of the cluster have too few copies and get no more now, and why. Each coordinator counts its
 // own, and the member that asks adds them up. Reasons carry their cause and copies as data; the sentence is only for
-// people.
+// people. A *set* is the groups of one folder or large pin, and counts as one pin.
 
 import type { PinInfo } from '../../api/pins.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -40,8 +40,11 @@ export function waitingHere(
     if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(tracked)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
 
-    const held = pin.holders.filter((peer) => deps.coordinator.confirms(tracked, peer) && deps.presence.seesPeer(peer))
-    const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
+    const onlineHolders = pin.holders.filter(
+      (peer) => deps.coordinator.confirms(tracked, peer) && deps.presence.seesPeer(peer),
+    )
+    const isOnAll = hasPossibleCopies(onlineHolders.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
+    // A count above 1 stands for many similar pins that are not in memory. Those are never left out.
     if (count === 1) {
       const sample = isOnAll ? 'onAll' : 'others'
       if (sampled[sample] >= pinLimits.sampledForReasons) continue
@@ -70,8 +73,11 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
     const { key, pin } = tracked
     if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
 
-    const held = pin.holders.filter((peer) => coordinator.confirms(tracked, peer) && presence.seesPeer(peer)).length
-    if (held >= copiesOf(pin) || hasPossibleCopies(held, copiesOf(pin), coordinator.possibleFor(pin))) continue
+    const copyCount = pin.holders.filter(
+      (peer) => coordinator.confirms(tracked, peer) && presence.seesPeer(peer),
+    ).length
+    if (copyCount >= copiesOf(pin) || hasPossibleCopies(copyCount, copiesOf(pin), coordinator.possibleFor(pin)))
+      continue
 
     if (pin.group) sets.add(setOfKey(key))
     else shortPins += count
@@ -101,7 +107,7 @@ export async function waitingAnywhere(
   const unreached: PeerId[] = []
   const found: Reason[] = []
   const onOneSite: OnOneSite[] = []
-  const unasked: PeerId[] = []
+  const withoutSiteReport: PeerId[] = []
   let pins = 0
   const progress: Pick<Shortage, 'isCopying' | 'doubt' | 'backlogs'> = {}
 
@@ -114,7 +120,7 @@ export async function waitingAnywhere(
       pins += waiting.pins
       found.push(...waiting.reasons)
       if (waiting.onOneSite) onOneSite.push(...waiting.onOneSite)
-      else unasked.push(peer)
+      else withoutSiteReport.push(peer)
       if (waiting.isCopying) progress.isCopying = true
       if (waiting.backlog) progress.backlogs = [...(progress.backlogs ?? []), { ...waiting.backlog, peer }]
       if (waiting.doubt) progress.doubt = waiting.doubt
@@ -144,11 +150,13 @@ export async function waitingAnywhere(
     ...progress,
     ...(isPartial && { isPartial }),
     ...(down && { down }),
-    ...(hasSites && { sites: { onOne: joinOnOneSite(onOneSite), silent: [...unasked, ...unreached] } }),
+    ...(hasSites && { sites: { onOne: joinOnOneSite(onOneSite), silent: [...withoutSiteReport, ...unreached] } }),
   }
 }
 
-/** Counts each set as one pin, under the first reason that names it. Drops the reasons that have nothing left to count. */
+/**
+ * Counts each set as one pin, under the first reason that names it. Drops the reasons that have nothing left to count.
+ */
 function countSetsOnce(worstFirst: readonly Reason[]): { reasons: Shortage['reasons']; sets: Set<string> } {
   const counted = new Set<string>()
   const reasons = worstFirst.map(({ why, cause, copies, pins, sets = [] }) => {
@@ -178,8 +186,11 @@ function combine(reasons: readonly Reason[]): Reason[] {
   const combined = Array.from(byText, ([why, same]) => sumOf(why, same))
 
   const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
-  const safety = ({ copies = 2, cause }: Reason): number =>
-    2 * Math.min(copies, 2) + Number(cause === 'members' || cause === 'away')
+  // Lower is worse: by the number of copies, and then lack of room or a failure before the milder causes.
+  const safety = ({ copies = 2, cause }: Reason): number => {
+    const isMild = cause === 'members' || cause === 'away'
+    return 2 * Math.min(copies, 2) + Number(isMild)
+  }
   combined.sort((a, b) => safety(a) - safety(b) || weight(b) - weight(a))
 
   return combined.slice(0, pinLimits.reasonsListed)
@@ -206,20 +217,20 @@ async function withCauses(
   reasons: Reason[],
   signal: AbortSignal | undefined,
 ): Promise<Reason[]> {
-  const open = new Map<string, number>()
+  const indexByReason = new Map<string, number>()
   for (const [at, { why, cause }] of reasons.entries()) {
-    if (!cause) open.set(why, at)
+    if (!cause) indexByReason.set(why, at)
   }
-  if (open.size === 0) return reasons
+  if (indexByReason.size === 0) return reasons
 
   try {
     for await (const pin of list()) {
-      const at = open.get(pin.why ?? '')
+      const at = indexByReason.get(pin.why ?? '')
       if (at === undefined) continue
 
-      open.delete(pin.why!)
+      indexByReason.delete(pin.why!)
       reasons[at] = { ...reasons[at]!, ...causeOf(pin, coordinator.largestRoom) }
-      if (open.size === 0) break
+      if (indexByReason.size === 0) break
     }
   } catch {
     signal?.throwIfAborted()

@@ -20,16 +20,20 @@ export interface PinKind {
   readonly offloaders: readonly PeerId[]
 }
 
-/** The index lists under this time what is never dormant, and is therefore read at the start. */
+/**
+ * The index of due times lists under this time the pins that must be loaded at the start. The others may be *dormant*:
+ * they stay on disk until they need work.
+ */
 export const atStartMs = 0
 
-const parsed = new Lru<string, PinKind>(pinLimits.kindsKnown)
+const parsedKinds = new Lru<string, PinKind>(pinLimits.kindsKnown)
 
 /** An ended pin keeps its list of proofs, which means nothing when it is pinned again. */
 export function provenOf({ holders, proven = [] }: Pin): PeerId[] {
   return proven.filter((peer) => holders.includes(peer))
 }
 
+/** The name of a pin's kind. Its fields are separated by spaces, and its lists by commas; `parseKind` reads it. */
 export function kindOf(pin: Pin): string {
   if (isWanted(pin))
     return ['wanted', copiesOf(pin), pin.holders, provenOf(pin), [...offloadersOf(pin)].sort()].join(' ')
@@ -39,7 +43,7 @@ export function kindOf(pin: Pin): string {
 
 /** The kinds of pins in a summary of records. */
 export function kindsIn(tally: Tally): PinKind[] {
-  return tally.kinds().flatMap((name) => parsed.get(name) ?? parseKind(name) ?? [])
+  return tally.kinds().flatMap((name) => parsedKinds.get(name) ?? parseKind(name) ?? [])
 }
 
 function parseKind(name: string): PinKind | undefined {
@@ -48,7 +52,7 @@ function parseKind(name: string): PinKind | undefined {
 
   const [holders = [], proven = [], offloaders = []] = lists.map((text) => (text ? (text.split(',') as PeerId[]) : []))
   const kind: PinKind = { name, state, copies: Number(copies), holders, proven, offloaders }
-  parsed.set(name, kind)
+  parsedKinds.set(name, kind)
   return kind
 }
 
@@ -84,6 +88,7 @@ export function dueMsOf(pin: Pin): number | undefined {
   return Number.isFinite(endMs) ? Math.max(endMs, atStartMs + 1) : undefined
 }
 
+/** What a record adds to the summary's counts and digests (`shares`), and when it needs attention (`dueMs`). */
 function factsOf(record: Pick<PinRecord, 'key' | 'siblings'>): RowFacts {
   const { key, siblings } = record
   const pin = pinOf(record)

@@ -26,7 +26,7 @@ import {
 /** Moves the requests for which `isOver` is true to the trash, where they stay until `untilMs`. */
 function toTrash(pin: Pin, isOver: (pinRequest: PinRequest) => boolean, nowMs: number, untilMs: number): Pin {
   const expiresMs = Math.max(0, Math.round(untilMs))
-  return turned(pin, (pinRequest) => !isRemoved(pinRequest) && isOver(pinRequest), nowMs, expiresMs)
+  return withSuccessors(pin, (pinRequest) => !isRemoved(pinRequest) && isOver(pinRequest), nowMs, expiresMs)
 }
 
 /** Moves all requests to the trash for `trashMs`, or ends them if that is 0. */
@@ -39,12 +39,13 @@ export function removed(pin: Pin, nowMs: number, trashMs: number): Pin {
  * trash of one version spares the other too.
  */
 export function removedVersion(pin: Pin, version: number, nowMs: number, trashMs: number): Pin {
-  const isMeant = (pinRequest: PinRequest): boolean => cidVersionOf(pin, pinRequest) === version
+  const isSelected = (pinRequest: PinRequest): boolean => cidVersionOf(pin, pinRequest) === version
   const active = pin.pinRequests.filter((pinRequest) => !isRemoved(pinRequest))
   const removable = trashMs > 0 ? active : pin.pinRequests
-  if (active.every(isMeant) || !removable.some(isMeant)) return removed(pin, nowMs, trashMs)
+  // If no other version is pinned, or nothing of this version can be removed, the whole pin is meant.
+  if (active.every(isSelected) || !removable.some(isSelected)) return removed(pin, nowMs, trashMs)
 
-  return trashMs > 0 ? toTrash(pin, isMeant, nowMs, nowMs + trashMs) : withoutRequests(pin, isMeant, nowMs)
+  return trashMs > 0 ? toTrash(pin, isSelected, nowMs, nowMs + trashMs) : withoutRequests(pin, isSelected, nowMs)
 }
 
 /** The part of a pin that can be restored: the requests for each CID version that only the trash has. */
@@ -59,14 +60,14 @@ export function trashOf(pin: Pin): Pin {
  * tagged requests there.
  */
 export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number): Pin {
-  const isMeant = (pinRequest: PinRequest): boolean => tagOf(pinRequest) === tag && !isRemoved(pinRequest)
-  if (!pin.pinRequests.some(isMeant)) return pin
+  const isSelected = (pinRequest: PinRequest): boolean => tagOf(pinRequest) === tag && !isRemoved(pinRequest)
+  if (!pin.pinRequests.some(isSelected)) return pin
 
-  const hasOtherActive = pin.pinRequests.some((pinRequest) => !isMeant(pinRequest) && !isRemoved(pinRequest))
-  if (trashMs === 0 || hasOtherActive) return withoutRequests(pin, isMeant, nowMs)
+  const hasOtherActive = pin.pinRequests.some((pinRequest) => !isSelected(pinRequest) && !isRemoved(pinRequest))
+  if (trashMs === 0 || hasOtherActive) return withoutRequests(pin, isSelected, nowMs)
 
   const rest = withoutRequests(pin, (pinRequest) => isRemoved(pinRequest) && tagOf(pinRequest) !== undefined, nowMs)
-  return toTrash(rest, isMeant, nowMs, nowMs + trashMs)
+  return toTrash(rest, isSelected, nowMs, nowMs + trashMs)
 }
 
 /**
@@ -94,9 +95,9 @@ export function afterExpiry(pin: Pin, nowMs: number, trashMs: number, provenMs =
 
 /** Takes the requests out of the trash, or those for one CID version. Their original expiry times are not restored. */
 export function restored(pin: Pin, nowMs: number, version?: number): Pin {
-  const isMeant = (pinRequest: PinRequest): boolean =>
+  const isSelected = (pinRequest: PinRequest): boolean =>
     isRemoved(pinRequest) && (version === undefined || cidVersionOf(pin, pinRequest) === version)
-  return turned(pin, isMeant, nowMs, undefined)
+  return withSuccessors(pin, isSelected, nowMs, undefined)
 }
 
 /** Chooses replicas in the trash to evict in order to free `needBytes`, the earliest removed first. */
@@ -149,17 +150,17 @@ async function isStillTrash(
 }
 
 /** Moves requests into or out of the trash: each ends, and is replaced by one whose ID counts one more turn. */
-function turned(
+function withSuccessors(
   pin: Pin,
-  isMeant: (pinRequest: PinRequest) => boolean,
+  isSelected: (pinRequest: PinRequest) => boolean,
   nowMs: number,
   expiresMs: number | undefined,
 ): Pin {
-  const next = pin.pinRequests.filter(isMeant).map((pinRequest): PinRequest => {
+  const successors = pin.pinRequests.filter(isSelected).map((pinRequest): PinRequest => {
     const { stem, turns } = turnsOf(pinRequest.id)
     return { ...pinRequest, id: `${stem}.${turns + 1}`, expiresMs }
   })
 
-  const rest = withoutRequests(pin, isMeant, nowMs)
-  return { ...rest, pinRequests: [...rest.pinRequests, ...next].sort((a, b) => (a.id < b.id ? -1 : 1)) }
+  const rest = withoutRequests(pin, isSelected, nowMs)
+  return { ...rest, pinRequests: [...rest.pinRequests, ...successors].sort((a, b) => (a.id < b.id ? -1 : 1)) }
 }

@@ -1,6 +1,7 @@
 // Tracks which features each member's version of potluck supports, as a *level*. An online member reports its level
 // when asked. For an offline member, it is read from the record that the member wrote when it first ran that version. A
-// member whose level is unknown counts as not upgraded.
+// member whose level is unknown counts as not upgraded, or *pending*. A member's *incarnation* changes when it
+// restarts. A *form* is a version of the folder format.
 
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -75,14 +76,17 @@ export class Upgrades extends WakeableWorker {
   }
 
   /**
-   * Like `pending`, but also takes a member's claim as evidence: every release that knows of presence has groups. A new
-   * member that is slow, or fails before it has answered, then holds up no request.
+   * Like `pending`, but also trusts a member's description of itself: every version that states its presence supports
+   * groups. A new member that is slow, or fails before it has answered, then holds up no request.
    */
   get mayLackGroups(): boolean {
     return this.#pendingMembers().some(({ peer, knowsPresence }) => !knowsPresence || this.isOutdated(peer))
   }
 
-  /** False while a member may take every pin of a series for the state of a folder, and leave it out of its reports. */
+  /**
+   * True if all members support series of pins. An older one would mistake each such pin for the state of a folder, and
+   * leave it out of its reports.
+   */
   get haveSeries(): boolean {
     return this.#pendingMembers(levels.series).length === 0
   }
@@ -244,17 +248,19 @@ export class Upgrades extends WakeableWorker {
     { awaitsOnline = false } = {},
   ): Promise<boolean> {
     const { peers, presence, records, table, clock } = this.#deps
-    const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
+    const withTimeout = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
       withDeadline(clock, groupTimes.probeMs, `asking which version of potluck ${peer} runs`, work, { signal }).catch(
         logged(this.#deps.log, 'ask a member for its version', signal),
       )
 
     const answer = presence.seesPeer(peer)
-      ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
+      ? await withTimeout((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
       : undefined
     if (!answer && awaitsOnline && presence.seesPeer(peer)) return false
 
-    const record = answer ? undefined : acceptPartial(await within((signal) => records.get(prefix + peer, { signal })))
+    const record = answer
+      ? undefined
+      : acceptPartial(await withTimeout((signal) => records.get(prefix + peer, { signal })))
     const recordedLevels = record?.siblings.map(({ value }) => levelOf(value)) ?? []
     const level = Math.max(answer?.level ?? 0, ...recordedLevels)
     signal?.throwIfAborted()

@@ -111,23 +111,26 @@ export function isDown(state: GroupState): boolean {
 
 export function summarize(all: readonly GroupState[], wanted: number, zoneOf: ZoneOf = () => ''): Replication {
   const states = all.filter(({ pin }) => pin?.group.blocks !== 0)
-  const [first = [], ...others] = states.map(holdersOf)
-  const copies = spreadOf([first, ...others])
+  const [firstHolders = [], ...otherHolders] = states.map(holdersOf)
+  const copies = spreadOf([firstHolders, ...otherHolders])
 
-  const counted = states.map(({ report }) => report?.copiesWithAway ?? 0)
-  const copiesWithAway = counted.reduce((least, count) => Math.min(least, count), counted[0] ?? 0)
-  const holders = first.filter((peer) => others.every((peers) => peers.includes(peer))).sort()
+  const countsWithAway = states.map(({ report }) => report?.copiesWithAway ?? 0)
+  const copiesWithAway = countsWithAway.reduce((least, count) => Math.min(least, count), countsWithAway[0] ?? 0)
+  const holders = firstHolders.filter((peer) => otherHolders.every((peers) => peers.includes(peer))).sort()
   const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
 
   if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
 
   // A single copy is safe only if just one is wanted. That holds even if no member could store a second.
-  const short = states.filter(
+  const shortGroups = states.filter(
     (state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted) || awaitsZone(state, zoneOf),
   )
-  if (short.length === 0 && states.length > 0) return { ...counts, state: 'safe' }
+  if (shortGroups.length === 0 && states.length > 0) return { ...counts, state: 'safe' }
 
-  const [blocked] = short.filter((state) => !isMoving(state)).sort((a, b) => holdersOf(a).length - holdersOf(b).length)
+  // Of the groups that make no progress, report the one with the fewest copies.
+  const [blocked] = shortGroups
+    .filter((state) => !isMoving(state))
+    .sort((a, b) => holdersOf(a).length - holdersOf(b).length)
   if (!blocked) return { ...counts, state: 'copying' }
 
   const { why, cause } = blocked.report ?? {}
@@ -230,10 +233,13 @@ export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
   }
 
   // Leave room for the counts: one for each cause, for pins and for folders.
-  const ordered = [...sets.values()].sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || urgency(b) - urgency(a))
-  const listed = ordered.splice(0, limits.oneSiteListed - 2 * siteCauses.length)
+  // `splice` takes the sets to list off the front, and leaves those that are only counted.
+  const setsByUrgency = [...sets.values()].sort(
+    (a, b) => Number(b.isFolder) - Number(a.isFolder) || urgency(b) - urgency(a),
+  )
+  const listed = setsByUrgency.splice(0, limits.oneSiteListed - 2 * siteCauses.length)
 
-  const rest = [...ordered, ...all.filter(({ set }) => set === undefined)]
+  const rest = [...setsByUrgency, ...all.filter(({ set }) => set === undefined)]
   const byKind = Map.groupBy(rest, ({ cause, isFolder }) => `${cause} ${isFolder}`)
   const counted = Array.from(byKind.values(), (same) => ({
     ...same[0]!,

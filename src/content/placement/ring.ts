@@ -1,6 +1,8 @@
 // The ring assigns partitions (fixed ranges of key hashes) to owners. It is computed from the member list alone and
 // ignores liveness, so all peers with the same epoch agree without communicating. Pure, apart from a cache by epoch.
 // The method is consistent hashing with virtual nodes (Karger and others 1997) on fixed partitions, spread over zones.
+// An *epoch* is a hash of the member list, and *tokens* are a member's positions on the ring. If some members are often
+// off, each partition gets an *anchor*: a first owner among the *voters*, which are the members that stay on.
 import { Lru } from '../../base/lru.ts'
 import { limits, partitionCount } from '../../core/limits.ts'
 import { epochOf, type RingMember, type View, votersOf } from '../../core/member.ts'

@@ -56,15 +56,17 @@ export function orderTokens(zones: Uint16Array, tokens: readonly BigUint64Array[
  */
 export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width: number): Uint16Array {
   const rows = new Uint16Array(partitionCount * width)
-  const zoneOrder = new Order(zoneCount + 1)
-  const memberOrder = new Order(zones.length + zoneCount)
+  // Each list has an extra item as its head. `zoneOrder` is one list of all zones, with the head `zoneCount`.
+  // `memberOrder` has one list for each zone, whose heads are numbered after the members.
+  const zoneOrder = new MoveToFrontLists(zoneCount + 1)
+  const memberOrder = new MoveToFrontLists(zones.length + zoneCount)
   const headOf = (zone: number) => zones.length + zone
 
   // The step at which each member was last passed. A higher step means nearer to the current position.
   const passedAt = new Uint32Array(zones.length)
   let steps = 0
 
-  const pass = (partition: number) => {
+  const passTokensOf = (partition: number) => {
     for (let at = starts[partition + 1]! - 1; at >= starts[partition]!; at--) {
       const member = ring[at]!
       const zone = zones[member]!
@@ -90,7 +92,10 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
     return size
   }
 
-  /** Fills `round` with the zones' successors of the members in `rows[from]` to `rows[to - 1]`, and returns their number. */
+  /**
+   * Fills `round` with the zones' successors of the members in `rows[from]` to `rows[to - 1]`, and returns their
+   * number.
+   */
   const nextRound = (from: number, to: number): number => {
     let size = 0
     for (let index = from; index < to; index++) {
@@ -125,9 +130,9 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
   }
 
   // The ring wraps around, so a first lap establishes which members follow the last partition.
-  for (let partition = partitionCount - 1; partition >= 0; partition--) pass(partition)
+  for (let partition = partitionCount - 1; partition >= 0; partition--) passTokensOf(partition)
   for (let partition = partitionCount - 1; partition >= 0; partition--) {
-    pass(partition)
+    passTokensOf(partition)
     fillRow(partition)
   }
 
@@ -140,6 +145,7 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
  * one.
  */
 export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): void {
+  // Shift the owners of the member's zone back by one of that zone's places, with `member` taking the first of them.
   let displaced = member
   for (let at = 0; at < row.length; at++) {
     const owner = row[at]!
@@ -150,13 +156,14 @@ export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): 
     if (owner === member) break
   }
 
+  // Then move `member` to the front. If its zone had no owner, the last owner of the row drops out.
   const place = row.indexOf(member)
   row.copyWithin(1, 0, place === -1 ? row.length - 1 : place)
   row[0] = member
 }
 
 // Circular move-to-front lists of small integers. Each item is a list of its own until `toFront` puts it after `head`.
-class Order {
+class MoveToFrontLists {
   readonly next: Uint16Array
   readonly #previous: Uint16Array
 
@@ -169,6 +176,7 @@ class Order {
     const { next } = this
     const previous = this.#previous
 
+    // Unlink the item, and link it in again after the head.
     next[previous[item]!] = next[item]!
     previous[next[item]!] = previous[item]!
 

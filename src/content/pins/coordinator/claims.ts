@@ -1,6 +1,7 @@
-// What a coordinator knows about the copies of its dormant pins. A member *claims* a partition if its summary of that
-// partition equals the records. The claim stands in for its answers about single pins, and counts as long as the member
-// passes audits of samples. If it fails the audits of one pin repeatedly, it has to prove every pin on its own.
+// What a coordinator knows about the copies of its *dormant* pins, which need no work and are not kept in memory.
+// A member *claims* a partition (a range of key hashes) if its summary of the copies that it has there matches the
+// records. The claim stands in for its answers about single pins, and counts as long as the member passes audits of
+// samples. If it fails the audits of one pin repeatedly, it has to prove every pin on its own.
 // Nothing here is stored: after a start, the summaries are compared again. Times are monotonic.
 import { backOffMs } from '../../../base/backoff.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -18,19 +19,34 @@ import { type HolderAnswer, isConfirmed, noteClaim, type TrackedPin } from './tr
 
 export type ClaimsDeps = Pick<Context, 'peers' | 'presence' | 'clock' | 'log' | 'activity'>
 
-const states = { unknown: 0, claimed: 1, differs: 2, suspect: 3 }
+/** What is known about one member's copies in one partition. */
+const states = {
+  /** The summaries have yet to be compared. */
+  unknown: 0,
+  /** The member has the copies that the records list. */
+  claimed: 1,
+  /** The summaries differ, so the member must be asked about each pin. */
+  differs: 2,
+  /** The member has failed audits, so it must prove each pin. */
+  suspect: 3,
+}
 const never = Number.NEGATIVE_INFINITY
 
 interface Claim {
   /** By partition, one of `states`. */
   readonly states: Uint8Array
+  /** True if some partitions must be compared without waiting for the periodic refresh. */
   hasUnknown: boolean
+  /** When all partitions were last compared. */
   comparedAtMs: number
   /** Consecutive comparisons without a result. */
   failures: number
   retryAtMs: number
+  /** When the member last passed an audit. */
   provenAtMs: number
+  /** When its partitions last became `suspect`. */
   suspectedAtMs: number
+  /** When a withdrawn copy last caused a new comparison. */
   doubtedAtMs: number
   /** The member's answer about the smallest pin for which it recently had no room. */
   refusal?: { answer: HolderAnswer; sizeBytes: number }
@@ -66,7 +82,7 @@ export class PartitionClaims {
     return Math.min(...open.map((peer) => this.#claimOf(peer).retryAtMs))
   }
 
-  /** Forgets the claims for other partitions, since their holders report to another coordinator. */
+  /** Sets the partitions that this machine coordinates. Claims for the others are forgotten, as they would go stale. */
   coordinate(partitions: ReadonlySet<number>): void {
     const lost = this.#partitions.filter((partition) => !partitions.has(partition))
     for (const partition of lost) this.toAsk.delete(partition)
@@ -90,7 +106,7 @@ export class PartitionClaims {
     this.changes++
   }
 
-  /** Pins of one kind have the same answers in partitions for which this is equal. */
+  /** A signature of these members' states in a partition. Equal signatures give similar pins the same answers. */
   standingIn(partition: number, peers: readonly PeerId[]): string {
     return peers.map((peer) => this.#claims.get(peer)?.states[partition] ?? states.unknown).join('')
   }
@@ -146,9 +162,9 @@ export class PartitionClaims {
       const isRefusal = answer.state === 'full' && !isUndecided(answer)
       if (!isRefusal) continue
 
-      const known = this.#claims.get(peer)?.refusal
-      const isOutdated = known !== undefined && answer.atMs - known.answer.atMs >= pinTimes.holderRetryMs
-      if (!known || isOutdated || sizeBytes < known.sizeBytes)
+      const previous = this.#claims.get(peer)?.refusal
+      const isOutdated = previous !== undefined && answer.atMs - previous.answer.atMs >= pinTimes.holderRetryMs
+      if (!previous || isOutdated || sizeBytes < previous.sizeBytes)
         this.#claimOf(peer).refusal = { answer: { ...answer }, sizeBytes }
     }
   }
@@ -173,7 +189,7 @@ export class PartitionClaims {
     if (failedAudits < pinLimits.auditsFailedMax || isAlreadySuspect) return
 
     claim.suspectedAtMs = nowMs
-    for (const partition of this.#partitions) this.#ask(peer, partition, states.suspect)
+    for (const partition of this.#partitions) this.#markToAsk(peer, partition, states.suspect)
   }
 
   /** No audit could arrive while this machine slept. */
@@ -200,10 +216,10 @@ export class PartitionClaims {
     const isRefresh = nowMs - claim.comparedAtMs >= times.pinsConfirmedMs && !activity?.isIdle
     if (nowMs < claim.retryAtMs || !(isRefresh || claim.hasUnknown)) return false
 
-    const isOpen = (partition: number): boolean =>
+    const needsComparison = (partition: number): boolean =>
       claim.states[partition] === states.unknown || (isRefresh && claim.states[partition] === states.claimed)
     const coordinated = this.#partitions
-    const partitions = coordinated.filter(isOpen)
+    const partitions = coordinated.filter(needsComparison)
     const result = partitions.length > 0 ? await this.#differing(peer, partitions, signal) : []
     // The members have changed meanwhile, so the question has to be asked again.
     if (coordinated !== this.#partitions) return false
@@ -216,16 +232,16 @@ export class PartitionClaims {
     }
 
     const differing = new Set(result === 'outdated' ? partitions : result)
-    for (const partition of partitions.filter(isOpen)) {
+    for (const partition of partitions.filter(needsComparison)) {
       if (!differing.has(partition)) {
         claim.states[partition] = states.claimed
         continue
       }
 
-      // An older member is asked about each pin, and what it last said counts until then.
+      // A member with older software is asked about each pin. Its existing claim counts until it has answered.
       const stillCounts = result === 'outdated' && claim.states[partition] === states.claimed
       const state = stillCounts ? states.claimed : states.differs
-      this.#ask(peer, partition, state)
+      this.#markToAsk(peer, partition, state)
     }
 
     const hadUnknown = claim.hasUnknown
@@ -252,7 +268,7 @@ export class PartitionClaims {
     }
   }
 
-  #ask(peer: PeerId, partition: number, state: number): void {
+  #markToAsk(peer: PeerId, partition: number, state: number): void {
     this.#claimOf(peer).states[partition] = state
 
     const peers = this.toAsk.get(partition) ?? new Set<PeerId>()

@@ -84,10 +84,13 @@ export class Coordinator extends WakeableWorker {
   readonly #gathered: string[] = []
   /** The earliest monotonic time at which the next batch of `#gathered` is handled. */
   #gatherUntilMs = Number.NEGATIVE_INFINITY
+  /** When the last batch of `#gathered` was handled. */
   #gatheredAtMs = Number.NEGATIVE_INFINITY
+  /** How far each member has worked through the small pins that it has accepted. */
   readonly #queues = new Map<PeerId, QueuePosition>()
   /** When the unsettled small pins were last due. */
   #smallDueAtMs = Number.NEGATIVE_INFINITY
+  /** The interval at which unsettled pins are made due. It doubles each time, and is reset when something changes. */
   #unsettledEveryMs: number = pinTimes.unsettledMs
   /** The monotonic time at which the unsettled pins were last made due. */
   #unsettledAtMs = Number.NEGATIVE_INFINITY
@@ -126,11 +129,11 @@ export class Coordinator extends WakeableWorker {
     if (!seesMajority && !mayAdd)
       return `voters online: ${votes.seen} of ${votes.joined}; copies are not moved or replaced until more than half are online`
 
-    const short = this.#unsettled.size
-    if (short === 0 && this.#review?.hasWork) return 'checking the copies of the pins that it manages'
-    if (short === 0) return 'every pin that it manages has its copies'
+    const unsettledCount = this.#unsettled.size
+    if (unsettledCount === 0 && this.#review?.hasWork) return 'checking the copies of the pins that it manages'
+    if (unsettledCount === 0) return 'every pin that it manages has its copies'
 
-    return `pins and groups with copies to make or release: ${short}`
+    return `pins and groups with copies to make or release: ${unsettledCount}`
   }
 
   /** Tracks the current value of a record that this machine owns, and schedules a decision on it. */
@@ -143,12 +146,12 @@ export class Coordinator extends WakeableWorker {
     }
 
     const current = { pin, context, isSplit: siblings.length > 1 }
-    const known = this.#pins.get(key) ?? this.#dormant?.from(key, () => record.previous?.())
-    if (known) noteRecord(known, current, this.#deps.clock.monotonicMs())
-    this.#pins.set(key, known ?? track(key, current))
+    const existing = this.#pins.get(key) ?? this.#dormant?.from(key, () => record.previous?.())
+    if (existing) noteRecord(existing, current, this.#deps.clock.monotonicMs())
+    this.#pins.set(key, existing ?? track(key, current))
     this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(pin))
 
-    const isNewAndSmall = !known && isSmall(pin) && pin.holders.length === 0
+    const isNewAndSmall = !existing && isSmall(pin) && pin.holders.length === 0
     if (!isNewAndSmall) {
       this.recheck(key)
       return
@@ -188,6 +191,7 @@ export class Coordinator extends WakeableWorker {
     const tracked = this.#pins.get(key)
     if (!tracked) return
 
+    // If no member has been asked about the pin yet, cut a long wait for the next batch short.
     const soonestMs = this.#gatheredAtMs + smallPins.gatherMs
     if (tracked.answers.size === 0 && tracked.pin.holders.length === 0 && this.#gatherUntilMs > soonestMs) {
       this.#gatherUntilMs = soonestMs
@@ -198,13 +202,14 @@ export class Coordinator extends WakeableWorker {
     const isLate = this.#deps.clock.monotonicMs() - unrecordedAtMs >= smallPins.awaitedRecordMs
     if (!isLate || !isSmall(pin) || pin.holders.length > 0) return
 
+    // Backdating the proof makes the next decision write the record.
     noteDecision(tracked, { unrecordedAtMs: Number.NEGATIVE_INFINITY }, [])
     this.recheck(key)
   }
 
   /** Makes a pin due now, and resets the polling of unsettled pins to its shortest interval. */
   recheck(key: string): void {
-    this.#changed(key)
+    this.#markDue(key)
     this.wake()
   }
 
@@ -334,7 +339,7 @@ export class Coordinator extends WakeableWorker {
       for (const tracked of this.#review?.take(input) ?? []) this.#add(tracked)
     }
 
-    const due = this.#bounded(this.#takeDue())
+    const due = this.#limitToOneStep(this.#takeDue())
     const decisions = this.#decide(due, input)
     const outcome = await abortable(execute(this.#deps, decisions, signal), signal)
     this.#applyOutcome(outcome)
@@ -415,7 +420,7 @@ export class Coordinator extends WakeableWorker {
       this.#gatheredAtMs = nowMs
       const gatherMs = isFlood ? smallPins.floodGatherMs : smallPins.gatherMs
       this.#gatherUntilMs = nowMs + gatherMs
-      for (const key of this.#gathered.splice(0)) this.#changed(key)
+      for (const key of this.#gathered.splice(0)) this.#markDue(key)
     }
 
     this.#due = new Set()
@@ -441,7 +446,7 @@ export class Coordinator extends WakeableWorker {
    * Limits a step to `pinsPerStep` newly due pins, plus as many that were postponed. Groups are never postponed, and
    * small pins are postponed first.
    */
-  #bounded(due: Set<string>): Set<string> {
+  #limitToOneStep(due: Set<string>): Set<string> {
     if (due.size > pinsPerStep) {
       const ungrouped = [...due].filter((key) => !isGroupKey(key))
       const { first = [], last = [] } = Object.groupBy(ungrouped, (key) => (this.#isLarge(key) ? 'first' : 'last'))
@@ -524,11 +529,11 @@ export class Coordinator extends WakeableWorker {
     // Skip keys whose records have moved to other owners meanwhile.
     for (const key of failed) if (this.#pins.has(key)) this.#unsettled.add(key)
     for (const key of refused) this.#due.add(key)
-    for (const key of changed) this.#changed(key)
+    for (const key of changed) this.#markDue(key)
     if (isMoving) this.#unsettledEveryMs = pinTimes.unsettledMs
   }
 
-  #changed(key: string): void {
+  #markDue(key: string): void {
     this.#due.add(key)
     this.#unsettledEveryMs = pinTimes.unsettledMs
   }
@@ -560,8 +565,8 @@ export class Coordinator extends WakeableWorker {
   }
 
   /**
-   * Makes all pins due, and returns true, if the cluster has changed. Forgets the answers of members that have returned,
-   * because they may have lost their copies.
+   * Makes all pins due, and returns true, if the cluster has changed. Forgets the answers of members that have
+   * returned, because they may have lost their copies.
    */
   #noticeMembers(): boolean {
     const { membership, presence, upgrades } = this.#deps
@@ -586,7 +591,7 @@ export class Coordinator extends WakeableWorker {
 
     for (const tracked of this.#pins.values()) {
       for (const peer of returned) forgetAnswers(tracked, peer)
-      this.#changed(tracked.key)
+      this.#markDue(tracked.key)
     }
     for (const peer of returned) this.#dormant?.claims.forget(peer)
     return true

@@ -1,6 +1,7 @@
 // Decides the next step for one pin or group: which members should store a copy, which may release theirs, and what to
 // write into the pin's record. This file has no side effects; coordinator.ts executes the decision. plan.ts chooses the
-// holders.
+// holders. Members that should hold the pin are its *targets*. A pin is *settled* when nothing is left to do for it.
+// *Small* pins (small-pins.ts) are fetched in batches: a member queues them, and reports when it has the copies.
 
 import type { CopyEvent } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -83,8 +84,8 @@ function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input
   const { presence, deadline } = input
 
   const involved = new Set([...pin.holders, ...pin.ended.map(({ by }) => by), ...answers.keys()])
-  const left = [...involved].filter((peer) => !released.has(peer) && !presence.isGone(peer))
-  if (left.length > 0) return { isSettled: false, release: left.filter((peer) => presence.seesPeer(peer)) }
+  const unreleased = [...involved].filter((peer) => !released.has(peer) && !presence.isGone(peer))
+  if (unreleased.length > 0) return { isSettled: false, release: unreleased.filter((peer) => presence.seesPeer(peer)) }
 
   const done = { isSettled: true, forgetsAnswers: true }
   if (pin.holders.length > 0 || isSplit)
@@ -99,20 +100,21 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
   const plan = planFor(input, tracked, { nowMs })
   const toAdd = [...plan.toAdd, ...toRetry(tracked, input)]
 
-  const targets = plan.target.length
-  const hasCopies = plan.isHeld && (targets >= copiesOf(pin) || targets >= possibleHolders(input, pin))
+  // Once the pin has all the copies that it can get, its holders are only asked again from time to time.
+  const targetCount = plan.target.length
+  const hasCopies = plan.isHeld && (targetCount >= copiesOf(pin) || targetCount >= possibleHolders(input, pin))
   const sinceSettledMs = nowMs - (tracked.settledAtMs ?? Number.NEGATIVE_INFINITY)
   const refreshes = hasCopies && sinceSettledMs > times.pinsConfirmedMs
 
   const { write, unrecordedAtMs } = nextRecord(tracked, plan, input)
   const standing = (peer: PeerId): Standing => standingOf(input, tracked, peer, { nowMs })
 
-  const present = [...new Set([...toAdd, ...pin.holders])].filter((peer) => presence.seesPeer(peer))
-  const isExpected = (peer: PeerId): boolean =>
+  const onlinePeers = [...new Set([...toAdd, ...pin.holders])].filter((peer) => presence.seesPeer(peer))
+  const needsNoRequest = (peer: PeerId): boolean =>
     (awaitsRecord(tracked, peer, nowMs) && !refreshes) || isReportExpected(tracked, peer, input)
-  const toAsk = present.filter((peer) => !isExpected(peer))
+  const toAsk = onlinePeers.filter((peer) => !needsNoRequest(peer))
   const ask = requestsTo(toAsk, tracked, { nowMs, refreshes })
-  const asksAll = isSmall(pin) && ask.size === present.length
+  const asksAll = isSmall(pin) && ask.size === onlinePeers.length
 
   return {
     isSettled: hasCopies && toAdd.length === 0 && plan.toRemove.length === 0,
@@ -120,7 +122,7 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
     release: plan.isHeld ? surplusOf(tracked, [...plan.target, ...toAdd], input) : [],
     write,
     changes: write && holderChanges(tracked, write, { plan, standing }),
-    needsAudit: present.some((peer) => awaitsAudit(tracked, peer)),
+    needsAudit: onlinePeers.some((peer) => awaitsAudit(tracked, peer)),
     timers: { unrecordedAtMs, settledAtMs: refreshes || asksAll ? nowMs : tracked.settledAtMs },
   }
 }
@@ -156,6 +158,7 @@ function awaitsRecord(tracked: TrackedPin, peer: PeerId, nowMs: number): boolean
   return !released.has(peer) && isConfirmed(tracked, peer, nowMs)
 }
 
+/** True if a member has queued this small pin and should soon report on it, so that asking again is unnecessary. */
 function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues }: DecisionInput): boolean {
   const answer = answers.get(peer)
   const queue = queues?.get(peer)
@@ -167,7 +170,8 @@ function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues
   if (queue && queue.acceptedAtMs > atMs) return nowMs - atMs < smallPins.silenceMs
 
   // Wait longer for a member that has confirmed that the pin is still queued: it is slow, and no report was lost.
-  const silenceMs = smallPins.silenceMs + 10 * Math.max(0, atMs - advancedAtMs)
+  const queuedMs = Math.max(0, atMs - advancedAtMs)
+  const silenceMs = smallPins.silenceMs + 10 * queuedMs
   const heardAtMs = Math.max(atMs, queue?.reportedAtMs ?? atMs)
   return nowMs - heardAtMs < silenceMs && nowMs - atMs < smallPins.answerCountsMs
 }

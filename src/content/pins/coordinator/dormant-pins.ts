@@ -1,6 +1,7 @@
 // A coordinator keeps in memory the pins that it is working on, and a limited number of others. The rest are *dormant*:
 // they exist only as records, and claims.ts stands in for their holders' answers. This class reads dormant pins on
-// demand, counts them from the summary, and draws samples for audits. review.ts finds those that need work.
+// demand, counts them, and draws samples for audits. review.ts finds those that need work. Counting uses the *tally*,
+// which has the number of stored pins for each partition and *kind* (pins with the same state, copies and holders).
 import type { Random } from '../../../base/random.ts'
 import { partitionCount } from '../../../core/limits.ts'
 import { viewKey } from '../../../core/member.ts'
@@ -48,6 +49,7 @@ export class DormantPins {
     this.hasAny = stored.isIndexed && count > most
     if (!this.hasAny) return undefined
 
+    // Load the records kept for an offline owner, and those that the index of due times marks as needed at the start.
     const keys = stored.stoodInKeys().filter((key) => key.startsWith(pinPrefix))
     for (const { key, dueMs } of stored.due(atStartMs)) {
       if (dueMs > atStartMs) break
@@ -112,7 +114,8 @@ export class DormantPins {
     if (isSplit || !mayBeDormant(pin) || stored.isStandInFor(key)) return false
     if (!isWanted(pin)) return true
 
-    // Leaving would end that claim, and the next comparison could load the pin again, without end.
+    // If it left memory, that holder's claim would be reset. The next comparison could then load the pin again,
+    // forever.
     if (this.claims.unconfirmedHolders(tracked).some((peer) => presence.seesPeer(peer))) return false
 
     const hasRefused = (answer: HolderAnswer): boolean => answer.state === 'full' && !isUndecided(answer)
@@ -159,8 +162,8 @@ export class DormantPins {
     const { stored, random } = this.#deps
     const anyOf = <T>(items: readonly T[]): T | undefined => items[Math.floor(random.unit() * items.length)]
     const coordinated = this.coordinated()
-    const used = this.#wantedKinds().flatMap(({ name }) => [...stored.tally.partitionsOf(name)])
-    const partitions = used.filter((partition) => coordinated.has(partition))
+    const occupiedPartitions = this.#wantedKinds().flatMap(({ name }) => [...stored.tally.partitionsOf(name)])
+    const partitions = occupiedPartitions.filter((partition) => coordinated.has(partition))
     if (partitions.length === 0) return []
 
     const keys = new Set<string>()
@@ -185,6 +188,7 @@ export class DormantPins {
     return kindsIn(this.#deps.stored.tally).filter(({ state }) => state === 'wanted')
   }
 
+  /** Counts the dormant pins of each kind and standing, and returns each count under the key of one such pin. */
   #countByExample(coordinated: ReadonlySet<number>): Map<string, number> {
     const { stored, inMemory } = this.#deps
     const summarized = ({ key, pin, partition }: TrackedPin): boolean =>
@@ -193,7 +197,7 @@ export class DormantPins {
     const counts = new Map<string, number>()
 
     for (const { name, proven } of this.#wantedKinds()) {
-      const classes = new Map<string, { partition: number; count: number }>()
+      const byStanding = new Map<string, { partition: number; count: number }>()
       for (const partition of stored.tally.partitionsOf(name)) {
         if (!coordinated.has(partition)) continue
 
@@ -202,10 +206,10 @@ export class DormantPins {
         if (count <= 0) continue
 
         const standing = this.claims.standingIn(partition, proven)
-        classes.set(standing, { partition, count: count + (classes.get(standing)?.count ?? 0) })
+        byStanding.set(standing, { partition, count: count + (byStanding.get(standing)?.count ?? 0) })
       }
 
-      for (const { partition, count } of classes.values()) {
+      for (const { partition, count } of byStanding.values()) {
         const example = this.readAll(partition).find(({ pin }) => kindOf(pin) === name)
         if (example) counts.set(example.key, count)
       }

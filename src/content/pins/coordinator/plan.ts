@@ -3,6 +3,8 @@
 // removed only when every target has a confirmed copy, unless it is full or has left, so moving never reduces the
 // copies. A coordinator that sees at most half of the voters may itself be cut off. It removes no holder, and until the
 // absent voters are past their grace period it adds only `preferred` members and the `server`.
+//
+// A holder is *named* if the record lists it. A *sleeper* is a machine that is often off, such as a laptop.
 
 import type { PeerId } from '../../../core/peer.ts'
 import { type Candidate, chooseHolders, isEven } from '../choose.ts'
@@ -81,21 +83,23 @@ export function planPin(situation: Situation): Plan {
 
 function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | undefined } {
   const { named, copies, walk, preferred = [], standing } = situation
-  const able = walk.filter(({ peer }) => canHold(standing(peer)))
-  const holding = able.filter(({ peer }) => named.includes(peer))
+  const ableMembers = walk.filter(({ peer }) => canHold(standing(peer)))
+  const ableHolders = ableMembers.filter(({ peer }) => named.includes(peer))
 
-  const hasEnoughHolders = holding.length >= copies
-  const eligible = hasEnoughHolders ? able.filter((member) => !isPassedOver(situation, holding, member)) : able
+  const hasEnoughHolders = ableHolders.length >= copies
+  const eligible = hasEnoughHolders
+    ? ableMembers.filter((member) => !isPassedOver(situation, ableHolders, member))
+    : ableMembers
   const chosen = chooseHolders(eligible, copies)
   const alsoPreferred = preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))
 
   const target = [...chosen, ...alsoPreferred]
-  target.push(...keptElsewhere(situation, holding, target))
+  target.push(...keptElsewhere(situation, ableHolders, target))
 
-  const server = homeServerOf(situation, able, target)
+  const server = homeServerOf(situation, ableMembers, target)
   if (server && !target.includes(server)) target.push(server)
 
-  target.push(...standInsForLagging(situation, able, target))
+  target.push(...standInsForLagging(situation, ableMembers, target))
   return { target, server }
 }
 
@@ -103,20 +107,28 @@ function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | un
  * True for a sleeper to which no copy is moved, because its zone already has a holder of the same kind (storage machine
  * or not) and it is not preferred. Copies made while it was off then stay where they are.
  */
-function isPassedOver({ named, preferred = [] }: Situation, holding: readonly Candidate[], member: Candidate): boolean {
+function isPassedOver(
+  { named, preferred = [] }: Situation,
+  ableHolders: readonly Candidate[],
+  member: Candidate,
+): boolean {
   const { peer, zone, sleeps, isStorage } = member
   if (!sleeps || named.includes(peer) || preferred.includes(peer)) return false
-  return holding.some((holder) => holder.zone === zone && holder.isStorage === isStorage)
+  return ableHolders.some((holder) => holder.zone === zone && holder.isStorage === isStorage)
 }
 
 /** Members to add while sleeping targets lag, so that new content is not left on a single machine. */
-function standInsForLagging(situation: Situation, able: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
+function standInsForLagging(
+  situation: Situation,
+  ableMembers: readonly Candidate[],
+  target: readonly PeerId[],
+): PeerId[] {
   const { named, copies, standing } = situation
   const upToDate = target.filter((peer) => !standing(peer).lags)
   const missing = Math.min(2, copies) - upToDate.length
   if (missing <= 0) return []
 
-  const spare = able.map(({ peer }) => peer).filter((peer) => !target.includes(peer) && !standing(peer).lags)
+  const spare = ableMembers.map(({ peer }) => peer).filter((peer) => !target.includes(peer) && !standing(peer).lags)
   const namedFirst = spare.toSorted((a, b) => Number(named.includes(b)) - Number(named.includes(a)))
   return namedFirst.slice(0, missing)
 }
@@ -126,15 +138,20 @@ function standInsForLagging(situation: Situation, able: readonly Candidate[], ta
  * Machines that open the folder never displace this member, even if that exceeds `copies`. Otherwise laptops that are
  * never awake together could exchange changes only through an off-site machine.
  */
-function homeServerOf(situation: Situation, able: readonly Candidate[], target: readonly PeerId[]): PeerId | undefined {
+function homeServerOf(
+  situation: Situation,
+  ableMembers: readonly Candidate[],
+  target: readonly PeerId[],
+): PeerId | undefined {
   const { named, copies, walk, preferred = [], staysOn } = situation
   if (!staysOn || copies < 2) return undefined
 
   const isElsewhere = elsewhereIn(situation)
-  const awake = able.filter((member) => !member.sleeps && !isElsewhere(member)).map(({ peer }) => peer)
+  const awake = ableMembers.filter((member) => !member.sleeps && !isElsewhere(member)).map(({ peer }) => peer)
   const isOnlyOnSleepers = preferred.length > 0 && walk.every(({ peer, sleeps }) => sleeps || !preferred.includes(peer))
   const servers = awake.filter((peer) => !preferred.includes(peer) && (isOnlyOnSleepers || staysOn(peer)))
 
+  // Use a server that is a target already. If there is none, add one when the others may have taken its place.
   const chosen = servers.filter((peer) => target.includes(peer))
   const hasAwakeTarget = awake.some((peer) => target.includes(peer))
   const isDisplaced = chosen.length === 0 && (preferred.length > 1 || !hasAwakeTarget)
@@ -157,10 +174,10 @@ function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) =
  * replaced by another off-site copy or by the first on-site copy, but not by a further on-site copy. No more are kept
  * than `copies` - 1, or one if `copies` is 1.
  */
-function keptElsewhere(situation: Situation, holding: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
+function keptElsewhere(situation: Situation, ableHolders: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
   const { walk, copies } = situation
   const isElsewhere = elsewhereIn(situation)
-  const holders = holding.filter(isElsewhere).map(({ peer }) => peer)
+  const holders = ableHolders.filter(isElsewhere).map(({ peer }) => peer)
   const chosen = walk.filter((member) => isElsewhere(member) && target.includes(member.peer))
 
   const wanted = Math.min(holders.length, Math.max(1, copies - 1))
@@ -193,8 +210,8 @@ export function planOnRing({ candidates, offloaders, ...situation }: OnRing): Pl
 
   // Fall back on a member that offloaded the pin, preferably one with a copy, or the last holder could never leave.
   const offloading = candidates(Number.POSITIVE_INFINITY).filter((member) => !mayHold(member))
-  const able = offloading.filter(({ peer }) => canHold(standing(peer)))
-  const taker = able.find(({ peer }) => standing(peer).holds) ?? able[0]
+  const ableMembers = offloading.filter(({ peer }) => canHold(standing(peer)))
+  const taker = ableMembers.find(({ peer }) => standing(peer).holds) ?? ableMembers[0]
   return taker ? planPin({ ...situation, copies: 1, walk: [taker] }) : plan
 }
 

@@ -1,5 +1,6 @@
 // The reports that coordinators give about their pins, and how other members ask for them. Many keys go into one
-// message. If an owner does not coordinate a key, or does not answer, the next owner is asked.
+// message. A pin's coordinator is the first online owner of its record. If an owner does not coordinate a key, or does
+// not answer, the next owner is asked.
 
 import * as contentAdvice from '../../../advice/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -29,11 +30,11 @@ export async function askCoordinators(
   { signal }: Abortable = {},
 ): Promise<Map<string, CoordinatorReport>> {
   const reported = new Map<string, CoordinatorReport>()
-  let open = [...keys]
-  const asked = new Map<string, Set<PeerId>>(open.map((key) => [key, new Set()]))
+  let unreportedKeys = [...keys]
+  const askedOwners = new Map<string, Set<PeerId>>(unreportedKeys.map((key) => [key, new Set()]))
 
   const nextOwner = (key: string): PeerId | undefined =>
-    coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !asked.get(key)!.has(peer))
+    coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !askedOwners.get(key)!.has(peer))
 
   const ask = async (peer: PeerId, peerKeys: string[]): Promise<void> => {
     for (let at = 0; at < peerKeys.length; ) {
@@ -49,13 +50,13 @@ export async function askCoordinators(
     }
   }
 
-  while (open.length > 0) {
+  while (unreportedKeys.length > 0) {
     const byPeer = new Map<PeerId, string[]>()
-    for (const [peer, peerKeys] of Map.groupBy(open, nextOwner)) {
+    for (const [peer, peerKeys] of Map.groupBy(unreportedKeys, nextOwner)) {
       if (!peer) continue
 
       byPeer.set(peer, peerKeys)
-      for (const key of peerKeys) asked.get(key)!.add(peer)
+      for (const key of peerKeys) askedOwners.get(key)!.add(peer)
     }
 
     const asking = Array.from(byPeer, ([peer, peerKeys]) =>
@@ -67,9 +68,10 @@ export async function askCoordinators(
     await Promise.all(asking)
     if (byPeer.size === 0) break
 
-    const openBefore = open.length
-    open = open.filter((key) => !reported.has(key))
-    const isExhausted = open.length === openBefore && asked.values().every(({ size }) => size >= limits.copiesMax)
+    const openBefore = unreportedKeys.length
+    unreportedKeys = unreportedKeys.filter((key) => !reported.has(key))
+    const isExhausted =
+      unreportedKeys.length === openBefore && askedOwners.values().every(({ size }) => size >= limits.copiesMax)
     if (isExhausted) break
   }
 
@@ -147,6 +149,7 @@ const nothingKnown = {
   absent: undefined,
 }
 
+/** How a member appears in a report. Undefined if it is left out. */
 function holderOf(
   tracked: TrackedPin,
   peer: PeerId,
@@ -196,7 +199,10 @@ function awayText(peer: PeerId, presence: Presence): string {
   return `it does not answer; its copy will be replaced if it stays offline for ${formatTime(wholeMinutesMs)} more`
 }
 
-/** Why there are fewer copies than wanted; undefined when nothing is in the way. */
+/**
+ * Why there are fewer copies than wanted; undefined when nothing is in the way. The first cause that applies is given:
+ * too few members, no majority online, a holder that is away or failing, lack of space, or targets that are offline.
+ */
 function whyNot(
   { pin }: TrackedPin,
   plan: Plan,
@@ -204,16 +210,16 @@ function whyNot(
   { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
 ): { cause: Cause; why: string } | undefined {
   const copies = copiesOf(pin)
-  const held = holders.filter(({ state }) => state === 'held').length
-  if (held >= copies) return undefined
+  const heldCount = holders.filter(({ state }) => state === 'held').length
+  if (heldCount >= copies) return undefined
 
   const possible = coordinator.possibleFor(pin)
   const isTooLarge = pin.sizeBytes > coordinator.largestRoom && !pin.group?.placement.preferred.length
-  const holdersMax = pin.group ? Math.max(possible, held) : possible
+  const holdersMax = pin.group ? Math.max(possible, heldCount) : possible
   const onAll = { cause: 'members', why: onAllText(pin, holdersMax) } as const
 
   // Every possible holder has a copy, so the cause is the number of members, even if some are offline.
-  if (held >= possible && !isTooLarge && holders.length === held) return onAll
+  if (heldCount >= possible && !isTooLarge && holders.length === heldCount) return onAll
 
   // A group's reason omits the number of copies, since other groups may have fewer. `summarize` adds the number.
   const keptNote = pin.group ? '' : keptText(kept)
@@ -224,9 +230,9 @@ function whyNot(
   // A holder that is being replaced is not waited for.
   const isWaitedFor = ({ peer, state }: ReportedHolder) =>
     state === 'failing' || (state === 'away' && !presence.isGone(peer))
-  const reason = holders.find(isWaitedFor)
-  if (reason?.state === 'away') return awaiting(reason.peer)
-  if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
+  const awaitedHolder = holders.find(isWaitedFor)
+  if (awaitedHolder?.state === 'away') return awaiting(awaitedHolder.peer)
+  if (awaitedHolder) return { cause: 'failing', why: `${awaitedHolder.peer}: ${awaitedHolder.why}` }
 
   // Nothing is in the way if there are enough targets and one is fetching or has been asked to. Otherwise a lack of
   // space is reported, even though full members will be asked again later.
@@ -234,9 +240,9 @@ function whyNot(
   const targetsNeeded = pin.group ? Math.min(copies, possible) : copies
   if (plan.target.length >= targetsNeeded && isMoving) return undefined
 
-  const full = holders.filter(({ state }) => state === 'full').length
+  const fullCount = holders.filter(({ state }) => state === 'full').length
   if (isTooLarge) return tooLarge(pin, coordinator)
-  if (full > 0) return { cause: 'room', why: noRoomText(pin, full) }
+  if (fullCount > 0) return { cause: 'room', why: noRoomText(pin, fullCount) }
 
   const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
   if (seen >= Math.min(copies, possible)) return possible >= copies ? undefined : onAll
@@ -292,28 +298,33 @@ function keptBy(
   holders: ReportedHolder[],
   { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
 ): { copiesWithAway: number; absent: PeerId[] } {
-  const held = holders.filter(({ state }) => state === 'held').length
-  const open = tracked.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
+  const heldCount = holders.filter(({ state }) => state === 'held').length
+  const withFolderOpen = tracked.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
 
   // A machine that has the folder open counts beyond its grace period, as a laptop should after a long weekend,
   // although its copy may have been replaced by then.
   const isExpected = (peer: PeerId) =>
     !presence.isGone(peer) ||
     (tracked.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
-  const asleep = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
-  const hadIt = asleep.filter(({ peer }) => tracked.pin.proven?.includes(peer) || coordinator.confirms(tracked, peer))
+  const expectedBack = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
+  const absentWithCopy = expectedBack.filter(
+    ({ peer }) => tracked.pin.proven?.includes(peer) || coordinator.confirms(tracked, peer),
+  )
 
-  const here = held + open.length
-  return { copiesWithAway: here === 0 ? 0 : here + hadIt.length, absent: hadIt.map(({ peer }) => peer) }
+  const onlineCount = heldCount + withFolderOpen.length
+  return {
+    copiesWithAway: onlineCount === 0 ? 0 : onlineCount + absentWithCopy.length,
+    absent: absentWithCopy.map(({ peer }) => peer),
+  }
 }
 
 const wantedText = (copies: number) => (copies === 1 ? '1 copy is wanted' : `${copies} copies are wanted`)
 
 function onAllText(pin: Pin, possible: number): string {
   // If the pin belongs to a folder, the machines that have the folder open also have a copy.
-  const having = pin.series?.others.length ?? 0
-  const most = possible + having
+  const openCount = pin.series?.others.length ?? 0
+  const most = possible + openCount
   const members = most === 1 ? 'member' : 'members'
 
-  return `${wantedText(copiesOf(pin) + having)}, and ${most} ${members} can hold it; more copies are made when more machines join`
+  return `${wantedText(copiesOf(pin) + openCount)}, and ${most} ${members} can hold it; more copies are made when more machines join`
 }

@@ -1,6 +1,10 @@
-// Finds the dormant pins (dormant-pins.ts) that need work, one slice at a time. There are four reasons to read a
-// partition: a claim on it has failed, its summary shows missing copies, one of its pins was *displaced* (it would have
-// other holders if all members were able), or the members have changed. Expiries come from the index.
+// Finds the *dormant* pins (those not in memory, see dormant-pins.ts) that need work, one slice at a time. They are
+// read by partition, which is a range of key hashes. A partition is read if:
+// - a member's claim to have all its copies there has failed (claims.ts),
+// - its summary shows missing copies,
+// - one of its pins was *displaced*: it would have other holders if all members were online and had room, or
+// - the members have changed.
+// Expired pins are found differently, in an index that is sorted by due time.
 //
 // The displaced partitions are stored, so that a restart reads nothing. Losing them only delays a move by a week.
 import { decode, encode } from '@ipld/dag-cbor'
@@ -30,16 +34,21 @@ export class DormantReview {
   /** A hash of the cluster state for which `#displaced` holds. */
   #placement: string | undefined
   #displaced = new Set<number>()
+  /** False while `#placement` or `#displaced` has changes that are not in the table. */
   #isStored = true
   /** The wall time at which all partitions were last queued. */
   #reviewedMs = 0
   /** The partitions to read now. */
   readonly #queue = new Set<number>()
-  /** Monotonic times. */
+  /** The monotonic time at which the queue is filled again. */
   #retryAtMs = Number.POSITIVE_INFINITY
+  /** The monotonic time at which reading the index last began from its head. */
   #expiriesReadAtMs = Number.NEGATIVE_INFINITY
-  /** The cluster time of the first entry in the index that has not been handled. */
+  /**
+   * The cluster time of the first entry in the index that has not been handled. Entries at `atStartMs` never expire.
+   */
   #nextDueMs = atStartMs + 1
+  /** The position in the index, while due entries are being read. */
   #expiries: Iterator<{ key: string; dueMs: number }> | undefined
 
   constructor(deps: DormantDeps & { table: Table }, dormant: DormantPins) {
@@ -65,9 +74,9 @@ export class DormantReview {
     this.#nextDueMs = Math.min(this.#nextDueMs, dueMsOf(pin) ?? Number.POSITIVE_INFINITY)
     this.#retryAtMs = Math.min(this.#retryAtMs, this.#deps.clock.monotonicMs() + pinTimes.holderRetryMs)
 
-    // The summary shows the pins whose holders are not all proven.
+    // Only fully proven pins need a mark, because the summary already shows the others.
     const isProven = isWanted(pin) && pin.holders.length > 0 && pin.holders.length === pin.proven?.length
-    if (isProven && isDisplaced(this.#deps, tracked)) this.#mark(partition, true)
+    if (isProven && isDisplaced(this.#deps, tracked)) this.#setDisplaced(partition, true)
   }
 
   /** Queues the partitions that are due. `isChanged`: members have come or gone, or their claims are known now. */
@@ -78,8 +87,9 @@ export class DormantReview {
 
     const placement = this.#currentPlacement()
     const isOverdue = isActive && Math.abs(clock.nowMs() - this.#reviewedMs) >= pinTimes.reviewEveryMs
-    const isFull = placement !== this.#placement || isOverdue
-    if (isFull) {
+    const reviewsAll = placement !== this.#placement || isOverdue
+    if (reviewsAll) {
+      // Treat every partition as displaced until it has been read.
       const kinds = this.#dormant.hasAny ? kindsIn(stored.tally) : []
       this.#displaced = new Set(kinds.flatMap(({ name }) => [...stored.tally.partitionsOf(name)]))
       this.#placement = placement
@@ -90,7 +100,7 @@ export class DormantReview {
     if (!this.#dormant.hasAny) return
 
     const isRetry = nowMs >= this.#retryAtMs && (isActive || this.#dormant.claims.hasRefusals)
-    if (isFull || isChanged || isRetry) this.#fillQueue(nowMs)
+    if (reviewsAll || isChanged || isRetry) this.#fillQueue(nowMs)
 
     // Entries that were due but blocked, or in another coordinator's partition, are still at the head of the index.
     if (isChanged || (isActive && nowMs - this.#expiriesReadAtMs >= times.pinsConfirmedMs)) {
@@ -110,17 +120,19 @@ export class DormantReview {
     const found = input.mayExpire ? this.#takeExpired(input) : []
     if (!input.mayExpire) this.#expiries = undefined
 
-    for (let read = 0; read < limits.rowsPerSlice; read++) {
+    // A partition costs one row of the slice, and each of its pins another.
+    for (let readCount = 0; readCount < limits.rowsPerSlice; readCount++) {
       const partition = toAsk.keys().next().value ?? this.#queue.values().next().value
       if (partition === undefined) break
 
       const pins = this.#dormant.readAll(partition)
       found.push(...this.#review(partition, pins, input))
-      read += pins.length
+      readCount += pins.length
     }
     return found
   }
 
+  /** Takes a partition off the lists to read, and returns those of its dormant pins that must be loaded. */
   #review(partition: number, pins: readonly TrackedPin[], input: DecisionInput): TrackedPin[] {
     const { claims } = this.#dormant
     if (this.#queue.delete(partition)) {
@@ -129,7 +141,7 @@ export class DormantReview {
       const hasDisplaced = [...pins, ...loaded].some(
         (tracked) => isWanted(tracked.pin) && mayBeDormant(tracked.pin) && isDisplaced(input, tracked),
       )
-      this.#mark(partition, hasDisplaced)
+      this.#setDisplaced(partition, hasDisplaced)
     }
 
     if (!this.#dormant.coordinated().has(partition)) {
@@ -173,16 +185,16 @@ export class DormantReview {
     const { tally } = this.#deps.stored
     const coordinated = this.#dormant.coordinated()
 
-    let pins = 0
+    let unfinishedCount = 0
     for (const { name } of kindsIn(tally).filter((kind) => this.#isUnfinished(kind))) {
       for (const partition of tally.partitionsOf(name)) {
         if (coordinated.has(partition)) this.#queue.add(partition)
       }
-      pins += tally.totalOf(name).count
+      unfinishedCount += tally.totalOf(name).count
     }
     for (const partition of this.#displaced) this.#queue.add(partition)
 
-    const delayMs = Math.max(pinTimes.holderRetryMs, pins * pinTimes.reviewMsPerPin)
+    const delayMs = Math.max(pinTimes.holderRetryMs, unfinishedCount * pinTimes.reviewMsPerPin)
     this.#retryAtMs = this.#queue.size > 0 ? nowMs + delayMs : Number.POSITIVE_INFINITY
   }
 
@@ -192,9 +204,9 @@ export class DormantReview {
 
     const { membership, presence } = this.#deps
     const able = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !presence.isGone(peer))
-    const possible = able.filter(({ peer }) => !offloaders.includes(peer)).length
-    const sound = proven.filter((holder) => able.some(({ peer }) => peer === holder)).length
-    return sound < holders.length || sound < Math.min(copies, possible)
+    const possibleCount = able.filter(({ peer }) => !offloaders.includes(peer)).length
+    const soundCount = proven.filter((holder) => able.some(({ peer }) => peer === holder)).length
+    return soundCount < holders.length || soundCount < Math.min(copies, possibleCount)
   }
 
   #currentPlacement(): string {
@@ -206,7 +218,7 @@ export class DormantReview {
     return sha256Text([viewKey(view), ...lost].join(), 'hex')
   }
 
-  #mark(partition: number, isDisplaced: boolean): void {
+  #setDisplaced(partition: number, isDisplaced: boolean): void {
     if (this.#displaced.has(partition) === isDisplaced) return
 
     if (isDisplaced) this.#displaced.add(partition)

@@ -67,16 +67,16 @@ async function ask(round: Round, peer: PeerId, list: Asked[]): Promise<void> {
 
   let at = 0
   while (at < list.length) {
-    const part = fitting(list, at)
+    const part = fitIntoMessage(list, at)
     try {
       const question = { kind: 'hold', pins: part.map(({ request }) => request) } as const
-      const known = part.map(({ tracked }) => tracked.answers.get(peer))
+      const answersAtRequest = part.map(({ tracked }) => tracked.answers.get(peer))
       const { progress } = await peers.ask(peer, question, 'progress', { signal })
       outcome.asked.push({ peer, answered: true })
 
       for (const [index, asked] of part.entries()) {
         const given = progress[index]
-        if (given) applyAnswer(round, asked, given, known[index])
+        if (given) applyAnswer(round, asked, given, answersAtRequest[index])
       }
     } catch (error) {
       if (signal.aborted) return
@@ -94,15 +94,18 @@ async function ask(round: Round, peer: PeerId, list: Asked[]): Promise<void> {
   }
 }
 
-/** Stores a member's answer about one pin. `known` is its last answer at the time when the request was sent. */
+/**
+ * Stores a member's answer about one pin. `answerAtRequest` is its last answer at the time when the request was sent.
+ * If that has been replaced since, a progress report has *overtaken* this answer.
+ */
 function applyAnswer(
   { clock, outcome }: Round,
   { peer, tracked, request }: Asked,
   given: HolderProgress,
-  known: HolderProgress | undefined,
+  answerAtRequest: HolderProgress | undefined,
 ): void {
   const before = tracked.answers.get(peer)
-  const isOvertaken = before !== known
+  const isOvertaken = before !== answerAtRequest
   const answer = isOvertaken ? reconciledWith(given, before) : given
 
   noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)
@@ -130,7 +133,7 @@ function contradicts(report: HolderProgress, answer: HolderProgress): boolean {
 }
 
 /** As many requests, from an index on, as fit into one message. */
-function fitting(list: readonly Asked[], from: number): Asked[] {
+function fitIntoMessage(list: readonly Asked[], from: number): Asked[] {
   let roomBytes = pinLimits.bytesPerMessage
   const part: Asked[] = []
   for (const asked of list.slice(from, from + pinLimits.perMessage)) {
@@ -167,6 +170,7 @@ async function write(
 
   try {
     if (write === 'remove') await records.remove(tracked.key, { context, signal })
+    // `copyLog.around` runs the write, and logs the changes of holders that it makes.
     else await copyLog.around(changes, () => records.put(tracked.key, encodePin(write), { context, signal }))
   } catch (error) {
     log.debug(`could not update the record ${tracked.key}: ${sentenceOf(error)}`)

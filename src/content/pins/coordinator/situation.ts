@@ -1,5 +1,6 @@
 // Turns what a coordinator knows about members and one pin into the input of the pure planner (plan.ts).
-// Ungrouped pins get their placement order from `walkOfPin`, and groups from groups/placement.ts.
+// Ungrouped pins get their placement order (*walk*) from `walkOfPin`, and groups from groups/placement.ts.
+// *Offloaders* are machines that added the pin and asked to keep no copy.
 import type { RingMember, View } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -93,6 +94,7 @@ export function walkOfPin(
   return owners.map((peer) => byPeer.get(peer)!)
 }
 
+/** The number of members that could hold a pin, not counting those in `full`. */
 export function possibleHolders(
   { membership, upgrades }: Pick<ClusterState, 'membership' | 'upgrades'>,
   pin: Pin,
@@ -137,14 +139,14 @@ export function standingOf(
 ): Standing {
   const { holders, group, proven } = tracked.pin
   const answer = tracked.answers.get(peer)
-  const others = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
+  const isHeldByOther = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
   const isNamed = holders.includes(peer)
 
   // For a group, being in the record is not enough, because a holder lacks whatever was appended after it went offline.
   // Its copy must also be proven.
   const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(tracked, peer, nowMs))
   // If no member has a complete copy of a group, even a full holder may have a needed part, so it is not removed.
-  const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
+  const mayHavePart = group !== undefined && !isHeldByOther && !group.placement.excluded.includes(peer)
 
   const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
   const isMeantToHold = isNamed || group?.placement.preferred.includes(peer) === true
@@ -157,7 +159,7 @@ export function standingOf(
     left: presence.hasLeft(peer),
     full: answer?.state === 'full' && !isOptimistic && !mayHavePart,
     unfit:
-      (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
+      (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others: isHeldByOther })) ||
       presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
       // Do not choose a member that has long been offline and has no current copy, unless it is a sleeper that will
       // catch up (`lags`). An offline member that may have a copy is waited for.

@@ -59,6 +59,7 @@ export interface TrackedPin extends TrackedRecord, Timers {
 const nobody: ReadonlySet<PeerId> = new Set()
 const never = Number.NEGATIVE_INFINITY
 
+/** The fields are `readonly` for other files. This function and `answersOf` lift that for this one. */
 function change<T extends TrackedPin | HolderAnswer>(target: T, fields: Partial<T>): void {
   Object.assign(target, fields)
 }
@@ -79,10 +80,11 @@ export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: nu
 
   // Forget the released members, unless the pin had ended already. They may be needed again, and must be told again
   // when the pin ends.
-  const released = before.pinRequests.length + pinRequests.length > 0 ? nobody : tracked.released
+  const remainsEnded = before.pinRequests.length === 0 && pinRequests.length === 0
+  const released = remainsEnded ? tracked.released : nobody
   // The holders of a small pin need the new record only if its pin requests have changed.
-  const isKnown = isSmall(record.pin) && JSON.stringify(before.pinRequests) === JSON.stringify(pinRequests)
-  const settledAtMs = isKnown ? tracked.settledAtMs : undefined
+  const holdersAreCurrent = isSmall(record.pin) && JSON.stringify(before.pinRequests) === JSON.stringify(pinRequests)
+  const settledAtMs = holdersAreCurrent ? tracked.settledAtMs : undefined
   change(tracked, { ...record, released, settledAtMs })
   if (!group) return
 
@@ -120,8 +122,8 @@ export function noteAnswer(
   const toldLocks = group?.locks && asked ? decodePin(asked).group?.locks : before?.toldLocks
 
   // A copy counts only once its holder has the group's locks and its latest manifest.
-  const isUntold = given.state === 'held' && hasNewNotice(group?.locks, toldLocks)
-  const isOutdated = isUntold || (group !== undefined && given.state === 'held' && given.root !== cid)
+  const lacksLocks = given.state === 'held' && hasNewNotice(group?.locks, toldLocks)
+  const isOutdated = lacksLocks || (group !== undefined && given.state === 'held' && given.root !== cid)
   const state = isOutdated ? 'fetching' : given.state
 
   // The first report of a holder that the record lists as proven needs no audit.
@@ -139,7 +141,8 @@ export function noteAnswer(
     state,
     doneBytes,
     ...(toldLocks && { toldLocks }),
-    atMs: isUntold ? never : nowMs,
+    // An answer that looks old makes the next decision send the locks at once.
+    atMs: lacksLocks ? never : nowMs,
     bytesPerSecond: hasRate ? newBytes / seconds : 0,
     advancedAtMs: isStalled ? before.advancedAtMs : nowMs,
     provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,

@@ -13,9 +13,12 @@ export function snapshotsAt(
   custody: Custody,
   { set, atMs }: { set: string; atMs: number },
 ): { snapshots: Snapshot[]; manifests: string[] } {
+  // States that began by `atMs` come first, the latest leading. The distance of a later state is its whole timestamp,
+  // so those follow, the earliest leading.
   const distance = ({ sinceMs }: Snapshot): number => (sinceMs > atMs ? sinceMs : atMs - sinceMs)
   const snapshots = custody.journal.at(set, atMs).sort((a, b) => distance(a) - distance(b))
 
+  // A manifest that entered custody before the earliest of these states was current cannot be needed for them.
   const earliestKnownMs = snapshots.reduce((earliest, { knownMs }) => Math.min(earliest, knownMs), atMs)
   const sinceMs = earliestKnownMs - custodyTimes.bucketMs
   const entries = custody.entries({ set }).filter((entry) => entry.atMs >= sinceMs)

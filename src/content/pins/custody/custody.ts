@@ -1,6 +1,8 @@
 // Custody: roots that this machine keeps although the cluster's pin records no longer ask for them. Any member can
 // forge a record, so in a cluster where not everybody is an admin, a record alone never makes a holder delete content.
-// This file takes roots into custody, and stores an *entry* for each; sweeper.ts ends their custody.
+// This file takes roots into custody, and stores an *entry* for each; sweeper.ts ends their custody. It also *observes*
+// records: it keeps a local history of each, which no other machine can rewrite. A *rank* orders the successive
+// manifests (block lists) of a group.
 
 import { equals } from 'multiformats/bytes'
 import { CID } from 'multiformats/cid'
@@ -66,8 +68,8 @@ export class Custody {
       if (!named.kept(name)) await named.keep(name, CID.parse(entry.root))
     }
 
-    const rowless = named.names(prefix).filter((name) => !table.get(name))
-    await named.release(rowless, { kind: 'leftover' })
+    const namesWithoutEntry = named.names(prefix).filter((name) => !table.get(name))
+    await named.release(namesWithoutEntry, { kind: 'leftover' })
     return custody
   }
 
@@ -124,6 +126,8 @@ export class Custody {
       const writes: TableOperation[] = []
       const isOfFolder = pin.group !== undefined && !isOfPin(key)
       if (isOfFolder) {
+        // The subject is the folder state that the record names. It becomes current here only once its blocks are
+        // stored.
         const subject = parseCid(pin.group?.subject)?.toString()
         if (isComplete) writes.push(...this.journal.changes(key, { subject, rank: after.rank }, nowMs))
         else writes.push(...this.journal.outdatedWrites(key, { subject, rank: rankOf(pin) }, nowMs))
@@ -183,12 +187,12 @@ export class Custody {
       const { table, named } = this.#deps
       const observed = this.observed(key)
       const overEntries = this.entries({ key }).filter((entry) => observed && isOver(entry, observed))
-      const over = overEntries.map(nameOf)
-      if (over.length === 0) return false
+      const endedNames = overEntries.map(nameOf)
+      if (endedNames.length === 0) return false
 
       this.#recent.delete(key)
-      const rows = table.prepare(over.map((name) => ({ delete: name })))
-      await named.release(over, reason, rows)
+      const rows = table.prepare(endedNames.map((name) => ({ delete: name })))
+      await named.release(endedNames, reason, rows)
       return true
     })
   }

@@ -38,7 +38,7 @@ export interface Snapshots {
   manifests: CID[]
 }
 
-const trusted: readonly Role[] = ['admin', 'storage', 'member']
+const rolesByTrust: readonly Role[] = ['admin', 'storage', 'member']
 
 export class CustodyHistory {
   readonly #deps: GroupsContext
@@ -85,10 +85,10 @@ export class CustodyHistory {
 
     await this.#writeAll(all.keys(), options, (key) => {
       const pin = all.get(key)!
-      if (pin.pinRequests.length === 0) return this.#ending(pin, 0)
+      if (pin.pinRequests.length === 0) return this.#releaseOfRequests(pin, 0)
       if (!current.has(key)) return 'keep'
 
-      return { ...this.#ending(pin, 0), pinRequests: undefined, rank: rankOf(pin), root: pin.cid }
+      return { ...this.#releaseOfRequests(pin, 0), pinRequests: undefined, rank: rankOf(pin), root: pin.cid }
     })
   }
 
@@ -117,7 +117,7 @@ export class CustodyHistory {
     await this.#write(endedKey(set), durations.encode({ ms: wholeMs(clock.nowMs()) }), options)
 
     const all = requireConclusive(await groups.list(set, options))
-    await this.#writeAll(all.keys(), options, (key) => this.#ending(all.get(key)!, trashMs))
+    await this.#writeAll(all.keys(), options, (key) => this.#releaseOfRequests(all.get(key)!, trashMs))
   }
 
   /** Withdraws the releases of a folder that was restored from the trash. */
@@ -142,7 +142,7 @@ export class CustodyHistory {
     if (!this.mayRelease) return
 
     const keys = await this.#keysOfPin(cid, pin, options)
-    await this.#writeAll(keys, options, () => ({ ...this.#ending(pin, delayMs), pin: pinKey(cid) }))
+    await this.#writeAll(keys, options, () => ({ ...this.#releaseOfRequests(pin, delayMs), pin: pinKey(cid) }))
   }
 
   /**
@@ -221,7 +221,7 @@ export class CustodyHistory {
     const asked = [self, ...groups.here()]
     const answers = (await Promise.all(asked.map(ask))).flat()
     signal?.throwIfAborted()
-    return answers.sort((a, b) => trusted.indexOf(a.role) - trusted.indexOf(b.role))
+    return answers.sort((a, b) => rolesByTrust.indexOf(a.role) - rolesByTrust.indexOf(b.role))
   }
 
   async #keysOfPin(cid: CID, { set }: Pin, options: Abortable): Promise<string[]> {
@@ -231,7 +231,8 @@ export class CustodyHistory {
     return [pinKey(cid), ...groups.keys().filter(isOfPin)]
   }
 
-  #ending({ pinRequests, ended }: Pin, delayMs: number): Release {
+  /** A release of everything that was held for a pin's requests, present and ended, with effect after `delayMs`. */
+  #releaseOfRequests({ pinRequests, ended }: Pin, delayMs: number): Release {
     const atMs = wholeMs(this.#deps.clock.nowMs())
     const ids = [...pinRequests, ...ended].map(({ id }) => id)
     const notBeforeMs = delayMs > 0 ? atMs + delayMs : 0
@@ -250,6 +251,7 @@ export class CustodyHistory {
     })
   }
 
+  /** Writes a record, or removes it if `value` is undefined. */
   async #write(key: string, value: Uint8Array | undefined, { signal }: Abortable): Promise<void> {
     const { records } = this.#deps
     const read = await records.get(key, { signal })

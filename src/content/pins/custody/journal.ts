@@ -1,7 +1,11 @@
-// A holder's journal of past folder states. Each group's record names a state, its *subject*. A *span* is the period,
-// by this machine's clock, during which a group had one subject. Spans are reported as `Snapshot`s, which are unrelated
-// to those that users take. The journal also records *absences*, when this machine was out of touch and may have missed
-// states.
+// A holder's journal of past folder states, from which an admin can restore a folder as it was at some time.
+//
+// A folder's blocks are replicated in groups, and each group's record names a folder state, its *subject*. A *span* is
+// the period, by this machine's clock, during which a group had one subject. The present span is *open*. Ended spans
+// are *thinned*: the older they are, the fewer are kept. Spans are reported as `Snapshot`s, which are unrelated to
+// those that users take.
+//
+// The journal also records *absences*, when this machine had no contact with the cluster and may have missed states.
 
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import { rowsBelow } from '../../../core/rows.ts'
@@ -31,7 +35,7 @@ export class SnapshotJournal {
    * When this machine was last in touch with the cluster, if that time is not stored yet. After a crash, the time since
    * the stored value counts as an absence.
    */
-  #unstoredMs: number | undefined
+  #unstoredContactMs: number | undefined
 
   constructor(table: Table) {
     this.#table = table
@@ -43,8 +47,8 @@ export class SnapshotJournal {
     { subject, rank, isDropped = false }: { subject: string | undefined; rank: Rank; isDropped?: boolean },
     nowMs: number,
   ): TableOperation[] {
-    const open = this.#openSpan(key)
-    if (open?.subject === subject) return []
+    const openSpan = this.#openSpan(key)
+    if (openSpan?.subject === subject) return []
 
     const writes: TableOperation[] = []
     if (subject) {
@@ -55,9 +59,11 @@ export class SnapshotJournal {
     }
 
     // Store the span that ends now, unless thinning would delete it at once.
-    if (open && spansBoundary(open.sinceMs, nowMs, nowMs)) {
-      const ended = { ...open, untilMs: nowMs, isCleared: !subject && !isDropped }
-      writes.push({ put: endedRow(key, open), value: spans.encode(ended) })
+    const untilMs = nowMs
+    const survivesThinning = openSpan !== undefined && spansBoundary(openSpan.sinceMs, untilMs, nowMs)
+    if (survivesThinning) {
+      const ended = { ...openSpan, untilMs, isCleared: !subject && !isDropped }
+      writes.push({ put: endedRow(key, openSpan), value: spans.encode(ended) })
     }
 
     return writes
@@ -72,17 +78,18 @@ export class SnapshotJournal {
     { subject, rank }: { subject: string | undefined; rank: Rank },
     nowMs: number,
   ): TableOperation[] {
-    const open = this.#openSpan(key)
-    if (!open || open.outdatedMs !== undefined) return []
+    const openSpan = this.#openSpan(key)
+    if (!openSpan || openSpan.outdatedMs !== undefined) return []
 
-    const isOtherSubject = subject && subject !== open.subject
-    if (!isOtherSubject || compareRanks(rank, open.rank) <= 0) return []
+    const isOtherSubject = subject && subject !== openSpan.subject
+    if (!isOtherSubject || compareRanks(rank, openSpan.rank) <= 0) return []
 
-    return [{ put: openRow(key), value: spans.encode({ ...open, outdatedMs: nowMs }) }]
+    return [{ put: openRow(key), value: spans.encode({ ...openSpan, outdatedMs: nowMs }) }]
   }
 
   /** For each group of a set, the last span that began at or before `atMs`, or else the first span after that time. */
   at(set: string, atMs: number): Snapshot[] {
+    // The rows of a group are sorted by their start, and the open span comes last.
     const spanByKey = new Map<string, Span>()
     for (const [row, value] of this.#table.range(rowsBelow(prefix + prefixOfSet(set)))) {
       const key = keyOfRow(row)
@@ -90,12 +97,12 @@ export class SnapshotJournal {
       if (span.sinceMs <= atMs || !spanByKey.has(key)) spanByKey.set(key, span)
     }
 
-    const presentMs = this.#lastPresentMs(atMs)
+    const contactMs = this.#contactUpToMs(atMs)
     return Array.from(spanByKey, ([key, span]) => ({
       key,
       subject: span.subject,
       sinceMs: span.sinceMs,
-      knownMs: knownCurrentUntil(span, { atMs, presentMs }),
+      knownMs: knownCurrentUntil(span, { atMs, contactMs }),
     }))
   }
 
@@ -123,26 +130,27 @@ export class SnapshotJournal {
    * while custody is active. With `isIdle`, it writes to the disk only after an absence.
    */
   async notePresence(nowMs: number, { isIdle = false }: { isIdle?: boolean } = {}): Promise<void> {
-    const lastMs = this.#presentMs()
+    const lastMs = this.#latestContactMs()
     const gapMs = nowMs - lastMs
     const wasAbsent = gapMs > custodyTimes.absenceMs
     if (isIdle && !wasAbsent) {
-      this.#unstoredMs = nowMs
+      this.#unstoredContactMs = nowMs
       return
     }
 
-    const isStoredRecently = this.#unstoredMs === undefined && Math.abs(gapMs) < custodyTimes.presenceMs
+    const isStoredRecently = this.#unstoredContactMs === undefined && Math.abs(gapMs) < custodyTimes.presenceMs
     if (isStoredRecently) return
 
     const writes: TableOperation[] = [{ put: presenceRow, value: durations.encode({ ms: nowMs }) }]
     if (wasAbsent) writes.push({ put: absenceRow(nowMs), value: durations.encode({ ms: lastMs }) })
 
     await this.#table.write(writes)
-    this.#unstoredMs = undefined
+    this.#unstoredContactMs = undefined
   }
 
+  /** Writes the time of the last contact, if `notePresence` has kept it only in memory. */
   async storePresence(): Promise<void> {
-    if (this.#unstoredMs !== undefined) await this.notePresence(this.#unstoredMs)
+    if (this.#unstoredContactMs !== undefined) await this.notePresence(this.#unstoredContactMs)
   }
 
   async forgetAbsences(beforeMs: number): Promise<void> {
@@ -155,13 +163,14 @@ export class SnapshotJournal {
     return bytes && spans.decode(bytes)
   }
 
-  #presentMs(): number {
+  #latestContactMs(): number {
     const bytes = this.#table.get(presenceRow)
-    return this.#unstoredMs ?? (bytes ? durations.decode(bytes).ms : 0)
+    return this.#unstoredContactMs ?? (bytes ? durations.decode(bytes).ms : 0)
   }
 
   /** The last time, up to `atMs`, at which this machine was in touch with the cluster. */
-  #lastPresentMs(atMs: number): number {
+  #contactUpToMs(atMs: number): number {
+    // The first absence that ended at or after `atMs`. If it began earlier, `atMs` lies within it.
     const [nextAbsence] = this.#table.range({ ...rowsBelow(absencePrefix), from: absenceRow(atMs), limit: 1 })
     if (nextAbsence) {
       const [, value] = nextAbsence
@@ -169,22 +178,22 @@ export class SnapshotJournal {
       return Math.min(atMs, absentSinceMs)
     }
 
-    const presentMs = this.#presentMs()
-    const isStillAbsent = atMs - presentMs > custodyTimes.absenceMs
-    return isStillAbsent ? presentMs : atMs
+    const contactMs = this.#latestContactMs()
+    const isStillAbsent = atMs - contactMs > custodyTimes.absenceMs
+    return isStillAbsent ? contactMs : atMs
   }
 }
 
 /**
- * The latest time, up to `atMs`, at which this machine knew of no later subject than the span's. `presentMs` is when it
+ * The latest time, up to `atMs`, at which this machine knew of no later subject than the span's. `contactMs` is when it
  * was last in touch with the cluster.
  */
-function knownCurrentUntil(span: Span, { atMs, presentMs }: { atMs: number; presentMs: number }): number {
+function knownCurrentUntil(span: Span, { atMs, contactMs }: { atMs: number; contactMs: number }): number {
   const { sinceMs, untilMs = atMs, outdatedMs = atMs, isCleared } = span
 
-  // A cleared span was not ended by a later state, so its end does not limit the result.
+  // A span is cleared when a rewrite of the group removes its subject. No later state ended it, so it is still current.
   const replacedMs = isCleared ? atMs : untilMs
-  const firstDoubtMs = Math.min(presentMs, outdatedMs, replacedMs)
+  const firstDoubtMs = Math.min(contactMs, outdatedMs, replacedMs)
 
   const knownMs = Math.max(sinceMs, firstDoubtMs)
   return Math.min(knownMs, atMs)

@@ -1,6 +1,7 @@
 // The pure rules of custody, in which a holder keeps content that is no longer pinned: what it remembers of a pin's
 // record, when a root may be freed, and which past folder states stay in its journal. A *release* here is an admin's
 // permission to end custody. The times in a release come from the admin's clock, and all others from the holder's.
+// A *rank* orders the successive manifests of a group. A *span* is the period in which one folder state was current.
 
 import { parseCid } from '../../../core/cid.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -41,12 +42,12 @@ export function observe(before: Observed | undefined, key: string, pin: Pin, now
   }
 }
 
-function withRequest(known: Observed['pinRequests'], id: string, nowMs: number): Observed['pinRequests'] {
-  if (known.some((request) => request.id === id)) return known
+function withRequest(requests: Observed['pinRequests'], id: string, nowMs: number): Observed['pinRequests'] {
+  if (requests.some((request) => request.id === id)) return requests
 
-  const listed = known.filter((request) => request.id !== overflowId)
+  const listed = requests.filter((request) => request.id !== overflowId)
   const hasOwnEntry = listed.length < custodyLimits.requestsMax && id !== overflowId
-  if (hasOwnEntry) return [...known, { id, seenMs: nowMs }]
+  if (hasOwnEntry) return [...requests, { id, seenMs: nowMs }]
   return [...listed, { id: overflowId, seenMs: nowMs }]
 }
 
@@ -84,7 +85,8 @@ export function isReleased(
 
   const listed = release.pinRequests
   if (listed) {
-    // A request that was replaced is no longer in the record, so a release also covers unlisted requests that predate it.
+    // A listed request is covered unless it was first seen well after the release. An unlisted one is covered only if
+    // it was seen well before: it has then been replaced, and so was no longer in the record.
     return observed.pinRequests.every(({ id, seenMs }) => {
       const cutoffMs = listed.includes(id) ? latestMs : earliestMs
       return seenMs < cutoffMs

@@ -1,6 +1,7 @@
 // The worker that ends custody, in which a holder keeps content that is no longer pinned (custody.ts). It frees that
 // content and past folder states (journal.ts) once their retention period has passed in proven time, or an admin has
 // released them. It also expires locks. It sends nothing in a cluster that has neither roles nor locks.
+// *Proven time* (`passed`) is elapsed time that a jump of one machine's clock cannot advance.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
@@ -31,10 +32,12 @@ const isOfFolder = (key: string): boolean => isGroupKey(key) && !isOfPin(key)
 export class CustodySweeper implements Worker, Disposable {
   readonly name = 'custody of removed content'
   readonly #deps: GroupsContext
+  /** The keys of the records to check in the next step. */
   readonly #due = new Set<string>()
   readonly #stops: (() => void)[]
   readonly #locks: LockExpiry
   #isWatching = false
+  /** The key after which the next slice of observed pins begins. */
   #lastPin: string | undefined
   #sweptAtMs = Number.NEGATIVE_INFINITY
   #wake = (): void => {}
@@ -69,9 +72,9 @@ export class CustodySweeper implements Worker, Disposable {
     const { custody, rights, presence, clock, log, activity, locks } = this.#deps
     const isIdle = activity?.isIdle === true
 
-    let locksMs = Number.POSITIVE_INFINITY
-    if (locks.groups.size > 0) locksMs = await this.#locks.sweep({ isIdle, signal })
-    if (!rights.hasRoles) return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.sweepMs) }
+    let untilLockSweepMs = Number.POSITIVE_INFINITY
+    if (locks.groups.size > 0) untilLockSweepMs = await this.#locks.sweep({ isIdle, signal })
+    if (!rights.hasRoles) return { next: 'later', delayMs: Math.min(untilLockSweepMs, custodyTimes.sweepMs) }
 
     this.#watch()
     const nowMs = wholeMs(clock.nowMs())
@@ -100,7 +103,7 @@ export class CustodySweeper implements Worker, Disposable {
       })
     }
 
-    return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.presenceMs) }
+    return { next: 'later', delayMs: Math.min(untilLockSweepMs, custodyTimes.presenceMs) }
   }
 
   #checkSoon(key: string): void {
@@ -163,6 +166,7 @@ export class CustodySweeper implements Worker, Disposable {
     await custody.journal.forgetAbsences(this.#deps.passed.expiredBeforeMs(longestMs))
   }
 
+  /** Frees what has expired or been released of one record. `periodsBySet` caches retention periods during a step. */
   async #check(key: string, periodsBySet: Map<string, number>, signal: AbortSignal): Promise<void> {
     const { custody, holdings, records, rights, room, clock, passed, trashMs } = this.#deps
 
@@ -175,10 +179,10 @@ export class CustodySweeper implements Worker, Disposable {
 
     const observed = custody.observed(key)
     if (observed && this.#keepsAnything(key)) {
-      let granted: Release[] = []
+      let grantedReleases: Release[] = []
       if (isReleasable(key)) {
         const record = acceptPartial(await records.get(releasePrefix + key, { signal }))
-        granted = valuesOf(record, releases, rights)
+        grantedReleases = valuesOf(record, releases, rights)
       }
 
       const nowMs = clock.nowMs()
@@ -189,12 +193,13 @@ export class CustodySweeper implements Worker, Disposable {
       await custody.journal.prune(
         key,
         provenNowMs,
-        (span) => isExpired(span.untilMs) || granted.some((release) => isReleased(release, span, observed, nowMs)),
+        (span) =>
+          isExpired(span.untilMs) || grantedReleases.some((release) => isReleased(release, span, observed, nowMs)),
       )
 
       const hasExpired = await custody.end(key, { kind: 'expired' }, ({ atMs }) => isExpired(atMs))
       const wasReleased = await custody.end(key, { kind: 'released' }, (entry, latest) =>
-        granted.some((release) => isReleased(release, entry, latest, nowMs)),
+        grantedReleases.some((release) => isReleased(release, entry, latest, nowMs)),
       )
       if (hasExpired || wasReleased) {
         room.noteReleased()

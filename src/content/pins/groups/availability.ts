@@ -1,6 +1,7 @@
 // Finds out which blocks of a set no online member can serve, so that a status can name the files that are gone. It
 // first asks about the blocks of groups without a proven holder, and about those already declared missing. If a
 // manifest is unreadable or the folder is private, it may have to ask about further blocks.
+// A *set* is the groups of one folder or large pin, and a *manifest* lists the blocks of one group.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Random } from '../../../base/random.ts'
@@ -28,7 +29,7 @@ export async function lossesOf(
     return contents === 'lost' ? undefined : contents
   }
 
-  const gone = new BlockIndex(random)
+  const absentBlocks = new BlockIndex(random)
   let areManifestsKnown = true
   for (const state of damaged) {
     const contents = await contentsOf(state)
@@ -37,25 +38,25 @@ export async function lossesOf(
     const missing = contents?.missing ?? []
     const live = down.includes(state) ? (contents?.live ?? []) : []
     const suspects = [...missing, ...live].map(({ cid }) => cid)
-    for (const cid of await absent(suspects)) gone.set(cid)
+    for (const cid of await absent(suspects)) absentBlocks.set(cid)
   }
 
-  // In a private folder, `gone` has sealed CIDs and the caller has plaintext ones. One block can have several sealed
-  // CIDs, so `gone` cannot answer the lookup. Ask the members about each block instead.
-  if (groups.isSealed && (gone.size > 0 || !areManifestsKnown)) return { away, absent }
+  // In a private folder, `absentBlocks` has sealed (encrypted) CIDs and the caller has plaintext ones. One block can
+  // have several sealed CIDs, so `absentBlocks` cannot answer the lookup. Ask the members about each block instead.
+  if (groups.isSealed && (absentBlocks.size > 0 || !areManifestsKnown)) return { away, absent }
   if (areManifestsKnown) {
-    if (gone.size === 0) return undefined
-    return { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
+    if (absentBlocks.size === 0) return undefined
+    return { away, absent: async (blocks) => blocks.filter((cid) => absentBlocks.has(cid)) }
   }
 
   // Some manifest could not be read, so its blocks are unknown. Ask about every block that no healthy group lists.
-  const held = new BlockIndex(random)
+  const healthyBlocks = new BlockIndex(random)
   for (const state of healthy) {
     const contents = await contentsOf(state)
-    for (const { cid } of contents?.live ?? []) held.set(cid)
+    for (const { cid } of contents?.live ?? []) healthyBlocks.set(cid)
   }
 
-  return { away, absent: (blocks) => absent(blocks.filter((cid) => !held.has(cid))) }
+  return { away, absent: (blocks) => absent(blocks.filter((cid) => !healthyBlocks.has(cid))) }
 }
 
 /** The holders of a group, and the machines that requested it. */

@@ -1,7 +1,8 @@
 // Makes sure that every block of a folder's state is listed in a group; the state is then *covered*. The author of a
 // change appends its blocks to the groups. Other machines only check the result, and *adopt* (append) the blocks if the
 // author has not done so after a while. A block that no online machine has is listed as missing, so that the state can
-// still be covered and the loss is recorded.
+// still be covered and the loss is recorded. Blocks with links go into `index` groups, and the others into `data`
+// groups.
 import type { CID } from 'multiformats/cid'
 import { loggedUnlessAborted, missingBlock } from '../../../base/failures.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
@@ -42,11 +43,13 @@ class Coverage {
     data: { entries: [], bytes: 0 },
     index: { entries: [], bytes: 0 },
   }
-  /** The blocks that are already in a batch or in `#absent`. */
+  /** The blocks that are already in a batch or in `#toAdopt`. */
   readonly #queued: BlockIndex
-  readonly #missing: BlockIndex
+  /** The blocks that some group already lists as missing. */
+  readonly #declaredMissing: BlockIndex
   readonly #groupBytes: number
-  #absent: { cid: CID; kind: Kind }[] = []
+  /** Blocks that must be fetched, or declared missing, before they can be appended. */
+  #toAdopt: { cid: CID; kind: Kind }[] = []
   /** Some block is in no group. */
   #hasGap = false
   /** The blocks below some node were not checked, because the node could not be read during the walk. */
@@ -57,11 +60,11 @@ class Coverage {
     this.#root = root
     this.#how = how
     this.#queued = new BlockIndex(set.deps.random)
-    this.#missing = new BlockIndex(set.deps.random)
+    this.#declaredMissing = new BlockIndex(set.deps.random)
     this.#groupBytes = set.deps.groups.bytesMax
 
     for (const entries of set.missing.values()) {
-      for (const { cid } of entries) this.#missing.set(cid)
+      for (const { cid } of entries) this.#declaredMissing.set(cid)
     }
   }
 
@@ -71,12 +74,13 @@ class Coverage {
     const { signal } = this.#how
 
     const fetch = async (nodes: CID[]): Promise<void> => {
-      await this.#obtain(nodes)
+      await this.#fetchAvailable(nodes)
     }
     await walkBlocks(set.deps, root, (cid, kind) => this.#visit(cid, kind), { base: set.covered, fetch, signal })
     await this.#adoptAbsent()
     await this.#flush('data')
 
+    // Append the root last, and only if every other block is in a group. The group's record names it as its subject.
     const rootBytes = set.deps.readable.sizeOf(root)
     const isRootDue = !this.#hasGap && !set.groupOf(root) && rootBytes !== undefined
     if (isRootDue) this.#batches.index.entries.push(entryOf(root, rootBytes))
@@ -89,6 +93,9 @@ class Coverage {
     return true
   }
 
+  /**
+   * Handles one block of the walk: skips it, notes a gap, or queues it. Returns a promise if a full batch is written.
+   */
   #visit(cid: CID, found: Kind | 'unreadable'): Promise<void> | undefined {
     const { role } = this.#how
     if (this.#set.groupOf(cid)) {
@@ -96,7 +103,7 @@ class Coverage {
       return undefined
     }
     if (this.#queued.has(cid) || cid === this.#root) return undefined
-    if (this.#missing.has(cid) && role !== 'adopt') return undefined
+    if (this.#declaredMissing.has(cid) && role !== 'adopt') return undefined
 
     const kind = found === 'unreadable' ? 'index' : found
     const isHere = found !== 'unreadable' && this.#set.deps.readable.has(cid)
@@ -106,10 +113,10 @@ class Coverage {
     }
 
     this.#queued.set(cid)
-    if (isHere && !this.#missing.has(cid)) return this.#add(cid, kind)
+    if (isHere && !this.#declaredMissing.has(cid)) return this.#add(cid, kind)
 
-    this.#absent.push({ cid, kind })
-    return this.#absent.length >= groupLimits.blocksAdopted ? this.#adoptAbsent() : undefined
+    this.#toAdopt.push({ cid, kind })
+    return this.#toAdopt.length >= groupLimits.blocksAdopted ? this.#adoptAbsent() : undefined
   }
 
   #add(cid: CID, kind: Kind): Promise<void> | undefined {
@@ -122,6 +129,7 @@ class Coverage {
     return isFull ? this.#flush(kind) : undefined
   }
 
+  /** Appends a batch to the groups. `root` is given if the batch ends with the state's root. */
   async #flush(kind: Kind, root?: CID): Promise<void> {
     const { store, sealing } = this.#set.deps
     const batch = this.#batches[kind].entries
@@ -148,8 +156,8 @@ class Coverage {
 
   async #adoptAbsent(): Promise<void> {
     const { readable } = this.#set.deps
-    const absent = this.#absent
-    this.#absent = []
+    const absent = this.#toAdopt
+    this.#toAdopt = []
     if (absent.length === 0) return
 
     // Read each block that seems to be here. It may be a reference to a file that has changed, which only a read
@@ -157,7 +165,7 @@ class Coverage {
     for (const { cid } of absent) {
       if (readable.has(cid)) await readable.get(cid, this.#how).catch(missingBlock)
     }
-    const nowhere = await this.#obtain(absent.map(({ cid }) => cid))
+    const nowhere = await this.#fetchAvailable(absent.map(({ cid }) => cid))
 
     let lost: Entry[] = []
     for (const { cid, kind } of absent) {
@@ -168,7 +176,7 @@ class Coverage {
         continue
       }
 
-      if (this.#missing.has(cid)) continue
+      if (this.#declaredMissing.has(cid)) continue
       if (nowhere.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
       else this.#hasGap = true
     }
@@ -185,7 +193,7 @@ class Coverage {
    * Fetches the blocks that some member has, and returns the ones that no online member has. The result is empty if an
    * online member did not answer, because it may have them.
    */
-  async #obtain(blocks: CID[]): Promise<ReadonlySet<CID>> {
+  async #fetchAvailable(blocks: CID[]): Promise<ReadonlySet<CID>> {
     const { groups, readable } = this.#set.deps
     const { sources, signal, fetch } = this.#how
     const { absent, isComplete } = await groups.probe(blocks, { first: sources, signal })

@@ -1,5 +1,7 @@
 // Implements `FolderSet`, mostly by querying a folder's groups for their blocks and proven copies. folder-set.ts
 // documents the methods and terms, and grouping.ts has the worker that changes the groups.
+// A *group* is a list of blocks that is replicated as a unit. A folder's state is *covered* once all its blocks are in
+// groups. A copy is *proven* once its holder has passed an audit.
 
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
@@ -123,6 +125,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
       : this.worker.failure
     if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
 
+    // Machines that have just confirmed a commit count as copies for a short time, while its groups are being proven.
     const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven
     const recent = lost ? undefined : this.#recent.of(top?.names)
     if (!recent) return verdict
@@ -136,17 +139,20 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { top } = this.#folder.state.state
     const isCovered = this.covered?.equals(cid) && this.isCurrent && !this.mayHaveShrunk
 
-    const recorded = isCovered ? this.#listing().map(([, { proven = [] }]) => proven) : []
+    // The next state consists of the present one and the staged manifests. Take the holders of the present one from the
+    // records or from the last commit, whichever are spread more widely.
+    const recorded = isCovered ? this.#nonEmptyGroups().map(([, { proven = [] }]) => proven) : []
     const recent = this.#recent.of(top?.names) ?? []
     const before = spreadOf(recorded) > spreadOf(recent) ? recorded : recent
     if (next && (!top || before.length > 0)) this.#recent.note(next.names, [...before, ...stagers])
   }
 
   /** The groups that list any block. */
-  #listing(): [string, GroupPin][] {
+  #nonEmptyGroups(): [string, GroupPin][] {
     return [...this.records].filter(([, { group }]) => group.blocks > 0)
   }
 
+  /** True if a group's record names `root` as its state. In a private folder, it does so by one of its sealed CIDs. */
   async #isSubject(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
     const [names = [root]] = (await this.deps.sealing?.namesOf([root], options)) ?? []
     return names.some((name) => isSubject(states, name))
@@ -189,6 +195,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const heldSealed = new BlockIndex(random)
 
     let isComplete = true
+    // The highest level goes first, so that lower ones overwrite it.
     for (const { pin, level } of all.toSorted((a, b) => b.level - a.level)) {
       const contents = pin && (await groups.contents(pin, { signal }))
       if (typeof contents !== 'object') {
@@ -249,10 +256,10 @@ export class FolderGroups extends LiveSet implements FolderSet {
     // Random bytes make the manifests unique. Otherwise two commits of the same content would share a manifest, and
     // releasing the first would release the second too.
     const basis = random.bytes(8)
-    const built = Array.from(chunksOf(entries, groupLimits.blocksMax), (live) =>
+    const manifests = Array.from(chunksOf(entries, groupLimits.blocksMax), (live) =>
       buildManifest({ ...noContents, live }, basis, this.isSealed),
     )
-    const nodes = built.flatMap(({ blocks }) => blocks)
+    const nodes = manifests.flatMap(({ blocks }) => blocks)
 
     const sizeBytes = bytesOf(entries)
     const isSmall = sizeBytes <= inlineMax.bytes && entries.length <= inlineMax.blocks
@@ -260,11 +267,11 @@ export class FolderGroups extends LiveSet implements FolderSet {
       const givenBytes = sealing ? undefined : blocks[at]!.bytes
       return { cid, bytes: givenBytes ?? (await readable.unverified(cid)) }
     }
-    const pushed = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
+    const inlineBlocks = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
 
     const listed = this.isSealed ? entries : blocks
     const last = listed.at(-1)!.cid
-    return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, nodes }
+    return { manifests: manifests.map(({ root }) => root), blocks: inlineBlocks, last, sizeBytes, nodes }
   }
 
   async stateIn(manifest: CID, options: Abortable): Promise<CID | undefined> {
@@ -322,17 +329,19 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { groups, sealing } = this.deps
     if (!this.isCurrent) return undefined
 
-    const listing = this.#listing()
+    const nonEmptyGroups = this.#nonEmptyGroups()
     const isEnough = (pin: GroupPin | undefined, provers: readonly PeerId[]): boolean => {
       if (provers.length < count) return false
       if (!voters || !pin) return true
       return provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin)
     }
 
-    const unproven = listing.filter(([, pin]) => !isEnough(pin, pin.proven ?? []))
+    // Ask the coordinators about the groups whose records list too few provers. A group is *weak* if it still has too
+    // few.
+    const unproven = nonEmptyGroups.filter(([, pin]) => !isEnough(pin, pin.proven ?? []))
     const states = await groups.states(new Map(unproven), options)
-    const weak = states.filter((state) => !isEnough(state.pin, holdersOf(state)))
-    const provers = new Map(listing.map(([key, { proven = [] }]) => [key, proven]))
+    const weakGroups = states.filter((state) => !isEnough(state.pin, holdersOf(state)))
+    const provers = new Map(nonEmptyGroups.map(([key, { proven = [] }]) => [key, proven]))
     for (const state of states) provers.set(state.key, holdersOf(state))
 
     const { covered } = this
@@ -340,33 +349,35 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
     if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...provers.values()])
 
-    const weakIndex = weak.filter(({ pin }) => pin?.group.kind !== 'data')
+    const weakIndexGroups = weakGroups.filter(({ pin }) => pin?.group.kind !== 'data')
     // Staged manifests stay until the index groups (blocks with links) are proven, except for groups that no machine
     // has. They also stay while the root is in no group, which means that the index groups are being rebuilt.
-    const isReady = weakIndex.every((state) => state.report && isDown(state)) && this.groupOf(covered) !== undefined
-    const missing = new Set(this.ungrouped().map(keyOfBlock))
+    const isReady =
+      weakIndexGroups.every((state) => state.report && isDown(state)) && this.groupOf(covered) !== undefined
+    const ungroupedBlocks = new Set(this.ungrouped().map(keyOfBlock))
 
     // Confirm the proofs again, because a record may list machines that have gone offline since.
     const unconfirmed = lazy(async () => {
       const cases = Array.from(provers, ([key, provers]) => ({ key, provers, needed: count }))
       const confirmed = new Set((await groups.justified(cases, options)).map(({ key }) => key))
-      return new Set([...provers.keys().filter((key) => !confirmed.has(key)), ...weak.map(({ key }) => key)])
+      return new Set([...provers.keys().filter((key) => !confirmed.has(key)), ...weakGroups.map(({ key }) => key)])
     })
 
     const replaces = async (manifest: CID): Promise<boolean> => {
       if (!isReady) return false
-      const keys = await unconfirmed()
-      if (keys.size + missing.size === 0) return true
+      const unconfirmedKeys = await unconfirmed()
+      if (unconfirmedKeys.size + ungroupedBlocks.size === 0) return true
 
       const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
       if (typeof contents !== 'object') return false
 
       const plainOf = (entry: Entry): CID | undefined => (sealing ? sealing.plainOf(entry) : entry.cid)
       const blocks = contents.live.map(plainOf).filter((cid) => cid !== undefined)
-      const isProven = (cid: CID): boolean => !keys.has(this.groupOf(cid) ?? '') && !missing.has(keyOfBlock(cid))
+      const isProven = (cid: CID): boolean =>
+        !unconfirmedKeys.has(this.groupOf(cid) ?? '') && !ungroupedBlocks.has(keyOfBlock(cid))
       return blocks.every(isProven)
     }
 
-    return { hasMap: weakIndex.length === 0, replaces }
+    return { hasMap: weakIndexGroups.length === 0, replaces }
   }
 }

@@ -1,7 +1,8 @@
 // Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are
 // looked up in the groups, and this machine appends those that it wrote. A state is *covered* once all its blocks are
 // in groups. If a change's author does not append its blocks in time, another machine *adopts* (appends) them. Each
-// machine also records in the groups whether it is a preferred or excluded holder.
+// machine also records in the groups whether it is a preferred or excluded holder. The machines that sync the folder
+// have ranks. The one of rank 0, the *keeper*, adopts first and does the upkeep that only one machine should do.
 
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -47,6 +48,7 @@ export class Grouping extends WakeableWorker {
   #isDamaged = false
   /** A state that this machine groups in place of its author. */
   #standsInFor: CID | undefined
+  /** True once `state.adapt` has run in this process. */
   #isAdapted = false
   /**
    * True while a folder that is still held as ungrouped pins cannot get its first groups, because a holder is offline
@@ -213,6 +215,8 @@ export class Grouping extends WakeableWorker {
       return undefined
     }
 
+    // Adoption begins when the groups have been quiet for `patienceMs`, which grows with the rank. An author that keeps
+    // appending can postpone it by at most `adoptMostMs`.
     const nowMs = clock.monotonicMs()
     const isDelayed = this.#folder.delaysGroups && before !== undefined
     this.#uncovered ??= { sinceMs: nowMs, quietMs: nowMs }
@@ -261,7 +265,7 @@ export class Grouping extends WakeableWorker {
     if (this.#folder.access !== 'write') return groupTimes.adoptMs
     if (role !== 'adopt') return Math.max(1, adoptAtMs - clock.monotonicMs())
 
-    // What could not be adopted now is tried again less and less often.
+    // Retry a failed adoption less and less often. `quietMs` is set so that the next one is due in `waitMs`.
     const waitMs = Math.min(groupTimes.adoptMostMs, (clock.monotonicMs() - this.#uncovered.sinceMs) / 2)
     this.#uncovered.quietMs = clock.monotonicMs() + waitMs - patienceMs
     return Math.max(groupTimes.appendEveryMs, waitMs)
@@ -358,6 +362,7 @@ export class Grouping extends WakeableWorker {
   /** This machine's position among the online machines that sync the folder. Those that store all of it come first. */
   #rank(): number {
     const { membership, presence } = this.#deps
+    // Sorts the machines that keep everything ("0 …") before the others ("1 …"), and then by peer ID.
     const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
     const own = order(membership.self, this.#folder.state.roots.keeps)
 

@@ -1,5 +1,7 @@
 // Access to the cluster's groups from any member: their records, their coordinators' reports, their manifests, and
 // which members have a block. Pins (pin-sets.ts) and folders (live-set.ts) are built on this.
+// A *group* is a bounded list of blocks that is replicated as a unit, and a *set* is the groups of one folder or large
+// pin. A group's *manifest* lists its blocks, and a *revision* is one of its successive values.
 
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
@@ -73,9 +75,9 @@ export class Groups {
     { signal, unreached }: Abortable & { unreached?: Set<PeerId> } = {},
   ): Promise<Concluded<Map<string, GroupPin>>> {
     const found = new Map<string, GroupPin>()
-    let gap: Error | undefined
+    let listingError: Error | undefined
     for await (const read of pagesBelow(this.#deps.records, prefixOfSet(set), { signal })) {
-      if (read instanceof Inconclusive) gap = read.error
+      if (read instanceof Inconclusive) listingError = read.error
 
       const page = acceptPartial(read)
       for (const record of page.entries) {
@@ -85,7 +87,7 @@ export class Groups {
       for (const peer of page.unreached) unreached?.add(peer)
     }
 
-    return gap ? new Inconclusive(found, gap) : found
+    return listingError ? new Inconclusive(found, listingError) : found
   }
 
   watch(set: string, listener: (key: string, pin: GroupPin) => void): () => void {
@@ -167,8 +169,8 @@ export class Groups {
    */
   async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
     const { presence, peers, clock } = this.#deps
-    const here = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
-    const promising = cases.filter((planned) => isJustified(planned, here))
+    const onlineProvers = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
+    const possibleCases = cases.filter((planned) => isJustified(planned, onlineProvers))
 
     const answering = new Set<PeerId>()
     const askOne = async (peer: PeerId): Promise<void> => {
@@ -178,11 +180,11 @@ export class Groups {
       if (answer?.isDamaged === false) answering.add(peer)
     }
 
-    const toAsk = here.intersection(new Set(promising.flatMap(({ provers }) => provers)))
+    const toAsk = onlineProvers.intersection(new Set(possibleCases.flatMap(({ provers }) => provers)))
     await Promise.all([...toAsk].map(askOne))
     signal?.throwIfAborted()
 
-    return promising.filter((planned) => isJustified(planned, answering))
+    return possibleCases.filter((planned) => isJustified(planned, answering))
   }
 
   /** True if `cases` is not empty and `justified` accepts all of them. */
@@ -206,6 +208,7 @@ export class Groups {
     const { sealing } = this.#deps
     if (!sealing || blocks.every(isSealed)) return await this.#probe(blocks, options)
 
+    // A plaintext block can have several sealed CIDs, its *names*. It is absent only if all of them are.
     const elsewhere = blocks.filter((cid) => !sealing.store.readable.has(cid))
     const plain = elsewhere.filter((cid) => !isSealed(cid))
     const namesOfPlain = await sealing.namesOf(plain, options)
@@ -229,7 +232,7 @@ export class Groups {
     for (const peer of members) {
       if (peer === membership.self || !presence.seesPeer(peer)) continue
 
-      const left: CID[] = []
+      const stillAbsent: CID[] = []
       for (const batch of chunksOf(absent, groupLimits.blocksProbed)) {
         const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks: batch }, 'has', { signal })
         const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, { signal })
@@ -237,9 +240,9 @@ export class Groups {
         signal?.throwIfAborted()
 
         if (!answer) silent.add(peer)
-        left.push(...batch.filter((_, at) => answer?.present[at] !== 1))
+        stillAbsent.push(...batch.filter((_, at) => answer?.present[at] !== 1))
       }
-      absent = left
+      absent = stillAbsent
     }
 
     return { absent, isComplete: silent.size === 0 || absent.length === 0, silent: [...silent] }

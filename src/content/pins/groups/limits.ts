@@ -1,4 +1,5 @@
-// The limits and times of block groups, each with its reason.
+// The limits and times of groups, each with its reason. A *group* is a bounded list of blocks that is replicated as a
+// unit. Its *manifest* stores that list as a tree: a root, *shelves* below it, and *pages* of entries below those.
 // The sizes of a manifest's nodes are part of the stored format (docs/internals/formats.md).
 
 import { hourMs, MiB } from '../../../base/quantities.ts'
@@ -11,7 +12,7 @@ export const groupLimits = {
   bytesMin: 2 * MiB,
   /** A group is at most 1/N of the median member's capacity (or `bytesMin`), so that little space is left unusable. */
   partsOfMember: 16,
-  /** The size, in groups, up to which a root that extends an earlier pin stays whole (../series.ts). */
+  /** A root that extends an earlier pin (../series.ts) is not divided into groups until it is as large as this many. */
   groupsPerSeries: 16,
   /** Entries per manifest page, and pages per shelf. An append rewrites one of each, about 3.5 KB with the root. */
   fanOut: 32,
@@ -46,11 +47,14 @@ export const groupLimits = {
   basisBytesMax: MiB,
   /** Records that are written at a time. */
   writesAtOnce: 16,
-  /** An offloading add has about three groups on disk at a time, each at most 1/N of the free space. */
+  /** An add that keeps no local copy has about three groups on disk at a time, each at most 1/N of the free space. */
   partsOfFreeSpace: 8,
-  /** Bytes of released local copies that are worth a garbage collection. */
+  /** A garbage collection is started once this many bytes of local copies have been released. */
   collectBytes: 32 * MiB,
-  /** Newly grouped blocks of a lean folder that are checked after each edit, which may have destroyed them. */
+  /**
+   * How many newly grouped blocks are checked after each edit of a lean folder. Such a folder has its blocks only in
+   * the user's files, so an edit may have destroyed them.
+   */
   recentMax: 1_024,
   /**
    * Once a machine has this many half-empty groups of one kind in a folder, it appends to one of them instead of
@@ -97,7 +101,8 @@ export const groupTimes = {
   /** Replaces `appendEveryMs` for changes that a majority already stores. It must be less than `adoptMs`. */
   appendStagedMs: 3_000,
   /**
-   * How long the first machine waits for a change's author to group it. Each further machine waits this much longer.
+   * If a change's author does not add its blocks to groups within this time, the first of the other machines does so.
+   * The second waits twice as long, and so on.
    */
   adoptMs: 5_000,
   /** The longest extra wait for an author that keeps appending, before another machine groups the change. */

@@ -1,5 +1,6 @@
 // Which group of a folder lists which block, in memory. For a private folder it uses plaintext CIDs, so it does not
-// matter under which key a block was sealed. live-set.ts keeps this index in step with the manifests.
+// matter under which key a block was sealed (encrypted). live-set.ts keeps this index in step with the manifests, which
+// list each group's blocks. In a private folder, an entry's *label* holds its encrypted plaintext CID.
 
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../../../base/random.ts'
@@ -19,10 +20,12 @@ interface LiveIndexDeps {
 }
 
 export class LiveIndex {
+  /** By group key, the blocks that the group has declared missing. */
   readonly missing = new Map<string, readonly Entry[]>()
   readonly #deps: LiveIndexDeps
   /** Maps a live block to its group's position in `#keys`. If several groups list it, the lowest key wins. */
   #blocks: BlockIndex | undefined
+  /** The groups' keys by their numbers. The empty string takes the position `unlisted`. */
   #keys: string[] = ['']
   /** By the ID of a folder key that has not arrived yet, one entry that needs it. */
   readonly #unreadable = new Map<string | undefined, Entry>()
@@ -71,6 +74,7 @@ export class LiveIndex {
     }
   }
 
+  /** Decrypts the entries' CIDs where possible, and remembers which folder keys were lacking for the others. */
   #plain(entries: readonly Entry[]): readonly Entry[] {
     if (!this.#deps.sealing) return entries
 

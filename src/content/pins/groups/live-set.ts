@@ -1,7 +1,8 @@
 // The groups of a folder, as one machine knows them. The machine follows their records, keeps their manifests, and
 // indexes their blocks, so that it can tell which blocks of a new state are in no group yet and append those to its own
 // groups. coverage.ts decides what to append, and maintenance.ts what to rewrite. The *covered* state is the last one
-// whose blocks were all found in groups.
+// whose blocks were all found in groups. A *group* is a bounded list of blocks that is replicated as a unit, and its
+// *manifest* stores that list. An *append* adds blocks to it, and a *rewrite* may also remove some.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -68,7 +69,7 @@ export class LiveSet implements StoredSet {
   /** True once a listing was conclusive. Until then `records` may lack groups, so proofs of them all show nothing. */
   #isListed = false
   readonly #id: string
-  readonly #stops = new Map<string, () => void>()
+  readonly #stopWatchingBySet = new Map<string, () => void>()
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
   readonly #stale = new Set<string>()
   /** Groups whose record is on its way to its coordinator. */
@@ -93,17 +94,17 @@ export class LiveSet implements StoredSet {
    * creates groups only in its own.
    */
   follow(id: string): void {
-    if (this.#stops.has(id)) return
+    if (this.#stopWatchingBySet.has(id)) return
 
     const { groups, local } = this.deps
     for (const key of local.keys(prefixOfSet(id))) this.records.set(key, local.get(key)!.pin)
 
     const stop = groups.watch(id, (key, pin) => this.note(key, pin, true))
-    this.#stops.set(id, stop)
+    this.#stopWatchingBySet.set(id, stop)
   }
 
   [Symbol.dispose](): void {
-    for (const stop of this.#stops.values()) stop()
+    for (const stop of this.#stopWatchingBySet.values()) stop()
   }
 
   get covered(): CID | undefined {
@@ -126,13 +127,15 @@ export class LiveSet implements StoredSet {
 
   /** True while a change that may have removed blocks has not been read: `covered` may not hold any more. */
   get mayHaveShrunk(): boolean {
+    // A group without a record has ended, which removes its blocks as a rewrite does.
     const mayBeRewritten = (key: string): boolean => (this.records.get(key)?.group.rewrites ?? 1) > 0
     return [...this.#stale].some((key) => this.deps.local.get(key) && mayBeRewritten(key))
   }
 
+  /** Merges a group's record into `records`, and marks the group as stale if its manifest must be read or dropped. */
   note(key: string, received: GroupPin, isNewVersion = false): void {
-    const known = this.records.get(key)
-    const pin = (known ? { ...mergePins(known, received), holders: received.holders } : received) as GroupPin
+    const previous = this.records.get(key)
+    const pin = (previous ? { ...mergePins(previous, received), holders: received.holders } : received) as GroupPin
 
     const isEnded = pin.pinRequests.length === 0
     if (!isEnded && compareRevisions(pin, received) > 0) this.unrecorded.add(key)
@@ -146,9 +149,9 @@ export class LiveSet implements StoredSet {
     const isStale = isEnded ? local !== undefined : !local || compareRevisions(pin, local.pin) > 0
     if (isStale) this.#stale.add(key)
 
-    const hasNewManifest = isStale && (isEnded || pin.cid !== known?.cid)
-    const hasNewPlacement = pin.group.placement.stamp !== known?.group.placement.stamp
-    const isRelevant = known !== undefined || !isEnded
+    const hasNewManifest = isStale && (isEnded || pin.cid !== previous?.cid)
+    const hasNewPlacement = pin.group.placement.stamp !== previous?.group.placement.stamp
+    const isRelevant = previous !== undefined || !isEnded
     if (isRelevant && (hasNewManifest || hasNewPlacement)) this.onChange()
   }
 
@@ -156,7 +159,7 @@ export class LiveSet implements StoredSet {
   async refresh(options: Abortable & { unreached?: Set<PeerId> }): Promise<boolean> {
     const unlisted = new Set(this.records.keys())
     let isConclusive = true
-    for (const id of this.#stops.keys()) {
+    for (const id of this.#stopWatchingBySet.keys()) {
       const listed = await this.deps.groups.list(id, options)
       if (listed instanceof Inconclusive) isConclusive = false
       for (const [key, pin] of acceptPartial(listed)) {
@@ -224,7 +227,7 @@ export class LiveSet implements StoredSet {
         continue
       }
 
-      const isRead = await this.#read(key, pin, signal).catch((error: unknown) => {
+      const isRead = await this.#readManifestChange(key, pin, signal).catch((error: unknown) => {
         log.debug(`the manifest of ${key} is unavailable: ${sentenceOf(error)}`)
         return false
       })
@@ -263,14 +266,17 @@ export class LiveSet implements StoredSet {
     const { kind, subject, label, signal } = how
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
 
-    const repeated = section === 'live' && !this.isCurrent && (await this.#repeatAppend(entries, { ...how, basis }))
-    if (repeated) return repeated
+    const repeatedAppend =
+      section === 'live' && !this.isCurrent && (await this.#repeatAppend(entries, { ...how, basis }))
+    if (repeatedAppend) return repeatedAppend
 
+    // The *tail* is this machine's group that still has room. Without one, a new group is begun.
     const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
     const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
     const before = tail ? this.records.get(tail)! : await newGroup(this.records, this.deps, how)
     const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
 
+    // Take as many entries as fit, and at least one.
     let count = 0
     let sizeBytes = before.sizeBytes
     const countMax = Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)
@@ -296,14 +302,14 @@ export class LiveSet implements StoredSet {
       subject: subject?.toString() ?? before.group.subject,
     }
 
-    const stamped = {
+    const newLabel = {
       name: sealing ? undefined : cutLabel(label),
       by: self,
       atMs: Math.max(0, Math.round(time.nowMs())),
     }
-    const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: stamped, group }
+    const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: newLabel, group }
 
-    await this.#store(key, pin, built, { isAppend: true, signal })
+    await this.#storeManifest(key, pin, built, { isAppend: true, signal })
     this.#tails.appended(kind, key)
     this.#index.add(key, { live: [], retired: [], missing: [], [section]: taken })
     await this.#publish(key, pin, signal)
@@ -318,14 +324,16 @@ export class LiveSet implements StoredSet {
     const { local, store } = this.deps
     for (const key of [...this.#stale]) {
       const pin = this.records.get(key)
-      const known = local.get(key)?.pin
+      const localPin = local.get(key)?.pin
       if (pin?.group.kind !== kind) continue
 
-      const count = pin.group.blocks - (known?.group.blocks ?? 0)
+      const count = pin.group.blocks - (localPin?.group.blocks ?? 0)
       if (count <= 0 || count > entries.length) continue
 
       const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }
-      const built = await appendToManifest(store, known && CID.parse(known.cid), added, { signal }).catch(useFallback)
+      const built = await appendToManifest(store, localPin && CID.parse(localPin.cid), added, { signal }).catch(
+        useFallback,
+      )
       if (!built?.root.equals(CID.parse(pin.cid))) continue
 
       using lease = store.lease('manifest')
@@ -369,15 +377,15 @@ export class LiveSet implements StoredSet {
     const compare = (from: CID | undefined) => compareManifests(reader, from, built.root, { signal })
     const difference = await this.#compareWithLocal(key, compare, signal)
 
-    const save = () => this.#store(key, pin, built, { isAppend: false, signal })
+    const save = () => this.#storeManifest(key, pin, built, { isAppend: false, signal })
     await this.#apply(key, difference, { isChecked, save })
     await this.#publish(key, pin, signal)
   }
 
-  async #read(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<boolean> {
+  async #readManifestChange(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<boolean> {
     const { groups, local, store } = this.deps
-    const known = local.get(key)
-    if (known && compareRevisions(pin, known.pin) <= 0) return true
+    const localGroup = local.get(key)
+    if (localGroup && compareRevisions(pin, localGroup.pin) <= 0) return true
 
     using lease = store.lease('manifest')
     const read = (from: CID | undefined): Promise<Difference | undefined> =>
@@ -389,7 +397,7 @@ export class LiveSet implements StoredSet {
 
     // If another machine has appended to this machine's group, it is using a copy of this home directory. This machine
     // then stops appending to the group.
-    const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
+    const isMine = localGroup?.isMine === true && pin.group.revision === localGroup.pin.group.revision
     await this.#apply(key, difference, { isChecked: false, save: () => local.set(key, pin, { isMine }) })
     return true
   }
@@ -403,13 +411,13 @@ export class LiveSet implements StoredSet {
     if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
 
     const lacking = added.filter(({ cid }) => !readable.has(cid))
-    const known = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
+    const storedPlaintext = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
 
-    if (!known?.length) return
+    if (!storedPlaintext?.length) return
 
     // Only log a failure, as when the current key is missing. Holders then fetch the ciphertext as usual.
     await sealing
-      .seal(known, options)
+      .seal(storedPlaintext, options)
       .catch(loggedUnlessAborted(this.deps.log, 'encrypt local blocks for a group', options.signal))
   }
 
@@ -422,10 +430,10 @@ export class LiveSet implements StoredSet {
     compare: (from: CID | undefined) => Promise<T>,
     signal: AbortSignal | undefined,
   ): Promise<T> {
-    const known = this.deps.local.get(key)
-    if (!known) return await compare(undefined)
+    const localGroup = this.deps.local.get(key)
+    if (!localGroup) return await compare(undefined)
 
-    const from = CID.parse(known.pin.cid)
+    const from = CID.parse(localGroup.pin.cid)
     try {
       if (this.deps.store.has(from)) return await compare(from)
     } catch (error) {
@@ -449,8 +457,8 @@ export class LiveSet implements StoredSet {
     { added, removed }: Difference,
     { isChecked, save }: { isChecked: boolean; save: () => Promise<void> },
   ): Promise<void> {
-    const declared = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
-    const isShrunk = removed.missing.length > 0 || removed.live.some(({ cid }) => !declared.has(keyOfBlock(cid)))
+    const declaredMissing = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
+    const isShrunk = removed.missing.length > 0 || removed.live.some(({ cid }) => !declaredMissing.has(keyOfBlock(cid)))
     if (isShrunk && !isChecked) await this.setCovered(undefined)
 
     await save()
@@ -506,7 +514,7 @@ export class LiveSet implements StoredSet {
     this.#stale.add(key)
   }
 
-  async #store(
+  async #storeManifest(
     key: string,
     pin: GroupPin,
     { blocks }: Built,
@@ -522,8 +530,8 @@ export class LiveSet implements StoredSet {
     const isMine = isAppend || local.get(key)?.isMine === true
     await local.set(key, pin, { isMine, isPending: true }, writer)
 
-    const known = this.records.get(key)
-    const merged = known ? (mergePins(known, pin) as GroupPin) : pin
+    const previous = this.records.get(key)
+    const merged = previous ? (mergePins(previous, pin) as GroupPin) : pin
     this.records.set(key, merged)
   }
 

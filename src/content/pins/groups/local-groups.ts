@@ -1,6 +1,7 @@
 // The manifests that this peer keeps without being a holder: those of the folders that are open here, and those of
 // groups that it has written. A group written here is *pending* until holders have proven their copies. Until then this
-// peer also keeps the blocks that the manifest lists.
+// peer also keeps the blocks that the manifest lists. A *group* is a bounded list of blocks that is replicated as a
+// unit. Its *manifest* stores that list, and is protected from garbage collection here by a *named root*.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -32,6 +33,7 @@ export interface LocalGroup {
 
 /** The prefix of both a group's table row and its named root. */
 const prefix = 'manifest/'
+/** All rows with that prefix: '0' is the character after '/'. */
 export const localRange = { from: prefix, to: 'manifest0' }
 export const localRows = message(
   row('group', { pin: bytes('pin', limits.recordValueBytesMax), isMine: flag, isPending: flag }),
@@ -49,6 +51,7 @@ export class LocalGroups extends WakeableWorker {
   /** Pending groups of removed content, which no holder will prove. */
   readonly #unwanted = new Set<string>()
   readonly #turns = new TurnsByKey<string>()
+  /** The bytes written to pending groups since the last request for a garbage collection. */
   #writtenBytes = 0
 
   private constructor(deps: GroupsContext) {
@@ -68,8 +71,8 @@ export class LocalGroups extends WakeableWorker {
       if (deps.named.kept(name)?.toString() !== group.pin.cid) await local.#write(key, group)
     }
 
-    const rowless = deps.named.names(prefix).filter((name) => !deps.table.get(name))
-    await deps.named.release(rowless, { kind: 'leftover' })
+    const namesWithoutRow = deps.named.names(prefix).filter((name) => !deps.table.get(name))
+    await deps.named.release(namesWithoutRow, { kind: 'leftover' })
     return local
   }
 
@@ -119,6 +122,7 @@ export class LocalGroups extends WakeableWorker {
       const before = this.#all.get(key)
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
       const { custody } = this.#deps
+      // An append only adds blocks, so the new manifest keeps everything that the old one kept.
       const isExtension = flags.isPending === true && pin.group.rewrites === 0
 
       // Flush first if custody or locks may read the new manifest.
@@ -180,8 +184,8 @@ export class LocalGroups extends WakeableWorker {
   async releaseProven(keys: readonly string[], options: Abortable): Promise<GroupState[]> {
     const { groups, onReleased } = this.#deps
     const pendingKeys = keys.filter((key) => this.#pending.has(key))
-    const asked = new Map(pendingKeys.map((key) => [key, this.#all.get(key)!]))
-    const pins = new Map(Array.from(asked, ([key, { pin }]) => [key, pin]))
+    const askedGroups = new Map(pendingKeys.map((key) => [key, this.#all.get(key)!]))
+    const pins = new Map(Array.from(askedGroups, ([key, { pin }]) => [key, pin]))
     const states = await groups.states(pins, options)
 
     const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
@@ -189,7 +193,7 @@ export class LocalGroups extends WakeableWorker {
     const proofs = new Map(justified.map(({ key, provers }) => [key, provers]))
 
     for (const { key, pin, report } of states) {
-      const local = asked.get(key)!
+      const local = askedGroups.get(key)!
       if (pin && !isWanted(pin)) this.#unwanted.add(key)
       else this.#unwanted.delete(key)
 
@@ -224,6 +228,7 @@ export class LocalGroups extends WakeableWorker {
     return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
   }
 
+  /** Stops keeping a group's blocks, unless it has changed since it was `checked`. A folder's manifest stays. */
   #release(key: string, checked: LocalGroup, reason: Reason): Promise<void> {
     return this.#turns.run(key, async () => {
       if (this.#all.get(key) !== checked) return
@@ -238,7 +243,7 @@ export class LocalGroups extends WakeableWorker {
     if (!this.#all.has(key)) return
 
     await named.release([prefix + key], reason, table.prepare([{ delete: prefix + key }]))
-    for (const known of [this.#all, this.#pending, this.#unwanted]) known.delete(key)
+    for (const collection of [this.#all, this.#pending, this.#unwanted]) collection.delete(key)
   }
 
   async #write(key: string, group: LocalGroup, reason = superseded, writer?: BlockWriter): Promise<void> {

@@ -47,6 +47,7 @@ export class LostFileFinder {
     const damaged = states.filter((state) => isDown(state) || state.pin?.group.missing)
     if (damaged.length === 0) return { lost: undefined, isOutdated: false }
 
+    // A cached result stays valid while the folder's state, the online members and the damaged groups are the same.
     const here = groups.here()
     const { cid: root } = this.#folder.state
     const damage = damaged.map((state) => `${state.pin?.cid} ${isDown(state)}`)
@@ -58,10 +59,10 @@ export class LostFileFinder {
     const losses = await lossesOf(this.#set.deps, states, options)
     const missing = this.#set.ungrouped()
     const absent = await losses?.absent(missing)
-    const turnedUp = new Set(missing.map(keyOfBlock)).difference(new Set(absent?.map(keyOfBlock)))
+    const reappeared = new Set(missing.map(keyOfBlock)).difference(new Set(absent?.map(keyOfBlock)))
     const found = {
       lost: losses && (await this.#hooks.lostFiles(losses, options)),
-      isOutdated: turnedUp.size > 0 && (await this.#mayNeed(root, turnedUp, options)),
+      isOutdated: reappeared.size > 0 && (await this.#mayNeed(root, reappeared, options)),
     }
 
     const tookMs = Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs)
@@ -69,6 +70,7 @@ export class LostFileFinder {
     return found
   }
 
+  /** The last result, if it is recent enough. It is marked as outdated if the signature has changed since. */
   #cached(signature: string, nowMs: number): Found | undefined {
     const last = this.#last
     if (!last) return undefined

@@ -1,6 +1,7 @@
 // Rewrites the manifests of a folder's groups: declares blocks missing that keep a group from ever being held, and
 // compacts groups whose blocks the folder no longer needs. A rewrite moves no data; holders only stop keeping some
-// blocks.
+// blocks. A manifest lists a group's blocks in three sections: `live`, `retired` and `missing`. The *covered* state is
+// the last state of the folder whose blocks were all found in groups.
 //
 // Compaction has two steps, because another machine may at this moment refer to a block that looks unused here. Blocks
 // are first retired: holders keep them, but writers no longer rely on them, and every machine checks its state again
@@ -38,20 +39,20 @@ export async function declareMissing(
 
   const contents = await set.contents(key, { signal }).catch(logged(set.deps.log, 'read a manifest', signal))
   signal?.throwIfAborted()
-  const isKnown = contents !== undefined && local.get(key)?.pin.cid === pin.cid
-  if (!isKnown) {
+  const hasNewestManifest = contents !== undefined && local.get(key)?.pin.cid === pin.cid
+  if (!hasNewestManifest) {
     if (suspects) return
     if (!(await isManifestLost(set, pin, { signal }))) return
   }
 
   // Without the newest manifest, start from the largest revision that is here or on a holder. Holders release whatever
   // the new manifest omits, and may have a revision that this machine has never seen.
-  const others = isKnown ? undefined : await groups.heldContents(key, pin, { signal })
-  const larger = (others?.held ?? []).filter(({ live }) => live.length > (contents?.live.length ?? 0))
-  const [held] = larger.sort((a, b) => b.live.length - a.live.length)
-  const base = held ?? contents
+  const holderRevisions = hasNewestManifest ? undefined : await groups.heldContents(key, pin, { signal })
+  const largerRevisions = (holderRevisions?.held ?? []).filter(({ live }) => live.length > (contents?.live.length ?? 0))
+  const [largestHeld] = largerRevisions.sort((a, b) => b.live.length - a.live.length)
+  const base = largestHeld ?? contents
   const hasEarlierRevisions = pin.group.revision + pin.group.rewrites > 1
-  if (!base && !others?.isComplete && hasEarlierRevisions) return
+  if (!base && !holderRevisions?.isComplete && hasEarlierRevisions) return
 
   const { live, retired, missing, basis } = base ?? { ...noContents, basis: new Uint8Array() }
   const sought = (suspects ?? live).map(({ cid }) => cid)
@@ -60,10 +61,10 @@ export async function declareMissing(
   const { gone = [], kept = [] } = Object.groupBy(live, ({ cid }) =>
     absentKeys.has(keyOfBlock(cid)) ? 'gone' : 'kept',
   )
-  if (!isComplete || (isKnown && gone.length === 0)) return
+  if (!isComplete || (hasNewestManifest && gone.length === 0)) return
 
-  const of = held?.subject ? { ...pin, group: { ...pin.group, subject: `${held.subject}` } } : pin
-  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of, signal })
+  const before = largestHeld?.subject ? { ...pin, group: { ...pin.group, subject: `${largestHeld.subject}` } } : pin
+  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of: before, signal })
 }
 
 /**
@@ -123,19 +124,20 @@ export async function retireUnused(
     const contents = await currentContents(set, key, { signal })
     if (!contents || !includes(openBasis(set.deps, contents.basis), pin)) continue
 
-    const listed = plainEntries(set.deps, contents.live)
-    const lacked = plainEntries(set.deps, contents.missing)
-    if (!listed || !lacked) continue
+    const liveEntries = plainEntries(set.deps, contents.live)
+    const missingEntries = plainEntries(set.deps, contents.missing)
+    if (!liveEntries || !missingEntries) continue
 
-    const isUsed = listed.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
-    const isMissed = lacked.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
-    if (!isUsed.includes(false) && !isMissed.includes(false)) continue
+    // One flag for each entry of the section, in order: true if the entry stays there.
+    const keepsLive = liveEntries.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
+    const keepsMissing = missingEntries.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
+    if (!keepsLive.includes(false) && !keepsMissing.includes(false)) continue
 
     plans.push(async () => {
       // Read again, so that only one manifest is in memory at a time.
       const { live, retired, missing, basis } = (await set.contents(key, { signal }))!
-      const unused = [...live.filter((_, at) => !isUsed[at]), ...missing.filter((_, at) => !isMissed[at])]
-      const kept = { live: live.filter((_, at) => isUsed[at]), missing: missing.filter((_, at) => isMissed[at]) }
+      const unused = [...live.filter((_, at) => !keepsLive[at]), ...missing.filter((_, at) => !keepsMissing[at])]
+      const kept = { live: live.filter((_, at) => keepsLive[at]), missing: missing.filter((_, at) => keepsMissing[at]) }
       await set.rewrite(key, { ...kept, retired: [...retired, ...unused], basis }, { of: pin, isChecked: true, signal })
     })
   }
@@ -173,20 +175,20 @@ export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { sig
 export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options: Abortable): Promise<void> {
   const { local, groups, store } = set.deps
 
-  const others = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
-  const states = await groups.states(new Map(others), options)
+  const candidates = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
+  const states = await groups.states(new Map(candidates), options)
   const current = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
 
-  const weak = new Set(states.map(({ key }) => key))
+  const unprovenKeys = new Set(states.map(({ key }) => key))
   const cases = current.map((state) => ({ ...byHolders(state), key: state.key }))
-  for (const { key } of await groups.justified(cases, options)) weak.delete(key)
+  for (const { key } of await groups.justified(cases, options)) unprovenKeys.delete(key)
 
   const reliedOn = new Set<string>()
   const visit = (cid: CID): undefined => {
     const key = set.groupOf(cid)
-    if (key !== undefined && weak.has(key) && store.has(cid)) reliedOn.add(key)
+    if (key !== undefined && unprovenKeys.has(key) && store.has(cid)) reliedOn.add(key)
   }
-  if (weak.size > 0) {
+  if (unprovenKeys.size > 0) {
     for (const root of written) await walkBlocks(set.deps, root, visit, options)
   }
 

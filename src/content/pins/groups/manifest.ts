@@ -64,24 +64,24 @@ const entry = { cid: linkOf(codecs.raw), sizeBytes: count('size', limits.blockBy
 const plainPages = message(flat('page', entry, fanOut), bounds)
 const sealedPages = message(flat('page', { ...entry, label: exactBytes('label', labelBytes) }, fanOut), bounds)
 
-/** A sealed manifest links only to sealed blocks, and a plain one to none. */
-function linked<T>(node: Block, items: readonly T[], cidOf: (item: T) => CID): readonly T[] {
+/** Returns `items`. Throws unless a sealed (encrypted) node links only to sealed blocks, and a plain one to none. */
+function requireSameSealing<T>(node: Block, items: readonly T[], cidOf: (item: T) => CID): readonly T[] {
   if (items.some((item) => isSealed(cidOf(item)) !== isSealed(node.cid))) throw refuse('a link of the wrong kind')
   return items
 }
 
 function shelfIn(node: Block): readonly CID[] {
-  return linked(node, shelves.decode(node.bytes), (link) => link)
+  return requireSameSealing(node, shelves.decode(node.bytes), (link) => link)
 }
 
 function pageIn(node: Block): readonly Entry[] {
   const pages = isSealed(node.cid) ? sealedPages : plainPages
-  return linked<Entry>(node, pages.decode(node.bytes), ({ cid }) => cid)
+  return requireSameSealing<Entry>(node, pages.decode(node.bytes), ({ cid }) => cid)
 }
 
 function rootIn(node: Block): Root {
   const root = roots.decode(node.bytes)
-  linked(node, [...root.live, ...root.retired, ...root.missing], (link) => link)
+  requireSameSealing(node, [...root.live, ...root.retired, ...root.missing], (link) => link)
   return root
 }
 
@@ -119,7 +119,7 @@ export function bytesOf(entries: readonly Entry[]): number {
 export function buildManifest(contents: Contents, basis: Uint8Array = emptyRoot.basis, isSealed = false): Built {
   const nodes: Nodes = { blocks: [], isSealed }
   const [live = [], retired = [], missing = []] = sections.map((name) => buildShelves([], contents[name], nodes))
-  return { root: store(roots.encode({ format, live, retired, missing, basis }), nodes), blocks: nodes.blocks }
+  return { root: addNode(roots.encode({ format, live, retired, missing, basis }), nodes), blocks: nodes.blocks }
 }
 
 /** The nodes that are being built. */
@@ -142,6 +142,7 @@ export async function appendToManifest(
     const entries = added[name] ?? []
     if (entries.length === 0) continue
 
+    // Rebuild the last page with the new entries, and the last shelf with its other pages.
     const lastShelf = root[name].at(-1)
     const shelf = lastShelf ? shelfIn(await reader.get(lastShelf, options)) : []
     const lastPage = shelf.at(-1)
@@ -151,19 +152,19 @@ export async function appendToManifest(
     root[name] = [...root[name].slice(0, -1), ...rebuilt]
   }
 
-  return { root: store(roots.encode(root), nodes), blocks: nodes.blocks }
+  return { root: addNode(roots.encode(root), nodes), blocks: nodes.blocks }
 }
 
 function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], nodes: Nodes): CID[] {
   const encode = (page: Entry[]): Uint8Array =>
     nodes.isSealed ? sealedPages.encode(page as Required<Entry>[]) : plainPages.encode(page)
 
-  const newPages = Array.from(chunksOf(entries, fanOut), (page) => store(encode(page), nodes))
+  const newPages = Array.from(chunksOf(entries, fanOut), (page) => addNode(encode(page), nodes))
   const pages = [...firstPages, ...newPages]
-  return Array.from(chunksOf(pages, fanOut), (shelf) => store(shelves.encode(shelf), nodes))
+  return Array.from(chunksOf(pages, fanOut), (shelf) => addNode(shelves.encode(shelf), nodes))
 }
 
-function store(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {
+function addNode(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {
   const block = isSealed
     ? Block.known(sealedCid(sha256(encoded), codecs.dagCbor), encoded)
     : Block.of(codecs.dagCbor, encoded)
@@ -200,6 +201,7 @@ export async function compareManifests(
     return items
   }
 
+  // Descend level by level, dropping what both revisions share. The entries that remain are the difference.
   for (const name of sections) {
     const [oldShelves, newShelves] = withoutShared(oldRoot[name], newRoot[name], (link) => link)
     const [oldPages, newPages] = withoutShared(

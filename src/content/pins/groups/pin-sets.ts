@@ -1,6 +1,8 @@
 // Pins that are held as groups. Users still add, remove and restore the pin's own record. The machine that changes its
 // requests copies them to the groups, and the coordinator repeats that in case it was interrupted. Large pins that are
 // still ungrouped are converted in place, and their ungrouped copies are released once the groups are proven.
+// A *group* is a bounded list of blocks that is replicated as a unit. The groups of one pin are its *set*, and the pin
+// is their *parent*.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -48,21 +50,25 @@ export class PinSets extends WakeableWorker {
   /** Keys of coordinated pins whose groups need a check. */
   readonly #due = new Set<string>()
   /** Roots that are announced because groups of them are held here. */
-  #provided = new Set<string>()
+  #announcedRoots = new Set<string>()
   /** Keys of coordinated pins with a group that no coordinator reported on when it was last asked. */
   readonly untracked = new Set<string>()
+  /** The monotonic time of the last check of all pins. It is backdated to bring the next one forward. */
   #sweptAtMs: number
+  /** When the `untracked` pins were last made due. */
   #retriedAtMs = 0
+  /** True if a check of all pins was requested. It then runs even while the cluster is idle. */
   #isSweepWanted = false
 
   constructor(deps: PinSetsDeps) {
     super()
     this.#deps = deps
+    // The first check of all pins is due in `maintainMs`.
     this.#sweptAtMs = deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs
   }
 
   status(): string {
-    return `holds groups of ${counted(this.#provided.size, 'pin')}`
+    return `holds groups of ${counted(this.#announcedRoots.size, 'pin')}`
   }
 
   /** Call when a pin's record has changed. Schedules a check of its groups. */
@@ -123,6 +129,7 @@ export class PinSets extends WakeableWorker {
       if (kind === 'unreadable' || blockBytes === undefined)
         throw new PinsError('NOT_KEPT', `block ${cid} of ${root} is not on this machine`)
 
+      // If the open group is full, publish it first.
       if (!builder.fits(kind, blockBytes)) return builder.seal(kind).then(() => builder.add(cid, kind, blockBytes))
       builder.add(cid, kind, blockBytes)
       return undefined
@@ -228,7 +235,7 @@ export class PinSets extends WakeableWorker {
     for (const key of [...this.#due])
       await attempt(`the groups of ${key} were not updated`, this.#reconcileGroups(key, signal))
 
-    await this.#provide(isSweep)
+    await this.#announceRoots(isSweep)
 
     const isUnfinished = this.#isSweepWanted || this.#due.size + this.untracked.size > 0
     return whileActive(groupTimes.provideMs, { unless: isUnfinished })
@@ -285,7 +292,7 @@ export class PinSets extends WakeableWorker {
   async #checkParent(group: GroupPin, signal: AbortSignal): Promise<void> {
     const { records, groups, time, presence } = this.#deps
     const set = group.group.set!
-    const end = (): Promise<void> =>
+    const endSet = (): Promise<void> =>
       groups.updateAll(keysOfSet(set), (stored) => withoutRequests(stored, () => true, time.nowMs()), { signal })
 
     const key = pinKey(CID.parse(group.group.subject!))
@@ -300,7 +307,7 @@ export class PinSets extends WakeableWorker {
       // If the pin's record was deleted, a holder has restored this group after the pin ended, so end the set. First
       // wait until the requesting machines have delivered their writes, which may include a new add of the pin.
       const isDeleted = record.siblings.every(({ value }) => !value)
-      if (isDeleted && group.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await end()
+      if (isDeleted && group.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await endSet()
       return
     }
 
@@ -313,7 +320,7 @@ export class PinSets extends WakeableWorker {
     // The record names another set, or none. This set stays until the other one is proven.
     const newer = pin.set ? await this.states(pin.set, { signal }) : []
     const isReplaced = await groups.areJustified(newer.map(byHolders), { signal })
-    if (isReplaced) await end()
+    if (isReplaced) await endSet()
     else await this.align(pin, set, { signal })
   }
 
@@ -346,7 +353,7 @@ export class PinSets extends WakeableWorker {
     // Leave the conversion to an online holder if this machine only added the pin.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
 
-    await this.#replace(key, pin, pin.holders, signal)
+    await this.#buildNewSet(key, pin, pin.holders, signal)
   }
 
   /**
@@ -372,10 +379,10 @@ export class PinSets extends WakeableWorker {
     for (const state of states.filter(isStuck)) isBroken ||= await groups.isManifestLost(state.pin!, { signal })
 
     if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
-      await this.#replace(key, pin, states.flatMap(holdersOf), signal)
+      await this.#buildNewSet(key, pin, states.flatMap(holdersOf), signal)
   }
 
-  async #replace(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
+  async #buildNewSet(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
     const { groups, holdings, self } = this.#deps
 
     // Check for all blocks first. Building publishes groups as it goes, so a failed attempt would leave records behind.
@@ -403,18 +410,18 @@ export class PinSets extends WakeableWorker {
    * Announces the roots of the pins whose groups are held here, as holders of ungrouped pins do, and withdraws the
    * roots that are no longer held. `isAgain` repeats the earlier announcements too.
    */
-  async #provide(isAgain: boolean): Promise<void> {
+  async #announceRoots(isAgain: boolean): Promise<void> {
     const { holdings, provide } = this.#deps
-    const before = this.#provided
+    const before = this.#announcedRoots
 
-    this.#provided = new Set()
+    this.#announcedRoots = new Set()
     for (const { pin, wasHeld } of holdings.groups()) {
-      if (wasHeld && pin.group?.set) this.#provided.add(pin.group.subject!)
+      if (wasHeld && pin.group?.set) this.#announcedRoots.add(pin.group.subject!)
     }
 
-    for (const root of before.difference(this.#provided)) await provide?.(CID.parse(root), false)
+    for (const root of before.difference(this.#announcedRoots)) await provide?.(CID.parse(root), false)
 
-    const toAnnounce = isAgain ? this.#provided : this.#provided.difference(before)
+    const toAnnounce = isAgain ? this.#announcedRoots : this.#announcedRoots.difference(before)
     for (const root of toAnnounce) await provide?.(CID.parse(root), true)
   }
 }

@@ -1,7 +1,8 @@
 // The order in which members are asked to hold a group. Pure. All groups of content that fits on enough members have
 // the same order, so that each holder has all of it. Other content is spread: each group has its own order. Orders are
 // drawn so that all members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves
-// few groups.
+// few groups. Such an order is called a *walk*. *Preferred* members keep the content anyway, and *sleepers* are often
+// off.
 import { sha256Text } from '../../../core/block.ts'
 import { type RingMember, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -28,35 +29,37 @@ export interface PlacedGroup {
 }
 
 export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGroup): GroupWalk {
-  const { series, setBytes, first, crowded, preferred: named } = group.placement
+  const { series, setBytes, first, crowded, preferred: preferredPeers } = group.placement
 
   const allowed = view.members.filter(({ peer }) => !except.has(peer))
-  const preferred = allowed.filter(({ peer }) => named.includes(peer))
-  const others = allowed.filter(({ peer, capacity }) => capacity > 0 && !named.includes(peer))
+  const preferred = allowed.filter(({ peer }) => preferredPeers.includes(peer))
+  const others = allowed.filter(({ peer, capacity }) => capacity > 0 && !preferredPeers.includes(peer))
   const roomy = others.filter(({ peer, capacity }) => capacity >= setBytes && !crowded.includes(peer))
-  const needed = Math.min(others.length, Math.max(0, copies - preferred.length))
+  const neededCount = Math.min(others.length, Math.max(0, copies - preferred.length))
 
   const walkWith = (rest: RingMember[]) => ({
     preferred: preferred.map(({ peer }) => peer),
     walk: [...preferred, ...rest],
   })
 
-  if (roomy.length < needed) {
+  // Too few members have room for all the content, so spread it: the group's own name is part of the seed.
+  if (roomy.length < neededCount) {
     const spreadCopies = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
     const seed = series + key.slice(key.lastIndexOf('/'))
-    return { ...walkWith(spreadOrder(others, seed, needed)), copies: spreadCopies }
+    return { ...walkWith(spreadOrder(others, seed, neededCount)), copies: spreadCopies }
   }
 
   // With exactly two voters, each must be able to serve a bucket alone, so both come before the sleepers.
   const voters = votersOf(view.members)
   const pair = voters.length === 2 && view.members.length > 2 ? voters : []
+  // Lower goes first: the pair of voters, the members that were chosen at first, others with room, those without.
   const rank = (member: RingMember): number => {
     if (!roomy.includes(member)) return 2
     if (pair.includes(member)) return -1
     return first.includes(member.peer) ? 0 : 1
   }
 
-  const order = spreadOrder(others, series, needed).sort((a, b) => rank(a) - rank(b))
+  const order = spreadOrder(others, series, neededCount).sort((a, b) => rank(a) - rank(b))
   return { ...walkWith(order), copies }
 }
 
@@ -102,17 +105,17 @@ export function spreadOrder(members: readonly RingMember[], key: string, copies:
   }))
 
   // Every zone gets the same number of copies, and the remainder goes to those that are drawn first.
-  const each = Math.floor(copies / zones.length)
-  const rest = copies % zones.length
-  const drawnZones = draw(zones, rest, ({ name }) => `${key} zone ${name}`)
-  const turns = drawnZones.map(({ inside }, at) => {
-    const zoneCopies = at < rest ? each + 1 : each
+  const copiesPerZone = Math.floor(copies / zones.length)
+  const extraCopies = copies % zones.length
+  const drawnZones = draw(zones, extraCopies, ({ name }) => `${key} zone ${name}`)
+  const ordersByZone = drawnZones.map(({ inside }, at) => {
+    const zoneCopies = at < extraCopies ? copiesPerZone + 1 : copiesPerZone
     return draw(inside, zoneCopies, ({ peer }) => `${key} ${peer}`)
   })
 
   const order: RingMember[] = []
   for (let round = 0; order.length < members.length; round++) {
-    for (const zone of turns) {
+    for (const zone of ordersByZone) {
       if (round < zone.length) order.push(zone[round]!)
     }
   }
@@ -124,6 +127,7 @@ function draw<T extends { capacity: number }>(items: readonly T[], count: number
   const capacities = items.map(({ capacity }) => capacity)
   const shares = sharesOf(capacities, Math.max(1, count))
 
+  // Pareto sampling: sort by the odds of a pseudo-random number, divided by the odds of the item's share.
   const odds = (probability: number): number => probability / (1 - probability + Number.EPSILON)
   const ranked = items.map((item, at) => {
     const uniform = uniformOf(seedOf(item))
@@ -141,15 +145,16 @@ function uniformOf(seed: string): number {
 
 /** Shares that add up to `count` and are proportional to capacity, except that none exceeds 1. */
 function sharesOf(capacities: readonly number[], count: number): number[] {
-  let left = capacities.reduce((sum, capacity) => sum + capacity, 0)
-  let open = count
+  // Take out the largest members, whose shares would reach 1. The others divide what remains of `count`.
+  let remainingCapacity = capacities.reduce((sum, capacity) => sum + capacity, 0)
+  let remainingCount = count
   for (const capacity of capacities.toSorted((a, b) => b - a)) {
-    if (open === 1 || capacity * open < left || capacity === left) break
-    left -= capacity
-    open--
+    if (remainingCount === 1 || capacity * remainingCount < remainingCapacity || capacity === remainingCapacity) break
+    remainingCapacity -= capacity
+    remainingCount--
   }
 
-  return capacities.map((capacity) => Math.min(1, (capacity * open) / left))
+  return capacities.map((capacity) => Math.min(1, (capacity * remainingCount) / remainingCapacity))
 }
 
 /** The size up to which a group is filled, and above which a pin is divided into groups. */

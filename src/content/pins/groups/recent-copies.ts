@@ -1,6 +1,7 @@
 // Remembers which machines have a folder's newest state while its groups lack proofs. An append invalidates a group's
 // proofs for about a second, although an acknowledged commit is on a majority: the machines that acknowledged it have
-// the new blocks, and the holders still have the rest.
+// the new blocks, and the holders still have the rest. `Parts` lists, for each part of a state, the machines that have
+// it. `spreadOf` measures how well the worst of those parts is replicated.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
 import { type Parts, spreadOf } from '../safety/tolerance.ts'

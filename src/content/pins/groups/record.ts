@@ -1,6 +1,7 @@
-// What makes a pin record a group: its revision and its placement. A group keeps its key while its manifest changes, so
-// most edits of a folder update records instead of creating them. Pure; concurrent values merge to the same result
-// everywhere.
+// The fields that make a pin record a *group*: a bounded list of blocks that is replicated as a unit. The list itself
+// is the group's *manifest*, and its *placement* says which members should hold it. A group keeps its key while its
+// manifest changes, so most edits of a folder update records instead of creating them. Pure; concurrent values merge to
+// the same result everywhere.
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { count, list, maybe, peerId, row, type Shape, type TypeOf, text, word } from '../../../core/shapes.ts'

@@ -1,6 +1,7 @@
-// Maps each plaintext block of a private folder to its *names*: the CIDs of its sealed forms, one for each key that it
-// was sealed under. The mapping comes from the encrypted labels of manifest entries, and is copied into a table as the
-// manifests change.
+// Maps each plaintext block of a private folder to its *names*: the CIDs of its sealed (encrypted) forms, one for each
+// key that it was sealed under. The mapping comes from the encrypted labels in the manifests, which list the blocks of
+// the folder's groups. It is copied into a table as the manifests change: one row for each plaintext block, whose value
+// is the concatenated digests of its names.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -43,7 +44,7 @@ export class SealedIndex implements Disposable {
   readonly #turns = new Turns()
   readonly #stop: () => void
   /** A pass that has not begun yet, which further callers can share. */
-  #next: Promise<void> | undefined
+  #queuedRefresh: Promise<void> | undefined
 
   constructor(deps: SealedIndexDeps, id: string) {
     this.#deps = deps
@@ -75,15 +76,17 @@ export class SealedIndex implements Disposable {
 
   /** Reads all records, and the manifests that have changed. An unavailable manifest is retried next time. */
   refresh(): Promise<void> {
-    this.#next ??= this.#turns.run(async () => {
-      this.#next = undefined
+    this.#queuedRefresh ??= this.#turns.run(async () => {
+      this.#queuedRefresh = undefined
       const { groups, log } = this.#deps
 
       for (const [key, pin] of acceptPartial(await groups.list(this.#id))) this.#note(key, pin)
       for (const [key, pin] of [...this.#records])
-        await this.#read(key, pin).catch((error: unknown) => log.debug(`${key} was not indexed: ${sentenceOf(error)}`))
+        await this.#indexGroup(key, pin).catch((error: unknown) =>
+          log.debug(`${key} was not indexed: ${sentenceOf(error)}`),
+        )
     })
-    return this.#next
+    return this.#queuedRefresh
   }
 
   /**
@@ -104,7 +107,7 @@ export class SealedIndex implements Disposable {
 
         const key = name.slice(rootPrefix.length)
         const pin = acceptPartial(await groups.list(this.#id)).get(key)
-        if (pin) await this.#read(key, pin, { isDamaged: true })
+        if (pin) await this.#indexGroup(key, pin, { isDamaged: true })
         isRepaired &&= await isWhole(name)
       }
       return isRepaired
@@ -115,7 +118,7 @@ export class SealedIndex implements Disposable {
   addManifest(reader: BlockReader, root: CID, options: Abortable): Promise<void> {
     return this.#turns.run(async () => {
       const { live, retired } = await readManifest(reader, root, options)
-      await this.#add([...live, ...retired])
+      await this.#indexEntries([...live, ...retired])
     })
   }
 
@@ -129,7 +132,8 @@ export class SealedIndex implements Disposable {
         for (const { cid } of [...contents.live, ...contents.retired, ...contents.missing]) listed.set(cid)
       }
 
-      for (let from = ''; ; ) {
+      let from = ''
+      while (true) {
         const rows = Array.from(table.range({ from, limit: limits.tableBatchMax }), ([row]) => row)
         if (rows.length === 0) return
         options.signal?.throwIfAborted()
@@ -139,6 +143,7 @@ export class SealedIndex implements Disposable {
           return !store.has(block) && !this.known(block).some((name) => listed.has(name))
         }
         await table.write(rows.filter(isUnused).map((row) => ({ delete: row })))
+        // Continue after the last row: '!' sorts before every character of base64url.
         from = `${rows.at(-1)}!`
       }
     })
@@ -149,7 +154,7 @@ export class SealedIndex implements Disposable {
     if (!known || compareRevisions(pin, known) >= 0) this.#records.set(key, pin)
   }
 
-  async #read(key: string, pin: GroupPin, { isDamaged = false } = {}): Promise<void> {
+  async #indexGroup(key: string, pin: GroupPin, { isDamaged = false } = {}): Promise<void> {
     const { groups, store } = this.#deps
     const name = rootPrefix + key
     const before = store.pins.kept(name)
@@ -167,24 +172,25 @@ export class SealedIndex implements Disposable {
     if (!difference) {
       // The writer may have gone offline before any member fetched this revision, so index the holders' revisions.
       const { held } = await groups.heldContents(key, pin)
-      for (const { live, retired } of held) await this.#add([...live, ...retired])
+      for (const { live, retired } of held) await this.#indexEntries([...live, ...retired])
       return
     }
 
     // Mark the manifest as indexed only if all labels were decrypted. If a folder key has not arrived yet, the same
     // entries are then read again later.
-    const isComplete = await this.#add([...difference.added.live, ...difference.added.retired])
+    const isComplete = await this.#indexEntries([...difference.added.live, ...difference.added.retired])
     if (isComplete) await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
   }
 
   async #isWhole(manifest: CID): Promise<boolean> {
     const { store } = this.#deps
+    // Reading the whole manifest is necessary only if the store has lost blocks.
     if (!(store as { hasLosses?: boolean }).hasLosses) return store.has(manifest)
     return await readManifest(store, manifest).then(Boolean, () => false)
   }
 
   /** Indexes the entries. Returns false if some label could not be decrypted. */
-  async #add(entries: readonly Entry[]): Promise<boolean> {
+  async #indexEntries(entries: readonly Entry[]): Promise<boolean> {
     const { table, plainOf } = this.#deps
 
     let isComplete = true
@@ -197,8 +203,8 @@ export class SealedIndex implements Disposable {
 
         const row = rowOf(block)
         const { digest } = entry.cid.multihash
-        const known = rows.get(row) ?? table.get(row) ?? new Uint8Array(0)
-        if (isNewName(known, digest)) rows.set(row, Buffer.concat([known, digest]))
+        const storedNames = rows.get(row) ?? table.get(row) ?? new Uint8Array(0)
+        if (isNewName(storedNames, digest)) rows.set(row, Buffer.concat([storedNames, digest]))
       }
 
       const writes = Array.from(rows, ([put, value]): TableOperation => ({ put, value }))
@@ -212,12 +218,12 @@ export class SealedIndex implements Disposable {
  * True if a name is unknown, well-formed and within `namesMax`. Earlier names are never evicted, or a writer could hide
  * a block behind false ones.
  */
-function isNewName(known: Uint8Array, digest: Uint8Array): boolean {
-  for (let at = 0; at < known.byteLength; at += digestBytes) {
-    if (sameBytes(known.subarray(at, at + digestBytes), digest)) return false
+function isNewName(storedNames: Uint8Array, digest: Uint8Array): boolean {
+  for (let at = 0; at < storedNames.byteLength; at += digestBytes) {
+    if (sameBytes(storedNames.subarray(at, at + digestBytes), digest)) return false
   }
 
-  return digest.byteLength === digestBytes && known.byteLength < groupLimits.namesMax * digestBytes
+  return digest.byteLength === digestBytes && storedNames.byteLength < groupLimits.namesMax * digestBytes
 }
 
 function rowOf({ multihash }: CID): string {

@@ -1,6 +1,7 @@
 // Divides the blocks of a large pin into groups as they come. Each group is published as soon as it is full, with a pin
 // request of its own that expires, so that members can start to fetch before the root is known and the groups of an
-// interrupted add are eventually deleted.
+// interrupted add are eventually deleted. A *group* is a bounded list of blocks that is replicated as a unit, and those
+// of one pin are its *set*. Blocks with links go into `index` groups, and the others into `data` groups.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -52,12 +53,13 @@ export class SetBuilder {
   readonly #options: SetOptions
   readonly #id: string
   readonly #groupBytes: number
-  readonly #listed: BlockIndex
-  readonly #open: Record<Kind, { entries: Entry[]; bytes: number }> = {
+  readonly #addedBlocks: BlockIndex
+  readonly #openGroups: Record<Kind, { entries: Entry[]; bytes: number }> = {
     data: { entries: [], bytes: 0 },
     index: { entries: [], bytes: 0 },
   }
-  #groups = 0
+  #groupCount = 0
+  /** Where the groups go. It is chosen once, so that all groups go to the same members. */
   #places: Pick<Placement, 'first' | 'crowded'> | undefined
   #renewedAtMs: number
   /** The total size of the distinct blocks added so far. */
@@ -70,29 +72,29 @@ export class SetBuilder {
 
     const partBytes = (options.roomBytes ?? Number.POSITIVE_INFINITY) / groupLimits.partsOfFreeSpace
     this.#groupBytes = Math.min(deps.groups.bytesMax, Math.max(groupLimits.bytesMin, partBytes))
-    this.#listed = new BlockIndex(deps.random)
+    this.#addedBlocks = new BlockIndex(deps.random)
     this.#renewedAtMs = deps.time.nowMs()
   }
 
   /** The groups that have been published. */
   get set(): GroupSet {
-    return { id: this.#id, groups: this.#groups, stamp: 0 }
+    return { id: this.#id, groups: this.#groupCount, stamp: 0 }
   }
 
   has(cid: CID): boolean {
-    return this.#listed.has(cid)
+    return this.#addedBlocks.has(cid)
   }
 
   /** False if the block does not fit into the open group of this kind, which `seal` must then publish first. */
   fits(kind: Kind, sizeBytes: number): boolean {
-    const { entries, bytes } = this.#open[kind]
+    const { entries, bytes } = this.#openGroups[kind]
     return entries.length === 0 || (entries.length < groupLimits.blocksMax && bytes + sizeBytes <= this.#groupBytes)
   }
 
   add(cid: CID, kind: Kind, sizeBytes: number): void {
-    this.#listed.set(cid)
-    this.#open[kind].entries.push(entryOf(cid, sizeBytes))
-    this.#open[kind].bytes += sizeBytes
+    this.#addedBlocks.set(cid)
+    this.#openGroups[kind].entries.push(entryOf(cid, sizeBytes))
+    this.#openGroups[kind].bytes += sizeBytes
     this.sizeBytes += sizeBytes
   }
 
@@ -103,11 +105,11 @@ export class SetBuilder {
   async seal(kind: Kind): Promise<void> {
     const { groups, local, store } = this.#deps
     const { signal } = this.#options
-    const { entries } = this.#open[kind]
+    const { entries } = this.#openGroups[kind]
     if (entries.length === 0) return
 
-    if (this.#groups === 0) this.#renewedAtMs = this.#deps.time.nowMs()
-    this.#open[kind] = { entries: [], bytes: 0 }
+    if (this.#groupCount === 0) this.#renewedAtMs = this.#deps.time.nowMs()
+    this.#openGroups[kind] = { entries: [], bytes: 0 }
 
     const { root, blocks } = buildManifest({ ...noContents, live: entries })
     using lease = store.lease('manifest')
@@ -135,8 +137,8 @@ export class SetBuilder {
       holders: [],
       group,
     }
-    const key = prefixOfSet(this.#id) + this.#groups
-    this.#groups++
+    const key = prefixOfSet(this.#id) + this.#groupCount
+    this.#groupCount++
 
     await local.set(key, pin, { isMine: true, isPending: true })
     await groups.publish(key, pin, { signal })
@@ -153,8 +155,9 @@ export class SetBuilder {
 
   /** Throws NOT_KEPT if holders may have dropped some groups, because their pin requests were not renewed in time. */
   requireUnexpired(): void {
-    if (this.#groups === 0) return
+    if (this.#groupCount === 0) return
 
+    // Give up a little before the requests expire.
     const sinceRenewalMs = this.#deps.time.nowMs() - this.#renewedAtMs
     if (sinceRenewalMs < groupTimes.stagedMs * 0.9) return
 
@@ -206,6 +209,7 @@ export class SetBuilder {
     return [own, ...others.map((by, at) => ({ ...own, id: `${stagedRequestId}-${at}`, by, offload: true }))]
   }
 
+  /** Extends the temporary pin requests of all published groups, once a quarter of their lifetime has passed. */
   async #renew(): Promise<void> {
     const { groups, time } = this.#deps
     if (time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs / 4) return

@@ -1,5 +1,5 @@
-// Builds the `PinInfo` of a pin that is held as groups. Pure. The least-replicated group determines the number of
-// copies, and each member's entry in `places` is summed over its groups.
+// Builds the `PinInfo` of a large pin, which is held as groups of blocks. Pure. The least-replicated group determines
+// the number of copies, and each member's entry in `places` is summed over its groups.
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Membership } from '../../../core/ports.ts'
 import type { Holdings } from '../holder/holdings.ts'
@@ -25,16 +25,18 @@ export function infoOfSet(
   const { why, cause } = reason ?? {}
 
   // While an ungrouped pin is being converted to groups, its ungrouped copies still count.
-  const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && deps.presence.seesPeer(peer)) ?? []
+  const ungroupedHolders =
+    pin.proven?.filter((peer) => pin.holders.includes(peer) && deps.presence.seesPeer(peer)) ?? []
   // A group has no report if all owners of its record are offline. A local copy of it still counts.
   const isHeldHere = ({ key, report }: GroupState): boolean => !report && deps.holdings.get(key)?.isHeld === true
   const isComplete = states.length > 0 && states.every((state) => holdersOf(state).length > 0 || isHeldHere(state))
-  const held = Math.max(replication.copies, whole.length, Number(isComplete))
+  const held = Math.max(replication.copies, ungroupedHolders.length, isComplete ? 1 : 0)
 
-  const here = states.some(isHeldHere) ? [membership.self] : []
-  const holders = new Set([...whole, ...here, ...states.flatMap(holdersOf)])
+  const localHolder = states.some(isHeldHere) ? [membership.self] : []
+  const holders = new Set([...ungroupedHolders, ...localHolder, ...states.flatMap(holdersOf)])
   const unfinishedState = replication.state === 'copying' ? 'copying' : 'waiting'
 
+  // Start from the plain pin's information, without its reason, which the groups' reason replaces.
   const { why: _, ...info } = infoOf(deps, { ...pin, holders: [] }, undefined)
   return {
     ...info,

@@ -1,7 +1,7 @@
-// Chooses the group of a folder to which this machine appends. If the machine was restored from a backup or VM
-// snapshot, a group of an earlier run may have revisions that it does not know, and one of two appends would be lost.
-// So it reuses such a group only after all members have answered a listing of the records, or if it has `openGroupsMax`
-// of them.
+// Chooses the *tail*: the group (list of blocks) of a folder to which this machine appends. If the machine was restored
+// from a backup or VM snapshot, a group of an earlier run may have revisions that it does not know, and one of two
+// appends would be lost. So it reuses such a group only after all members have answered a listing of the records, or if
+// it has `openGroupsMax` of them.
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { SleepWatch } from '../../../base/sleep.ts'
@@ -24,7 +24,7 @@ export class Tails {
   readonly #deps: TailsDeps
   readonly #set: KnownGroups
   readonly #jumps: SleepWatch
-  #last: Partial<Record<Kind, string>> = {}
+  #lastAppendedTo: Partial<Record<Kind, string>> = {}
 
   constructor(deps: TailsDeps, set: KnownGroups) {
     this.#deps = deps
@@ -33,7 +33,7 @@ export class Tails {
   }
 
   appended(kind: Kind, key: string): void {
-    this.#last[kind] = key
+    this.#lastAppendedTo[kind] = key
   }
 
   /**
@@ -41,25 +41,27 @@ export class Tails {
    * Undefined if a new group is needed.
    */
   async find(kind: Kind, sizeBytes: number, options: Abortable): Promise<string | undefined> {
-    if (this.#jumps.take()) this.#last = {}
+    // A jump of the clock may mean that a VM snapshot was restored.
+    if (this.#jumps.take()) this.#lastAppendedTo = {}
 
-    const last = this.#last[kind]
+    const last = this.#lastAppendedTo[kind]
     if (last && this.#hasRoom(last, { kind, sizeBytes, fillMax: 1 })) return last
 
+    // The open groups are listed again after the wait, which refreshes the records.
     const isOpen = (key: string): boolean => this.#hasRoom(key, { kind, sizeBytes, fillMax: 0.5 })
-    const open = (): string[] => [...this.#set.records.keys()].filter(isOpen)
-    if (open().length === 0) return undefined
-    if (await this.#confirm(options)) return open()[0]
+    const listOpenKeys = (): string[] => [...this.#set.records.keys()].filter(isOpen)
+    if (listOpenKeys().length === 0) return undefined
+    if (await this.#allMembersAnswer(options)) return listOpenKeys()[0]
 
     // Some member did not answer, so start a new group unless too many are open. In that case choose one at random, so
     // that a run which was rolled back is unlikely to have appended to the same group.
-    const keys = open()
+    const keys = listOpenKeys()
     if (keys.length < groupLimits.openGroupsMax) return undefined
 
     return keys[Math.floor(this.#deps.random.unit() * keys.length)]
   }
 
-  async #confirm({ signal }: Abortable): Promise<boolean> {
+  async #allMembersAnswer({ signal }: Abortable): Promise<boolean> {
     const unreached = new Set<PeerId>()
     const refresh = (signal: AbortSignal): Promise<unknown> => this.#set.refresh({ signal, unreached })
 
@@ -76,8 +78,8 @@ export class Tails {
   #hasRoom(key: string, { kind, sizeBytes, fillMax }: { kind: Kind; sizeBytes: number; fillMax: number }): boolean {
     const { local, groups, self } = this.#deps
     const pin = this.#set.records.get(key)
-    const known = local.get(key)
-    if (!pin || !known?.isMine || known.pin.cid !== pin.cid) return false
+    const localGroup = local.get(key)
+    if (!pin || !localGroup?.isMine || localGroup.pin.cid !== pin.cid) return false
     if (pin.group.kind !== kind || !isWanted(pin)) return false
 
     // A machine whose folder has become lean still holds the groups that no other member can take. Do not enlarge them.
@@ -97,9 +99,9 @@ export async function newGroup(
 ): Promise<GroupPin> {
   // Find the members that have some of the folder: the holders of its data groups. For an index group, or a group that
   // has no holders yet, use the members that its placement asks first.
-  const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
+  const membersWithContent = ({ holders, group }: GroupPin): readonly PeerId[] =>
     holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
-  const holding = new Set([...records.values()].flatMap(placed))
+  const holding = new Set([...records.values()].flatMap(membersWithContent))
 
   const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
   const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }

@@ -2,6 +2,9 @@
 // compacting groups, and ending the ungrouped pins that an older potluck made. This file decides when each task is due
 // and safe, and maintenance.ts rewrites the manifests. `isKeeper` marks the one machine (rank 0 in grouping.ts) that
 // does the shared tasks.
+//
+// A *compaction* removes unused blocks from the groups' manifests (block lists) in two steps: it *retires* them, and
+// releases them once no writer can rely on them. A *purge* is a user's request to delete old versions for good.
 
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -44,14 +47,14 @@ export class Upkeep {
   /** For each group with retired blocks: its manifest, and the monotonic time when that manifest was first seen. */
   readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
   /** By group key, the last manifest whose folder state (`group.subject`) is known to be merged into the local one. */
-  readonly #joined = new Map<string, string>()
+  readonly #mergedManifests = new Map<string, string>()
   /** The number of consecutive compactions that skipped some group. */
   #skippedPasses = 0
   /** The earliest monotonic time at which a compaction is repeated because it skipped groups. */
   #retryAtMs = 0
   #hasLegacy = false
   /** By key, the manifest that a holder has proven according to the last record received. */
-  readonly #proven = new Map<string, string>()
+  readonly #provenManifests = new Map<string, string>()
   /** The number of appends to all groups when this process last compacted. */
   #compactedAppends: number | undefined
   #legacyHolders: Promise<PeerId[]> | undefined
@@ -67,8 +70,8 @@ export class Upkeep {
 
     set.onNoted = (key, { cid, proven, pinRequests }, isNewVersion) => {
       if (isNewVersion) folder.activity?.note()
-      if (proven?.length && pinRequests.length > 0) this.#proven.set(key, cid)
-      else this.#proven.delete(key)
+      if (proven?.length && pinRequests.length > 0) this.#provenManifests.set(key, cid)
+      else this.#provenManifests.delete(key)
     }
   }
 
@@ -77,14 +80,14 @@ export class Upkeep {
    * proofs common to all values of a revision, and the writer's value has none.
    */
   #hasProof(key: string, { cid, proven }: GroupPin): boolean {
-    return Boolean(proven?.length) || this.#proven.get(key) === cid
+    return Boolean(proven?.length) || this.#provenManifests.get(key) === cid
   }
 
   /**
    * Call when all blocks of a new state are in groups. Schedules a compaction if content was removed since `before`.
    */
   async covered(state: OpaqueState, before: CID | undefined, isOwn: boolean, signal: AbortSignal): Promise<void> {
-    const last = this.#last()
+    const last = this.#storedCompaction()
     const isScheduled = last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)
     if (isScheduled) return
 
@@ -124,10 +127,10 @@ export class Upkeep {
 
     if (!isFound) return false
 
-    this.#dueMs.recover = nowMs + this.#pauseMs()
+    this.#dueMs.recover = nowMs + this.#compactionPauseMs()
     await this.#set.setCovered(undefined)
     // The next compaction removes the `missing` entries of blocks that are live again, or no longer needed.
-    await this.#save({ ...this.#last(), isDue: true, isOwn: true })
+    await this.#save({ ...this.#storedCompaction(), isDue: true, isOwn: true })
     return true
   }
 
@@ -140,7 +143,7 @@ export class Upkeep {
   /** True if nothing is due before the next change, or the next batch of checks. */
   isSettled(isKeeper: boolean): boolean {
     const { records, missing, unrecorded } = this.#set
-    const { isOwn, isDue } = this.#last()
+    const { isOwn, isDue } = this.#storedCompaction()
     if (missing.size + unrecorded.size > 0) return false
     if (this.#hasLegacy || this.#deps.hooks.purge.dueMs !== undefined) return false
     if (isOwn || (isKeeper && isDue)) return false
@@ -184,7 +187,7 @@ export class Upkeep {
     if (!isPurging && nowMs < this.#dueMs.locks) return
     if (this.#set.records.values().some(({ group }) => group.retired > 0)) return
 
-    this.#dueMs.locks = nowMs + this.#pauseMs()
+    this.#dueMs.locks = nowMs + this.#compactionPauseMs()
     await this.locks.review(state, { signal })
   }
 
@@ -227,8 +230,8 @@ export class Upkeep {
       if (report && pin) {
         this.#set.note(key, pin)
       } else if (pin && (isBehind || !pin.proven?.length)) {
-        // The group's record, or its last revision, may have been lost with its owners, so publish it again. The holders
-        // do that for a proven group.
+        // The group's record, or its last revision, may have been lost with its owners, so publish it again. The
+        // holders do that for a proven group.
         this.#set.note(key, await groups.publish(key, pin, { signal }))
       } else {
         this.#set.unrecorded.delete(key)
@@ -249,7 +252,7 @@ export class Upkeep {
     const { log } = this.#deps
     const { state } = this.#folder
     for (const [key, { cid, group }] of [...this.#set.records]) {
-      if (!group.subject || this.#joined.get(key) === cid) continue
+      if (!group.subject || this.#mergedManifests.get(key) === cid) continue
 
       const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(logged(log, 'read a manifest', signal))
       const subject = CID.parse(group.subject)
@@ -262,7 +265,7 @@ export class Upkeep {
 
           await state.join(subject, { signal })
         }
-        this.#joined.set(key, cid)
+        this.#mergedManifests.set(key, cid)
       } catch (error) {
         signal.throwIfAborted()
         log.debug(`the state ${subject} of ${key} is unavailable: ${sentenceOf(error)}`)
@@ -303,8 +306,8 @@ export class Upkeep {
   }
 
   #isCompactionDue(isKeeper: boolean): boolean {
-    const { isDue, isOwn, indexBytes, atMs } = this.#last()
-    if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#pauseMs()) return false
+    const { isDue, isOwn, indexBytes, atMs } = this.#storedCompaction()
+    if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#compactionPauseMs()) return false
 
     if (isKeeper && this.#isSweepDue(atMs)) return true
     if (isOwn) return true
@@ -320,7 +323,7 @@ export class Upkeep {
    * is behind may append content that the others have already dropped, or never had.
    */
   #isSweepDue(compactedMs: number): boolean {
-    if (this.#compactedAppends === this.#appends()) return false
+    if (this.#compactedAppends === this.#countAppends()) return false
 
     const appendTimes = this.#set.records.values().map(({ label }) => label?.atMs ?? 0)
     const oldestAppendMs = appendTimes.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
@@ -329,7 +332,7 @@ export class Upkeep {
     return this.#deps.clock.nowMs() - sinceMs >= times.folderForgetEveryMs
   }
 
-  #appends(): number {
+  #countAppends(): number {
     return this.#set.records.values().reduce((sum, { group }) => sum + group.revision, 0)
   }
 
@@ -337,7 +340,7 @@ export class Upkeep {
     this.#attemptedPurgeMs = purgeMs
     const { clock } = this.#deps
     const { state } = this.#folder.state
-    this.#dueMs.compact = clock.monotonicMs() + this.#pauseMs()
+    this.#dueMs.compact = clock.monotonicMs() + this.#compactionPauseMs()
 
     const mayDeduplicate = await this.#set.makesRedundant({ signal })
     let isSkipped = false
@@ -347,7 +350,7 @@ export class Upkeep {
       return result
     }
 
-    const appends = this.#appends()
+    const appends = this.#countAppends()
     const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
     if (blocks === undefined) return
 
@@ -357,7 +360,7 @@ export class Upkeep {
 
     // Groups with changes that this machine has not merged are left for a later pass, soon at first and then daily.
     this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0
-    const backOffMs = this.#pauseMs() * (2 ** this.#skippedPasses - 1)
+    const backOffMs = this.#compactionPauseMs() * (2 ** this.#skippedPasses - 1)
     this.#retryAtMs = clock.monotonicMs() + Math.min(times.folderForgetEveryMs, backOffMs)
 
     await this.#save({
@@ -433,11 +436,11 @@ export class Upkeep {
     return indexGroups.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
   }
 
-  #pauseMs(): number {
-    return Math.max(groupTimes.maintainMs, this.#last().blocks * groupTimes.compactMsPerBlock)
+  #compactionPauseMs(): number {
+    return Math.max(groupTimes.maintainMs, this.#storedCompaction().blocks * groupTimes.compactMsPerBlock)
   }
 
-  #last(): Compaction {
+  #storedCompaction(): Compaction {
     const { table, key } = this.#deps.hooks.compaction
     const bytes = table.get(key)
     return bytes ? rows.decode(bytes) : { isDue: false, isOwn: false, indexBytes: 0, blocks: 0, atMs: 0 }

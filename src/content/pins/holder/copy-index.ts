@@ -1,7 +1,9 @@
 // The copies on this machine as they are looked up and counted. It writes nothing; holdings.ts extends it with that.
+// A copy is a *replica*, which is held for the cluster, or an *own* copy of what was pinned here. An incomplete replica
+// is also called *open*.
 //
-// Beyond a limit, complete copies of ungrouped pins are *dormant*: only their rows exist. Asking for one by its key loads
-// it, and both copies of a key are loaded and unloaded together.
+// Beyond a limit, complete copies of ungrouped pins are *dormant*: only their rows exist. Asking for one by its key
+// loads it, and both copies of a key are loaded and unloaded together.
 
 import { CID } from 'multiformats/cid'
 import { partitionOf } from '../../../core/keyspace.ts'
@@ -63,7 +65,7 @@ export abstract class CopyIndex {
   readonly #dormant: { count: number; sizeBytes: number }
   #hasDormant: boolean
   /** The dormant replicas that lack a block, although their rows say that they are complete. */
-  readonly #broken = new Set<string>()
+  readonly #brokenDormantKeys = new Set<string>()
 
   protected constructor(deps: CopyIndexDeps, rows: SummarizedTable) {
     const most = deps.rowsInMemory ?? limits.rowsInMemoryMax
@@ -177,17 +179,20 @@ export abstract class CopyIndex {
     }
   }
 
-  /** For each partition, the digest of the complete replicas of wanted pins, and with `hasOwn` of the own copies too. */
+  /**
+   * For each partition, the digest of the complete replicas of wanted pins, and with `hasOwn` of the own copies too.
+   */
   digests(partitions: readonly number[], { hasOwn }: { hasOwn: boolean }): Buffer {
     const kinds = hasOwn ? [copyKinds.held, copyKinds.own] : [copyKinds.held]
     const digests = this.rows.tally.digestsOf(kinds, partitions)
 
-    // The row of a damaged replica may still say that it is complete, as on a disk that refuses writes.
+    // The row of a damaged replica may still say that it is complete, as on a disk that refuses writes. So overwrite
+    // the digest of its partition with a value that matches nothing.
     const damaged = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
-    const damagedKeys = [...damaged.map(({ key }) => key), ...this.#broken]
-    const spoiled = new Set(damagedKeys.map((key) => partitionOf(key)))
+    const damagedKeys = [...damaged.map(({ key }) => key), ...this.#brokenDormantKeys]
+    const damagedPartitions = new Set(damagedKeys.map((key) => partitionOf(key)))
     for (const [index, partition] of partitions.entries()) {
-      if (spoiled.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
+      if (damagedPartitions.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
     }
 
     return digests
@@ -195,15 +200,15 @@ export abstract class CopyIndex {
 
   /** Makes a dormant replica incomplete without loading it. It does nothing to one in memory. */
   noteBroken(key: string): void {
-    if (this.isDormant(key)) this.#broken.add(key)
+    if (this.isDormant(key)) this.#brokenDormantKeys.add(key)
   }
 
   isNotedBroken(key: string): boolean {
-    return this.#broken.has(key)
+    return this.#brokenDormantKeys.has(key)
   }
 
   get hasNotedBroken(): boolean {
-    return this.#broken.size > 0
+    return this.#brokenDormantKeys.size > 0
   }
 
   /** Lets the copies beyond the limit become dormant. */
@@ -257,16 +262,18 @@ export abstract class CopyIndex {
     if (!replica) return
 
     this.add(this.#replicaFrom(key, replica, own))
-    this.#broken.delete(key)
+    this.#brokenDormantKeys.delete(key)
     if (replica.isHeld && !replica.pin.group) this.#countDormant(replica.pin.sizeBytes, -1)
   }
 
-  /** Returns false if the key must stay in memory for now: its rows are being written, or a write of them has failed. */
+  /**
+   * Returns false if the key must stay in memory for now: its rows are being written, or a write of them has failed.
+   */
   #unload(key: string): boolean {
     const replica = this.replicas.get(key)
     const own = this.own.get(key)
 
-    // A change of such a copy touches its key again.
+    // A copy that cannot be dormant stays in memory, but need not be asked about again until it changes.
     if (replica && !mayReplicaBeDormant(replica)) return true
     if (own && !mayOwnBeDormant(own)) return true
 
@@ -299,7 +306,7 @@ export abstract class CopyIndex {
     const { cid } = replica
 
     const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
-    const isHeld = isClaimed && hasRoot && !this.#broken.has(key)
+    const isHeld = isClaimed && hasRoot && !this.#brokenDormantKeys.has(key)
     const hadRoot = wasHeld ?? (roots.has(cid) && !own)
 
     return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
@@ -338,6 +345,7 @@ export abstract class CopyIndex {
     if (isCounted) this.touch(replica.key)
   }
 
+  /** Adds a replica to the totals (`sign` 1), or takes it out of them (-1). */
   #count(replica: Replica, sign: 1 | -1): void {
     const { isHeld, wasHeld, verified, isPreferred, sizeBytes } = replica
     if (!isHeld) {

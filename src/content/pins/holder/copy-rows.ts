@@ -1,5 +1,6 @@
 // The table rows of the copies on this machine, and what their summary (../summary.ts) says about them. Pure, apart
-// from reading the table.
+// from reading the table. A copy is a *replica*, held for the cluster, or an *own* copy of what was pinned here. A
+// *dormant* copy exists only as its row, and is not in memory.
 import { decode, encode } from '@ipld/dag-cbor'
 import { partitionOf } from '../../../core/keyspace.ts'
 import { limits } from '../../../core/limits.ts'
@@ -35,7 +36,7 @@ export function ownRowOf(key: string, pin: Pin | undefined): TableOperation {
 
 export const keyOfRow = (row: string): string => row.slice(row.indexOf('/') + 1)
 
-/** A large copy stays in memory, so that it is divided into groups when it can be. A series never is. */
+/** A large copy stays in memory, so that it can be divided into groups. That does not apply to a pin in a series. */
 export function mayReplicaBeDormant({ pin, isHeld }: Pick<ReplicaRow, 'pin' | 'isHeld'>): boolean {
   return isHeld && mayBeDormant(pin) && (pin.series !== undefined || pin.sizeBytes <= pinLimits.dormantBytesMax)
 }
@@ -48,6 +49,10 @@ function isKeptHere({ pinRequests }: Pin): boolean {
   return pinRequests.some(({ offload }) => !offload)
 }
 
+/**
+ * A row's contribution to the summary's counts and digests (`shares`), and the time at which it needs attention
+ * (`dueMs`): at the start if it cannot be dormant, or else when it leaves the trash.
+ */
 function describe(row: string, bytes: Uint8Array): RowFacts {
   const key = keyOfRow(row)
   if (row.startsWith(ownPrefix)) {
@@ -84,7 +89,8 @@ export function* keysWithCopies(table: Table): Generator<string[]> {
     return Array.from(table.range(bounds), ([row]) => keyOfRow(row))
   }
 
-  for (let first = pinPrefix; ; ) {
+  let first = pinPrefix
+  while (true) {
     const both = new Set([...keysFrom(replicaPrefix, first), ...keysFrom(ownPrefix, first)])
     const keys = [...both].sort().slice(0, limits.rowsPerSlice)
     if (keys.length === 0) return

@@ -1,6 +1,6 @@
-// The holder's decisions: whether to accept a request, what to do after a fetch has failed, and what to report. Pure;
-// holder.ts owns the state and executes them. src/content/pins/reconcile/decide.ts decides when a complete copy is
-// released.
+// The decisions of a holder, which keeps *replicas* (copies) for the cluster: whether to accept a request, what to do
+// after a fetch has failed, and what to report. Pure; holder.ts owns the state and executes them.
+// ../reconcile/decide.ts decides when a complete copy is released.
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
@@ -152,6 +152,7 @@ export function afterFailure(
     return { action: 'giveUp', state: { why, isFull: true, retryAtMs: nowMs + pinTimes.holdRetryMostMs } }
   }
 
+  // A failure that will not pass soon goes straight to the longest delay.
   const isFull = code === 'STORE_FULL' || code === 'NO_ROOM'
   const isLasting = isFull || code === 'PIN_INVALID'
   const failures = isLasting ? pinLimits.holdFailuresCounted : state.failures

@@ -16,7 +16,7 @@ interface Batch {
   signal: AbortSignal
 }
 
-/** Returns true if every block was read or received. */
+/** Returns true if every block was read or received, and false if some were skipped as already verified. */
 export async function fetchBatch(
   { store, fetcher, holdings, room }: Context,
   { replicas, sources, isAborted, signal }: Batch,
@@ -40,7 +40,8 @@ export async function fetchBatch(
   const options = { hints: sources, background: true, patienceMs: smallPins.patienceMs, signal, onProgress }
   await using session = fetcher.session(roots[0]!, lease, options)
 
-  // Received blocks are verified on arrival. Local blocks are reread, since they may be corrupt.
+  // Received blocks are verified on arrival. Local blocks are reread, since they may be corrupt, except that
+  // `shortcuts` skips the DAGs that were verified for another replica.
   using shortcuts = store.whole?.shortcuts({ isHeld: true })
   await session.fetchAll(roots, { rereads: true, shortcuts, signal: controller.signal })
   controller.signal.throwIfAborted()

@@ -1,7 +1,7 @@
 // One attempt to complete this machine's copy (replica) of a pin or group. Blocks that this machine already stores for
 // other pins need no extra space, and are not read again if they were verified for another replica since the last
-// damage (src/content/store/whole-dags.ts). For a group, only the blocks that were added since the last verified revision are
-// fetched or read. If the store has lost blocks, the group's older blocks are also checked for presence.
+// damage (src/content/store/whole-dags.ts). For a group, only the blocks that were added since the last verified
+// revision are fetched or read. If the store has lost blocks, the group's older blocks are also checked for presence.
 
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../../base/abort.ts'
@@ -69,6 +69,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
 
   await using session = fetcher.session(cid, lease, { hints: attempt.sources(), background: true, signal, onProgress })
   const options = { signal: controller.signal }
+  // A replica that is not complete has its local blocks reread. `shortcuts` skips DAGs that were verified recently.
   const rereads = !replica.isHeld
   using shortcuts = store.whole?.shortcuts({ isHeld: rereads })
 
@@ -78,7 +79,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
     if (replica.isHeld) await randomDescent(deps, cid, (block) => session.get(block, options))
     // Received blocks are verified on arrival. Reread the blocks that were already here, which may be corrupt.
     await session.fetchDag(cid, { ...options, rereads, shortcuts })
-    // A block was found missing, so others may be corrupt.
+    // If the replica has stopped being held during the fetch, a block was missing, and others may be corrupt.
     if (!rereads && !replica.isHeld) await session.fetchDag(cid, { ...options, rereads: true })
     controller.signal.throwIfAborted()
   } catch (error) {
@@ -110,6 +111,8 @@ async function newBytesOf(deps: Context, attempt: Attempt, lease: Lease): Promis
   if (mostBytes !== undefined && room.verdict(mostBytes) === 'fits') return mostBytes
 
   await using writer = store.writer(lease)
+  // `measure` adds up the sizes that this reader returns: every node, and only those leaves that are already held.
+  // Subtracting the nodes that are not held leaves the held bytes.
   let nodeBytes = 0
   const reader = {
     get: async (cid: CID) => {
@@ -159,6 +162,7 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   using lease = store.lease(`hold ${replica.key}`, { isHeld: !replica.isPreferred })
   const { controller, detach } = linkedController(signal)
   using _detaching = { [Symbol.dispose]: detach }
+  // Progress is ignored while the manifest is fetched. `onBytes` gets its real value below.
   let onBytes = (_bytes: number): void => {}
   const onProgress = (): void => onBytes(session.report().bytes)
   await using session = fetcher.session(root, lease, { hints: attempt.sources(), background: true, signal, onProgress })
@@ -252,6 +256,7 @@ export async function claimDisk(
   attempt: Attempt,
   absentBytes: () => number,
 ): Promise<Disposable | undefined> {
+  // The need is computed again after each wait, since another download may have brought some of the blocks.
   for (let bytes = absentBytes(); bytes > 0; bytes = absentBytes()) {
     const diskBytes = await room.diskFreeBytes()
     if (bytes > diskBytes) {

@@ -1,6 +1,8 @@
 // The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. It owns the
 // state of those fetches and executes decide.ts. By itself it releases only what it cannot complete, and trash whose
 // space it needs; every other replica is released by the reconciler.
+// A *replica* is this machine's copy of a pin or group. It is *dormant* while it is not in memory. To *withdraw* one is
+// to mark and report it as incomplete.
 
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
@@ -70,11 +72,14 @@ export class Holder extends WakeableWorker {
   readonly #accepting = new Set<string>()
   /** The running check of the dormant replicas, which follows that of the others. */
   #dormantCheck: AsyncGenerator<string[]> | undefined
-  readonly #gate: BacklogGate
+  readonly #backlogGate: BacklogGate
   #trimmedAtMs = Number.NEGATIVE_INFINITY
   #queuedAtMs = Number.NEGATIVE_INFINITY
+  /** Resolves when all withdrawals so far have been reported to the coordinators. */
   #withdrawals = Promise.resolve()
+  /** Set while the timer of `recheckAllSoon` runs. */
   #cancelRecheck: (() => void) | undefined
+  /** The last value that `#storeRecheck` has written. */
   #isRecheckStored = false
   #isClosed = false
 
@@ -86,7 +91,7 @@ export class Holder extends WakeableWorker {
     this.queue = new FetchQueue({ seesPeer, stateOf: (replica) => this.stateOf(replica) }, concurrency)
     this.losses = new LossCheck(deps, (broken) => this.#withdraw(broken))
     this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
-    this.#gate = new BacklogGate(deps.clock)
+    this.#backlogGate = new BacklogGate(deps.clock)
 
     deps.holdings.residency.onCrowded = () => this.wake()
     deps.holdings.residency.keepWhile((key) => this.#isInUse(key))
@@ -230,7 +235,7 @@ export class Holder extends WakeableWorker {
   /** Checks one slice, unless the earlier ones have left too much to do. Returns true if it has. */
   async #checkDormant(check: AsyncGenerator<string[]>): Promise<boolean> {
     const { holdings } = this.#deps
-    if (this.losses.isRunning || !this.#gate.admits(this.#toRecheck.size + holdings.openCount)) return false
+    if (this.losses.isRunning || !this.#backlogGate.admits(this.#toRecheck.size + holdings.openCount)) return false
 
     const slice = await check.next()
     if (slice.done) {
@@ -261,20 +266,20 @@ export class Holder extends WakeableWorker {
     const { holdings, membership, clock, log, room } = this.#deps
     const pin = decodePinOf(key, bytes)
 
-    const known = holdings.get(key)
+    const existing = holdings.get(key)
     const refused = this.#refused.get(key)
     const refusal = refused?.changes === room.changes ? refused.why : undefined
-    const admission = admit({ pin, others }, known, { self: membership.self, space: room, refusal })
+    const admission = admit({ pin, others }, existing, { self: membership.self, space: room, refusal })
     if (admission.action === 'refuse') {
-      if (known && admission.releases) await this.release(known, { kind: 'unfinished' })
+      if (existing && admission.releases) await this.release(existing, { kind: 'unfinished' })
       return { state: 'full', doneBytes: 0, why: admission.why, root: undefined }
     }
 
     const mayNotFit = admission.needsSpace && room.verdict(holdings.openBytes + pin.sizeBytes) !== 'fits'
-    const becomesPreferred = known && admission.isPreferred && !known.isPreferred
-    if (becomesPreferred) this.#update(known, { retryAtMs: 0 })
+    const becomesPreferred = existing && admission.isPreferred && !existing.isPreferred
+    if (becomesPreferred) this.#update(existing, { retryAtMs: 0 })
 
-    const rewritesBefore = known?.pin.group?.rewrites ?? 0
+    const rewritesBefore = existing?.pin.group?.rewrites ?? 0
     const replica = await holdings.take(key, pin)
     if (isAddedAgain(replica, this.stateOf(replica), pin))
       this.#restart(replica, 'the content was added again', noObstacle)
@@ -346,12 +351,14 @@ export class Holder extends WakeableWorker {
     const { holdings, room, sendProgress } = this.#deps
     room.changes++
 
-    const open = keys.filter((key) => !holdings.get(key)?.isHeld)
-    const replicas = open.flatMap((key) => holdings.get(key) ?? [])
+    const incompleteKeys = keys.filter((key) => !holdings.get(key)?.isHeld)
+    const replicas = incompleteKeys.flatMap((key) => holdings.get(key) ?? [])
     for (const replica of replicas) this.#update(replica, { ...retryNow, ...noObstacle })
     this.wake()
 
-    await sendProgress(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
+    await sendProgress(
+      incompleteKeys.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })),
+    )
   }
 
   /**
@@ -383,16 +390,16 @@ export class Holder extends WakeableWorker {
    */
   async #setIncomplete(replicas: readonly Replica[]): Promise<void> {
     const { holdings, log } = this.#deps
-    const claimed = replicas.filter(({ isHeld }) => isHeld)
-    if (claimed.length === 0) return await this.#withdrawals
+    const heldReplicas = replicas.filter(({ isHeld }) => isHeld)
+    if (heldReplicas.length === 0) return await this.#withdrawals
 
     this.#deps.store.whole?.forget()
-    for (const replica of claimed) this.#update(replica, { doneBytes: 0 })
-    const storing = Promise.all(claimed.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
+    for (const replica of heldReplicas) this.#update(replica, { doneBytes: 0 })
+    const storing = Promise.all(heldReplicas.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
       log.debug(`could not mark damaged copies as incomplete on disk: ${sentenceOf(error)}`),
     )
 
-    this.#withdrawals = Promise.all([this.#withdrawals, this.#report(claimed)]).then(() => {})
+    this.#withdrawals = Promise.all([this.#withdrawals, this.#report(heldReplicas)]).then(() => {})
     await Promise.all([storing.then(() => this.wake()), this.#withdrawals])
   }
 
@@ -555,14 +562,14 @@ export class Holder extends WakeableWorker {
     const likely = [...from, ...pin.holders, ...pin.pinRequests.map(({ by }) => by)]
     if (auditor) likely.unshift(auditor)
     const peers = new Set(likely)
-    const known = [...peers].flatMap((peer) => membership.member(peer) ?? [])
-    known.sort((a, b) => (a.latencyMs ?? Number.POSITIVE_INFINITY) - (b.latencyMs ?? Number.POSITIVE_INFINITY))
+    const likelyMembers = [...peers].flatMap((peer) => membership.member(peer) ?? [])
+    likelyMembers.sort((a, b) => (a.latencyMs ?? Number.POSITIVE_INFINITY) - (b.latencyMs ?? Number.POSITIVE_INFINITY))
 
     const others = failures > 0 ? membership.members().filter(({ peer }) => !peers.has(peer)) : []
     const offset = (failures * limits.fetchPeersMax) % Math.max(1, others.length)
     const rotated = [...others.slice(offset), ...others.slice(0, offset)]
 
-    return [...known, ...rotated]
+    return [...likelyMembers, ...rotated]
       .filter(({ peer, liveness, state }) => peer !== membership.self && liveness !== 'dead' && state !== 'left')
       .map(({ peer, addresses }) => ({ peer, addresses }))
   }

@@ -4,6 +4,9 @@
 //
 // An ungrouped pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its
 // last complete revision. `KEY/partial` names what has arrived of a copy that could not be completed.
+//
+// Commands that run without a peer leave rows under `repinnedPrefix` and `unpinnedPrefix`, which are handled at the
+// start.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
@@ -95,18 +98,18 @@ export class Holdings extends CopyIndex {
     const rows = await SummarizedTable.open(deps, { ...copyRules, storedFrom: deps.rowsInMemory })
     const holdings = new Holdings(deps, rows)
 
-    const rootless = holdings.ownKeys().filter((key) => !roots.has(cidOfKey(key)))
-    for (const key of rootless) holdings.own.delete(key)
+    const keysWithoutRoot = holdings.ownKeys().filter((key) => !roots.has(cidOfKey(key)))
+    for (const key of keysWithoutRoot) holdings.own.delete(key)
     const unpinned = Array.from(table.range(rowsBelow(unpinnedPrefix)), ([row]) => row)
     await rows.write([
-      ...rootless.map((key) => ownRowOf(key, undefined)),
+      ...keysWithoutRoot.map((key) => ownRowOf(key, undefined)),
       ...unpinned.flatMap((row) => holdings.get(keyOfRow(row)) ?? []).map(rowOf),
       ...unpinned.map((row) => ({ delete: row })),
     ])
 
     const names = [...named.names(groupPrefix), ...named.names(pinPrefix)]
-    const rowless = names.filter((name) => !holdings.get(name.replace(partialSuffix, '')))
-    await named.release(rowless, { kind: 'leftover' })
+    const namesWithoutRow = names.filter((name) => !holdings.get(name.replace(partialSuffix, '')))
+    await named.release(namesWithoutRow, { kind: 'leftover' })
 
     for (const pending of [...holdings.#interrupted.values()]) {
       if (!holdings.ownPin(pending.key)) await holdings.requestWritten(pending)
@@ -183,10 +186,11 @@ export class Holdings extends CopyIndex {
    * which gets its row when it is complete: its coordinator requests it again after a restart.
    */
   async take(key: string, pin: Pin): Promise<Replica> {
-    const known = this.get(key)
-    if (known) {
-      if (!known.isHeld && !pin.group) this.change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
-      return known
+    const existing = this.get(key)
+    if (existing) {
+      if (!existing.isHeld && !pin.group)
+        this.change(existing, { sizeBytes: Math.max(existing.sizeBytes, pin.sizeBytes) })
+      return existing
     }
 
     const replica = this.replicaOf(key, pin)
@@ -211,7 +215,7 @@ export class Holdings extends CopyIndex {
     if (!before.group && custody?.tracks(key) && !custody.observed(key)) await custody.observe(key, before)
 
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
-    const isNew = needsWrite(before, pin)
+    const hasChanged = needsWrite(before, pin)
     this.change(replica, { pin, isPreferred: this.isPreferred(pin) })
     if (pin.group && pin.cid !== before.cid)
       this.change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
@@ -220,7 +224,7 @@ export class Holdings extends CopyIndex {
     if (custody?.tracks(key)) await custody.observe(key, pin)
 
     // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
-    if (isNew) await this.#write(replica, () => replica.isHeld || !replica.verified)
+    if (hasChanged) await this.#write(replica, () => replica.isHeld || !replica.verified)
   }
 
   /**
@@ -242,9 +246,9 @@ export class Holdings extends CopyIndex {
       if (complete) edits.push({ name: key, root: complete, metadataOnly: true })
 
       // A root without a row would be released at the next start.
-      const missing = isSmall(replica.pin) ? [rowOf(replica)] : []
+      const smallPinRows = isSmall(replica.pin) ? [rowOf(replica)] : []
       const reason = { kind: 'superseded', by: root } as const
-      if (edits.length > 0) await this.#writeWith(missing, (rows) => named.change({ edits, rows, reason }))
+      if (edits.length > 0) await this.#writeWith(smallPinRows, (rows) => named.change({ edits, rows, reason }))
       return isNew
     })
   }

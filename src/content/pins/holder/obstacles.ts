@@ -1,5 +1,6 @@
-// Tracks the gates that keep a holder from fetching a folder's groups, and the copies that it could not make. Their
-// coordinators may be skipping this peer, so the copies are retried as soon as an obstacle may be gone.
+// Tracks what keeps a holder from fetching. A *gate* is a callback that a folder installs for its *set* of groups, and
+// that must resolve before any of them is fetched. A copy is *hindered* if a gate refused it or its fetch failed. Its
+// coordinator may then be skipping this peer, so it is retried as soon as the obstacle may be gone.
 
 import { pinLimits } from '../limits.ts'
 import { setOfKey } from '../pin.ts'

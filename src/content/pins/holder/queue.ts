@@ -19,9 +19,12 @@ export class FetchQueue {
   /** The number of fetch slots: how many replicas or batches are fetched at a time. */
   slots: number
   readonly #deps: QueueDeps
-  /** The three queues. Each has its next replica at the end. */
+  // The three queues. Each has its next replica at the end, so they are sorted in reverse.
+  /** Replicas whose fetch will probably succeed, and those to check again. */
   #likely: Replica[] = []
+  /** Replicas that have failed, or whose sources are all offline. */
   #unlikely: Replica[] = []
+  /** New small pins. */
   #fresh: Replica[] = []
   #isTurnOfFresh = false
 
@@ -67,10 +70,14 @@ export class FetchQueue {
     return isFresh ? 'fresh' : 'likely'
   }
 
+  /** Takes small replicas from the end of a queue, up to the limits of a batch, or else its last replica alone. */
   #batchFrom(queue: Replica[]): Replica[] {
     const batch: Replica[] = []
     let bytes = 0
-    for (let next = queue.at(-1); next && this.#isBatched(next); next = queue.at(-1)) {
+    while (queue.length > 0) {
+      const next = queue.at(-1)!
+      if (!this.#isBatched(next)) break
+
       bytes += next.sizeBytes
       if (batch.length === smallPins.batchPinsMax || bytes > smallPins.batchBytesMax) break
       batch.push(queue.pop()!)

@@ -4,19 +4,19 @@
 export class Residency {
   /** Called when there are enough keys for `trim` to be worthwhile. */
   onCrowded = (): void => {}
-  readonly #most: number
+  readonly #keysMax: number
   /** The oldest first. */
   readonly #recent = new Set<string>()
   /** Keys that were in use when it was their turn. */
   readonly #postponed = new Set<string>()
-  readonly #users = new Set<(key: string) => boolean>()
+  readonly #inUseChecks = new Set<(key: string) => boolean>()
 
   constructor(most: number) {
-    this.#most = most
+    this.#keysMax = most
   }
 
   get isCrowded(): boolean {
-    return this.#recent.size > 1.25 * this.#most
+    return this.#recent.size > 1.25 * this.#keysMax
   }
 
   has(key: string): boolean {
@@ -32,19 +32,19 @@ export class Residency {
 
   /** Keeps copies in memory while `isInUse` is true for their keys. Register what holds on to a `Replica`. */
   keepWhile(isInUse: (key: string) => boolean): void {
-    this.#users.add(isInUse)
+    this.#inUseChecks.add(isInUse)
   }
 
   /** Passes the surplus keys to `unload`, which returns false to be asked again later. */
   trim(unload: (key: string) => boolean): void {
     for (const key of this.#recent) {
-      if (this.#recent.size <= this.#most) break
+      if (this.#recent.size <= this.#keysMax) break
       this.#recent.delete(key)
       this.#postponed.add(key)
     }
 
     for (const key of this.#postponed) {
-      if (this.#users.values().some((isInUse) => isInUse(key))) continue
+      if (this.#inUseChecks.values().some((isInUse) => isInUse(key))) continue
 
       const isUnloaded = unload(key)
       if (isUnloaded) this.#postponed.delete(key)

@@ -1,6 +1,7 @@
 // Tells the holders of a folder about the locks in its state, through the records of its groups. A new lock covers the
 // whole state, so every group gets a notice, unless it is empty or a recent notice covers its current revision. A
-// *notice* (notices.ts) asks holders to keep a manifest. An admin also releases locks that have been lifted.
+// *notice* (notices.ts) asks holders to keep a group's manifest, and so its blocks. A *term* is a lock's mode and
+// duration. Governance locks and legal holds are *releasable*: an admin releases them once they have been lifted.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -37,7 +38,7 @@ export class LockAnnouncer {
   readonly #set: LiveSet
   readonly #row: string
   /** By mode and key, the last notice that this process gave. */
-  readonly #given = new Map<string, Seen>()
+  readonly #ownNotices = new Map<string, Seen>()
 
   constructor(deps: FolderDeps, set: LiveSet, id: string) {
     this.#deps = deps
@@ -55,11 +56,12 @@ export class LockAnnouncer {
     { isAuthor, signal }: Abortable & { isAuthor: boolean },
   ): Promise<void> {
     const { clock, log } = this.#deps
-    const last = this.#last
+    const last = this.#lastAnnounced
     if (last?.root === root.toString()) return
 
     const terms: Terms = new Map()
-    const hasLost = await this.#gather(state, last, terms, { signal }).catch((error: unknown) => {
+    // True if a releasable lock may have been lifted, and undefined if the locks could not be read.
+    const hasLost = await this.#collectNewLocks(state, last, terms, { signal }).catch((error: unknown) => {
       signal?.throwIfAborted()
       log.debug(`not all locks of ${root} can be read: ${sentenceOf(error)}`)
     })
@@ -67,7 +69,7 @@ export class LockAnnouncer {
     const groups = terms.size > 0 ? [...this.#set.records] : []
     await eachOf(groups, groupLimits.writesAtOnce, async ([key, pin]) => {
       const due = [...terms.values()].filter((term) => !this.#isAnnounced(key, pin, term, isAuthor))
-      if (due.length > 0 && pin.group.blocks > 0) await this.#give(key, pin, due, { signal })
+      if (due.length > 0 && pin.group.blocks > 0) await this.#publishNotices(key, pin, due, { signal })
     })
 
     // If not all locks could be read, the state is not saved as announced.
@@ -82,7 +84,7 @@ export class LockAnnouncer {
    */
   mayReview(isPurging: boolean): boolean {
     const { rights, self } = this.#deps
-    if (!this.isReviewDue || !this.#last?.hasLost) return false
+    if (!this.isReviewDue || !this.#lastAnnounced?.hasLost) return false
 
     return may(rights, self, 'releaseCustody') && (isPurging || !rights.isRestricted)
   }
@@ -114,26 +116,33 @@ export class LockAnnouncer {
     await eachOf(groups, groupLimits.writesAtOnce, async ([key, pin]) => {
       const releasable = inForce(pin.group.locks).filter(isReleasableMode)
       const over = releasable.map((notice) => ({ ...notice, isOver: true }))
-      if (isReplaced || over.length > 0) await this.#give(key, withNotices(pin, over), [...terms.values()], options)
+      if (isReplaced || over.length > 0)
+        await this.#publishNotices(key, withNotices(pin, over), [...terms.values()], options)
     })
 
     await history.releaseLocks(new Map(groups), { ...options, isReplaced })
-    if (!isReplaced) await this.#save({ ...this.#last!, hasLost: false })
+    if (!isReplaced) await this.#save({ ...this.#lastAnnounced!, hasLost: false })
     this.isReviewDue = false
   }
 
   /** Adds the new locks of a state to `terms`. Returns true if a releasable lock may have gone. */
-  async #gather(state: OpaqueState, last: Announced | undefined, terms: Terms, options: Abortable): Promise<boolean> {
+  async #collectNewLocks(
+    state: OpaqueState,
+    last: Announced | undefined,
+    terms: Terms,
+    options: Abortable,
+  ): Promise<boolean> {
     const { hooks, clock } = this.#deps
-    const known = [...this.#set.records.values()].flatMap(({ group }) => group.locks ?? [])
-    const mayLose = inForce(known).some(isReleasableMode)
+    const existingNotices = [...this.#set.records.values()].flatMap(({ group }) => group.locks ?? [])
+    const hasReleasable = inForce(existingNotices).some(isReleasableMode)
 
     try {
       const before = last && (await hooks.locks.stateAt(CID.parse(last.root), options))
       if (before) {
         for await (const lock of hooks.locks.since(before, state, options)) addTerm(terms, lock)
-        if (!mayLose) return false
+        if (!hasReleasable) return false
 
+        // With the states swapped, this lists the locks that have gone.
         for await (const lock of hooks.locks.since(state, before, options)) {
           if (isReleasableMode(lock)) return true
         }
@@ -146,7 +155,7 @@ export class LockAnnouncer {
 
     // Without an earlier state to compare with, go through all locks. Skip old ones that a notice already covers,
     // because announcing them again would restart their period.
-    const longest = known.reduce(addTerm, new Map() as Terms)
+    const longest = existingNotices.reduce(addTerm, new Map() as Terms)
     const recentMs = Math.min(last?.atMs ?? Number.POSITIVE_INFINITY, clock.nowMs()) - lockTimes.recentMs
     const isOld = ({ mode, untilMs, forMs }: StateLock): boolean => {
       const given = longest.get(mode)
@@ -159,7 +168,7 @@ export class LockAnnouncer {
     for await (const lock of hooks.locks.since(undefined, state, options)) {
       if (!isOld(lock)) addTerm(terms, lock)
     }
-    return mayLose
+    return hasReleasable
   }
 
   /**
@@ -169,7 +178,7 @@ export class LockAnnouncer {
   #isAnnounced(key: string, { group }: GroupPin, term: Term, isAuthor: boolean): boolean {
     const current = inForce(group.locks).filter(({ revision }) => revision >= group.revision)
 
-    const own = this.#given.get(`${term.mode} ${key}`)
+    const own = this.#ownNotices.get(`${term.mode} ${key}`)
     const isOwnInForce =
       own && own.notice.revision >= group.revision && current.some((notice) => outlasts(notice, own.notice))
     if (isOwnInForce) {
@@ -184,7 +193,7 @@ export class LockAnnouncer {
     return current.some((notice) => suffices(notice, ageOf(notice), term))
   }
 
-  async #give(key: string, pin: GroupPin, terms: readonly Term[], options: Abortable): Promise<void> {
+  async #publishNotices(key: string, pin: GroupPin, terms: readonly Term[], options: Abortable): Promise<void> {
     const { groups, local, passed } = this.#deps
     const sinceMs = passed.elapsedMs
 
@@ -198,10 +207,10 @@ export class LockAnnouncer {
 
     this.#set.note(key, await groups.publish(key, pin, { ...options, change }))
     await local.addNotices(key, given)
-    for (const notice of given) this.#given.set(`${notice.mode} ${key}`, { notice, sinceMs })
+    for (const notice of given) this.#ownNotices.set(`${notice.mode} ${key}`, { notice, sinceMs })
   }
 
-  get #last(): Announced | undefined {
+  get #lastAnnounced(): Announced | undefined {
     const bytes = this.#deps.table.get(this.#row)
     return bytes && announcedStates.decode(bytes)
   }

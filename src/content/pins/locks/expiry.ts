@@ -1,5 +1,6 @@
 // Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance
-// locks and holds that an admin has released. It runs as part of the custody sweeper.
+// locks and holds that an admin has released. It runs as part of the custody sweeper. *Proven time* is elapsed time
+// that a jump of the clock cannot advance. A *notice* in a group's record announces a lock to the group's holders.
 
 import { loggedUnlessAborted } from '../../../base/failures.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
@@ -18,9 +19,11 @@ const sweepDelayLeastMs = 1_000
 export class LockExpiry implements Disposable {
   readonly #deps: GroupsContext
   readonly #wake: () => void
+  /** By group key, the admin's releases as they were last read. */
   readonly #releases = new Map<string, LockRelease[]>()
+  /** The monotonic time at which that cache was last emptied. */
   #readAtMs = Number.NEGATIVE_INFINITY
-  #stop: (() => void) | undefined
+  #stopWatching: (() => void) | undefined
 
   constructor(deps: GroupsContext, wake: () => void) {
     this.#deps = deps
@@ -29,7 +32,7 @@ export class LockExpiry implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#stop?.()
+    this.#stopWatching?.()
   }
 
   /** Ends the locks that have expired or been released. Returns the milliseconds until the next lock ends. */
@@ -60,14 +63,15 @@ export class LockExpiry implements Disposable {
   async #end(key: string, releases: readonly LockRelease[]): Promise<void> {
     const { locks, room } = this.#deps
     const reason = { kind: releases.length > 0 ? 'released' : 'expired' } as const
-    const isFreed = await locks.revise(key, reason, (group) => this.#swept(key, group, releases))
+    const isFreed = await locks.revise(key, reason, (group) => this.#withoutEndedLocks(key, group, releases))
     if (!isFreed) return
 
     room.noteReleased()
     room.collect()
   }
 
-  #swept(key: string, group: LockedGroup, releases: readonly LockRelease[]): LockedGroup | undefined {
+  /** The group's row after a sweep: the same object if nothing changes, and undefined if it is to be deleted. */
+  #withoutEndedLocks(key: string, group: LockedGroup, releases: readonly LockRelease[]): LockedGroup | undefined {
     const { locks, holdings, passed } = this.#deps
     const { now } = locks
     const isHolder = holdings.get(key) !== undefined
@@ -106,14 +110,15 @@ export class LockExpiry implements Disposable {
   async #releasesOf(key: string, signal: AbortSignal): Promise<LockRelease[]> {
     const { records, rights } = this.#deps
 
-    this.#stop ??= records.watch(lockReleasePrefix, (record) => {
+    this.#stopWatching ??= records.watch(lockReleasePrefix, (record) => {
       this.#releases.delete(record.key.slice(lockReleasePrefix.length))
       this.#wake()
     })
 
-    const known = this.#releases.get(key)
-    if (known) return known
+    const cached = this.#releases.get(key)
+    if (cached) return cached
 
+    // Cache the list before reading, so that a change of the record during the read removes it again.
     const found: LockRelease[] = []
     this.#releases.set(key, found)
 

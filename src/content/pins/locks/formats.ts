@@ -1,5 +1,6 @@
 // What a holder stores about locks, and the record with which an admin ends governance locks and legal holds.
-// Shapes and keys only; rules.ts has the decisions.
+// Shapes and keys only; rules.ts has the decisions. A *notice* in a group's record asks the holders to keep the group's
+// present *manifest* (list of blocks) for a period.
 import { limits } from '../../../core/limits.ts'
 import { count, flag, list, maybe, message, row, type TypeOf, text } from '../../../core/shapes.ts'
 import { releasePrefix } from '../custody/formats.ts'

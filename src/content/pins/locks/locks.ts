@@ -1,6 +1,7 @@
 // The manifests that this machine keeps because of locks. Each is a garbage collection root of its own from the moment
 // its notice arrives, so nothing that later happens to records, copies or membership releases its blocks. Only
 // expiry.ts does; merging replaces a manifest with one that lists the same blocks and more.
+// A *manifest* lists the blocks of a group. A *notice* in the group's record asks holders to keep it for a period.
 
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
@@ -78,8 +79,8 @@ export class Locks {
       for (const { root } of kept) names.add(nameOf(key, root))
     }
 
-    const rowless = deps.named.names(lockRootPrefix).filter((name) => !names.has(name))
-    await deps.named.release(rowless, { kind: 'leftover' })
+    const namesWithoutRow = deps.named.names(lockRootPrefix).filter((name) => !names.has(name))
+    await deps.named.release(namesWithoutRow, { kind: 'leftover' })
     return locks
   }
 
@@ -127,7 +128,7 @@ export class Locks {
 
   /** The blocks of a set's kept manifests, one manifest at a time. A damaged one is left out. */
   async *entries(set: string): AsyncGenerator<readonly Entry[]> {
-    for (const root of this.manifests(set)) yield (await this.#live(`${root}`)) ?? []
+    for (const root of this.manifests(set)) yield (await this.#readLiveEntries(`${root}`)) ?? []
   }
 
   /**
@@ -139,26 +140,27 @@ export class Locks {
       const before = this.#groups.get(key) ?? { name: pin.label?.name, seen: [], kept: [] }
       const seenById = new Map(before.seen.map((seen) => [idOfNotice(seen.notice), seen]))
       const notices = inForce(pin.group?.locks)
-      const fresh = notices.filter((notice) => !seenById.has(idOfNotice(notice)))
-      if (fresh.length === 0 || this.#maxMs === 0) return
+      const unseenNotices = notices.filter((notice) => !seenById.has(idOfNotice(notice)))
+      if (unseenNotices.length === 0 || this.#maxMs === 0) return
 
       const manifest = root.toString()
       const isCurrent = pin.cid === manifest
       const sinceMs = wholeMs(this.#deps.passed().elapsedAtMostMs)
 
       let { kept } = before
-      for (const notice of fresh) {
+      for (const notice of unseenNotices) {
         const isCovered = !isCurrent && kept.some((old) => old.root === manifest && outlasts(old.notice, notice))
         if (isCovered) continue
 
         const next = { notice, sinceMs, root: manifest, sizeBytes: pin.sizeBytes, isHeld, extraMs: 0 }
-        kept = await this.#with(kept, next)
+        kept = await this.#addKept(kept, next)
       }
       if (kept === before.kept) return
 
+      // While too many manifests are kept, merge one pair for each new notice.
       using lease = this.#deps.store.lease('a locked manifest')
-      for (let count = 0; count < fresh.length && kept.length > lockLimits.keptMax; count++)
-        kept = await this.#merged(kept, lease)
+      for (let count = 0; count < unseenNotices.length && kept.length > lockLimits.keptMax; count++)
+        kept = await this.#mergeClosestPair(kept, lease)
 
       const seenOf = (notice: Notice): Seen => seenById.get(idOfNotice(notice)) ?? { notice, sinceMs }
       const seen = isCurrent ? notices.map(seenOf) : before.seen
@@ -187,16 +189,16 @@ export class Locks {
    * Adds `next` to the kept manifests. An earlier entry is dropped if the notice of `next` outlasts it and the manifest
    * of `next` is known to list all its blocks.
    */
-  async #with(kept: readonly Kept[], next: Kept): Promise<Kept[]> {
-    const shorter = kept.filter(({ notice }) => outlasts(next.notice, notice))
-    const last = shorter.at(-1)?.root
+  async #addKept(kept: readonly Kept[], next: Kept): Promise<Kept[]> {
+    const outlasted = kept.filter(({ notice }) => outlasts(next.notice, notice))
+    const last = outlasted.at(-1)?.root
 
     const comparing = last ? compareManifests(this.#deps.store, CID.parse(last), CID.parse(next.root)) : undefined
     // If the manifests cannot be compared, both are kept.
     const difference = await comparing?.catch(() => undefined)
     const hasGrown = difference?.removed.live.length === 0
 
-    const replaced = shorter.filter(({ root }) => root === next.root || (hasGrown && root === last))
+    const replaced = outlasted.filter(({ root }) => root === next.root || (hasGrown && root === last))
     return [...kept.filter((old) => !replaced.includes(old)), next]
   }
 
@@ -204,14 +206,14 @@ export class Locks {
    * Merges the two kept manifests that `closestPair` chooses. Tries another pair if a manifest is unreadable, only one
    * of them is sealed, or together they list too many blocks. Returns `kept` if no pair can be merged.
    */
-  async #merged(kept: readonly Kept[], lease: ReturnType<BlockStore['lease']>): Promise<readonly Kept[]> {
+  async #mergeClosestPair(kept: readonly Kept[], lease: ReturnType<BlockStore['lease']>): Promise<readonly Kept[]> {
     let candidates = kept
     for (let pair = closestPair(kept); pair; pair = closestPair(candidates)) {
       const [a, b] = pair
       candidates = candidates.filter((candidate) => candidate !== a)
 
-      const liveOfA = await this.#live(a.root)
-      const liveOfB = await this.#live(b.root)
+      const liveOfA = await this.#readLiveEntries(a.root)
+      const liveOfB = await this.#readLiveEntries(b.root)
       if (!liveOfA || !liveOfB) continue
 
       const live = withoutDuplicates([...liveOfA, ...liveOfB])
@@ -225,13 +227,13 @@ export class Locks {
       for (const block of blocks) await writer.put(block)
       await writer.flush()
 
-      const united = { ...joinKept(a, b), root: `${root}`, sizeBytes: bytesOf(live) }
-      return kept.filter((old) => old !== a).map((old) => (old === b ? united : old))
+      const mergedEntry = { ...joinKept(a, b), root: `${root}`, sizeBytes: bytesOf(live) }
+      return kept.filter((old) => old !== a).map((old) => (old === b ? mergedEntry : old))
     }
     return kept
   }
 
-  async #live(root: string): Promise<readonly Entry[] | undefined> {
+  async #readLiveEntries(root: string): Promise<readonly Entry[] | undefined> {
     const { store, log } = this.#deps
     const contents = await readManifest(store, CID.parse(root)).catch(logged(log, 'read a manifest'))
     return contents?.live
@@ -266,18 +268,18 @@ export class Locks {
    * Deletes a group's locked states that none of these manifests lists. Deletes nothing if a manifest is unreadable.
    */
   async #forgetStates(key: string, roots: ReadonlySet<string>): Promise<void> {
-    let gone = this.#statesBelow(`${key} `).filter((state) => state.key === key)
+    let unlistedStates = this.#statesBelow(`${key} `).filter((state) => state.key === key)
     for (const root of roots) {
-      if (gone.length === 0) return
+      if (unlistedStates.length === 0) return
 
-      const live = await this.#live(root)
+      const live = await this.#readLiveEntries(root)
       if (!live) return
 
       const listed = new Set(live.map(({ cid }) => keyOfBlock(cid)))
-      gone = gone.filter(({ subject }) => !listed.has(keyOfBlock(subject)))
+      unlistedStates = unlistedStates.filter(({ subject }) => !listed.has(keyOfBlock(subject)))
     }
 
-    for (const batch of chunksOf(gone, limits.tableBatchMax))
+    for (const batch of chunksOf(unlistedStates, limits.tableBatchMax))
       await this.#deps.table.write(batch.map(({ subject }) => ({ delete: `${statePrefix}${key} ${subject}` })))
   }
 

@@ -18,6 +18,7 @@ export const notice = row('lock', {
 export type Notice = TypeOf<typeof notice>
 export const notices = list('list of locks', notice, lockModes.length * lockLimits.noticesMax)
 
+/** The *slack*: how much longer than its period holders keep a manifest, so that one notice covers later locks too. */
 export const slackOf = (forMs: number): number =>
   Math.min(lockTimes.slackMostMs, Math.floor(forMs * lockLimits.slackShare))
 export const idOfNotice = ({ mode, serial, revision, forMs, untilMs }: Notice): string =>
@@ -91,25 +92,25 @@ export function mergeNotices(a: readonly Notice[] = [], b: readonly Notice[] = [
   const byId = Map.groupBy([...a, ...b], idOfNotice)
   const all = Array.from(byId.values(), (same) => ({ ...same[0]!, isOver: same.some(({ isOver }) => isOver) }))
 
-  return lockModes.flatMap((mode) => bounded(all.filter((given) => given.mode === mode)))
+  return lockModes.flatMap((mode) => withinLimit(all.filter((given) => given.mode === mode)))
 }
 
 /**
  * Drops the notices that others outlast. If too many remain, drops those that are over, and then joins the neighbors
  * that differ least.
  */
-function bounded(all: readonly Notice[]): Notice[] {
+function withinLimit(all: readonly Notice[]): Notice[] {
   const isOutlasted = (given: Notice): boolean => all.some((other) => other !== given && outlasts(other, given))
-  const left = all.filter((given) => !isOutlasted(given)).sort(compareNotices)
-  if (left.length <= lockLimits.noticesMax) return left
+  const remaining = all.filter((given) => !isOutlasted(given)).sort(compareNotices)
+  if (remaining.length <= lockLimits.noticesMax) return remaining
 
-  const overAt = left.findIndex(({ isOver }) => isOver)
-  if (overAt >= 0) return bounded(left.toSpliced(overAt, 1))
+  const overAt = remaining.findIndex(({ isOver }) => isOver)
+  if (overAt >= 0) return withinLimit(remaining.toSpliced(overAt, 1))
 
-  const distances = left.slice(1).map((next, at) => distanceMs(left[at]!, next))
+  const distances = remaining.slice(1).map((next, at) => distanceMs(remaining[at]!, next))
   const closestAt = distances.indexOf(Math.min(...distances))
-  const joined = joinNotices(left[closestAt]!, left[closestAt + 1]!)
-  return bounded(left.toSpliced(closestAt, 2, joined))
+  const joined = joinNotices(remaining[closestAt]!, remaining[closestAt + 1]!)
+  return withinLimit(remaining.toSpliced(closestAt, 2, joined))
 }
 
 function compareNotices(a: Notice, b: Notice): number {

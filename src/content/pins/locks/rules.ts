@@ -1,5 +1,6 @@
 // A holder's decisions about locks: when one has run out, when a release ends it, and which manifests are merged.
-// Pure.
+// Pure. A *notice* asks a holder to keep a manifest (a list of blocks) both for a period and until a date. Holders add
+// a small margin, the *slack*, and cut the total to their own `lock.max` (`maxMs`).
 import { wholeMs } from '../custody/formats.ts'
 import { isReleasableMode, type Now } from '../retention.ts'
 import type { Kept, LockedGroup, LockRelease, Seen } from './formats.ts'
@@ -39,6 +40,7 @@ export function joinKept(a: Kept, b: Kept): Kept {
   const notice = joinNotices(a.notice, b.notice)
   const sinceMs = Math.max(a.sinceMs, b.sinceMs)
 
+  // `extraMs` is the most by which merges have prolonged any of the original locks.
   const extraMsOf = (entry: Kept): number => {
     const periodAddedMs = sinceMs + notice.forMs - entry.sinceMs - entry.notice.forMs
     const dateAddedMs = notice.untilMs - entry.notice.untilMs
@@ -60,6 +62,9 @@ export function closestPair(kept: readonly Kept[]): [Kept, Kept] | undefined {
     for (let at = 1; at < entries.length; at++) pairs.push([entries[at - 1]!, entries[at]!])
   }
 
+  if (pairs.length === 0) return undefined
+
   const costs = pairs.map((pair) => joinKept(...pair).extraMs)
-  return pairs[costs.indexOf(Math.min(...costs))]
+  const cheapest = costs.indexOf(Math.min(...costs))
+  return pairs[cheapest]
 }

@@ -1,6 +1,7 @@
-// Finds the dormant copies on this machine that the reconciler should check: those in partitions where the coordinator's
-// records differ from the copies here, those whose time in the trash is over, and possible orphans. This is how a machine
-// learns that it has missed a release, or that a record was lost.
+// Finds the *dormant* copies on this machine (those that are not in memory) that the reconciler should check: those in
+// partitions (ranges of key hashes) where the coordinator's records differ from the copies here, those whose time in
+// the trash is over, and the `unconfirmed` ones, whose records have not been seen since a long absence. This is how a
+// machine learns that it has missed a release, or that a record was lost.
 import { sentenceOf } from '../../../base/errors.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import { limits } from '../../../core/limits.ts'
@@ -21,7 +22,9 @@ export class DormantCopies {
   readonly #gate: BacklogGate
   /** The monotonic time of the next comparison. */
   #dueAtMs = 0
+  /** The running pass, which yields the keys to check in slices. */
   #pass: Iterator<string[]> | undefined
+  /** True while the pass waits for the checks of its earlier slices. */
   #isHeldBack = false
 
   constructor(deps: DormantCopiesDeps, unconfirmed: ReadonlySet<string>) {
@@ -64,7 +67,7 @@ export class DormantCopies {
 
     if (!this.#pass && holdings.hasDormant && nowMs >= this.#dueAtMs) {
       this.#dueAtMs = nowMs + everyMs
-      this.#pass = this.#keysIn(await this.#differing(signal))
+      this.#pass = this.#keysIn(await this.#findDifferingPartitions(signal))
     }
 
     this.#isHeldBack = !this.#gate.admits(backlog)
@@ -77,11 +80,12 @@ export class DormantCopies {
     return []
   }
 
-  async #differing(signal: AbortSignal): Promise<Set<number>> {
+  async #findDifferingPartitions(signal: AbortSignal): Promise<Set<number>> {
     const { holdings, coordinator, peers, clock, log } = this.#deps
     const { tally } = holdings.rows
     const partitionsOfKinds = tally.kinds().flatMap((kind) => [...tally.partitionsOf(kind)])
-    const used = partitionsIn(bitmapOf(partitionsOfKinds))
+    // The round trip through a bitmap sorts the partitions and drops duplicates.
+    const occupiedPartitions = partitionsIn(bitmapOf(partitionsOfKinds))
 
     const compare = async (peer: PeerId | undefined, partitions: number[]): Promise<number[]> => {
       const expected = holdings.digests(partitions, { hasOwn: true })
@@ -94,11 +98,14 @@ export class DormantCopies {
         log.debug(`${peer} did not send the summary of its records: ${sentenceOf(error)}`)
       }
 
+      // There was no result, so compare again soon.
       this.#dueAtMs = Math.min(this.#dueAtMs, clock.monotonicMs() + pinTimes.proofRetryMs)
       return []
     }
 
-    const byCoordinator = Map.groupBy(used, (partition) => coordinator.coordinatorOf(partition, pinPrefix))
+    const byCoordinator = Map.groupBy(occupiedPartitions, (partition) =>
+      coordinator.coordinatorOf(partition, pinPrefix),
+    )
     const differing = await Promise.all(Array.from(byCoordinator, ([peer, partitions]) => compare(peer, partitions)))
     return new Set(differing.flat())
   }

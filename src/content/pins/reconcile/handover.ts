@@ -1,6 +1,6 @@
 // Tracks which copies a leaving machine must still hand over. Replicas of requested pins are released by their
-// coordinators; this covers own copies, the trash, and incomplete replicas. It deletes nothing. Dormant
-// copies are loaded in slices, and stay in memory until they are proven.
+// coordinators; this covers own copies (of what was pinned here), the trash, and incomplete replicas. It deletes
+// nothing. *Dormant* copies, which are not in memory, are loaded in slices, and stay in memory until they are proven.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -28,7 +28,7 @@ export class Handover {
    * the content again invalidates the proof.
    */
   readonly #proven = new Map<string, Pin | undefined>()
-  /** Two proofs at a time would share the slices of the pass. */
+  /** Runs one proof at a time, since two would each get only some of the slices of `#pass`. */
   readonly #turns = new Turns()
   /** The pass over the dormant copies. Undefined until this machine is leaving. */
   #pass: { slices: Iterator<string[]>; isDone: boolean } | undefined
@@ -42,6 +42,7 @@ export class Handover {
   isDone(): boolean {
     const { holdings } = this.#deps
     const { tally } = holdings.rows
+    // After the pass, only complete replicas of wanted pins can be left, which their coordinators must release.
     const hasDormantLeft = this.#pass?.isDone ? tally.totalOf(copyKinds.held).count > 0 : tally.size > 0
     return !(holdings.hasDormant && hasDormantLeft) && this.#remaining().keys.length === 0
   }
@@ -80,11 +81,11 @@ export class Handover {
 
   async #proveAgain({ signal }: Abortable): Promise<boolean> {
     this.reset()
-    const trash = await this.#prove({ signal })
+    const trashKeys = await this.#prove({ signal })
 
     // Check that these pins are still in the trash: one may have been restored during the proofs, which can take
     // minutes.
-    for (const keys of chunksOf(trash, pinLimits.perMessage)) {
+    for (const keys of chunksOf(trashKeys, pinLimits.perMessage)) {
       const reports = await askCoordinators(this.#deps, keys, { signal })
       for (const key of keys) {
         if (reportsTrash(key, reports.get(key))) continue
@@ -103,22 +104,22 @@ export class Handover {
     this.#pass ??= { slices: holdings.storedKeys(), isDone: false }
     const pass = this.#pass
 
-    const open = this.#remaining().keys.filter((key) => this.#needsProof(key))
-    const trash = await this.#proveAll(open, { signal })
-    let unproven = open.filter((key) => this.#needsProof(key)).length
+    const keysToProve = this.#remaining().keys.filter((key) => this.#needsProof(key))
+    const trashKeys = await this.#proveAll(keysToProve, { signal })
+    let unprovenCount = keysToProve.filter((key) => this.#needsProof(key)).length
 
-    while (!pass.isDone && unproven < pinLimits.workingMax) {
+    while (!pass.isDone && unprovenCount < pinLimits.workingMax) {
       const slice = pass.slices.next()
       const storedKeys: string[] = slice.done ? [] : slice.value
       const keys = storedKeys.filter((key) => holdings.isDormant(key) && this.#needsProof(key))
       for (const key of keys) holdings.load(key)
       pass.isDone = slice.done === true
 
-      trash.push(...(await this.#proveAll(keys, { signal })))
-      unproven += keys.filter((key) => this.#needsProof(key)).length
+      trashKeys.push(...(await this.#proveAll(keys, { signal })))
+      unprovenCount += keys.filter((key) => this.#needsProof(key)).length
       for (const key of this.#proven.keys()) if (holdings.isDormant(key)) this.#proven.delete(key)
     }
-    return trash
+    return trashKeys
   }
 
   #needsProof(key: string): boolean {

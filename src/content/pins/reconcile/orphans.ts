@@ -30,6 +30,7 @@ export class Orphans {
   readonly #orphans = new Set<string>()
   /** Wall time when this machine was last among other members. */
   #seenMs: number | undefined
+  /** The value of `#seenMs` for which the copies that are not in memory were last marked as unconfirmed. */
   #scannedForMs: number | undefined
 
   constructor(deps: Context) {
@@ -54,7 +55,7 @@ export class Orphans {
     for (const key of holdings.ownKeys()) this.#unconfirmed.add(key)
     for (const { key } of holdings.all()) this.#unconfirmed.add(key)
 
-    // Copies that become dormant later during the absence have been in memory.
+    // The copies that are not in memory need one scan per absence. Those that leave memory later were marked above.
     if (this.#scannedForMs === this.#seenMs) return
     this.#scannedForMs = this.#seenMs
     for (const keys of holdings.storedKeys()) {
@@ -100,6 +101,7 @@ export class Orphans {
 
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
     const { joined, seen } = presence.counted
+    // This machine counts as present at its first start, as the only member, or when it sees another member.
     const isSeen = this.#seenMs === undefined || joined <= 1 || seen > 1
     const sinceSeenMs = Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY))
     const isDue = isSeen && sinceSeenMs >= times.presenceEveryMs
@@ -113,15 +115,15 @@ export class Orphans {
 
 function orphanOf(id: string, parts: readonly KeyedPin[]): Orphan & { keys: string[] } {
   // If a large pin has an own copy, take the size from that alone, since its groups have the same blocks.
-  const whole = parts.find(({ key }) => !isGroupKey(key))
+  const ungrouped = parts.find(({ key }) => !isGroupKey(key))
   const withSubject = parts.find(({ key, pin }) => isOfPin(key) && pin.group?.subject)
   const labeled = parts.find(({ pin }) => pin.label?.name)
 
   return {
     id,
-    cid: whole?.pin.cid ?? withSubject?.pin.group?.subject,
+    cid: ungrouped?.pin.cid ?? withSubject?.pin.group?.subject,
     label: labeled?.pin.label?.name,
-    sizeBytes: whole?.pin.sizeBytes ?? parts.reduce((sum, { pin }) => sum + pin.sizeBytes, 0),
+    sizeBytes: ungrouped?.pin.sizeBytes ?? parts.reduce((sum, { pin }) => sum + pin.sizeBytes, 0),
     keys: parts.map(({ key }) => key),
   }
 }

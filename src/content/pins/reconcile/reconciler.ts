@@ -1,7 +1,9 @@
 // Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is checked when a
 // coordinator releases it, when no coordinator has asked for it lately, and after a member was lost. A release message
 // alone deletes nothing. It also writes records for roots that have none, as after an import without a running peer.
-// dormant-copies.ts finds the copies to check among those that are not in memory.
+// dormant-copies.ts finds the copies to check among those that are not in memory. A copy is either a *replica*, held
+// for the cluster, or an *own* copy of what was pinned here. An *orphan* is a copy without a record after a long
+// absence.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { CID } from 'multiformats/cid'
@@ -82,7 +84,7 @@ export class Reconciler extends WakeableWorker {
   #checkedAtMs = Number.NEGATIVE_INFINITY
   /** Monotonic time when a member was last lost. Undefined once the resulting check has begun. */
   #lossAtMs: number | undefined
-  #unregistered = 0
+  #unregisteredCount = 0
 
   constructor(deps: ReconcilerDeps) {
     super()
@@ -95,9 +97,9 @@ export class Reconciler extends WakeableWorker {
   }
 
   status(): string {
-    if (this.#unregistered === 0) return 'no local pin is waiting to be recorded in the cluster'
+    if (this.#unregisteredCount === 0) return 'no local pin is waiting to be recorded in the cluster'
 
-    return `${counted(this.#unregistered, 'local pin is', 'local pins are')} not recorded in the cluster yet`
+    return `${counted(this.#unregisteredCount, 'local pin is', 'local pins are')} not recorded in the cluster yet`
   }
 
   /** Records may have been lost with their owners, so every copy is checked soon. */
@@ -166,7 +168,7 @@ export class Reconciler extends WakeableWorker {
     if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: soonest(pinTimes.unsettledMs) }
     if (this.#retries.size > 0) return { next: 'later', delayMs: soonest(pinTimes.proofRetryMs) }
 
-    const isUnfinished = this.#unregistered > 0 || this.#dormant.isPassing
+    const isUnfinished = this.#unregisteredCount > 0 || this.#dormant.isPassing
     return whileActive(soonest(pinTimes.pinsReconcileEveryMs), { unless: isUnfinished })
   }
 
@@ -200,12 +202,12 @@ export class Reconciler extends WakeableWorker {
    */
   #unaskedSince(sinceMs: number): Check[] {
     const { holdings } = this.#deps
-    const always = [
+    const alwaysChecked = [
       ...holdings.ownKeys(),
       ...this.orphans.unconfirmed.values().filter((key) => !holdings.isDormant(key)),
     ]
 
-    const checks = new Map<string, Check>(always.map((key) => [key, unasked(key)]))
+    const checks = new Map<string, Check>(alwaysChecked.map((key) => [key, unasked(key)]))
     for (const { key } of [...holdings.all()]) {
       const check = this.#checkOf(key)
       if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(key, check)
@@ -221,7 +223,7 @@ export class Reconciler extends WakeableWorker {
     if (holdings.hasDormant && isRecent) return
 
     const breaks = new Breaks(clock)
-    this.#unregistered = 0
+    this.#unregisteredCount = 0
     for (const cid of roots.list()) {
       await breaks.due({ signal })
       if (!holdings.isUnregistered(pinKey(cid))) continue
@@ -229,13 +231,14 @@ export class Reconciler extends WakeableWorker {
         await register(cid, signal)
       } catch (error) {
         signal.throwIfAborted()
-        this.#unregistered++
+        this.#unregisteredCount++
         log.debug(`the local pin ${cid} was not recorded: ${sentenceOf(error)}`)
       }
     }
 
-    // Older releases would not delete the row when they pin locally, so it needs a catalog that they refuse.
-    if (this.#unregistered > 0 || !holdings.rows.isStored) return
+    // The row must not be written while older versions of potluck can open this store, because they would not delete it
+    // when they pin locally. They refuse the store once its summary is stored.
+    if (this.#unregisteredCount > 0 || !holdings.rows.isStored) return
 
     const value = encode(Math.max(0, Math.round(clock.nowMs())))
     await table.write([{ put: registeredRow, value }], { isDeferred: true })
@@ -351,10 +354,11 @@ export class Reconciler extends WakeableWorker {
   async #release({ key, askedAtMs }: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
     const { holdings, holder, store, roots } = this.#deps
 
-    // The earlier head of a feed frees nothing, and a collection would read the whole feed.
+    // Skip the garbage collection if a later root contains this one, as the next head of a feed does. It would free
+    // nothing, and read the whole feed.
     const onReleased = (): void => {
-      const later = isGroupKey(key) ? undefined : store.whole?.above(cidOfKey(key))
-      if (!later || !roots.has(later)) this.#deps.onReleased()
+      const extendingRoot = isGroupKey(key) ? undefined : store.whole?.above(cidOfKey(key))
+      if (!extendingRoot || !roots.has(extendingRoot)) this.#deps.onReleased()
     }
 
     if (release.own && holdings.isOwn(key, own)) {

@@ -4,7 +4,6 @@
 import type { PeerId } from '../../../core/peer.ts'
 import { copiesOf } from '../pin.ts'
 import { type GroupState, holdersOf } from '../verdict.ts'
-import { spreadOf } from './tolerance.ts'
 
 /** The evidence for one deletion. */
 export interface Justification {
@@ -15,8 +14,8 @@ export interface Justification {
 
 /** `answering`: machines that have just answered, and are not checking their copies for damage. */
 export function isJustified({ provers, needed }: Justification, answering: ReadonlySet<PeerId>): boolean {
-  const present = provers.filter((peer) => answering.has(peer))
-  return spreadOf([present]) >= Math.max(1, needed)
+  const answeringProvers = new Set(provers.filter((peer) => answering.has(peer)))
+  return answeringProvers.size >= Math.max(1, needed)
 }
 
 /**

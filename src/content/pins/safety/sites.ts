@@ -24,14 +24,16 @@ export interface SiteEvidence {
 
 /** Undefined if the content has proven copies at two or more sites. */
 export function whyOnOneSite({ copies, allowed, proven, obstacles }: SiteEvidence): SiteCause | undefined {
-  const held = sitesOf(proven)
-  if (held.size > 1) return undefined
+  const heldSites = sitesOf(proven)
+  if (heldSites.size > 1) return undefined
   if (copies < 2) return 'single'
-  if (sitesOf(allowed).union(held).size < 2) return 'members'
+  if (sitesOf(allowed).union(heldSites).size < 2) return 'members'
 
   const obstacleOf = obstacles()
-  const elsewhere = allowed.filter((member) => siteOf(member) !== undefined && !held.has(siteOf(member)!))
-  const found = elsewhere.map(({ peer }) => obstacleOf(peer))
+  const elsewhere = allowed.filter((member) => siteOf(member) !== undefined && !heldSites.has(siteOf(member)!))
+  const obstaclesElsewhere = elsewhere.map(({ peer }) => obstacleOf(peer))
 
-  return (['copying', 'away', 'failing', 'room'] as const).find((cause) => found.includes(cause)) ?? 'zones'
+  // The first of these that applies to any member at another site is reported.
+  const causesInOrder = ['copying', 'away', 'failing', 'room'] as const
+  return causesInOrder.find((cause) => obstaclesElsewhere.includes(cause)) ?? 'zones'
 }

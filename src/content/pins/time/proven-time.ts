@@ -1,5 +1,6 @@
-// Proven time, by which versions, the trash, custody and locks expire. reckoning.ts has the decisions; this
-// keeps the count on disk and reads the clocks of other members.
+// *Proven time* is elapsed time that a jump of one machine's clock cannot advance. Versions, the trash, custody and
+// locks expire by it. Its state is a *reckoning*, and reckoning.ts has the decisions. This class keeps that state on
+// disk, and reads the clocks of other members (*witnesses*), which must confirm any gap such as a stop or a sleep.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../../base/abort.ts'
@@ -28,7 +29,8 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   readonly #deps: Deps
   #reckoning: Reckoning
   #stored: Reckoning | undefined
-  #monotonicMs: number
+  /** The monotonic time up to which `#reckoning` has counted. */
+  #advancedAtMs: number
   #comparedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: Deps) {
@@ -37,7 +39,7 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     this.#deps = deps
     this.#stored = bytes && decode<Reckoning>(bytes)
     this.#reckoning = this.#stored ?? startReckoning(deps.clock.nowMs())
-    this.#monotonicMs = deps.clock.monotonicMs()
+    this.#advancedAtMs = deps.clock.monotonicMs()
   }
 
   get elapsedMs(): number {
@@ -72,7 +74,7 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     const isAlone = membership.members().every(({ peer, state }) => peer === membership.self || state === 'left')
 
     if (this.#isComparisonDue(witnesses)) {
-      const answers = await abortable(Promise.all(witnesses.map((peer) => this.#read(peer, signal))), signal)
+      const answers = await abortable(Promise.all(witnesses.map((peer) => this.#readClockOf(peer, signal))), signal)
       const offsets = answers.filter((answer) => answer !== undefined)
 
       const before = this.#advance()
@@ -101,8 +103,8 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   #advance(): Reckoning {
     const { clock, time } = this.#deps
     const nowMs = clock.monotonicMs()
-    this.#reckoning = advanced(this.#reckoning, nowMs - this.#monotonicMs, clock.nowMs(), time.nowMs())
-    this.#monotonicMs = nowMs
+    this.#reckoning = advanced(this.#reckoning, nowMs - this.#advancedAtMs, clock.nowMs(), time.nowMs())
+    this.#advancedAtMs = nowMs
     return this.#reckoning
   }
 
@@ -126,7 +128,7 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   }
 
   /** How far a member's wall clock is ahead of the local monotonic clock. Undefined if the member does not answer. */
-  async #read(peer: PeerId, signal: AbortSignal): Promise<{ peer: PeerId; offsetMs: number } | undefined> {
+  async #readClockOf(peer: PeerId, signal: AbortSignal): Promise<{ peer: PeerId; offsetMs: number } | undefined> {
     const { peers, clock } = this.#deps
     const answer = await peers
       .ask(peer, { kind: 'used' }, 'noted', { signal })

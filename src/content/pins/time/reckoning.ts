@@ -102,6 +102,7 @@ function membersAfter(before: Reckoning, readings: readonly Reading[], elapsedMs
 /** A cutoff for timestamps: anything that this machine stamped with an earlier time is at least `periodMs` old. */
 export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs: number, wallMs: number): number {
   const periodStartMs = elapsedMs - periodMs
+  // Use the lowest zero that has applied since the period began, so that no jump of the clock shortens the period.
   const [, lowMs = zeroMs] = lows.find(([untilMs]) => untilMs > periodStartMs) ?? []
   const provenNowMs = elapsedMs + Math.min(lowMs, zeroMs)
   return Math.min(wallMs, provenNowMs) - periodMs
@@ -110,19 +111,20 @@ export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs
 /** Records that `zeroMs` has applied until now. It replaces the past zeros that are not lower by more than drift. */
 function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
   const lower = reckoning.lows.filter(([, lowMs]) => lowMs < zeroMs - pinTimes.clockDriftMs)
+  // The list is sorted, so the first entry after the lower ones is the lowest of those that are replaced.
   const [, lowestReplacedMs = zeroMs] = reckoning.lows[lower.length] ?? []
   const latest = [reckoning.elapsedMs, Math.min(zeroMs, lowestReplacedMs)] as const
 
   const lows = [...lower, latest]
   const isTooLong = lows.length > pinLimits.clockJumpsRemembered
-  return { ...reckoning, lows: isTooLong ? merged(lows) : lows }
+  return { ...reckoning, lows: isTooLong ? joinClosestLows(lows) : lows }
 }
 
 /**
  * Shortens `lows` by joining the two adjacent entries that span the least time relative to their age. The lower zero
  * then applies to the whole span, which can only delay expiry.
  */
-function merged(lows: Reckoning['lows']): Reckoning['lows'] {
+function joinClosestLows(lows: Reckoning['lows']): Reckoning['lows'] {
   const endsMs = lows.map(([untilMs]) => untilMs)
   const nowMs = endsMs.at(-1)!
 
