@@ -1,5 +1,9 @@
 // Determines whether the records would keep their quorums without this member. Only the members count that answer now
 // and have compared their records with this one, which also brings a restarted member up to date.
+//
+// There are four kinds of obstacles. `quorum`: too few owners of some partition would remain. `handoff`: this member
+// still has writes to deliver (*hints*), or the ring has just changed. `majority`: too few voters would remain for
+// strict (linearizable) operations. `transition`: the agreed list of voters, the *layout*, is changing.
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -51,7 +55,7 @@ export async function obstaclesToAbsence(deps: AbsenceDeps, signal: AbortSignal)
   const answers = await askMembers(deps, signal)
 
   const obstacles: RecordsObstacle[] = []
-  const add = (kind: RecordsObstacle['kind'], lacking: readonly PeerId[] | undefined): void => {
+  const addObstacle = (kind: RecordsObstacle['kind'], lacking: readonly PeerId[] | undefined): void => {
     if (!lacking) return
 
     const others = lacking.filter((peer) => peer !== self)
@@ -62,34 +66,34 @@ export async function obstaclesToAbsence(deps: AbsenceDeps, signal: AbortSignal)
   const partitions = [...Array(partitionCount).keys()]
   const isCaughtUp = (peer: PeerId): boolean => answers.get(peer)?.isCaughtUp === true
   const groups = partitions.flatMap((partition) => rings.groups(partition))
-  // A stand-in may be part of any partition's quorum.
-  const needed = groups.filter((owners) => owners.includes(self) || replica.hints.size > 0)
-  add('quorum', lackingIn(needed, isCaughtUp))
+  // With hints, this member has stood in for an offline owner, and so may be part of any partition's quorum.
+  const affectedGroups = groups.filter((owners) => owners.includes(self) || replica.hints.size > 0)
+  addObstacle('quorum', lackingIn(affectedGroups, isCaughtUp))
 
   const undelivered = replica.hints.owners().filter((peer) => answers.has(peer))
-  if (undelivered.length > 0 || epoch !== rings.epoch) add('handoff', undelivered)
+  if (undelivered.length > 0 || epoch !== rings.epoch) addObstacle('handoff', undelivered)
 
   if (!layouts.current) return obstacles
   const { voters, previous } = layouts.current
   const hasVote = (peer: PeerId): boolean => isCaughtUp(peer) && isVoter(voters, peer, answers.get(peer)?.voterId)
   const electorates = [deciders(voters).owners, ...partitions.map((partition) => ownersOf(voters, partition))]
-  const own = electorates.filter((owners) => owners.includes(self))
-  add('majority', lackingIn(own, hasVote))
+  const ownElectorates = electorates.filter((owners) => owners.includes(self))
+  addObstacle('majority', lackingIn(ownElectorates, hasVote))
 
   const planned = electorateOf(rings.view)
   const isChanging = previous !== null || viewOfVoters(voters).epoch !== planned.epoch
   const takesPart = [...voters, ...(previous ?? []), ...planned.members].some(({ peer }) => peer === self)
-  if (isChanging && takesPart) add('transition', [])
+  if (isChanging && takesPart) addObstacle('transition', [])
 
   return obstacles
 }
 
 /** The members that do not count, of the groups without a majority. Undefined if every group has one. */
 function lackingIn(groups: readonly (readonly PeerId[])[], counts: (peer: PeerId) => boolean): PeerId[] | undefined {
-  const short = groups.filter((owners) => !isMet(majority(owners), counts))
+  const withoutMajority = groups.filter((owners) => !isMet(majority(owners), counts))
 
-  if (short.length === 0) return undefined
-  return [...new Set(short.flat())].filter((peer) => !counts(peer))
+  if (withoutMajority.length === 0) return undefined
+  return [...new Set(withoutMajority.flat())].filter((peer) => !counts(peer))
 }
 
 async function askMembers(deps: AbsenceDeps, signal: AbortSignal): Promise<Map<PeerId, Answered>> {

@@ -33,33 +33,33 @@ export interface AntiEntropyDeps extends ActivityDeps {
 export class AntiEntropyWorker implements Worker {
   readonly name = 'anti-entropy'
   readonly #deps: AntiEntropyDeps
-  #last: PeerId | undefined
+  #lastPeer: PeerId | undefined
   /** The change counter that each member reported last. */
   readonly #changes = new Map<PeerId, number | undefined>()
-  #doing = 'has not compared anything yet'
+  #statusText = 'has not compared anything yet'
 
   constructor(deps: AntiEntropyDeps) {
     this.#deps = deps
   }
 
   status(): string {
-    return this.#doing
+    return this.#statusText
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { random, readiness, replica, rings } = this.#deps
-    const peer = this.#next()
+    const peer = this.#nextPeer()
     if (peer) {
-      const partitions = await this.compareWith(peer, signal)
-      // The comparison succeeded, so both peers agree on the ring.
+      const repairedCount = await this.compareWith(peer, signal)
+      // The comparison succeeded, so both peers agree on the ring. `readiness` tracks whether this store is up to date.
       const hasNothingToHandOver = replica.digests.held().every((partition) => rings.isOwner(partition))
       await readiness.met(hasNothingToHandOver)
-      this.#doing =
-        partitions === 0
+      this.#statusText =
+        repairedCount === 0
           ? `has the same records as ${peer}`
-          : `repaired ${counted(partitions, 'partition')} with ${peer}`
+          : `repaired ${counted(repairedCount, 'partition')} with ${peer}`
     } else {
-      this.#doing = 'no other owner is online to compare records with'
+      this.#statusText = 'no other owner is online to compare records with'
     }
 
     if (readiness.isLastOwner) await readiness.met(true)
@@ -73,13 +73,14 @@ export class AntiEntropyWorker implements Worker {
 
   /** Synchronizes all partitions shared with a peer, and returns how many differed. Throws like `RecordsClient.ask`. */
   async compareWith(peer: PeerId, signal: AbortSignal): Promise<number> {
-    let differing = await this.#differing(peer, [[0, partitionCount]], signal)
+    let differing = await this.#differingRanges(peer, [[0, partitionCount]], signal)
+    // Narrow the differing ranges down until each is a single partition.
     while (differing.some(([from, to]) => to - from > 1)) {
       const parts = differing.flatMap(split)
       differing = []
       for (let start = 0; start < parts.length; start += recordLimits.rangesMax) {
         const ranges = parts.slice(start, start + recordLimits.rangesMax)
-        const found = await this.#differing(peer, ranges, signal)
+        const found = await this.#differingRanges(peer, ranges, signal)
         differing.push(...found)
       }
     }
@@ -88,7 +89,7 @@ export class AntiEntropyWorker implements Worker {
     return differing.length
   }
 
-  async #differing(peer: PeerId, ranges: PartitionRange[], signal: AbortSignal): Promise<PartitionRange[]> {
+  async #differingRanges(peer: PeerId, ranges: PartitionRange[], signal: AbortSignal): Promise<PartitionRange[]> {
     const { peers, rings, replica } = this.#deps
     const answer = expect(await peers.ask(peer, { type: 'hashes', ranges }, { signal }), 'hashes')
     this.#noteChanges(peer, answer.changes)
@@ -119,16 +120,16 @@ export class AntiEntropyWorker implements Worker {
   }
 
   /** The next member in rotation that offers space and is not dead. */
-  #next(): PeerId | undefined {
+  #nextPeer(): PeerId | undefined {
     const { membership } = this.#deps
     const owners = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
     const live = owners.filter(({ liveness }) => liveness !== 'dead').map(({ peer }) => peer)
     const others = live.filter((peer) => peer !== membership.self)
 
     // Start behind this peer, or members that join together would all ask the same member at once.
-    const last = this.#last ?? membership.self
-    this.#last = others.find((peer) => peer > last) ?? others[0]
-    return this.#last
+    const last = this.#lastPeer ?? membership.self
+    this.#lastPeer = others.find((peer) => peer > last) ?? others[0]
+    return this.#lastPeer
   }
 }
 

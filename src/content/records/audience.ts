@@ -40,8 +40,9 @@ export class Audience {
 
   /** Records a member's report, unless a later one has overtaken it. */
   learn(peer: PeerId, watched: Watched): void {
-    const known = this.#watched.get(peer)
-    if (known?.run === watched.run && known.revision > watched.revision) return
+    const previous = this.#watched.get(peer)
+    // `run` identifies the member's process, and `revision` orders the reports of one process.
+    if (previous?.run === watched.run && previous.revision > watched.revision) return
     this.#watched.set(peer, watched)
   }
 

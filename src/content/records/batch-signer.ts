@@ -32,9 +32,9 @@ export class BatchSigner {
 
   async #signAll(): Promise<void> {
     // Yield for as long as further writes arrive.
-    let seen = 0
-    while (seen < this.#waiting.length) {
-      seen = this.#waiting.length
+    let countBefore = 0
+    while (countBefore < this.#waiting.length) {
+      countBefore = this.#waiting.length
       await undefined
     }
 

@@ -1,6 +1,7 @@
 // Delivers the changes of the records under a prefix to one reader. Notifications come from this replica and from
 // gossip, which can be lost. Whenever one may have been missed, the prefix is listed again and compared with the
 // versions that the reader has seen. A slow reader gets only the latest version of each key.
+// A *gap* is a period in which notifications may have been lost. The first listing is the *baseline*.
 
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -56,9 +57,12 @@ export class Changes extends WakeableWorker {
    * have been lost, since the listing could not distinguish it from an old value.
    */
   #isBaseline = true
+  /** Set while a listing is needed, with how probable a loss is. */
   #gap: Gap | undefined
   #lastListing = { endedMs: 0, tookMs: 0 }
+  /** Wakes the reader, if it waits in `take`. */
   #onAdded = (): void => {}
+  /** Wakes the listing, if it waits in `#offerInTurn`. */
   #onTaken = (): void => {}
 
   constructor(clock: Clock, prefix: string) {
@@ -158,6 +162,7 @@ export class Changes extends WakeableWorker {
     return { next: 'now' }
   }
 
+  /** Lists the prefix, and queues what differs from the versions that the reader has seen. */
   async #compare(signal: AbortSignal): Promise<void> {
     const unlisted = new Map(this.#seen)
     let hasAll = false
@@ -243,6 +248,7 @@ export class Changes extends WakeableWorker {
     if (!isNewer(context, latest)) return false
 
     const evicted = this.#unread.set(key, found)
+    // A change that is dropped from the full queue must be found again by a listing.
     for (const [dropped] of evicted) {
       if (this.#seen.get(dropped)?.isDelivered === false) this.#seen.delete(dropped)
       this.#isBaseline = false

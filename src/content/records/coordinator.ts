@@ -2,6 +2,10 @@
 // owner, or a stand-in if no owner is reachable, issues a write by giving it a dot, and must store it before it is
 // acknowledged. The whole sibling set is sent to the other owners, and to stand-ins for those that do not answer. A
 // read merges the answers of enough owners and repairs the outdated ones.
+//
+// A *dot* identifies one write, and *siblings* are concurrent values. A *stand-in* accepts a write for an offline
+// owner, and keeps a *hint* to deliver it. A *strict* operation is linearizable. A plan's `groups` are the lists of
+// owners that must each give enough answers; the first has the current owners.
 
 import { abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -93,7 +97,7 @@ export interface Outcome extends Omit<GetResult, keyof Found> {
 
 export class QuorumCoordinator {
   readonly #deps: CoordinatorDeps
-  #repairs = 0
+  #runningRepairs = 0
 
   constructor(deps: CoordinatorDeps) {
     this.#deps = deps
@@ -147,10 +151,10 @@ export class QuorumCoordinator {
     const record: Carried = [key, encodeSet(set)]
     return await this.#retryOnRingChange(async () => {
       const { rings, membership, batchedPuts } = this.#deps
-      const whole = planOf(this.#deps, key, asked, { asksAll: true })
+      const fullPlan = planOf(this.#deps, key, asked, { asksAll: true })
       const isAmongVoters = asked.among === 'voters' && hasNonVoters(rings.view)
       // Skip former owners: they store nothing new, and the layout already keeps them from agreeing on another value.
-      const plan = { ...whole, groups: whole.groups.slice(0, isAmongVoters ? 2 : 1) }
+      const plan = { ...fullPlan, groups: fullPlan.groups.slice(0, isAmongVoters ? 2 : 1) }
 
       const stored = early?.epoch === rings.epoch ? early.stored : undefined
       let ownPut: Promise<unknown> | undefined
@@ -192,9 +196,10 @@ export class QuorumCoordinator {
     const request: Request = { type: 'get', key, strict: asked.isStrict, isSearch: false }
 
     const known = new Map<PeerId, Answer>()
-    if (this.#counts(self, plan)) await peers.ask(self, request).then((answer) => known.set(self, answer), noAnswer)
+    if (this.#isInQuorumGroup(self, plan))
+      await peers.ask(self, request).then((answer) => known.set(self, answer), noAnswer)
 
-    const ask = async (peer: PeerId) => this.#checked(key, await peers.ask(peer, request))
+    const ask = async (peer: PeerId) => this.#verified(key, await peers.ask(peer, request))
     const call = this.#newCall(plan, asked, known, ask)
     const isEnough = await call.run()
     const outcome = this.#outcome(key, plan, call, isEnough)
@@ -208,11 +213,12 @@ export class QuorumCoordinator {
     const isRefused = asked.isStrict ? call.answers.size === 0 : !isEnough && asked.level !== undefined
     if (isRefused) throw this.#unavailable(plan, outcome, asked, what, 'none')
 
+    // Too few answers, or owners that have yet to receive the partition, leave open whether other members have a value.
     const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
     const isSettled = isPlainWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
     if (!isSettled) {
       const searched = isEnough ? await this.#search(key, plan, asked, outcome) : new Map()
-      if (!outcome.isEnough) outcome.doubt = await this.#doubt(key, { plan, asked, call, searched }, outcome)
+      if (!outcome.isEnough) outcome.doubt = await this.#doubtOfAbsence(key, { plan, asked, call, searched }, outcome)
     }
 
     this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
@@ -238,7 +244,7 @@ export class QuorumCoordinator {
 
     const options = { signal, timeoutMs: needsQuorum ? recordTimes.issueMs : recordTimes.settleMs }
     const ask = async (peer: PeerId) =>
-      this.#checked(key, await peers.ask(peer, { type: 'get', key, strict: false, isSearch: true }, options))
+      this.#verified(key, await peers.ask(peer, { type: 'get', key, strict: false, isSearch: true }, options))
     const { epoch } = rings
     const { answers, isExhaustive } = await search(this.#deps, key, plan.groups[0]!, ask)
     signal?.throwIfAborted()
@@ -260,13 +266,17 @@ export class QuorumCoordinator {
    * The error of a read that has found no value although silent members may have one. Owners that seem alive may only
    * be slow, so it waits for their outstanding answers first, and merges them into `outcome`.
    */
-  async #doubt(key: string, { plan, asked, call, searched }: ShortRead, outcome: Outcome): Promise<Error | undefined> {
+  async #doubtOfAbsence(
+    key: string,
+    { plan, asked, call, searched }: ShortRead,
+    outcome: Outcome,
+  ): Promise<Error | undefined> {
     const { silence, membership, rules } = this.#deps
     const about = { unknown: `cannot tell whether '${shownKey(key)}' exists`, partition: partitionOf(key), prefix: key }
     const isSlow = (peer: PeerId): boolean => plan.livenessOf(peer) === 'alive' && !call.answers.has(peer)
 
     for (;;) {
-      const heard = call.answers.size
+      const answerCount = call.answers.size
       outcome.set = rules.merge(outcome.set, this.#outcome(key, plan, call, false).set)
       if (!isRemoved(outcome.set)) return undefined
 
@@ -274,8 +284,8 @@ export class QuorumCoordinator {
       const doubt = silence.doubt(attendanceOf(membership, key, answers), about)
       if (!doubt || asked.isStrict || !currentOwners(plan).some(isSlow)) return doubt
 
-      await abortable(call.untilAnswers(heard + 1, recordTimes.recordMs), asked.signal)
-      if (call.answers.size === heard) return doubt
+      await abortable(call.untilAnswers(answerCount + 1, recordTimes.recordMs), asked.signal)
+      if (call.answers.size === answerCount) return doubt
     }
   }
 
@@ -292,7 +302,7 @@ export class QuorumCoordinator {
       if (peer === issued.peer) return await issued.answer
 
       const putting = plan.standIns.includes(peer) ? peers.ask(peer, toStandIn) : batchedPuts.put(peer, record)
-      return this.#checked(key, await putting)
+      return this.#verified(key, await putting)
     }
 
     const call = this.#newCall(plan, asked, issued.known, ask)
@@ -339,7 +349,7 @@ export class QuorumCoordinator {
       const request = { type: 'issue', write: write.bytes, missing, isQuiet: asked.isQuiet } as const
       try {
         const options = { signal: asked.signal, timeoutMs: recordTimes.issueMs }
-        const answer = this.#checked(write.key, await peers.ask(peer, request, options))
+        const answer = this.#verified(write.key, await peers.ask(peer, request, options))
         const [set] = setsOf(answer)
         if (set) return { peer, set, answer: Promise.resolve(answer), known: new Map([[peer, answer]]) }
       } catch (error) {
@@ -373,7 +383,7 @@ export class QuorumCoordinator {
     return [...new Set(issuers)]
   }
 
-  #counts(peer: PeerId, plan: Plan): boolean {
+  #isInQuorumGroup(peer: PeerId, plan: Plan): boolean {
     return plan.groups.some(({ owners }) => owners.includes(peer))
   }
 
@@ -388,7 +398,7 @@ export class QuorumCoordinator {
   }
 
   /** Verifies the writes in an answer. Throws RECORD_INVALID, so that an invalid answer counts as no answer. */
-  #checked(key: string, answer: Answer): Answer {
+  #verified(key: string, answer: Answer): Answer {
     for (const bytes of setsOf(answer)) {
       for (const { write } of decodeSet(key, bytes).siblings) this.#deps.verifier.check(write)
     }
@@ -413,7 +423,7 @@ export class QuorumCoordinator {
 
   /** Read repair: sends the merged set to the owners whose answer differed from it. */
   async #repair(key: string, plan: Plan, call: QuorumCall, set: SiblingSet): Promise<void> {
-    if (set.siblings.length === 0 || this.#repairs >= recordLimits.repairsMax) return
+    if (set.siblings.length === 0 || this.#runningRepairs >= recordLimits.repairsMax) return
 
     const bytes = encodeSet(set)
     const known = this.#deps.readiness.wasAway
@@ -423,11 +433,11 @@ export class QuorumCoordinator {
       if (answer.type !== 'record' || !currentOwners(plan).includes(peer)) continue
       if (answer.set && sameBytes(answer.set, bytes)) continue
 
-      this.#repairs++
+      this.#runningRepairs++
       await this.#deps.peers
         .ask(peer, request)
         .catch((error) => this.#deps.log.debug(`'${key}' was not repaired at ${peer}: ${sentenceOf(error)}`))
-      this.#repairs--
+      this.#runningRepairs--
     }
   }
 

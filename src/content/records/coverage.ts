@@ -1,6 +1,7 @@
 // Which partitions this store has received in full. An owner that is still waiting for a partition cannot say that a
 // key in it does not exist. The store has caught up with a ring once every other member that may hold records has
 // finished its hand-off (hand-off.ts) and has compared its records with this store's.
+// The *ring* assigns *partitions* (ranges of key hashes) to owners. A *hand-off* moves records after it has changed.
 
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -37,25 +38,25 @@ interface CoverageDeps {
 export class PartitionCoverage {
   readonly #deps: CoverageDeps
   /** The last ring that this store caught up with. */
-  #base: { view: View; copies: number } | undefined
+  #caughtUpRing: { view: View; copies: number } | undefined
   /** The last result of `hasAll`, which may look at every partition, and the rings for which it holds. */
-  #hasAll = { rings: '', isTrue: false }
+  #hasAllCache = { rings: '', isTrue: false }
 
   constructor(deps: CoverageDeps) {
     this.#deps = deps
     const bytes = deps.clusterTable.get(coverageRow)
     const saved = bytes && rows.decode(bytes)
-    if (saved?.id === deps.layouts.id) this.#base = { ...saved, view: viewOf(saved.members) }
+    if (saved?.id === deps.layouts.id) this.#caughtUpRing = { ...saved, view: viewOf(saved.members) }
   }
 
   get isCurrent(): boolean {
     const { rings } = this.#deps
-    return this.#base?.view.epoch === rings.epoch && this.#base.copies === rings.copies
+    return this.#caughtUpRing?.view.epoch === rings.epoch && this.#caughtUpRing.copies === rings.copies
   }
 
   /** True until this store has caught up with a ring of its cluster for the first time. */
   get isNew(): boolean {
-    return this.#base === undefined
+    return this.#caughtUpRing === undefined
   }
 
   /** True while a machine that was invited has not compared its records with any established member. */
@@ -71,7 +72,7 @@ export class PartitionCoverage {
 
   /** True if a member was forgotten since this store last caught up, so that its copies may not be replaced yet. */
   get hasLostMember(): boolean {
-    return this.#base?.view.members.some(({ peer }) => !this.#deps.membership.member(peer)) === true
+    return this.#caughtUpRing?.view.members.some(({ peer }) => !this.#deps.membership.member(peer)) === true
   }
 
   /**
@@ -82,15 +83,15 @@ export class PartitionCoverage {
     if (this.isEmpty) return false
 
     const { epoch, view, copies } = this.#deps.rings
-    const base = this.#base
+    const base = this.#caughtUpRing
     const rings = [epoch, copies, base?.view.epoch, base?.copies].join()
 
-    if (this.#hasAll.rings !== rings) {
+    if (this.#hasAllCache.rings !== rings) {
       const voters = electorateOf(view).members.filter(({ capacity }) => capacity > 0)
       const hadAll = base ? this.#ownsAllIn(base.view, base.copies) : voters.length <= copies
-      this.#hasAll = { rings, isTrue: hadAll && this.#ownsAllIn(view, copies) }
+      this.#hasAllCache = { rings, isTrue: hadAll && this.#ownsAllIn(view, copies) }
     }
-    return this.#hasAll.isTrue
+    return this.#hasAllCache.isTrue
   }
 
   #ownsAllIn(view: View, copies: number): boolean {
@@ -102,9 +103,10 @@ export class PartitionCoverage {
     return Array(partitionCount).keys().every(isOwned)
   }
 
+  /** True if this store has received the partition in full: it has owned it in every ring since it last caught up. */
   has(partition: number): boolean {
     const { rings, membership } = this.#deps
-    const base = this.#base
+    const base = this.#caughtUpRing
     if (!base || !rings.isOwner(partition)) return false
     if (this.isCurrent) return true
 
@@ -123,7 +125,7 @@ export class PartitionCoverage {
     const base = { view: membership.view(), copies: rings.copies }
     const value = rows.encode({ id: layouts.id, members: base.view.members, copies: base.copies })
     await clusterTable.write([{ put: coverageRow, value }])
-    this.#base = base
+    this.#caughtUpRing = base
   }
 }
 
@@ -185,12 +187,12 @@ export class CatchUpWorker extends WakeableWorker {
     if (coverage.isCurrent || !rings.stays) return 0
 
     const { ring, heard } = this.#progress
-    const isHeard = (peer: PeerId): boolean => ring === this.#ring && heard.has(peer)
+    const isHeard = (peer: PeerId): boolean => ring === this.#currentRingKey && heard.has(peer)
     const liveSources = this.#sources.filter((peer) => membership.member(peer)?.liveness !== 'dead')
     return liveSources.filter((peer) => !isHeard(peer)).length
   }
 
-  get #ring(): string {
+  get #currentRingKey(): string {
     return `${this.#deps.membership.view().epoch} ${this.#deps.rings.copies}`
   }
 
@@ -200,6 +202,7 @@ export class CatchUpWorker extends WakeableWorker {
     return stores ? holdersOf(membership).filter((peer) => peer !== membership.self) : []
   }
 
+  /** The first comparison with a member. If that member has caught up before, this store stops counting as empty. */
   async #compareFirst(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { coverage, peers, antiEntropy } = this.#deps
     if (!coverage.isEmpty) {
@@ -207,6 +210,7 @@ export class CatchUpWorker extends WakeableWorker {
       return
     }
 
+    // An empty fetch only asks for the member's state.
     const { isNew } = expect(await peers.ask(peer, { type: 'fetch', keys: [] }, { signal }), 'records')
     await antiEntropy.compareWith(peer, signal)
     if (!isNew) await coverage.markReceived()
@@ -217,7 +221,7 @@ export class CatchUpWorker extends WakeableWorker {
     if (coverage.isCurrent || layouts.lacksCluster || !rings.stays)
       return { next: 'later', delayMs: strictTimes.retry.mostMs }
 
-    if (this.#progress.ring !== this.#ring) this.#progress = newProgress(this.#ring)
+    if (this.#progress.ring !== this.#currentRingKey) this.#progress = newProgress(this.#currentRingKey)
     const { ring, compared, heard } = this.#progress
     const sources = this.#sources.filter((peer) => !compared.has(peer))
 
@@ -242,7 +246,7 @@ export class CatchUpWorker extends WakeableWorker {
       } catch (error) {
         log.debug(`could not compare records with ${peer}: ${sentenceOf(error)}`)
       }
-      if (signal.aborted || ring !== this.#ring) return { next: 'now' }
+      if (signal.aborted || ring !== this.#currentRingKey) return { next: 'now' }
     }
 
     if (sources.every((peer) => compared.has(peer))) await coverage.markCurrent()

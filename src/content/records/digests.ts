@@ -1,6 +1,7 @@
 // One hash per partition over the records that this peer stores as an owner, so that two peers can compare them without
 // listing them. A partition's hash is the XOR of its records' hashes, so it does not depend on their order. The hashes
-// are part of the summary of the records' table, which also has the facts that another component asks for.
+// are kept in the summary of the records' table (`Tally`). Another component can add its own `RecordFacts` to that
+// summary, as pins do.
 import { sha256 } from '../../core/block.ts'
 import type { RowFacts, SummaryRules } from '../../core/summary/summarized-table.ts'
 import { digestBytes, digestOf, type Tally } from '../../core/summary/tally.ts'
@@ -39,7 +40,7 @@ export function summaryRules(facts: RecordFacts | undefined): SummaryRules {
 export class PartitionDigests {
   readonly #tally: Tally
   /** Cached results of `over`, which hold until the next change. */
-  #known = { changes: -1, hashes: new WeakMap<readonly number[], Uint8Array>() }
+  #cache = { changes: -1, hashes: new WeakMap<readonly number[], Uint8Array>() }
 
   constructor(tally: Tally) {
     this.#tally = tally
@@ -70,9 +71,9 @@ export class PartitionDigests {
 
   /** One hash over many partitions, in the order given. */
   over(partitions: readonly number[]): Uint8Array {
-    if (this.#known.changes !== this.changes) this.#known = { changes: this.changes, hashes: new WeakMap() }
-    const known = this.#known.hashes.get(partitions)
-    if (known) return known
+    if (this.#cache.changes !== this.changes) this.#cache = { changes: this.changes, hashes: new WeakMap() }
+    const cached = this.#cache.hashes.get(partitions)
+    if (cached) return cached
 
     const { length } = partitions
     if (length <= recordLimits.rangesMax && !partitions.some((partition) => this.holds(partition))) {
@@ -81,7 +82,7 @@ export class PartitionDigests {
     }
 
     const hash = sha256(this.#tally.digestsOf([kind], partitions)).slice(0, hashBytes)
-    this.#known.hashes.set(partitions, hash)
+    this.#cache.hashes.set(partitions, hash)
     return hash
   }
 }

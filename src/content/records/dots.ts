@@ -1,6 +1,7 @@
-// Issues this store's dots. A dot is a store ID and a count. Counts are reserved in ranges, and a range is durable
-// before its first count is used. After a crash, counting resumes past the range, so no count is issued twice. The
-// store's ID is created with its table.
+// Issues this store's dots. A *dot* identifies one write: it is a store ID and a count. Counts are reserved in ranges,
+// and a range is durable before its first count is used. After a crash, counting resumes past the range, so no count is
+// issued twice. The store's ID is created with its table. In a dot it has the form `STORE~GENERATION.RUN`, where the
+// generation is left out while it is 0.
 //
 // A dot can reach other peers before its write is durable here, so a crash can make this store lose a write that they
 // hold. A later count under the same ID would claim to have seen that write, and a merge would drop it as replaced. So
@@ -50,6 +51,7 @@ interface Run {
   readonly id: string
   /** A random number in [0, 1) that selects which of a key's earlier IDs to reuse. */
   readonly draw: number
+  /** True once this run has advanced the count to the wall clock. */
   hasSkipped: boolean
 }
 
@@ -58,14 +60,14 @@ export class Dots {
   readonly #deps: DotsDeps
   readonly #generations = new Map<number, number>()
   /** The last count issued. */
-  #last: number
+  #lastCount: number
   /** The last count reserved. */
-  #reserved: number
+  #reservedCount: number
   #reserving: Promise<void> | undefined
   /** The number of crashes and failed commits that may have lost a write that was already sent to other peers. */
   #losses: number
   /** `#losses` as it is on disk. */
-  #lossesKept: number
+  #storedLosses: number
   #isClosed = false
   readonly #jumps: SleepWatch
   #run: Run | undefined
@@ -74,10 +76,10 @@ export class Dots {
     this.store = store
     this.#deps = deps
     this.#jumps = new SleepWatch(deps.clock, runLimits.jumpMs)
-    this.#last = reserved
-    this.#reserved = reserved
+    this.#lastCount = reserved
+    this.#reservedCount = reserved
     this.#losses = isClean ? losses : losses + 1
-    this.#lossesKept = losses
+    this.#storedLosses = losses
     for (const [row, value] of deps.table.range(generationRows))
       this.#generations.set(partitionOfGenerationRow(row), generations.decode(value))
   }
@@ -100,34 +102,36 @@ export class Dots {
     this.#requireOpen()
     const run = this.#currentRun()
 
+    // Before reusing the ID of an earlier run, move past every count that a rolled-back run can have issued.
     if (!run.hasSkipped && !hasRoom(set.seen, this.#dotIn(partition, set).store)) {
       run.hasSkipped = true
-      this.#last = Math.max(this.#last, Math.round(this.#deps.clock.nowMs()))
+      this.#lastCount = Math.max(this.#lastCount, Math.round(this.#deps.clock.nowMs()))
     }
 
-    while (this.#last >= this.#reserved || this.#lossesKept !== this.#losses) {
+    // Wait until a count is reserved, and every loss is on disk.
+    while (this.#lastCount >= this.#reservedCount || this.#storedLosses !== this.#losses) {
       await this.#reserve()
       this.#requireOpen()
     }
     // This only reserves ahead. The write that needs the dots tries again, and reports the error.
-    const isRunningLow = this.#reserved - this.#last < recordLimits.dotsReserved / 2
+    const isRunningLow = this.#reservedCount - this.#lastCount < recordLimits.dotsReserved / 2
     if (isRunningLow) this.#reserve().catch(handledElsewhere)
 
     const { store, count } = this.#dotIn(partition, set)
-    this.#last++
+    this.#lastCount++
 
-    const own = `${store}.${run.id}`
-    const chosen = idFor(set.seen, store, run)
+    const ownId = `${store}.${run.id}`
+    const chosenId = idFor(set.seen, store, run)
     // If the key's version already has this count or a higher one for a reused ID, use this run's own ID instead. Only
     // a rolled-back run or a forged version can cause that.
-    const isTaken = chosen !== own && (set.seen.get(chosen) ?? 0) >= count
-    return { store: isTaken ? own : chosen, count }
+    const isTaken = chosenId !== ownId && (set.seen.get(chosenId) ?? 0) >= count
+    return { store: isTaken ? ownId : chosenId, count }
   }
 
   #dotIn(partition: number, set: SiblingSet): Dot {
     // Both terms only grow, so an increase in either gives a generation that this partition has not used.
     const generation = (this.#generations.get(partition) ?? 0) + this.#losses
-    return this.#deps.rules.nextDot({ store: this.store, generation, lastCount: this.#last, set })
+    return this.#deps.rules.nextDot({ store: this.store, generation, lastCount: this.#lastCount, set })
   }
 
   #currentRun(): Run {
@@ -146,8 +150,8 @@ export class Dots {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#reserving?.catch(handledElsewhere)
-    if (this.#last === this.#reserved || this.#lossesKept !== this.#losses) return
-    await this.#keep({ reserved: this.#last, losses: this.#losses, isClean: true })
+    if (this.#lastCount === this.#reservedCount || this.#storedLosses !== this.#losses) return
+    await this.#storeCounts({ reserved: this.#lastCount, losses: this.#losses, isClean: true })
   }
 
   /** True if this store issued the dot, in any run or generation. */
@@ -183,15 +187,15 @@ export class Dots {
   }
 
   async #reserveBlock(): Promise<void> {
-    const reserved = Math.max(this.#reserved, this.#last) + recordLimits.dotsReserved
+    const reserved = Math.max(this.#reservedCount, this.#lastCount) + recordLimits.dotsReserved
     const losses = this.#losses
-    await this.#keep({ reserved, losses, isClean: false })
+    await this.#storeCounts({ reserved, losses, isClean: false })
 
-    this.#reserved = reserved
-    this.#lossesKept = losses
+    this.#reservedCount = reserved
+    this.#storedLosses = losses
   }
 
-  async #keep(counted: Counted): Promise<void> {
+  async #storeCounts(counted: Counted): Promise<void> {
     await this.#deps.table.write([{ put: countRow, value: countRows.encode(counted) }])
   }
 }
@@ -208,11 +212,11 @@ function hasRoom(seen: Vector, store: StoreId): boolean {
 }
 
 function idFor(seen: Vector, store: StoreId, { id, draw }: Run): StoreId {
-  const own = `${store}.${id}`
-  if (seen.has(own) || hasRoom(seen, store)) return own
+  const ownId = `${store}.${id}`
+  if (seen.has(ownId) || hasRoom(seen, store)) return ownId
 
   const earlier = runsIn(seen, store).sort()
-  return earlier[Math.floor(draw * earlier.length)] ?? own
+  return earlier[Math.floor(draw * earlier.length)] ?? ownId
 }
 
 /** Gives the store a new ID when it is next opened. For a copied table, whose original may have issued more dots. */

@@ -1,5 +1,6 @@
 // The encoding of records: signed writes, the sibling sets that replicas store and exchange, and the version strings
 // given to callers. All are canonical DAG-CBOR, so equal sets have equal bytes and equal hashes.
+// A *sibling set* is a key's concurrent writes. A *dot* identifies one write, and a *vector* the writes seen so far.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
@@ -79,14 +80,14 @@ export const decodeSignedWrite = signedWrite.decode
 export type WriteParts = Omit<Write, 'author' | 'bytes'>
 
 /** Signs up to `recordLimits.signedTogether` writes with one signature, which covers all fields of each. */
-export function signWrites(signer: Signer, several: readonly WriteParts[]): Write[] {
+export function signWrites(signer: Signer, unsignedWrites: readonly WriteParts[]): Write[] {
   const author = signer.self
-  const bodies = several.map(({ key, value, id, context, atMs }) =>
+  const bodies = unsignedWrites.map(({ key, value, id, context, atMs }) =>
     body.encode([domain, key, value ?? null, author, id, context.seen, context.writes, atMs]),
   )
 
   const signed = signTogether(signer, bodies)
-  return several.map((parts, index) => {
+  return unsignedWrites.map((parts, index) => {
     const { signature, path } = signed[index]!
     return { ...parts, author, bytes: signedWrite.encode([bodies[index]!, signature, path]) }
   })
@@ -142,8 +143,8 @@ export function encodeSet(set: SiblingSet): Uint8Array {
 
 /** A set of siblings of `key`; signatures are not checked here. Throws RECORD_INVALID. */
 export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
-  const known = decodedSets.get(key)?.find((cached) => sameBytes(cached.bytes, bytes))
-  if (known) return known.set
+  const cachedSet = decodedSets.get(key)?.find((cached) => sameBytes(cached.bytes, bytes))
+  if (cachedSet) return cachedSet.set
 
   const [seen, siblings, past] = siblingSet.decode(bytes)
   const set = { seen, siblings: siblings.map(([dots, write]) => ({ dots, write: decodeWrite(write) })), past }

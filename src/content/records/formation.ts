@@ -1,6 +1,7 @@
-// Tracks whether a new member has met enough of its cluster. Until then its ring is only a guess: a quorum of it proves
-// nothing, and a layout founded on it could compete with the cluster's own. Two groups that each have more than half of
-// the planned members overlap, and founding is unanimous, so servers that start together get one layout.
+// Tracks whether a new member has met enough of its cluster. Until then its ring (the assignment of keys to members) is
+// only a guess: a quorum of it proves nothing, and a layout (list of voters) founded on it could compete with the
+// cluster's own. Two groups that each have more than half of the planned members overlap, and founding is unanimous, so
+// servers that start together get one layout.
 
 import * as quorumAdvice from '../../advice/quorum.ts'
 import type { Membership, Table } from '../../core/ports.ts'
@@ -19,7 +20,7 @@ export class Formation {
   /** How many members this one must have known at once, itself included. 0 if there is no such condition. */
   readonly expected: number
   readonly #deps: FormationDeps
-  #met: number
+  #metCount: number
   #isSaved: boolean
 
   constructor(deps: FormationDeps, { expected }: { expected: number }) {
@@ -27,19 +28,19 @@ export class Formation {
 
     this.#deps = deps
     this.expected = expected
-    this.#met = row ? counts.decode(row) : 1
-    // The member list itself shows for ever that there has been a second member.
-    this.#isSaved = expected <= 2 || this.#met >= expected
+    this.#metCount = row ? counts.decode(row) : 1
+    // A wait for just one other member needs no row, because the member list keeps that member's claim forever.
+    this.#isSaved = expected <= 2 || this.#metCount >= expected
   }
 
   get isWaiting(): boolean {
-    if (this.#met >= this.expected) return false
+    if (this.#metCount >= this.expected) return false
 
     const { membership } = this.#deps
     const knowsAnother = membership.claims().length > 1
-    this.#met = Math.max(membership.view().members.length, knowsAnother ? 2 : 1)
+    this.#metCount = Math.max(membership.view().members.length, knowsAnother ? 2 : 1)
 
-    return this.#met < this.expected
+    return this.#metCount < this.expected
   }
 
   /** What this member is waiting for, and what the user can do. Undefined if it is not waiting. */
@@ -47,11 +48,11 @@ export class Formation {
     if (!this.isWaiting) return undefined
 
     const cause =
-      this.#met === 1
+      this.#metCount === 1
         ? 'this machine has not reached its cluster yet'
-        : `this machine has met only ${this.#met} of the ${this.expected} members that it expects, itself included`
+        : `this machine has met only ${this.#metCount} of the ${this.expected} members that it expects, itself included`
 
-    return `${cause}; ${quorumAdvice.meetCluster(this.#met)}`
+    return `${cause}; ${quorumAdvice.meetCluster(this.#metCount)}`
   }
 
   /** Throws QUORUM_UNAVAILABLE while this member is waiting. */
@@ -64,7 +65,7 @@ export class Formation {
   async save(): Promise<void> {
     if (this.#isSaved || this.isWaiting) return
 
-    await this.#deps.clusterTable.write([{ put: membersMetRow, value: counts.encode(this.#met) }])
+    await this.#deps.clusterTable.write([{ put: membersMetRow, value: counts.encode(this.#metCount) }])
     this.#isSaved = true
   }
 }

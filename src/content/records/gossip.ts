@@ -63,14 +63,17 @@ export function newsPauseMs(writes: number, members: number): number {
 
 export class Gossip implements Disposable {
   readonly #deps: GossipDeps
-  /** Keys and their recipients. Records are read when the message is built, which skips most versions of a fast writer. */
+  /**
+   * Keys and their recipients. Records are read when the message is built, which skips most versions of a fast writer.
+   */
   readonly #waiting = new Lru<string, readonly PeerId[]>(recordLimits.newsWaiting)
   readonly #subscriptions: (() => void)[]
   readonly #connecting = new Set<PeerId>()
-  #cancel: (() => void) | undefined
+  #cancelPause: (() => void) | undefined
+  /** True while no pause is running, so that the next write is announced at once. */
   #isQuiet = true
   /** Writes since the last message. */
-  #fresh = 0
+  #writesSinceMessage = 0
 
   constructor(deps: GossipDeps, onNews: (news: News, from: PeerId) => void) {
     this.#deps = deps
@@ -96,12 +99,12 @@ export class Gossip implements Disposable {
     // A full queue drops its oldest keys. Anti-entropy still replicates their records. One recipient beyond the limit
     // is enough to choose the common topic.
     this.#waiting.set(key, [...all].slice(0, recordLimits.newsRecipientsMax + 1))
-    this.#fresh++
+    this.#writesSinceMessage++
     if (this.#isQuiet) this.#flush()
   }
 
   [Symbol.dispose](): void {
-    this.#cancel?.()
+    this.#cancelPause?.()
     for (const unsubscribe of this.#subscriptions) unsubscribe()
   }
 
@@ -110,9 +113,9 @@ export class Gossip implements Disposable {
     this.#isQuiet = this.#waiting.size === 0
     if (this.#isQuiet) return
 
-    const pauseMs = newsPauseMs(this.#fresh, membership.view().members.length)
-    this.#cancel = clock.timer(pauseMs, () => this.#flush())
-    this.#fresh = 0
+    const pauseMs = newsPauseMs(this.#writesSinceMessage, membership.view().members.length)
+    this.#cancelPause = clock.timer(pauseMs, () => this.#flush())
+    this.#writesSinceMessage = 0
     this.#spread().catch((error) => log.debug(`could not announce changed records: ${sentenceOf(error)}`))
   }
 
@@ -165,13 +168,14 @@ export class Gossip implements Disposable {
    */
   #take(): { news: News; recipients: readonly PeerId[] }[] {
     const message: Outgoing[] = []
-    let left: number = recordLimits.newsBytes
+    let roomBytes: number = recordLimits.newsBytes
 
     for (const [key, recipients] of [...this.#waiting].reverse()) {
       const stored = this.#deps.replica.read(key)
       const version = stored ? contextOf(stored.set) : ''
 
       // Keys and versions get space first. Whole records fill the remainder below.
+      // An upper estimate: a character of the key takes at most three bytes, and the rest is encoding overhead.
       const sizeBytes = 3 * key.length + version.length + 16
       if (sizeBytes > recordLimits.newsBytes) {
         // This version fits into no message and would block all older keys. Anti-entropy still replicates its record.
@@ -179,17 +183,17 @@ export class Gossip implements Disposable {
         continue
       }
 
-      if (left < sizeBytes || message.length >= recordLimits.perMessage) break
+      if (roomBytes < sizeBytes || message.length >= recordLimits.perMessage) break
       this.#waiting.delete(key)
       // The record may have been handed off since it was queued.
       if (!stored) continue
-      left -= sizeBytes
+      roomBytes -= sizeBytes
       message.push({ key, set: stored.bytes, version, recipients })
     }
 
     return message.map(({ key, set, version, recipients }) => {
-      if (set.byteLength > left) return { news: [key, null, version], recipients }
-      left -= set.byteLength
+      if (set.byteLength > roomBytes) return { news: [key, null, version], recipients }
+      roomBytes -= set.byteLength
       return { news: [key, set, version], recipients }
     })
   }

@@ -6,7 +6,7 @@ export class GroupCommitTable implements Table {
   readonly #table: Table
   #waiting: TableOperation[] = []
   #isWriting = false
-  #next: PromiseWithResolvers<void> | undefined
+  #nextCommit: PromiseWithResolvers<void> | undefined
 
   constructor(table: Table) {
     this.#table = table
@@ -22,21 +22,21 @@ export class GroupCommitTable implements Table {
 
   write(operations: TableOperation[]): Promise<void> {
     for (const operation of operations) this.#waiting.push(operation)
-    this.#next ??= Promise.withResolvers()
-    const written = this.#next.promise
-    if (!this.#isWriting) void this.#write()
+    this.#nextCommit ??= Promise.withResolvers()
+    const written = this.#nextCommit.promise
+    if (!this.#isWriting) void this.#commitAll()
     return written
   }
 
-  async #write(): Promise<void> {
+  async #commitAll(): Promise<void> {
     this.#isWriting = true
     // Yield once, so that other writes of this turn join the commit.
     await Promise.resolve()
 
-    while (this.#next) {
-      const { resolve, reject } = this.#next
+    while (this.#nextCommit) {
+      const { resolve, reject } = this.#nextCommit
       const operations = this.#waiting
-      this.#next = undefined
+      this.#nextCommit = undefined
       this.#waiting = []
       await this.#table.write(operations).then(resolve, reject)
     }

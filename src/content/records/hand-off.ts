@@ -1,7 +1,8 @@
 // Hand-off: after a ring change, sends each partition that this peer no longer owns to all its new owners. A partition
 // is deleted here only when every owner has confirmed that it stores all of its records, except that a leaving member
-// does not wait for offline sleepers. This worker also detects when the other members have finished their hand-off, so
-// that earlier rings can be forgotten.
+// does not wait for offline *sleepers* (machines that are often off). This worker also detects when the other members
+// have finished their hand-off, so that earlier rings can be forgotten.
+// The *ring* assigns *partitions* (ranges of key hashes) to owners.
 
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -48,10 +49,12 @@ export class HandOffWorker extends WakeableWorker {
   }
 
   status(): string {
-    const left = this.toHandOver().length
-    if (left > 0) return `handing over ${counted(left, 'partition')}`
-    const open = this.#deps.rings.earlier.length
-    return open > 0 ? 'all partitions handed over; waiting for the other members to finish' : 'nothing to hand over'
+    const remainingCount = this.toHandOver().length
+    if (remainingCount > 0) return `handing over ${counted(remainingCount, 'partition')}`
+    const earlierRingCount = this.#deps.rings.earlier.length
+    return earlierRingCount > 0
+      ? 'all partitions handed over; waiting for the other members to finish'
+      : 'nothing to hand over'
   }
 
   /** Partitions that are held here and owned by others only. */
@@ -59,7 +62,10 @@ export class HandOffWorker extends WakeableWorker {
     return this.#deps.replica.digests.held().filter((partition) => !this.#deps.rings.isOwner(partition))
   }
 
-  /** Answers a member that waits for this hand-off. A write that raced a ring change must not await the next poll. */
+  /**
+   * True if nothing is left to hand over. Otherwise it wakes the worker, because the member that asks is waiting: a
+   * write that raced a ring change must not await the next poll.
+   */
   confirmDrained(): boolean {
     const isDrained = this.toHandOver().length === 0
     if (!isDrained && !this.#isBusy) this.wake()
@@ -71,27 +77,28 @@ export class HandOffWorker extends WakeableWorker {
     const { rings, readiness, membership } = this.#deps
     const { handOffInFlight, handOffFailuresMax } = recordLimits
     await rings.update()
-    // Clear `wasAway` before another owner joins. While it is set, the new owner would skip records whose keys it
-    // lacks.
+    // After a long absence (`wasAway`), a new owner would skip the records whose keys it lacks, in case they were
+    // removed. The last owner has nobody to compare with, so end that state now, before another owner joins.
     if (readiness.isLastOwner) await readiness.met(true)
 
     const { epoch } = rings
     this.#hasRequestFailed = false
-    let waiting = 0
+    let failedCount = 0
     const partitions = this.toHandOver()
-    for (let start = 0; start < partitions.length && waiting < handOffFailuresMax; start += handOffInFlight) {
+    for (let start = 0; start < partitions.length && failedCount < handOffFailuresMax; start += handOffInFlight) {
       if (signal.aborted || rings.epoch !== epoch) return { next: 'now' }
 
       const batch = partitions.slice(start, start + handOffInFlight)
       const deleted = await Promise.all(batch.map((partition) => this.#handOver(partition, signal)))
-      waiting += deleted.filter((isDeleted) => !isDeleted).length
+      failedCount += deleted.filter((isDeleted) => !isDeleted).length
     }
 
+    // Forget the earlier rings for which enough members have finished.
     if (rings.earlier.length > 0) await rings.settle(await this.#finishedMembers(signal), epoch)
 
     // Poll often while leaving: the leave waits for the hand-off, and this peer may still get new records.
     const isLeaving = membership.member(membership.self)?.state === 'leaving'
-    this.#isBusy = waiting > 0 || rings.earlier.length > 0 || isLeaving
+    this.#isBusy = failedCount > 0 || rings.earlier.length > 0 || isLeaving
 
     this.#failedSteps = this.#hasRequestFailed ? this.#failedSteps + 1 : 0
     const retryMs = backOffMs(this.#failedSteps, { firstMs: recordTimes.handOffRetryMs, mostMs: retryMostMs })

@@ -1,7 +1,7 @@
-// Delivers hints: once an owner is alive again, it is sent the current version of every record that it missed. A hint
-// is deleted after the owner confirms that it stores the record. It is redirected to the key's other owners if its
-// member no longer owns the key, or is an offline sleeper while this peer is leaving. Delivering a hint twice is
-// harmless.
+// Delivers *hints*, which note that an owner has missed a write. Once the owner is alive again, it is sent the current
+// version of every record that it missed. A hint is deleted after the owner confirms that it stores the record. It is
+// redirected to the key's other owners if its member no longer owns the key, or is an offline *sleeper* (a machine that
+// is often off) while this peer is leaving. Delivering a hint twice is harmless.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -72,12 +72,13 @@ export class HintDelivery extends WakeableWorker {
   async #deliver(owner: PeerId, signal: AbortSignal): Promise<boolean> {
     const { replica, peers } = this.#deps
     const keys = replica.hints.keysOf(owner, recordLimits.perMessage)
-    const owned = keys.filter((key) => this.#isTheirs(key, owner) && !this.#isPassedOver(owner))
+    const deliverable = keys.filter((key) => this.#isOwnedBy(key, owner) && !this.#isPassedOver(owner))
     for (const key of keys) {
-      if (!owned.includes(key)) await this.#redirect(key, owner)
+      if (!deliverable.includes(key)) await this.#redirect(key, owner)
     }
 
-    for (const records of batches(owned, (key) => replica.bytesOf(key))) {
+    for (const records of batches(deliverable, (key) => replica.bytesOf(key))) {
+      // With `tells`, the answer's `news` has the owner's merged value wherever that differs from the one sent.
       const request: Request = { type: 'put', records, missing: [], tells: true, known: false }
       const answer = expect(await peers.ask(owner, request, { signal }), 'kept')
       if (!answer.isOwner) return false
@@ -105,7 +106,7 @@ export class HintDelivery extends WakeableWorker {
     await replica.delivered(key, owner, bytes, undefined)
   }
 
-  #isTheirs(key: string, owner: PeerId): boolean {
+  #isOwnedBy(key: string, owner: PeerId): boolean {
     return this.#deps.rings.isOwner(partitionOf(key), owner)
   }
 

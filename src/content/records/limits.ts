@@ -1,5 +1,9 @@
 // Limits and durations of the records component, each with its reason. Those that other components share are in
 // src/core/limits.ts and src/core/times.ts.
+//
+// A *dot* identifies one write, and *siblings* are concurrent values. A *stand-in* accepts a write for an offline
+// owner, and keeps a *hint* to deliver it. *Strict* operations are linearizable: they use Paxos *ballots* among the
+// voters that the *layout* lists.
 
 import { KiB, MiB } from '../../base/quantities.ts'
 
@@ -32,9 +36,14 @@ export const strictLimits = {
   searchedMax: 32,
   /** Memory for the values of keys whose next ballot is already prepared. */
   preparedBytesMax: 4 * 1024 * 1024,
-  /** How many recent local votes are timed to estimate disk latency: enough that one ran on an idle event loop. */
+  /**
+   * How many recent local votes are timed to estimate the disk's latency. The shortest counts, and among this many at
+   * least one has probably run without queuing.
+   */
   ownVotesTimed: 16,
-  /** Rounds skipped after a lost ballot, to overtake a proposer that advances one round per write. */
+  /**
+   * After losing a ballot, a proposer skips this many rounds, to overtake a rival that advances one round per write.
+   */
   roundsSkipped: 1_024,
   /** Layout changes in one pass: finishing a transition, starting the next and finishing that, plus one lost ballot. */
   changesPerPassMax: 4,
@@ -48,8 +57,8 @@ export const strictTimes = {
    */
   preparedMs: 100,
   /**
-   * Highest local commit time at which a proposer votes before the others. Doing so saves a round trip but adds one
-   * commit, which costs more than it saves on a slower disk.
+   * A proposer votes before the others only if a local commit takes at most this long. Voting first saves a round trip
+   * but adds one commit, which costs more than it saves on a slower disk.
    */
   ownVoteMs: 5,
   /** Time for a member to report its status. */
@@ -119,7 +128,7 @@ export const recordLimits = {
   handOffFailuresMax: 64,
   /** Keys queued for gossip: a few seconds of the fastest writer, and 4 MB with the longest keys. */
   newsWaiting: 8_192,
-  /** Up to this size a cluster gossips to everybody. That costs little there, and gets around a broken link. */
+  /** In a cluster of up to this size, gossip goes to everybody. That costs little there, and bypasses a broken link. */
   floodedMembersMax: 3,
   /** Members that each get their own gossip message about a write. For more, one message goes to everybody. */
   newsRecipientsMax: 24,

@@ -68,9 +68,9 @@ export async function listRecords(
   const end = lowestCutOff(pages, after)
   const sets = mergeUpTo(deps.rules, pages, end)
   const keys = [...sets.keys()].sort(compareByCodePoint)
-  const shown = keys.slice(0, most)
-  const next = shown.length < keys.length ? shown.at(-1) : end
-  const entries = shown.map((key): Found => {
+  const pageKeys = keys.slice(0, most)
+  const next = pageKeys.length < keys.length ? pageKeys.at(-1) : end
+  const entries = pageKeys.map((key): Found => {
     const set = sets.get(key)!
     const found = foundOf(key, set)
     return isHidden?.(key, set) ? { ...found, stale: true } : found
@@ -88,6 +88,7 @@ export async function listRecords(
     return new Inconclusive(listed, new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true }))
   }
 
+  // An error if the members that did not answer could have keys that all the others lack.
   const doubt = deps.silence.doubt(attendanceIn(deps, latest, unreached), { unknown, prefix })
   return doubt ? new Inconclusive(listed, doubt) : listed
 }
@@ -129,6 +130,7 @@ function copiesIn(pages: readonly Page[], merged: ReadonlyMap<string, SiblingSet
   return copies
 }
 
+/** The replaced writes of a key, newest first, collected from this replica and from the key's owners. */
 export async function historyOf(
   deps: ListingDeps,
   key: string,

@@ -1,6 +1,8 @@
 // The requests and answers of the records protocol, as DAG-CBOR. Every request carries the epoch of its sender's ring;
 // if the request depends on the ring, a receiver with a different ring answers with its membership claims instead.
-// Incoming messages are validated field by field before use.
+// Incoming messages are validated field by field before use. The *ring* assigns keys to members, its *epoch* is a hash
+// of those members, and a *claim* is a member's signed description of itself. The *layout* is the agreed list of voters
+// for strict (linearizable) operations, and its *stamp* identifies it.
 
 import { limits, partitionCount } from '../../core/limits.ts'
 import {
@@ -190,6 +192,7 @@ const plainEnvelope = row('request', { epoch, claims, request })
  */
 const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
   pack(value) {
+    // The packed envelope is [epoch, claims, request].
     const packed = plainEnvelope.pack(value) as [unknown, unknown, Record<string, unknown>]
     packed[2].sender = sender.pack(value)
     return packed

@@ -22,7 +22,10 @@ export function targetOf(value: string): CID | undefined {
   }
 }
 
-/** The end of the hash, as a small integer, which takes no memory of its own. Other content may have the same one. */
+/**
+ * The last 30 bits of a CID's hash. An integer this small needs no memory allocation. Other content may have the same
+ * fingerprint.
+ */
 export function fingerprintOf({ multihash }: CID): number {
   return multihash.bytes.subarray(-4).reduce((sum, byte) => (sum * 256 + byte) % 2 ** 30, 0)
 }
@@ -38,6 +41,7 @@ function fingerprintsIn(set: SiblingSet | undefined): number[] {
 
 export class NameTargets {
   readonly #names: LocalNames
+  /** By fingerprint, the key or keys of the names that point at such content. */
   readonly #keys = new Map<number, string | Set<string>>()
   /** The last key that the index was built for. */
   #builtUpTo: string | undefined

@@ -56,13 +56,13 @@ export class Names {
   /** Throws KEY_INVALID, NO_CONFLICT and what `Records.put` throws. */
   async set(name: string, value: string, { merge = false, ...options }: SetOptions = {}): Promise<NameInfo> {
     const key = keyOf(name)
-    if (!merge) return written(await this.#records.put(key, Buffer.from(value), options))
+    if (!merge) return infoOfWritten(await this.#records.put(key, Buffer.from(value), options))
 
     const { siblings, context } = requireConclusive(await this.#records.get(key, readBefore(options)))
     if (siblings.length < 2)
-      throw new RecordsError('NO_CONFLICT', `${shown(name)} has no conflict to merge; set it without --merge`)
+      throw new RecordsError('NO_CONFLICT', `${quoted(name)} has no conflict to merge; set it without --merge`)
 
-    return written(await this.#records.put(key, Buffer.from(value), { ...options, context }))
+    return infoOfWritten(await this.#records.put(key, Buffer.from(value), { ...options, context }))
   }
 
   /** Throws KEY_INVALID, NAME_NOT_FOUND and what `Records.remove` throws. */
@@ -73,7 +73,7 @@ export class Names {
     // If a strict read missed its majority, the name may exist after all. Go on to the write, which then reports the
     // missing majority.
     if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
-    return written(await this.#records.remove(keyOf(name), { ...options, mustExist: true }))
+    return infoOfWritten(await this.#records.remove(keyOf(name), { ...options, mustExist: true }))
   }
 
   /** Sets the policy of all names that begin with `start`. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
@@ -82,8 +82,9 @@ export class Names {
     policy: NamePolicy['policy'],
     options: Abortable = {},
   ): Promise<NamePolicy & { unreached: string[] }> {
+    // A prefix may end with '/' or be empty, so it is enough that a further character would make it a name.
     const canBeginName = isName(start) || isName(`${start}x`)
-    if (!canBeginName) throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+    if (!canBeginName) throw new RecordsError('KEY_INVALID', `no name can begin with ${quoted(start)}`)
 
     const normalized = start.normalize('NFC')
     const unreached = await this.#records.setPolicy(prefix + normalized, policy === 'strict', options)
@@ -102,23 +103,23 @@ export class Names {
   ): AsyncGenerator<NameInfo> {
     const cursor = after === '' ? '' : prefix + after.normalize('NFC')
     if (cursor !== '' && keyFault(cursor) !== undefined)
-      throw new RecordsError('KEY_INVALID', `no list of names can continue after ${shown(after)}`)
+      throw new RecordsError('KEY_INVALID', `no list of names can continue after ${quoted(after)}`)
 
     // Removed names take room in a page too, so a short page could take a round trip for each of them.
     const paging = { ...options, after: cursor, limit: Math.max(limit, shortestPage) }
-    let gap: Error | undefined
-    let left = limit
+    let listingError: Error | undefined
+    let remainingCount = limit
     for await (const page of pagesBelow(this.#records, prefix + start.normalize('NFC'), paging)) {
-      if (page instanceof Inconclusive) gap = page.error
-      const entries = acceptPartial(page).entries.slice(0, left)
-      for (const found of entries) yield listed(gap ? { ...found, stale: true } : found)
+      if (page instanceof Inconclusive) listingError = page.error
+      const entries = acceptPartial(page).entries.slice(0, remainingCount)
+      for (const found of entries) yield infoOfListed(listingError ? { ...found, stale: true } : found)
 
-      left -= entries.length
-      if (left === 0) break
+      remainingCount -= entries.length
+      if (remainingCount === 0) break
     }
 
     const allowsPartial = options.partial ?? options.r === 'one'
-    if (gap && !allowsPartial) throw gap
+    if (listingError && !allowsPartial) throw listingError
   }
 
   /** A name that points at this content, or into it, by any of its values. Throws QUORUM_UNAVAILABLE if one may. */
@@ -127,27 +128,27 @@ export class Names {
     const isPointing = ({ siblings }: Found): boolean =>
       siblings.some(({ value }) => value && targetOf(textOf(value))?.equals(root))
     const reading = { r: 'one', signal } as const
-    let gap: Error | undefined
+    let listingError: Error | undefined
 
     for await (const page of pagesBelow(this.#records, prefix, { ...reading, target: fingerprintOf(root) })) {
-      if (page instanceof Inconclusive) gap = page.error
+      if (page instanceof Inconclusive) listingError = page.error
 
       for (const { key } of acceptPartial(page).entries.filter(isPointing)) {
         // The members that have a newer value have omitted the name, so ask all of them again.
         const again = await this.#records.list(key, { ...reading, limit: 1 })
         const current = acceptPartial(again).entries.find((found) => found.key === key)
         if (current && isPointing(current)) return key.slice(prefix.length)
-        if (again instanceof Inconclusive) gap = again.error
+        if (again instanceof Inconclusive) listingError = again.error
       }
     }
 
-    if (gap) throw gap
+    if (listingError) throw listingError
     return undefined
   }
 
   /** The value in this member's replica, which may be outdated or absent. */
   peek(name: string): NameInfo {
-    return listed(this.#records.peek(keyOf(name)))
+    return infoOfListed(this.#records.peek(keyOf(name)))
   }
 
   /** Replaced values, newest first: as many as the replicas keep. */
@@ -171,19 +172,20 @@ export async function* watchNames(
   start: string,
   { initial, signal }: { initial: boolean | undefined; signal: AbortSignal },
 ): AsyncGenerator<NameInfo> {
-  const keys = prefix + start.normalize('NFC')
-  if (keyFault(keys) !== undefined) throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+  const keyPrefix = prefix + start.normalize('NFC')
+  if (keyFault(keyPrefix) !== undefined)
+    throw new RecordsError('KEY_INVALID', `no name can begin with ${quoted(start)}`)
 
   await using scope = new Scope()
-  const changes = new Changes(clock, keys)
+  const changes = new Changes(clock, keyPrefix)
   scope.defer(follow((records) => changes.attach(records)))
 
   if (initial) {
-    for await (const found of changes.present(signal)) yield listed(found)
+    for await (const found of changes.present(signal)) yield infoOfListed(found)
   }
 
   runWorkers(scope, { clock, log }, [changes])
-  for (;;) yield listed(await changes.take(signal))
+  for (;;) yield infoOfListed(await changes.take(signal))
 }
 
 /** Throws NAME_NOT_FOUND for a name without a value. */
@@ -214,7 +216,7 @@ function readBefore({ strict = false, ifVersion, signal }: RemoveOptions): GetOp
 
 function keyOf(name: string): string {
   const fault = nameFault(name)
-  if (fault) throw new RecordsError('KEY_INVALID', `${shown(name)} cannot be a name: ${fault}`)
+  if (fault) throw new RecordsError('KEY_INVALID', `${quoted(name)} cannot be a name: ${fault}`)
 
   // Normalize, because Unicode can encode the same letter in several ways that users cannot distinguish.
   return prefix + name.normalize('NFC')
@@ -232,15 +234,16 @@ function nameFault(name: string): string | undefined {
   return undefined
 }
 
+/** Control and invisible formatting characters, and line and paragraph separators. */
 const controlCharacters = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u
 
-function shown(name: string): string {
+function quoted(name: string): string {
   const shortened = name.length > 80 ? `${name.slice(0, 80)}…` : name
   return JSON.stringify(shortened)
 }
 
 function notFound(name: string): RecordsError {
-  return new RecordsError('NAME_NOT_FOUND', `there is no name ${shown(name)}; ${contentAdvice.listNames}`)
+  return new RecordsError('NAME_NOT_FOUND', `there is no name ${quoted(name)}; ${contentAdvice.listNames}`)
 }
 
 function infoOf(found: Found & { acks: number; wanted: number; older?: string[] | undefined }): NameInfo {
@@ -259,11 +262,11 @@ function infoOf(found: Found & { acks: number; wanted: number; older?: string[] 
   }
 }
 
-function listed(found: Found): NameInfo {
+function infoOfListed(found: Found): NameInfo {
   return infoOf({ ...found, acks: 0, wanted: 0 })
 }
 
-function written({ key, version, siblings, acks, wanted, older }: PutResult): NameInfo {
+function infoOfWritten({ key, version, siblings, acks, wanted, older }: PutResult): NameInfo {
   const winner = siblings.find(({ value }) => value !== undefined)
   return infoOf({ key, siblings, winner, context: version, acks, wanted, older })
 }

@@ -1,6 +1,10 @@
 // Sends requests to other members. A request is encoded once for all its recipients. If a member has a different ring,
 // the two exchange claims first. If that changes this peer's ring, or the rings still differ, RING_CHANGED is thrown
-// and the caller must plan again.
+// and the caller must plan again. Likewise, if the two have different layouts, the one that is behind adopts the
+// other's.
+//
+// The *ring* assigns keys to members, and a *claim* is a member's signed description of itself. The *layout* is the
+// agreed list of voters for strict operations; a later one has a higher *stamp*.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -49,12 +53,14 @@ export class RecordsClient {
       })
     }
 
+    // A request with a stamp is served only under that layout, so send the layout to a member that is behind.
     if ('stamp' in request) {
       const layout = layouts.require(request.stamp)
       const isPeerBehind = stampOf(answer.layout) < request.stamp
       if (isPeerBehind) await this.#call(peer, { type: 'adopt', layout }, anyLayout, options)
     }
 
+    // Try once more, now that both should have the same layout.
     const second = await this.#call(peer, request, anyLayout, options)
     if (second.type !== 'layout') return second
     if (second.layout) await layouts.adopt(second.layout)
@@ -85,8 +91,8 @@ export class RecordsClient {
   }
 
   #bytesOf(request: Request, epoch: string, stamp: string): Uint8Array {
-    const known = this.#encoded.get(request)
-    if (known?.epoch === epoch && known.stamp === stamp) return known.bytes
+    const cached = this.#encoded.get(request)
+    if (cached?.epoch === epoch && cached.stamp === stamp) return cached.bytes
 
     const bytes = requests.encode({ epoch, claims: [], request, stamp, copies: this.#deps.rings.copies })
     this.#encoded.set(request, { epoch, stamp, bytes })

@@ -1,5 +1,6 @@
 // Plans a read or write of one key: which members to ask, and how many must answer. A *group* here is a set of owners
-// that needs its own quorum; while records move after a ring change, earlier rings add their own groups.
+// that needs its own quorum; while records move after a ring change, earlier rings add their own groups. A *stand-in*
+// answers in place of an offline owner. Machines that are often off (*sleepers*) may own records without being voters.
 import * as memberAdvice from '../../advice/members.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -105,6 +106,7 @@ function groupsAmong(
   const storing = voters.filter((peer) => owners.includes(peer))
   if (storing.length === 0) return undefined
 
+  // A voter that does not own the key cannot store it, so the majority is reduced by their number.
   const notStoring = voters.length - storing.length
   const need = Math.max(1, majorityOf(voters.length) - notStoring)
   return [

@@ -56,10 +56,11 @@ export class QuorumCall {
   readonly #asked: Set<PeerId>
   readonly #failed = new Set<PeerId>()
   readonly #begunMs: number
-  readonly #end = Promise.withResolvers<boolean>()
+  readonly #outcome = Promise.withResolvers<boolean>()
   readonly #drained = Promise.withResolvers<void>()
   #hasEnded = false
   #inFlight = 0
+  /** Called whenever a request has been answered or has failed. `untilAnswers` sets it. */
   #onSettled: (() => void) | undefined
 
   constructor(deps: QuorumCallDeps, options: QuorumCallOptions) {
@@ -75,7 +76,7 @@ export class QuorumCall {
     const stop = this.#deps.ticker.add(() => this.#tick())
     try {
       this.#step()
-      return await abortable(this.#end.promise, this.#options.signal)
+      return await abortable(this.#outcome.promise, this.#options.signal)
     } finally {
       this.#hasEnded = true
       stop()
@@ -127,7 +128,7 @@ export class QuorumCall {
 
   #finish(isDone: boolean): void {
     this.#hasEnded = true
-    this.#end.resolve(isDone)
+    this.#outcome.resolve(isDone)
   }
 
   async #ask(peer: PeerId): Promise<void> {
@@ -141,7 +142,7 @@ export class QuorumCall {
     } catch (error) {
       this.#failed.add(peer)
       const hasRingChanged = error instanceof RecordsError && error.code === 'RING_CHANGED'
-      if (hasRingChanged && !this.#hasEnded) this.#end.reject(error)
+      if (hasRingChanged && !this.#hasEnded) this.#outcome.reject(error)
     }
     this.#inFlight--
 

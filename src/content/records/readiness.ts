@@ -26,18 +26,19 @@ const wallTime = message(count('time'), { refuse: invalid })
 export class Readiness {
   readonly #deps: ReadinessDeps
   readonly #isInvited: boolean
-  #lastMs: number | undefined
+  /** The wall time of the last contact with another owner. */
+  #lastContactMs: number | undefined
   #wasAway = false
   /** Members that a new store has compared with; undefined once it has compared with all. */
-  #met: Set<PeerId> | undefined
+  #comparedWith: Set<PeerId> | undefined
 
   constructor(deps: ReadinessDeps, { isInvited }: { isInvited: boolean }) {
     const { table } = deps
     this.#deps = deps
     this.#isInvited = isInvited
     const row = table.get(lastMetRow)
-    this.#met = table.get(completeRow) ? undefined : new Set()
-    this.#lastMs = row ? wallTime.decode(row) : undefined
+    this.#comparedWith = table.get(completeRow) ? undefined : new Set()
+    this.#lastContactMs = row ? wallTime.decode(row) : undefined
   }
 
   /**
@@ -45,7 +46,8 @@ export class Readiness {
    * the peer has compared records with another owner and has handed off the partitions that it no longer owns.
    */
   get wasAway(): boolean {
-    this.#wasAway ||= this.#lastMs !== undefined && this.#deps.clock.nowMs() - this.#lastMs > times.absenceMs
+    this.#wasAway ||=
+      this.#lastContactMs !== undefined && this.#deps.clock.nowMs() - this.#lastContactMs > times.absenceMs
     return this.#wasAway
   }
 
@@ -53,7 +55,7 @@ export class Readiness {
   get isLastOwner(): boolean {
     const { membership } = this.#deps
     const others = membership.members().filter(({ peer, state }) => peer !== membership.self && state !== 'left')
-    if (this.#lastMs === undefined || others.some(({ capacity }) => capacity > 0)) return false
+    if (this.#lastContactMs === undefined || others.some(({ capacity }) => capacity > 0)) return false
     return others.length === 0 || others.some(({ peer }) => membership.proven(peer))
   }
 
@@ -64,45 +66,48 @@ export class Readiness {
 
   /** True while a new store has not compared with all others that hold partitions. */
   get isIncomplete(): boolean {
-    return this.#met !== undefined
+    return this.#comparedWith !== undefined
   }
 
   /** Records a completed comparison with `peer`, which is undefined if there was no member to compare with. */
   async compared(peer: PeerId | undefined): Promise<void> {
     const { membership, table } = this.#deps
-    if (!this.#met) return
+    if (!this.#comparedWith) return
     // Stay incomplete while an invited peer knows no other member. There must be some: it has not learned of them yet,
     // or has lost them in a crash.
     if (this.hasMetNobody || this.#deps.formation.isWaiting) return
 
-    if (peer) this.#met.add(peer)
-    const isPending = (other: PeerId) => other !== membership.self && !this.#met?.has(other)
+    if (peer) this.#comparedWith.add(peer)
+    const isPending = (other: PeerId) => other !== membership.self && !this.#comparedWith?.has(other)
     if (membership.view().members.some((member) => member.capacity > 0 && isPending(member.peer))) return
 
     await table.write([{ put: completeRow, value: new Uint8Array(0) }])
-    this.#met = undefined
+    this.#comparedWith = undefined
   }
 
   /**
-   * Records contact with other owners, which ends `wasAway`. After a long absence it does nothing until `isClear` is
-   * true, which means that no partition is left to hand off.
+   * Records contact with other owners, which ends `wasAway`. After a long absence it does nothing until `isHandOffDone`
+   * is true, which means that no partition is left to hand off.
    */
-  async met(isClear: boolean): Promise<void> {
-    if (this.wasAway && !isClear) return
+  async met(isHandOffDone: boolean): Promise<void> {
+    if (this.wasAway && !isHandOffDone) return
     this.#wasAway = false
 
     const { clock, table, activity } = this.#deps
     if (activity?.isIdle) return
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
-    const isRecorded = this.#lastMs !== undefined && Math.abs(nowMs - this.#lastMs) < times.presenceEveryMs
+    const isRecorded =
+      this.#lastContactMs !== undefined && Math.abs(nowMs - this.#lastContactMs) < times.presenceEveryMs
     if (isRecorded) return
 
-    this.#lastMs = nowMs
+    this.#lastContactMs = nowMs
     await table.write([{ put: lastMetRow, value: wallTime.encode(nowMs) }])
   }
 }
 
-/** A wiped store has lost writes that it acknowledged, so it cannot vote until it has compared with all other members. */
+/**
+ * A wiped store has lost writes that it acknowledged, so it cannot vote until it has compared with all other members.
+ */
 export function requireComplete({ isIncomplete }: Readiness): void {
   if (!isIncomplete) return
 

@@ -1,5 +1,7 @@
 // Records: keys with versioned values, each normally stored by `copies` owners, and readable and writable through any
-// member. This file is the component's entry point and assembles its parts.
+// member. This file is the component's entry point and assembles its parts. A *plain* operation works with whichever
+// members answer, and may leave concurrent values (*siblings*). A *strict* one is linearizable, and needs a majority. A
+// strict *policy* makes all operations below a key prefix strict.
 
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { copyOf } from '../../base/bytes.ts'
@@ -149,6 +151,7 @@ type Components = Storage & {
 
 function gossipOf(components: Components, coordinator: QuorumCoordinator): Gossip {
   const { replica, audience, broadcast, membership, peers, clock, log } = components
+  // Any small request opens a connection.
   const connect = (peer: PeerId): Promise<unknown> => peers.ask(peer, { type: 'settled' })
   const onNews = (news: News): void => void handleGossip(components, coordinator, news)
   return new Gossip({ replica, audience, connect, broadcast, membership, clock, log }, onNews)

@@ -1,6 +1,7 @@
 // The records that this peer stores, as an owner or as a stand-in for unreachable owners. Changes to one key are
 // serialized, and each is durable before it is acknowledged. Writes from other peers have their signatures checked here
-// before they are stored.
+// before they are stored. A record's value is a *set* of concurrent writes (*siblings*), each identified by a *dot*.
+// A *hint* notes that an owner has missed a write, which this peer must deliver.
 import { decode, encode } from '@ipld/dag-cbor'
 import { sameBytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -63,7 +64,7 @@ interface Update extends Stored {
   readonly isOwner: boolean
 }
 
-const present = new Uint8Array(0)
+const emptyValue = new Uint8Array(0)
 
 export class Replica {
   readonly digests: PartitionDigests
@@ -71,7 +72,7 @@ export class Replica {
   readonly hints: Hints
   readonly #deps: ReplicaDeps
   readonly #turns = new TurnsByKey<string>()
-  readonly #stoodIn = new Set<string>()
+  readonly #stoodInKeys = new Set<string>()
   /** Called when a write or merge has changed a record, once the change is durable. `owned` is what it was. */
   onChange: (key: string, set: SiblingSet, owned: SiblingSet | undefined) => void = () => {}
   /** Called when the last local copy of a key is deleted because its owners have it. */
@@ -81,11 +82,11 @@ export class Replica {
     this.#deps = deps
     this.hints = new Hints(deps.table)
     this.digests = new PartitionDigests(deps.tally)
-    for (const [row] of rowsOf(deps.table, kinds.stoodIn)) this.#stoodIn.add(partsOfRow(row).key)
+    for (const [row] of rowsOf(deps.table, kinds.stoodIn)) this.#stoodInKeys.add(partsOfRow(row).key)
   }
 
   get stoodIn(): number {
-    return this.#stoodIn.size
+    return this.#stoodInKeys.size
   }
 
   /** The local record of a key, whether it is stored as an owner or as a stand-in. */
@@ -112,11 +113,11 @@ export class Replica {
   }
 
   stoodInKeys(): string[] {
-    return [...this.#stoodIn]
+    return [...this.#stoodInKeys]
   }
 
   isStandInFor(key: string): boolean {
-    return this.#stoodIn.has(key)
+    return this.#stoodInKeys.has(key)
   }
 
   /**
@@ -145,11 +146,11 @@ export class Replica {
   merge(key: string, bytes: Uint8Array, missing: readonly PeerId[] = []): Promise<Stored> {
     return this.#change(key, missing, (set) => {
       const other = decodeSet(key, bytes)
-      const news = other.siblings.filter(({ write }) => !knows(set, write.id))
+      const unknownSiblings = other.siblings.filter(({ write }) => !knows(set, write.id))
       // Ignore a set with a forbidden write. Throwing would keep anti-entropy from comparing the remaining keys.
-      if (!news.every(({ write }) => this.#deps.verifier.permits(write))) return set
+      if (!unknownSiblings.every(({ write }) => this.#deps.verifier.permits(write))) return set
 
-      for (const { write } of news) this.#deps.verifier.check(write)
+      for (const { write } of unknownSiblings) this.#deps.verifier.check(write)
       return this.#deps.rules.merge(set, other)
     })
   }
@@ -176,13 +177,13 @@ export class Replica {
       const others = [...(this.hints.ownersOf(key) ?? [])].filter((other) => other !== owner)
       const isDropped = others.length === 0 && this.#mayDropStandIn(key)
       const operations: TableOperation[] = [{ delete: hintRow(owner, key) }]
-      if (isDropped) operations.push(...this.#dropping(key))
+      if (isDropped) operations.push(...this.#standInDeletions(key))
       await this.#deps.table.write(operations)
 
       this.hints.forget(key, owner)
       if (!isDropped) return
 
-      this.#stoodIn.delete(key)
+      this.#stoodInKeys.delete(key)
       if (!this.ownedBytesOf(key)) this.onGone(key)
     })
   }
@@ -213,7 +214,7 @@ export class Replica {
       if (!sameBytes(bytes, expected) || this.#deps.rings.isOwner(partition)) return false
 
       // A stand-in's copy stays, and still needs its index row and its hints.
-      const isKept = this.#stoodIn.has(key)
+      const isKept = this.#stoodInKeys.has(key)
       const owners = isKept ? [] : [...(this.hints.ownersOf(key) ?? [])]
       const operations = deletionsOfOwned(partition, key)
       if (!isKept) operations.push({ delete: indexRow(key) })
@@ -232,7 +233,7 @@ export class Replica {
       const partition = partitionOf(key)
       const bytes = this.ownedBytesOf(key)
       if (!bytes) return true
-      if (!isConfirmed(bytes) || !isRemoved(decodeSet(key, bytes)) || this.#stoodIn.has(key)) return false
+      if (!isConfirmed(bytes) || !isRemoved(decodeSet(key, bytes)) || this.#stoodInKeys.has(key)) return false
 
       await this.#deps.table.write([...deletionsOfOwned(partition, key), { delete: indexRow(key) }])
       return true
@@ -257,6 +258,7 @@ export class Replica {
   /** The local keys that begin with `prefix` and sort after `after`, in order. */
   *keys(prefix: string, after: string | undefined): Iterable<string> {
     const startsAtPrefix = after === undefined || compareByCodePoint(after, prefix) < 0
+    // Appending NUL gives the first key that sorts after `after`.
     const first = startsAtPrefix ? prefix : `${after}\0`
 
     for (const [row] of this.#deps.table.range({ from: indexRow(first), to: indexEnd })) {
@@ -284,6 +286,10 @@ export class Replica {
     return this.#turns.run(key, work)
   }
 
+  /**
+   * Replaces a record by the result of `decide`, and stores hints for the `missing` owners, in one transaction.
+   * `onDecided` runs once the commit has begun, and `onLost` if it fails.
+   */
   #change(
     key: string,
     missing: readonly PeerId[],
@@ -309,7 +315,7 @@ export class Replica {
       const isChanged = !old || !sameBytes(old, bytes)
       const operations = this.hints.operations(key, missing)
       if (vote) operations.push(vote)
-      if (isChanged) operations.push(...this.#storing({ key, partition, before, set, bytes, isOwner }, rows))
+      if (isChanged) operations.push(...this.#storeOperations({ key, partition, before, set, bytes, isOwner }, rows))
       if (isOwner && rows.stoodIn) operations.push({ delete: rowOf(kinds.stoodIn, partition, key) })
       if (operations.length === 0) return { set, bytes }
 
@@ -323,8 +329,8 @@ export class Replica {
 
       this.hints.note(key, missing)
       this.nameTargets.replace(key, before, set)
-      if (isOwner) this.#stoodIn.delete(key)
-      else this.#stoodIn.add(key)
+      if (isOwner) this.#stoodInKeys.delete(key)
+      else this.#stoodInKeys.add(key)
       if (isChanged) this.onChange(key, set, rows.owned && before)
       return { set, bytes }
     })
@@ -334,7 +340,7 @@ export class Replica {
     const { table } = this.#deps
     return {
       owned: table.get(rowOf(kinds.owned, partition, key)),
-      stoodIn: this.#stoodIn.has(key) ? table.get(rowOf(kinds.stoodIn, partition, key)) : undefined,
+      stoodIn: this.#stoodInKeys.has(key) ? table.get(rowOf(kinds.stoodIn, partition, key)) : undefined,
     }
   }
 
@@ -345,13 +351,13 @@ export class Replica {
     return owned && stoodIn ? this.#deps.rules.merge(set, decodeSet(key, stoodIn)) : set
   }
 
-  #storing(update: Update, rows: Rows): TableOperation[] {
+  #storeOperations(update: Update, rows: Rows): TableOperation[] {
     const { key, partition, bytes, isOwner } = update
     const kind = isOwner ? kinds.owned : kinds.stoodIn
     const isNewKey = !rows.owned && !rows.stoodIn
 
     const operations: TableOperation[] = [{ put: rowOf(kind, partition, key), value: bytes }]
-    if (isNewKey) operations.push({ put: indexRow(key), value: present })
+    if (isNewKey) operations.push({ put: indexRow(key), value: emptyValue })
     if (isOwner) operations.push(...this.#sideRows(update))
     return operations
   }
@@ -378,10 +384,10 @@ export class Replica {
   }
 
   #requireStandInRoom(): void {
-    if (this.#stoodIn.size < recordLimits.hintsMax && !this.hints.isFull) return
+    if (this.#stoodInKeys.size < recordLimits.hintsMax && !this.hints.isFull) return
     throw new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `this peer keeps ${this.#stoodIn.size} records for offline members, and accepts no more until one is back`,
+      `this peer keeps ${this.#stoodInKeys.size} records for offline members, and accepts no more until one is back`,
       { retryable: true },
     )
   }
@@ -389,12 +395,12 @@ export class Replica {
   // True if the stand-in's copy can be deleted. It must stay while a current sibling was issued here: otherwise this
   // store's next dot would cover that sibling and silently drop it.
   #mayDropStandIn(key: string): boolean {
-    if (!this.#stoodIn.has(key)) return false
+    if (!this.#stoodInKeys.has(key)) return false
     const set = this.read(key)?.set ?? emptySet
     return !set.siblings.some(({ dots }) => dots.some((dot) => this.#deps.dots.isOwn(dot)))
   }
 
-  #dropping(key: string): TableOperation[] {
+  #standInDeletions(key: string): TableOperation[] {
     const partition = partitionOf(key)
     const operations: TableOperation[] = [{ delete: rowOf(kinds.stoodIn, partition, key) }]
     if (!this.ownedBytesOf(key)) operations.push({ delete: indexRow(key) })

@@ -1,6 +1,8 @@
 // The current ring, and the earlier rings whose hand-off (the move of records to their new owners) has not ended. Until
 // it ends, calls need a quorum of the owners in each of these rings. Earlier rings survive a restart, and are forgotten
 // once enough of their members report that they have finished their hand-off.
+// A *ring* assigns *partitions* (ranges of key hashes) to owners. It is computed from a *view*, the list of members,
+// whose hash is its *epoch*.
 
 import { bisect } from '../../base/bisect.ts'
 import { limits, partitionCount } from '../../core/limits.ts'
@@ -23,27 +25,28 @@ export interface RingsDeps {
   rules: Rules
 }
 
-const placed = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
+const ringMemberFields = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
 /** The encoding of a ring member. A fourth field, `true`, marks a member that is often off. */
 const ringMember: Shape<RingMember> = {
   pack(member) {
-    const fields = placed.pack(member) as unknown[]
+    const fields = ringMemberFields.pack(member) as unknown[]
     return member.sleeps ? [...fields, true] : fields
   },
   read(packed, refuse) {
-    const member = placed.read(packed, refuse)
+    const member = ringMemberFields.read(packed, refuse)
     const sleeps = (packed as unknown[])[3] === true
     return sleeps ? { ...member, sleeps } : member
   },
 }
 export const ring = list('ring', ringMember, limits.membersMax)
-const kept = message(list('list of rings', ring, recordLimits.ringsMax + 1), { refuse: invalid })
+const storedRings = message(list('list of rings', ring, recordLimits.ringsMax + 1), { refuse: invalid })
 
 export class Rings {
   readonly #deps: RingsDeps
   #copies: number
   #present: View
   #earlier: View[]
+  /** The cached results of `sharedWith`. */
   #shared: { epoch: string; byPeer: Map<string, number[]> } = { epoch: '', byPeer: new Map() }
 
   /** Cached owners in the current ring, by partition, and by their own text so that equal lists are shared. */
@@ -135,7 +138,7 @@ export class Rings {
     const present = this.owners(partition)
     if (this.#earlier.length === 0) return [present]
 
-    const earlier = this.#earlier.map((view) => this.#known(recordOwners(view, partition, this.#copies)))
+    const earlier = this.#earlier.map((view) => this.#withoutDeparted(recordOwners(view, partition, this.#copies)))
     const answering = earlier.filter((owners) => owners.length > 0)
     return this.#deps.rules.groups(present, answering)
   }
@@ -183,38 +186,38 @@ export class Rings {
    */
   async settle(done: ReadonlySet<PeerId>, epoch: string): Promise<void> {
     if (epoch !== this.#present.epoch) return
-    const open = this.#earlier.filter((view) => !this.#isSettled(view, done))
-    if (open.length === this.#earlier.length) return
+    const unsettled = this.#earlier.filter((view) => !this.#isSettled(view, done))
+    if (unsettled.length === this.#earlier.length) return
 
-    this.#earlier = open
+    this.#earlier = unsettled
     await this.#save()
   }
 
   // True if the hand-off from an earlier ring is complete. Any quorum of a partition's earlier owners has every write
   // that a quorum acknowledged, so it is enough that one quorum has finished its hand-off.
   #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
-    const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
-    if (known.isSubsetOf(done)) return true
-    const knownAndDone = known.intersection(done)
+    const stillMembers = new Set(this.#withoutDeparted(view.members.map(({ peer }) => peer)))
+    if (stillMembers.isSubsetOf(done)) return true
+    const knownAndDone = stillMembers.intersection(done)
 
     const ownersThen = recordOwnersIn(view, this.#copies)
     const ownersNow = recordOwnersIn(this.#present, this.#copies)
     for (let partition = 0; partition < partitionCount; partition++) {
       const former = ownersThen(partition)
-      const owners = countIn(former, known)
-      const finished = countIn(former, knownAndDone)
-      if (finished >= Math.min(majorityOf(owners), owners)) continue
+      const formerCount = countIn(former, stillMembers)
+      const finishedCount = countIn(former, knownAndDone)
+      if (finishedCount >= Math.min(majorityOf(formerCount), formerCount)) continue
 
       // Where the owners are the same, nothing has to move.
       const present = ownersNow(partition)
-      const hasLostOwner = former.some((owner) => known.has(owner) && !present.includes(owner))
-      if (hasLostOwner || owners !== present.length) return false
+      const hasLostOwner = former.some((owner) => stillMembers.has(owner) && !present.includes(owner))
+      if (hasLostOwner || formerCount !== present.length) return false
     }
     return true
   }
 
   /** Omits members that were forgotten or have left, since they no longer answer. */
-  #known(owners: readonly PeerId[]): PeerId[] {
+  #withoutDeparted(owners: readonly PeerId[]): PeerId[] {
     return owners.filter((peer) => {
       const state = this.#deps.membership.member(peer)?.state
       return state !== undefined && state !== 'left'
@@ -223,13 +226,13 @@ export class Rings {
 
   async #save(): Promise<void> {
     const views = [...this.#earlier, this.#present].map(({ members }) => members)
-    await this.#deps.table.write([{ put: ringsRow, value: kept.encode(views) }])
+    await this.#deps.table.write([{ put: ringsRow, value: storedRings.encode(views) }])
   }
 }
 
 function knownRings({ table, membership }: RingsDeps, view: View): View[] {
   const row = table.get(ringsRow)
-  if (row) return kept.decode(row).map(viewOf)
+  if (row) return storedRings.decode(row).map(viewOf)
 
   // A new member has no stored ring. It assumes an earlier ring without itself, whose owners hold its partitions.
   const others = view.members.filter(({ peer }) => peer !== membership.self)

@@ -38,6 +38,7 @@ export function rowOf(kind: RowKind, partition: number, key: string): string {
 
 /** The inverse of `rowOf`. */
 export function partsOfRow(row: string): { partition: number; key: string } {
+  // The row is `k/1a2b/KEY`: a letter, four hex digits, and the key.
   return { partition: Number.parseInt(row.slice(2, 6), 16), key: row.slice(7) }
 }
 

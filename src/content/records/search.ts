@@ -1,5 +1,6 @@
-// Looks for a key beyond its owners when too few of them have received its partition. Stand-ins and new owners answer a
-// read, but their answers do not show that the key is absent.
+// Looks for a key beyond its owners when too few of them have received its partition (its range of key hashes). New
+// owners, and members that stand in for offline ones, answer a read, but their answers do not show that the key is
+// absent.
 
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -17,7 +18,7 @@ export interface SearchDeps {
   layouts: LayoutStore
 }
 
-function completeOwners({ owners }: Group, answers: ReadonlyMap<PeerId, Answer>): number {
+function countCompleteOwners({ owners }: Group, answers: ReadonlyMap<PeerId, Answer>): number {
   return owners.filter((owner) => {
     const answer = answers.get(owner)
     return answer?.type === 'record' && answer.isOwner && !answer.isPartial
@@ -26,7 +27,7 @@ function completeOwners({ owners }: Group, answers: ReadonlyMap<PeerId, Answer>)
 
 /** True if enough of the answers come from owners that have received the partition. */
 export function isConclusive(group: Group, answers: ReadonlyMap<PeerId, Answer>): boolean {
-  return completeOwners(group, answers) >= Math.min(group.need, majorityOf(group.owners.length))
+  return countCompleteOwners(group, answers) >= Math.min(group.need, majorityOf(group.owners.length))
 }
 
 /**

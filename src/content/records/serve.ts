@@ -1,6 +1,8 @@
 // Serves record requests from other members and from this peer itself. Only peers that have proven their membership are
 // served. If a request depends on the ring and its sender has a different one, the answer is this peer's claims, from
-// which the sender can update its ring.
+// which the sender can update its ring. Likewise, a sender with an earlier layout gets this peer's.
+// The *ring* assigns keys to members, and *claims* are the members' signed descriptions of themselves. The *layout* is
+// the agreed list of voters for strict operations, and its *stamp* identifies it.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { CodedError } from '../../base/errors.ts'
@@ -74,6 +76,7 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
     )
 
   const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
+  // Only versions of potluck without layouts send no stamp.
   layouts.noteRelease(from, stamp === undefined)
 
   if (epoch !== rings.epoch && ringMatters(request)) {
@@ -86,6 +89,8 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
     if ('stamp' in request) return request.stamp !== layouts.stamp
     return stamp !== undefined && stamp < layouts.stamp
   }
+
+  // The layout may also change while the request is served, which makes a layout request fail.
   try {
     if (!hasOtherLayout()) return await act(deps, request, from, copies)
   } catch (error) {
@@ -165,7 +170,7 @@ export async function act(
     case 'keys':
       return keysHere(replica, request)
     case 'fetch':
-      return carry(deps, request.keys, (key) => replica.ownedBytesOf(key))
+      return recordsPage(deps, request.keys, (key) => replica.ownedBytesOf(key))
     case 'drop':
       return await dropHere(deps, request.keys)
     case 'watch':
@@ -267,16 +272,16 @@ async function listHere(deps: ServeDeps, request: Request & { type: 'list' }): P
   const bytesOf = (key: string): Uint8Array | undefined => replica.bytesOf(key)
   if (target === undefined) {
     const cursor = after === '' ? undefined : after
-    return carry(deps, replica.keys(prefix, cursor), bytesOf, limit)
+    return recordsPage(deps, replica.keys(prefix, cursor), bytesOf, limit)
   }
 
   const { keys, more } = replica.nameTargets.find(target, after)
-  const page = carry(deps, keys, bytesOf, limit)
+  const page = recordsPage(deps, keys, bytesOf, limit)
   return { ...page, more: page.more || more }
 }
 
 /** As many records as one message carries; at least one, whatever its size. */
-function carry(
+function recordsPage(
   { coverage, rings }: ServeDeps,
   keys: Iterable<string>,
   bytesOf: (key: string) => Uint8Array | undefined,

@@ -42,7 +42,8 @@ export function mayHide(
   const answering = owners.filter((peer) => !silent.has(peer))
   if (answering.length === 0) return owners.length > 0
 
-  // A new member looks like one that has lost its disk. Replacing a single dead machine must not stop all listings.
+  // If a copy may be lost, count on one fewer, but only with more than two copies. A new member looks like one that has
+  // lost its disk, and replacing a single dead machine must not stop all listings.
   const certainCopies = mayLackCopy && copies > 2 ? copies - 1 : copies
   if (silent.size - asleep.size < certainCopies) return false
 
@@ -52,6 +53,7 @@ export function mayHide(
 }
 
 interface Question {
+  /** What cannot be known, as the start of the error message. */
   unknown: string
   /** Set for a read of one key. */
   partition?: number
@@ -59,7 +61,10 @@ interface Question {
   prefix?: string
 }
 
-/** Matches the prefixes that select records by the random ID of a folder or of its groups. */
+/**
+ * Matches the key prefixes that select records by the random ID of a folder or of its groups: `group/ID`, and
+ * `folder-KIND/ID` for any kind but `ended`.
+ */
 const ofOneFolder = /^(group|folder-(?!ended)\w+)\/./
 
 interface SilenceDeps {
@@ -74,7 +79,7 @@ interface SilenceDeps {
 export class SilenceJudge {
   readonly #deps: SilenceDeps
   /** The last verdict on all partitions. It takes milliseconds, and holds for as long as the same members are away. */
-  #last = { situation: '', isHiding: false }
+  #lastVerdict = { situation: '', isHiding: false }
 
   constructor(deps: SilenceDeps) {
     this.#deps = deps
@@ -86,13 +91,13 @@ export class SilenceJudge {
    */
   doubt(attendance: Attendance, { unknown, partition, prefix = '' }: Question): Error | undefined {
     const { membership, coverage, formation, labels, log } = this.#deps
-    const Doubt = partition === undefined ? RecordsError : ExistenceUnknown
+    const ErrorClass = partition === undefined ? RecordsError : ExistenceUnknown
 
     // Members that this one has not heard of yet may have any record, except of a folder that has never left here.
     const { shortfall } = formation
     const isOwnFolder = (): boolean => ofOneFolder.test(prefix) && membership.members().length === 1
     if (shortfall && !isOwnFolder())
-      return new Doubt('QUORUM_UNAVAILABLE', `${unknown}: ${shortfall}`, { retryable: true })
+      return new ErrorClass('QUORUM_UNAVAILABLE', `${unknown}: ${shortfall}`, { retryable: true })
 
     const { silent, established } = attendance
     if (silent.length === 0) return undefined
@@ -101,7 +106,7 @@ export class SilenceJudge {
 
     const cause = `${labels.list(silent)} did not answer`
     log.debug(`a read of records is inconclusive: ${cause}`)
-    return new Doubt('QUORUM_UNAVAILABLE', `${unknown}: ${cause}; ${quorumAdvice.awaitOrForget}`, {
+    return new ErrorClass('QUORUM_UNAVAILABLE', `${unknown}: ${cause}; ${quorumAdvice.awaitOrForget}`, {
       retryable: true,
     })
   }
@@ -127,8 +132,8 @@ export class SilenceJudge {
 
     const epochs = [rings.view, ...rings.earlier].map(({ epoch }) => epoch)
     const situation = JSON.stringify([epochs, copies, silent, asleep, empty.toSorted(), mayLackCopy])
-    if (situation !== this.#last.situation)
-      this.#last = { situation, isHiding: Array(partitionCount).keys().some(hides) }
-    return this.#last.isHiding
+    if (situation !== this.#lastVerdict.situation)
+      this.#lastVerdict = { situation, isHiding: Array(partitionCount).keys().some(hides) }
+    return this.#lastVerdict.isHiding
   }
 }

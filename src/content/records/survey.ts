@@ -54,15 +54,16 @@ export async function surveyHolders<T extends SurveyAnswer>(
   let isSteady = false
   for (let attempt = 0; attempt < recordLimits.plansMax && !isSteady; attempt++) {
     const { epoch } = membership.view()
-    const hadAll = coverage.hasAll && !coverage.isNew
+    // A peer that owns every partition already has all records that could be in transit.
+    const ownedEverything = coverage.hasAll && !coverage.isNew
     answers.length = 0
     await Promise.all(listedMembers(membership).map(askOne))
 
-    const receivers = hadAll ? [] : answers.filter(({ isReceiving }) => isReceiving)
+    const receivers = ownedEverything ? [] : answers.filter(({ isReceiving }) => isReceiving)
     await Promise.all(receivers.map(({ peer }) => askOne(peer)))
 
     await learnOtherRings(deps, answers)
-    isSteady = membership.view().epoch === epoch || (hadAll && coverage.hasAll)
+    isSteady = membership.view().epoch === epoch || (ownedEverything && coverage.hasAll)
   }
   return { answers, unreached: [...unreached].sort(), isSteady }
 }
@@ -77,10 +78,10 @@ async function learnOtherRings(
   { membership, peers, log }: SurveyDeps,
   answers: readonly SurveyAnswer[],
 ): Promise<void> {
-  const witnesses = new Map(answers.map(({ epoch, peer }) => [epoch, peer]))
-  witnesses.delete(undefined)
+  const memberByEpoch = new Map(answers.map(({ epoch, peer }) => [epoch, peer]))
+  memberByEpoch.delete(undefined)
 
-  for (const [epoch, peer] of witnesses) {
+  for (const [epoch, peer] of memberByEpoch) {
     if (epoch === membership.view().epoch) continue
     // Any request that depends on the ring causes the exchange.
     await peers

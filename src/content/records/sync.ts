@@ -50,10 +50,10 @@ export async function sendPartition(
   partition: number,
   { known = false, ...options }: Abortable & { known?: boolean } = {},
 ): Promise<Map<string, Uint8Array>> {
-  const theirs = await hashesAt(deps, peer, partition, options)
+  const theirHashes = await hashesAt(deps, peer, partition, options)
   const differing: string[] = []
   for (const [key, hash] of deps.replica.hashesIn(partition, '')) {
-    const other = theirs.get(key)
+    const other = theirHashes.get(key)
     if (!other || !sameBytes(other, hash)) differing.push(key)
   }
 
@@ -72,10 +72,10 @@ export async function sendPartition(
     const answer = expect(await deps.peers.ask(peer, request, options), 'kept')
     // A peer that is not an owner stores nothing. The ring has changed, and the worker's next step plans again.
     if (!answer.isOwner) throw invalid('an answer from a peer that does not own the partition')
-    await takeNews(deps, request.records, answer.news)
+    await mergeNewerValues(deps, request.records, answer.news)
   }
 
-  return theirs
+  return theirHashes
 }
 
 /** Sends and fetches records until both peers have the merged partition. */
@@ -85,12 +85,12 @@ export async function syncPartition(
   partition: number,
   options: Abortable,
 ): Promise<void> {
-  const theirs = await sendPartition(deps, peer, partition, options)
-  for (const [key] of deps.replica.hashesIn(partition, '')) theirs.delete(key)
-  const wanted = [...theirs.keys()]
+  const theirHashes = await sendPartition(deps, peer, partition, options)
+  for (const [key] of deps.replica.hashesIn(partition, '')) theirHashes.delete(key)
+  const missingKeys = [...theirHashes.keys()]
 
-  while (wanted.length > 0) {
-    const keys = wanted.slice(0, recordLimits.perMessage)
+  while (missingKeys.length > 0) {
+    const keys = missingKeys.slice(0, recordLimits.perMessage)
     const answer = expect(await deps.peers.ask(peer, { type: 'fetch', keys }, options), 'records')
 
     const asked = new Set(keys)
@@ -99,12 +99,17 @@ export async function syncPartition(
 
     // Request again the keys that did not fit into the answer. Other omitted keys no longer exist on the peer.
     const last = records.at(-1)?.[0]
-    const done = answer.more && last !== undefined ? keys.indexOf(last) + 1 : keys.length
-    wanted.splice(0, done)
+    const doneCount = answer.more && last !== undefined ? keys.indexOf(last) + 1 : keys.length
+    missingKeys.splice(0, doneCount)
   }
 }
 
-async function takeNews(deps: SyncDeps, sent: readonly Carried[], news: readonly (Uint8Array | null)[]): Promise<void> {
+/** `news` has, for each record that was sent, the peer's merged value if that differs from it. */
+async function mergeNewerValues(
+  deps: SyncDeps,
+  sent: readonly Carried[],
+  news: readonly (Uint8Array | null)[],
+): Promise<void> {
   await Promise.all(
     sent.map(async ([key], index) => {
       const set = news[index]

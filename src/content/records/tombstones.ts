@@ -35,14 +35,14 @@ export interface TombstoneDeps {
 export class TombstoneCollector implements Worker {
   readonly name = 'tombstones'
   readonly #deps: TombstoneDeps
-  #deleted = 0
+  #deletedCount = 0
 
   constructor(deps: TombstoneDeps) {
     this.#deps = deps
   }
 
   status(): string {
-    return `deleted ${counted(this.#deleted, 'removed key')} for good`
+    return `deleted ${counted(this.#deletedCount, 'removed key')} for good`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -108,7 +108,7 @@ export class TombstoneCollector implements Worker {
 
     const keys = deletable.map(([key, bytes]): KeyHash => [key, hashOfRecord(key, bytes)])
     for (const owner of [...others, membership.self]) await peers.ask(owner, { type: 'drop', keys }, { signal })
-    this.#deleted += keys.length
+    this.#deletedCount += keys.length
   }
 
   #isPrimary(partition: number): boolean {

@@ -100,15 +100,15 @@ export function merge(a: SiblingSet, b: SiblingSet): SiblingSet {
   // Remember the replaced writes, so that a late duplicate under another dot does not resurrect one.
   const replaced = [...replacedIn(a, b), ...replacedIn(b, a)].map((id) => ({ rank: 0, id }))
   const past = joinedPast(joinedPast(a.past, b.past), replaced)
-  const gone = new Set([...past, ...replaced].map(({ id }) => id))
+  const replacedIds = new Set([...past, ...replaced].map(({ id }) => id))
 
   const siblings = new Map<WriteId, Sibling>()
   for (const sibling of [...a.siblings, ...b.siblings]) {
     const { id } = sibling.write
-    if (gone.has(id)) continue
+    if (replacedIds.has(id)) continue
 
-    const twin = siblings.get(id)
-    siblings.set(id, twin ? { ...twin, dots: joinedDots(twin.dots, sibling.dots) } : sibling)
+    const sameWrite = siblings.get(id)
+    siblings.set(id, sameWrite ? { ...sameWrite, dots: joinedDots(sameWrite.dots, sibling.dots) } : sibling)
   }
 
   return { seen: joined(a.seen, b.seen), siblings: sortedById(siblings.values()), past }

@@ -34,6 +34,7 @@ interface ReportDeps {
 
 /** The state of the reports to one member. */
 interface Delivery {
+  /** The last revision of the prefixes that the member has acknowledged; 0 for none. */
   acknowledged: number
   failures: number
   /** The earliest time of the next report. Infinity while one is on its way. */
@@ -133,6 +134,7 @@ export class WatchReporter extends WakeableWorker {
     const { peers, audience, watchers, refresh, clock } = this.#deps
     const timeoutMs = recordTimes.recordMs
     const sentMs = clock.monotonicMs()
+    // Ask for the writes under the prefixes that are new to this member, since the first of them was added.
     const added = [...this.#prefixes].filter(([, { revision }]) => revision > acknowledged)
     const earliestMs = Math.min(sentMs, ...added.map(([, { sinceMs }]) => sinceMs))
 

@@ -1,6 +1,6 @@
 // An owner's side of compare-and-set: what it has promised and accepted for each key. Promises are durable before they
-// are given. An accepted write becomes part of the record only when a proposer issues it, that is, has an owner give it
-// a dot and store it.
+// are given. An accepted write becomes part of the record only when a proposer *issues* it, that is, has an owner store
+// it as an ordinary write. `Accepted` is a pair of a ballot and an encoded write.
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { Table } from '../../../core/ports.ts'
 import { message, tuple } from '../../../core/shapes.ts'
@@ -21,16 +21,16 @@ export interface AcceptorDeps {
 export class Acceptor {
   readonly #deps: AcceptorDeps
   /** Accepted writes that are not known to be in their record, by key. */
-  readonly #open = new Map<string, WriteId>()
+  readonly #unissued = new Map<string, WriteId>()
 
   constructor(deps: AcceptorDeps) {
     this.#deps = deps
     for (const [row, bytes] of rowsOf(deps.table, kinds.promise)) {
       const [, accepted] = promises.decode(bytes)
       const { key } = partsOfRow(row)
-      if (accepted?.[1]) this.#open.set(key, decodeWrite(accepted[1]).id)
+      if (accepted?.[1]) this.#unissued.set(key, decodeWrite(accepted[1]).id)
     }
-    for (const key of [...this.#open.keys()]) this.noticed(key, deps.replica.read(key)?.set)
+    for (const key of [...this.#unissued.keys()]) this.noticed(key, deps.replica.read(key)?.set)
   }
 
   /** Promises to accept nothing below this ballot. The answer carries the local record and the last accepted write. */
@@ -41,7 +41,7 @@ export class Acceptor {
 
       // If the accepted write is in the record already, report only its ballot. The proposer need not complete that
       // write, but the ballot must still outrank writes that were accepted earlier.
-      const reported: Accepted | undefined = accepted && [accepted[0], this.#open.has(key) ? accepted[1] : null]
+      const reported: Accepted | undefined = accepted && [accepted[0], this.#unissued.has(key) ? accepted[1] : null]
       await this.#write(key, ballot, reported)
       return { type: 'promised', set: this.#deps.replica.bytesOf(key) ?? null, accepted: reported ?? null }
     })
@@ -60,7 +60,7 @@ export class Acceptor {
       this.#deps.verifier.check(write)
 
       await this.#write(key, ballot, [ballot, bytes])
-      this.#open.set(key, write.id)
+      this.#unissued.set(key, write.id)
       return { type: 'done', isDone: true }
     })
   }
@@ -69,8 +69,8 @@ export class Acceptor {
    * Called with a record's current state. Once the record has the accepted write, `prepare` stops reporting the write.
    */
   noticed(key: string, set: SiblingSet | undefined): void {
-    const id = this.#open.get(key)
-    if (id !== undefined && set && knows(set, id)) this.#open.delete(key)
+    const id = this.#unissued.get(key)
+    if (id !== undefined && set && knows(set, id)) this.#unissued.delete(key)
   }
 
   #read(key: string): [promised: Ballot, accepted: Accepted | undefined] {

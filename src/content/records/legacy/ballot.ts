@@ -22,7 +22,9 @@ export function highestAccepted(accepted: readonly (Accepted | undefined)[]): Ac
   let highest: Accepted | undefined
   for (const candidate of accepted) {
     if (!candidate) continue
-    if (!highest || compareBallots(candidate[0], highest[0]) > 0) highest = candidate
+
+    const [ballot] = candidate
+    if (!highest || compareBallots(ballot, highest[0]) > 0) highest = candidate
   }
   return highest
 }

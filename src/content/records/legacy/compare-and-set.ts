@@ -63,33 +63,37 @@ export interface CompareAndSetRequest {
  */
 export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAndSetRequest): Promise<Outcome> {
   const { key, expected, sign, asked } = request
-  let own: Write | undefined
+  let ownWrite: Write | undefined
   let round = 0
 
   for (let attempt = 0; attempt < recordLimits.ballotsMax; attempt++) {
     if (attempt > 0) await sleep(deps.clock, recordTimes.ballotWaitMs * attempt * deps.random.unit(), asked.signal)
 
+    // First round: collect promises.
     const ballot: Ballot = [round + 1, deps.membership.self]
-    const prepared = await majority(deps, key, { type: 'prepare', key, ballot }, asked)
+    const prepared = await collectVotes(deps, key, { type: 'prepare', key, ballot }, asked)
     round = Math.max(round + 1, prepared.outbid)
     if (!prepared.isWon) continue
 
     const set = mergedSet(deps, key, prepared.answers)
-    const begun = unfinished(deps, set, prepared.answers)
-    if (own && knows(set, own.id)) return await deps.coordinator.write(own, asked)
-    if (!begun && !matches(set, expected)) throw mismatch(key, set)
-    // An empty `expected` (the key must have no value) also matches a tombstone that was written after `own` was
-    // signed. `own` would not replace that tombstone, so give up.
-    if (!begun && own && !sameVersion(own.context, versionOf(set))) break
+    const unfinishedWrite = findUnfinishedWrite(deps, set, prepared.answers)
+    // Another proposer may have completed this write already.
+    if (ownWrite && knows(set, ownWrite.id)) return await deps.coordinator.write(ownWrite, asked)
+    if (!unfinishedWrite && !matches(set, expected)) throw mismatch(key, set)
+    // An empty `expected` (the key must have no value) also matches a tombstone that was written after `ownWrite` was
+    // signed. `ownWrite` would not replace that tombstone, so give up.
+    if (!unfinishedWrite && ownWrite && !sameVersion(ownWrite.context, versionOf(set))) break
 
-    if (!begun) own ??= await sign(versionOf(set))
-    const write = begun ?? own!
-    const accepted = await majority(deps, key, { type: 'accept', key, ballot, write: write.bytes }, asked)
+    // Second round: have an unfinished write accepted, or else this one. The former needs a further ballot for this
+    // one.
+    if (!unfinishedWrite) ownWrite ??= await sign(versionOf(set))
+    const write = unfinishedWrite ?? ownWrite!
+    const accepted = await collectVotes(deps, key, { type: 'accept', key, ballot, write: write.bytes }, asked)
     round = Math.max(round, accepted.outbid)
     if (!accepted.isWon) continue
 
     const outcome = await deps.coordinator.write(write, asked)
-    if (write.id === own?.id) return outcome
+    if (write.id === ownWrite?.id) return outcome
   }
 
   throw new RecordsError(
@@ -111,7 +115,7 @@ interface Vote {
  * Asks all owners. Resolves as soon as the vote is won, and otherwise when all have answered or failed. Throws
  * QUORUM_UNAVAILABLE, RING_CHANGED.
  */
-async function majority(deps: CompareAndSetDeps, key: string, request: Request, asked: Asked): Promise<Vote> {
+async function collectVotes(deps: CompareAndSetDeps, key: string, request: Request, asked: Asked): Promise<Vote> {
   const ownerSets = deps.rings.groups(partitionOf(key))
   const answers = new Map<PeerId, Answer>()
   const refused = new Set<PeerId>()
@@ -161,7 +165,11 @@ function mergedSet({ rules, verifier }: CompareAndSetDeps, key: string, answers:
 }
 
 /** A write that may have been chosen and is not in the record yet. */
-function unfinished({ verifier }: CompareAndSetDeps, set: SiblingSet, answers: readonly Answer[]): Write | undefined {
+function findUnfinishedWrite(
+  { verifier }: CompareAndSetDeps,
+  set: SiblingSet,
+  answers: readonly Answer[],
+): Write | undefined {
   const promises = answers.filter((answer) => answer.type === 'promised')
   const highest = highestAccepted(promises.map(({ accepted }) => accepted ?? undefined))
   if (!highest?.[1]) return undefined

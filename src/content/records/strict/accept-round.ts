@@ -34,21 +34,23 @@ export class AcceptRounds {
   ): Promise<Vote<'done'> & { early: EarlyCopies }> {
     const { membership, peers, rings } = this.#deps
     const { epoch } = rings
-    const deciding: Proposal = { ...proposal, decidesIn: epoch }
-    const first = quorum.need === 1 ? deciding : proposal
+    // `decidesIn` tells a voter that its vote completes the majority. If one vote is a majority, every vote does.
+    const decidingProposal: Proposal = { ...proposal, decidesIn: epoch }
+    const firstProposal = quorum.need === 1 ? decidingProposal : proposal
 
     // If this member votes first, each other vote completes the majority.
-    const ownVote = quorum.owners.includes(membership.self) ? this.#voteHere(first) : undefined
+    const ownVote = quorum.owners.includes(membership.self) ? this.#voteHere(firstProposal) : undefined
     const votesFirst = ownVote && !isFinal && quorum.need === 2 && this.#isDiskFast()
     const hasVoted = votesFirst ? ownVote.then(({ type }) => type === 'done').catch(() => false) : undefined
 
+    // For each voter that got the deciding proposal, a function that says whether its replica now has the value.
     const stored = new Map<PeerId, () => Promise<boolean>>()
     const ask: AskVoter = async (peer, options) => {
       const isOwn = ownVote && peer === membership.self
       const followsOwnVote = !isOwn && hasVoted && (await hasVoted)
-      const request = followsOwnVote ? deciding : first
+      const request = followsOwnVote ? decidingProposal : firstProposal
       const answering = isOwn ? ownVote : peers.ask(peer, request, options)
-      if (request === deciding) stored.set(peer, () => isStored(answering))
+      if (request === decidingProposal) stored.set(peer, () => isStored(answering))
 
       const answer = await answering
       if (answer.type === 'rejected') onRejected()

@@ -76,7 +76,10 @@ export class Change {
     return this.#proposals.length > 0
   }
 
-  /** Throws QUORUM_UNAVAILABLE if it is no longer possible to tell whether an earlier proposal took effect. */
+  /**
+   * Computes the next value from the agreed `value`. `replicated` is what the replicas hold. Throws QUORUM_UNAVAILABLE
+   * if it is no longer possible to tell whether an earlier proposal took effect.
+   */
   async apply(value: SiblingSet, replicated: SiblingSet, lineage: string): Promise<Step> {
     const { key, sign, context, expected, mustExist } = this.#request
 

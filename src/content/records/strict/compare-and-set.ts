@@ -2,6 +2,9 @@
 // proposer learns the value from a majority, computes the next one and has a majority accept it. During a transition it
 // also queries the previous owners, which stops them from voting under the old layout. Every result, including a
 // version mismatch, is based on a chosen value.
+//
+// The *layout* is the agreed list of voters, and a *transition* moves from one list to the next. A voter keeps a key's
+// consensus state in a *register*, apart from its *replica*, which plain (non-strict) reads and writes use.
 import { sleep } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { Random } from '../../../base/random.ts'
@@ -65,6 +68,7 @@ export interface Chosen extends Step, Pick<Observed, 'isPublished' | 'voters'> {
   isFinal?: boolean
 }
 
+/** A ballot that the voters promised when they accepted `value`. The next write can use it without a prepare round. */
 interface Prepared {
   stamp: string
   ballot: Ballot
@@ -92,7 +96,7 @@ export class Proposer {
   readonly #prepared = new Lru<string, Prepared>(strictLimits.preparedBytesMax, ({ value }) => weightOf(value))
   readonly #accepting: AcceptRounds
   readonly #id: string
-  #proposals = 0
+  #proposalCount = 0
 
   constructor(deps: ProposerDeps) {
     this.#deps = deps
@@ -120,14 +124,16 @@ export class Proposer {
       round: 0,
     }
 
+    // A read first tries without a ballot, which suffices if a majority already agrees.
     if (!change && !isUnanimous) {
       const layout = layouts.current!
       const observed = await this.#observe(operation, layout, null)
-      if (observed?.isChosen) return { ...observed, result: observed.value, need: this.#owners(layout, key).need }
+      if (observed?.isChosen) return { ...observed, result: observed.value, need: this.#quorumOf(layout, key).need }
     }
 
     return await this.#turns.run(key, async () => {
       for (let attempt = 0; clock.monotonicMs() < operation.deadlineMs; attempt++) {
+        // The first two attempts start at once, and later ones after a growing random pause.
         const waitMs = recordTimes.ballotWaitMs * Math.min(attempt - 1, recordLimits.ballotsMax)
         if (waitMs > 0) await sleep(clock, waitMs * random.unit(), signal)
 
@@ -149,7 +155,7 @@ export class Proposer {
     if (isUnanimous && layout.previous) return undefined
 
     const stamp = stampOf(layout)
-    const quorum = this.#owners(layout, key)
+    const quorum = this.#quorumOf(layout, key)
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
 
     // A prepared ballot normally expires. With `isFinal` (a write to a bucket) it may be of any age, because the caller
@@ -204,8 +210,8 @@ export class Proposer {
     const promised = this.#deps.registers.promisedRound(layout, operation.key)
     operation.round = Math.max(operation.round, promised) + 2
 
-    const proposal = `${this.#id}${this.#proposals}`
-    this.#proposals++
+    const proposal = `${this.#id}${this.#proposalCount}`
+    this.#proposalCount++
     return [layout.number, operation.round, proposal]
   }
 
@@ -226,7 +232,7 @@ export class Proposer {
 
     if (prepared?.stamp !== stampOf(layout) || clock.monotonicMs() - prepared.atMs > ageMostMs) return undefined
 
-    const areAllUp = this.#owners(layout, key).owners.every((peer) => seemsUp(membership, peer))
+    const areAllUp = this.#quorumOf(layout, key).owners.every((peer) => seemsUp(membership, peer))
     return areAllUp && this.#matchesRing(layout) ? prepared : undefined
   }
 
@@ -234,7 +240,7 @@ export class Proposer {
   async #observe(operation: Operation, layout: Layout, ballot: Ballot | null): Promise<Observed | undefined> {
     const { rules, verifier } = this.#deps
     const { key, signal, defeated } = operation
-    const quorum = this.#owners(layout, key)
+    const quorum = this.#quorumOf(layout, key)
     const quorums = [quorum]
     if (layout.previous) {
       const previousOwners = ownersOf(layout.previous, partitionOf(key))
@@ -299,7 +305,7 @@ export class Proposer {
     return isSame && !previous && rings.earlier.length === 0
   }
 
-  #owners({ voters }: Layout, key: string): Quorum {
+  #quorumOf({ voters }: Layout, key: string): Quorum {
     const owners = ownersOf(voters, partitionOf(key))
     return { owners, need: this.#deps.rules.votesNeeded(owners.length), voters }
   }

@@ -1,5 +1,6 @@
 // This member's durable view of the layout, and its vote on the next one (a Paxos acceptor). A layout takes effect here
 // only once it is on disk, so a voter that refuses requests under an earlier layout still refuses them after a crash.
+// The *layout* is the agreed list of voters for strict operations. A later layout has a higher *stamp*.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -52,6 +53,7 @@ interface LayoutStoreDeps {
   log: Log
 }
 
+/** A forgotten member keeps its claim (its signed description), but is no longer listed as a member. */
 function forgottenCount(membership: Membership): number {
   return membership.claims().length - membership.members().length
 }
@@ -92,6 +94,7 @@ export class LayoutStore {
     const saved = bytes && states.decode(bytes)
     if (saved?.store === store) return new LayoutStore(deps, saved, false)
 
+    // Either this is the first start in this cluster, or the store was replaced. Both need a new voter ID.
     const isUpgrade = !saved && isComplete && (membership.member(membership.self)?.incarnation ?? 0) > 1
     const members = membership.members().map(({ peer }) => peer)
     const others = members.filter((peer) => peer !== membership.self)
@@ -154,6 +157,7 @@ export class LayoutStore {
     return [...all].filter((peer) => isMember(this.#deps.membership, peer)).sort()
   }
 
+  /** Records whether a member runs a version of potluck without layouts. */
   noteRelease(peer: PeerId, isOlder: boolean): void {
     if (this.#older.has(peer) === isOlder) return
 

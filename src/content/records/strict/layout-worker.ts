@@ -1,4 +1,5 @@
-// Decides when this member tries to change the layout. It sends nothing while the layout matches the member list.
+// Decides when this member tries to change the *layout*, the agreed list of voters for strict operations. The layout
+// should follow the member list, and nothing is sent while it does. *Registers* are the voters' state for each key.
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
 import { backOffMs, withJitter } from '../../../base/backoff.ts'
@@ -17,8 +18,8 @@ import { absenceAdvice, electorateOf, recoveryAdvice } from './voting.ts'
 type LayoutWorkerDeps = ReconfigureDeps & { reconfigurer: Reconfigurer; registers: Registers }
 
 /**
- * Up to this many members wait for different times before an attempt. Every new member has an outdated entry, and each
- * attempt asks all members.
+ * Members wait their turn before an attempt, because every new member has an outdated entry, and each attempt asks all
+ * members. The first this many get a turn of their own; the others share the last one.
  */
 const turnsMax = 32
 
@@ -27,7 +28,9 @@ export class LayoutWorker implements Worker {
   readonly #deps: LayoutWorkerDeps
   #wake: () => void = () => {}
   #attempts = 0
+  /** The stamp of the last layout that a step has seen. Obsolete registers are deleted once for each layout. */
   #prunedStamp = ''
+  /** The monotonic time of the last change of members or settings. */
   #changedMs: number
 
   constructor(deps: LayoutWorkerDeps) {
@@ -65,11 +68,11 @@ export class LayoutWorker implements Worker {
     if (stamp !== this.#prunedStamp && !layouts.current?.previous) await registers.prune()
     this.#prunedStamp = stamp
 
-    const up = membership.members().filter(({ peer }) => seemsUp(membership, peer))
-    const rank = up.findIndex(({ peer }) => peer === membership.self)
+    const onlineMembers = membership.members().filter(({ peer }) => seemsUp(membership, peer))
+    const rank = onlineMembers.findIndex(({ peer }) => peer === membership.self)
     if (rank < 0 || this.#isCurrent()) return idle
     // A peer that is alone founds a layout only on demand: it may be about to meet its cluster.
-    if (!layouts.current && up.length < 2) return idle
+    if (!layouts.current && onlineMembers.length < 2) return idle
     if (rank >= strictLimits.initiatorsMax && this.#isOwnEntryCurrent()) return idle
 
     const turn = Math.min(rank, turnsMax + random.unit())

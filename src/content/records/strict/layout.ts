@@ -1,6 +1,7 @@
 // A layout says who votes on strict operations. Unlike the ring, which follows the gossiped member list, layouts are
 // numbered and agreed: a majority of the voters of layout n chooses layout n + 1. A *register* is a voter's consensus
-// state for one key. Pure. test/content/records/layout.pml models the protocol.
+// state for one key. In a *transition*, the registers move from the previous voters to the new ones. Pure.
+// test/content/records/layout.pml models the protocol.
 import { Lru } from '../../../base/lru.ts'
 import { limits, partitionCount } from '../../../core/limits.ts'
 import type { View } from '../../../core/member.ts'
@@ -203,8 +204,8 @@ function findMoves(before: Voters, after: Voters): Move[] {
 export function canMove(before: Voters, after: Voters, isAvailable: (voter: Voter) => boolean): boolean {
   if (before.every(isAvailable) && after.every(isAvailable)) return true
 
-  const isSource = among(before, isAvailable)
-  const isTarget = among(after, isAvailable)
+  const isSource = peersWhere(before, isAvailable)
+  const isTarget = peersWhere(after, isAvailable)
   if (!isMet(deciders(after), isTarget)) return false
 
   const isPossible = ({ from, to }: Move): boolean => isMet(blocking(from), isSource) && isMet(majority(to), isTarget)
@@ -213,12 +214,12 @@ export function canMove(before: Voters, after: Voters, isAvailable: (voter: Vote
 
 /** True if the available voters can finish the layout's transition, if any, and then reach `target`. */
 export function canReach(layout: Layout, target: Voters, isAvailable: (voter: Voter) => boolean): boolean {
-  if (!isMet(deciders(layout.voters), among(layout.voters, isAvailable))) return false
+  if (!isMet(deciders(layout.voters), peersWhere(layout.voters, isAvailable))) return false
   if (layout.previous && !canMove(layout.previous, layout.voters, isAvailable)) return false
   return canMove(layout.voters, target, isAvailable)
 }
 
-function among(voters: Voters, test: (voter: Voter) => boolean): (peer: PeerId) => boolean {
+function peersWhere(voters: Voters, test: (voter: Voter) => boolean): (peer: PeerId) => boolean {
   const peers = new Set(voters.filter(test).map(({ peer }) => peer))
   return (peer) => peers.has(peer)
 }

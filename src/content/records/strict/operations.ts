@@ -1,6 +1,8 @@
 // The entry point for strict operations: selects the protocol, copies chosen values to the replicas, and handles the
 // lack of a majority. A write is normally acknowledged when a quorum of replicas has it, so plain (non-strict) reads
 // and recovery both find it. A write with `mayReturnChosen` can return earlier; see salvage.ts.
+// A value is *chosen* once a majority of voters has accepted it, and *published* once the replicas have it. The
+// *layout* is the agreed list of voters, and its strict *policies* make all operations below a key prefix strict.
 
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
@@ -109,13 +111,13 @@ export class StrictOperations {
     const read = await listRecords(this.#deps, prefix, options)
     const page = acceptPartial(read)
 
-    const isRequired = r !== 'one' && !partial && layouts.policyOf(prefix) !== undefined
-    if (isRequired) this.#requireComplete(page.unreached)
+    const needsMajority = r !== 'one' && !partial && layouts.policyOf(prefix) !== undefined
+    if (needsMajority) this.#requireComplete(page.unreached)
 
     const entries = [...page.entries]
     let isStale = r === 'one'
-    const guarded = [...entries.entries()].filter(([, { key }]) => layouts.policyOf(key))
-    await eachOf(guarded, strictLimits.concurrency, async ([index, found]) => {
+    const strictEntries = [...entries.entries()].filter(([, { key }]) => layouts.policyOf(key))
+    await eachOf(strictEntries, strictLimits.concurrency, async ([index, found]) => {
       entries[index] = { ...found, stale: true }
       if (isStale) return
 
@@ -123,7 +125,7 @@ export class StrictOperations {
         const { set } = await this.read(found.key, { level: undefined, isStrict: true, signal })
         entries[index] = foundOf(found.key, set)
       } catch (error) {
-        if (isRequired || !isUnavailable(error)) throw error
+        if (needsMajority || !isUnavailable(error)) throw error
         isStale = true
       }
     })
@@ -134,7 +136,7 @@ export class StrictOperations {
   /** Returns the members that have not received the policy yet. */
   async setPolicy(prefix: string, isStrict: boolean, signal: AbortSignal | undefined): Promise<PeerId[]> {
     const setting = abortable(this.#deps.reconfigurer.setPolicy(prefix, isStrict, signal), signal)
-    const unreached = await this.#explained(setting, signal)
+    const unreached = await this.#withRecoveryAdvice(setting, signal)
     if (!isStrict || unreached.length === 0) return unreached
 
     // The unreached members may still accept plain writes. A key that was read strictly under the policy ignores those
@@ -182,11 +184,11 @@ export class StrictOperations {
   #run(key: string, change: Change | undefined, signal: AbortSignal | undefined): Promise<Chosen> {
     const running = this.#deps.layouts.current
       ? this.#proposer.run(key, change, signal)
-      : Promise.reject(this.#unfounded())
-    return this.#explained(running, signal)
+      : Promise.reject(this.#noLayoutError())
+    return this.#withRecoveryAdvice(running, signal)
   }
 
-  #unfounded(): RecordsError {
+  #noLayoutError(): RecordsError {
     const { layouts, membership, labels } = this.#deps
     const { members } = layouts.isFounder ? electorateOf(membership.view()) : membership.view()
     const absent = members.map(({ peer }) => peer).filter((peer) => membership.member(peer)?.liveness !== 'alive')
@@ -197,7 +199,7 @@ export class StrictOperations {
   }
 
   /** Replaces the error with advice to run a recovery if the majority is lost for good. */
-  async #explained<T>(running: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  async #withRecoveryAdvice<T>(running: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const { reconfigurer, layoutWorker } = this.#deps
     try {
       return await running

@@ -1,6 +1,7 @@
 // Choosing the next layout: founding the first, following the member list, setting policies and recovering. Each choice
 // is one Paxos instance among the current voters, so any member may attempt it at any time. Recovery alone bypasses the
-// vote.
+// vote. The *layout* is the agreed list of voters for strict operations. It changes voters in two steps: one layout
+// starts a *transition*, and the next ends it once the new voters have copied the consensus state (*registers*).
 
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -48,12 +49,15 @@ interface Survey {
   layout: Layout | undefined
   /** The voters that the member list calls for, as far as their IDs are known. */
   target: Voters
+  /** Members whose version of potluck has no layouts. */
   older: PeerId[]
   /** Members that are to vote and did not answer. */
   silent: PeerId[]
   /** All members that answered. */
   present: PeerId[]
+  /** True if this voter answered, with the ID that the layout lists. */
   answered: (voter: Voter) => boolean
+  /** True unless this voter is lost for good: it is no longer a member, or it answered with another ID. */
   exists: (voter: Voter) => boolean
 }
 
@@ -170,6 +174,7 @@ export class Reconfigurer {
     return canReach(layout, target, answered) ? undefined : 'unreachable'
   }
 
+  /** Takes at most one step: founds the first layout, ends a transition, starts one, or updates the older members. */
   async #advance(survey: Survey): Promise<void> {
     const { layouts, membership } = this.#deps
     const { layout, target, older } = survey

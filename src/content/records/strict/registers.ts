@@ -1,6 +1,7 @@
 // A voter's side of strict operations: one CASPaxos register per key, whose value is the key's whole set of siblings.
 // Registers are stored apart from the replica, which receives a register's value only once it is chosen, or in a
-// recovery (salvage.ts).
+// recovery (salvage.ts). A register has the highest *promised* ballot, and the *accepted* pair of a ballot and a value.
+// The *layout* is the agreed list of voters, and a *transition* moves the registers to the next list.
 import { TurnsByKey } from '../../../base/turns.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -74,6 +75,7 @@ export class Registers {
   }
 
   get isEmpty(): boolean {
+    // Stops at the first row.
     return Iterator.from(rowsOf(this.#deps.table, kinds.register)).every(() => false)
   }
 
@@ -95,7 +97,7 @@ export class Registers {
 
     const voters = layout.voters.filter(({ capacity }) => capacity > 0)
     if (voters.length !== 2 || voters.some(({ copies }) => copies < 2)) return false
-    if (!this.#votes(layout.voters, partitionOf(key))) return false
+    if (!this.#isVoterOf(layout.voters, partitionOf(key))) return false
 
     const { accepted } = this.#load(layout, key)
     if (!accepted) return true
@@ -112,7 +114,7 @@ export class Registers {
   /** The value that this member has accepted last, if it votes on the key. */
   voteOn(key: string): SiblingSet {
     const layout = this.#deps.layouts.current
-    if (!layout || !this.#votes(layout.voters, partitionOf(key))) return emptySet
+    if (!layout || !this.#isVoterOf(layout.voters, partitionOf(key))) return emptySet
 
     const { accepted } = this.#load(layout, key)
     return accepted ? decodeSet(key, accepted[1]) : emptySet
@@ -148,7 +150,7 @@ export class Registers {
     const { layouts, replica, verifier, rings } = this.#deps
     return this.#turns.run(key, async () => {
       const layout = layouts.require(stamp)
-      if (!this.#votes(layout.voters, partitionOf(key))) throw notVoter()
+      if (!this.#isVoterOf(layout.voters, partitionOf(key))) throw notVoter()
 
       const { promised } = this.#load(layout, key)
       const proposed = verifiedSet(verifier, key, set)
@@ -191,6 +193,7 @@ export class Registers {
 
     const entries: [string, AcceptedSet][] = []
     let sizeBytes = 0
+    // Appending NUL gives the first row after that of `after`, and '0' is the character after '/'.
     const from = after === '' ? `${kinds.register}/` : `${rowOfKey(after)}\0`
     for (const [row, bytes] of table.range({ from, to: `${kinds.register}0` })) {
       const { partition, key } = partsOfRow(row)
@@ -218,11 +221,14 @@ export class Registers {
 
       // A copied value must not be mistaken for a vote cast here in this layout. If its ballot belongs to this layout,
       // store it under round 0, which ranks below this layout's votes and above all earlier ones.
-      const rank: Ballot = accepted[0][0] < layout.number ? accepted[0] : [layout.number, 0, '']
-      if (compareBallots(rank, register.accepted?.[0] ?? noBallot) <= 0) return
+      const [acceptedBallot, value] = accepted
+      const [layoutNumber] = acceptedBallot
+      const storedBallot: Ballot = layoutNumber < layout.number ? acceptedBallot : [layout.number, 0, '']
+      if (compareBallots(storedBallot, register.accepted?.[0] ?? noBallot) <= 0) return
 
-      verifiedSet(this.#deps.verifier, key, accepted[1])
-      await this.#save(key, { ...register, accepted: [rank, accepted[1]] })
+      // Throws if the value is invalid, or a signature is wrong.
+      verifiedSet(this.#deps.verifier, key, value)
+      await this.#save(key, { ...register, accepted: [storedBallot, value] })
     })
   }
 
@@ -231,7 +237,7 @@ export class Registers {
     const { layouts, table } = this.#deps
     const isObsolete = (partition: number): boolean => {
       const layout = layouts.current
-      return layout !== undefined && !layout.previous && !this.#votes(layout.voters, partition)
+      return layout !== undefined && !layout.previous && !this.#isVoterOf(layout.voters, partition)
     }
 
     const deletions: Promise<void>[] = []
@@ -246,7 +252,7 @@ export class Registers {
     await Promise.all(deletions)
   }
 
-  #votes(voters: Voters, partition: number): boolean {
+  #isVoterOf(voters: Voters, partition: number): boolean {
     const { membership, layouts } = this.#deps
     return isVoter(voters, membership.self, layouts.id) && ownersOf(voters, partition).includes(membership.self)
   }

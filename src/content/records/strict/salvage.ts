@@ -27,10 +27,10 @@ export async function salvageVotes(
       const { id, accepted, set } = expect(await peers.ask(peer, request), 'register')
 
       // Ignore a restored store or a former owner: it may have a vote that the voters have since erased.
-      const counts = [layout.voters, layout.previous ?? []].some(
+      const isCurrentVoter = [layout.voters, layout.previous ?? []].some(
         (voters) => isVoter(voters, peer, id) && ownersOf(voters, partitionOf(key)).includes(peer),
       )
-      return { accepted: counts ? accepted : null, set: set ? verifiedSet(verifier, key, set) : emptySet }
+      return { accepted: isCurrentVoter ? accepted : null, set: set ? verifiedSet(verifier, key, set) : emptySet }
     }
     const answers = await Promise.all(survivors.map(ask))
 

@@ -51,8 +51,9 @@ export async function vote<T extends Answer['type']>(
   const rejections: number[] = []
   const firstMissed = (): Quorum | undefined => quorums.find((quorum) => votesIn(quorum, answers) < quorum.need)
 
-  const isLikely = quorums.every((quorum) => isMet(quorum, (peer) => seemsUp(membership, peer)))
-  const timeoutMs = isLikely ? recordTimes.recordMs : recordTimes.settleMs
+  // Wait only briefly if too few voters seem to be online for the vote to succeed.
+  const mayReachQuorums = quorums.every((quorum) => isMet(quorum, (peer) => seemsUp(membership, peer)))
+  const timeoutMs = mayReachQuorums ? recordTimes.recordMs : recordTimes.settleMs
 
   const decided = Promise.withResolvers<void>()
   let cancelTimer: (() => void) | undefined

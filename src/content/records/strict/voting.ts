@@ -1,5 +1,5 @@
-// Determines which members vote, and which are missing when too few of them are online. A sleeper is left out of the
-// layout as long as another member offers space and is always on. Pure.
+// Determines which members vote, and which are missing when too few of them are online. A *sleeper* (a machine that is
+// often off) gets no vote as long as another member offers space and is always on. Pure.
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { type Member, sleepersOf, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
