@@ -1,4 +1,7 @@
 // The access keys of the cluster: creating, listing and removing them, and finding the key of a request.
+// Each key is a replicated record, and its *maker* is the machine that wrote that record. A key's *grant* is what it
+// allows on this machine. A key *ends* when it stops working everywhere, for example because its maker has left.
+// Reads of records return `Concluded<T>`, which may be inconclusive if too few members answered.
 
 import { timingSafeEqual } from 'node:crypto'
 import type { UiOptions } from '../../api/devices.ts'
@@ -123,11 +126,12 @@ export class AccessKeys implements PeerKeys {
 
       const names = await this.#names({ signal })
       const name = given ?? freeName('phone', [...names, ...taken])
-      const asked = await this.#termsOf(name, { folders, readOnly, signal })
+      const requestedTerms = await this.#termsOf(name, { folders, readOnly, signal })
       requireRoom(names, name)
 
-      let terms = asked
-      if (!asked.folders) terms = { ...asked, ...(await presentFolders(this.#deps.needFolders(), { signal })) }
+      let terms = requestedTerms
+      if (!requestedTerms.folders)
+        terms = { ...requestedTerms, ...(await presentFolders(this.#deps.needFolders(), { signal })) }
 
       return { terms, folderNames: this.#folderNames(terms) }
     })
@@ -155,9 +159,9 @@ export class AccessKeys implements PeerKeys {
    * record cannot be read.
    */
   async stateOfDevice(id: string): Promise<Grant | 'refused' | 'removed' | 'unknown'> {
-    const known = await this.#known(id)
-    if (known) {
-      const grant = this.#grantOf(known)
+    const entry = await this.#cachedLookup(id)
+    if (entry) {
+      const grant = this.#grantOf(entry)
       return typeof grant === 'string' ? 'refused' : grant
     }
 
@@ -168,40 +172,41 @@ export class AccessKeys implements PeerKeys {
   list: PeerKeys['list'] = (options = {}) => {
     const byName = (a: Known, b: Known): number => a.key.name.localeCompare(b.key.name)
     const sorted = async (signal: AbortSignal): Promise<Concluded<Known[]>> =>
-      mapRead(await this.#all({ signal }), (all) => all.toSorted(byName))
-    const infoOf = (known: Known, signal: AbortSignal): Promise<KeyInfo> => this.#checkedInfoOf(known, { signal })
+      mapRead(await this.#readAll({ signal }), (all) => all.toSorted(byName))
+    const infoOf = (entry: Known, signal: AbortSignal): Promise<KeyInfo> => this.#checkedInfoOf(entry, { signal })
 
     return this.#deps.operations.stream(options, async function* (signal) {
-      for (const known of itemsOf(await sorted(signal), options)) yield await infoOf(known, signal)
+      for (const entry of itemsOf(await sorted(signal), options)) yield await infoOf(entry, signal)
     })
   }
 
   remove: PeerKeys['remove'] = (name, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger, members } = this.#deps.needMember()
-      const known = await this.#named(name, { signal })
-      if (known.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
+      const entry = await this.#findByName(name, { signal })
+      if (entry.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
 
-      await records.remove(keyPrefix + known.id, { signal })
-      this.#cache().delete(known.id)
-      this.onChange(known.id)
+      await records.remove(keyPrefix + entry.id, { signal })
+      this.#cache().delete(entry.id)
+      this.onChange(entry.id)
 
-      return { name: known.key.name, id: known.id }
+      return { name: entry.key.name, id: entry.id }
     })
 
+  /** Takes over a key that has ended: this machine becomes its maker, and the secret stays the same. */
   keep: PeerKeys['keep'] = (name, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { ledger, keys, envelopes, members } = this.#deps.needMember()
-      const known = await this.#named(name, { signal })
-      const { key, maker } = await withPlainIds(this.#deps.needFolders, known, { signal })
-      if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
+      const entry = await this.#findByName(name, { signal })
+      const { key, maker } = await withPlainIds(this.#deps.needFolders, entry, { signal })
+      if (!this.#endingOf(entry)) return { ...this.#infoOf(entry), changed: false }
 
       if (!mayBeKept(key))
         throw invalid(
           `the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`,
         )
 
-      const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
+      const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, entry)
       if (typeof secret === 'string')
         throw invalid(`the key '${key.name}' cannot be taken over by this machine: ${refusals[secret]}`)
 
@@ -212,13 +217,13 @@ export class AccessKeys implements PeerKeys {
       const wouldGainRights = key.folders?.every(mayWrite) === false
       const narrowed = wouldGainRights ? { isReadOnly: true, isAppendOnly: false } : {}
 
-      // Record forgotten readers first, or the key would end again when that happens.
+      // Let the private folders record their forgotten readers first. If they did so later, the key would end again.
       if (key.handedOverBy) await this.#deps.needFolders().private.step()
       const handedOverBy = key.handedOverBy?.filter((peer) => !members.isForgotten(peer))
 
       const terms = { ...key, ...narrowed, isKept: true, handedOverBy }
       const { secret: _, ...info } = await this.#add(terms, signal, secret.text)
-      this.#cache().delete(known.id)
+      this.#cache().delete(entry.id)
 
       return { ...info, changed: true }
     })
@@ -230,13 +235,13 @@ export class AccessKeys implements PeerKeys {
 
     // Without roles, a machine that leaves keeps its grants.
     const losesGrants = ledger.hasRoles || peer !== members.self
-    const isRead = (folder: string): boolean => isPrivateId(folder) && levelIn(ledger.state, folder, peer) !== 'none'
-    const ends = ({ key, maker }: Known): boolean =>
-      maker === peer || (losesGrants && key.folders?.some(isRead) === true)
+    const peerReads = (folder: string): boolean => isPrivateId(folder) && levelIn(ledger.state, folder, peer) !== 'none'
+    const wouldEnd = ({ key, maker }: Known): boolean =>
+      maker === peer || (losesGrants && key.folders?.some(peerReads) === true)
 
-    return mapRead(await this.#all(options), (all) =>
+    return mapRead(await this.#readAll(options), (all) =>
       all
-        .filter((known) => ends(known) && !this.#endingOf(known))
+        .filter((entry) => wouldEnd(entry) && !this.#endingOf(entry))
         .map(({ id, key }) => ({ name: key.name, id, mayBeKept: mayBeKept(key) }))
         .sort((a, b) => a.name.localeCompare(b.name)),
     )
@@ -247,16 +252,16 @@ export class AccessKeys implements PeerKeys {
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger, members } = this.#deps.needMember()
       const found = requireConclusive(await records.get(keyPrefix + id, { r: 'quorum', signal }))
-      const known = knownIn(found)
-      if (!known || !mayBeKept(known.key)) return false
+      const entry = decodeKeyRecord(found)
+      if (!entry || !mayBeKept(entry.key)) return false
 
-      const grant = this.#grantOf(known)
+      const grant = this.#grantOf(entry)
       if (typeof grant === 'string') return false
 
-      const { key, maker } = await withPlainIds(this.#deps.needFolders, known, { signal })
-      const differs = (folder: string): boolean =>
+      const { key, maker } = await withPlainIds(this.#deps.needFolders, entry, { signal })
+      const levelDiffers = (folder: string): boolean =>
         levelIn(ledger.state, folder, maker) !== levelIn(ledger.state, folder, members.self)
-      const wouldChangeRights = !onlyReads(key) && key.folders?.filter(isPrivateId).some(differs)
+      const wouldChangeRights = !onlyReads(key) && key.folders?.filter(isPrivateId).some(levelDiffers)
       if (wouldChangeRights) return false
 
       const earlier = key.handedOverBy?.filter((peer) => peer !== from) ?? []
@@ -272,9 +277,9 @@ export class AccessKeys implements PeerKeys {
     if (!this.#hasAnyMachineLostRights()) return []
 
     const ended: EndedKey[] = []
-    for (const known of acceptPartial(await this.#all(options))) {
-      const { id, key } = known
-      const why = this.#endingOf(known)
+    for (const entry of acceptPartial(await this.#readAll(options))) {
+      const { id, key } = entry
+      const why = this.#endingOf(entry)
       if (why) ended.push({ id, name: key.name, why, mayBeKept: mayBeKept(key) })
     }
     return ended
@@ -294,8 +299,8 @@ export class AccessKeys implements PeerKeys {
     return folders.values().some(({ readers }) => readers.values().some(({ level }) => level === 'none'))
   }
 
-  #endingOf(known: Known): keyof typeof endings | undefined {
-    const grant = this.#grantOf(known)
+  #endingOf(entry: Known): keyof typeof endings | undefined {
+    const grant = this.#grantOf(entry)
     return typeof grant === 'string' && grant in endings ? (grant as keyof typeof endings) : undefined
   }
 
@@ -306,21 +311,24 @@ export class AccessKeys implements PeerKeys {
   async byId(id: string): Promise<Grant | undefined> {
     if (!isKeyId(id)) return undefined
 
-    const known = await this.#known(id)
-    if (await this.#mayBeOfFormerCluster(id, known))
+    const entry = await this.#cachedLookup(id)
+    if (await this.#mayBeOfFormerCluster(id, entry))
       throw new NodeError('LEFT_CLUSTER', 'this machine has left its cluster; use another member', { retryable: true })
 
-    if (!known || known.key.isDevice) return undefined
+    if (!entry || entry.key.isDevice) return undefined
 
-    const grant = this.#grantOf(known)
+    const grant = this.#grantOf(entry)
     return typeof grant === 'string' ? undefined : grant
   }
 
-  /** That cluster goes on creating keys, so any key of which this machine has no record may be one of them. */
-  async #mayBeOfFormerCluster(id: string, known: Known | undefined): Promise<boolean> {
+  /**
+   * Whether the key may belong to a cluster that this machine has left. That cluster goes on creating keys, so any key
+   * of which this machine has no record may be one of them.
+   */
+  async #mayBeOfFormerCluster(id: string, entry: Known | undefined): Promise<boolean> {
     const { members } = this.#deps.needMember()
     if (members.member(members.self)?.state === 'left') return true
-    if (known || !hasLeft(this.#deps.store)) return false
+    if (entry || !hasLeft(this.#deps.store)) return false
 
     return (await this.#read(id)).siblings.length === 0
   }
@@ -391,7 +399,7 @@ export class AccessKeys implements PeerKeys {
     throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true })
   }
 
-  #known(id: string): Promise<Known | undefined> {
+  #cachedLookup(id: string): Promise<Known | undefined> {
     const cache = this.#cache()
     const nowMs = this.#deps.clock.monotonicMs()
     const cached = cache.get(id)
@@ -399,7 +407,7 @@ export class AccessKeys implements PeerKeys {
 
     // If the record cannot be read, keep using the cached key, just as an offline owner of the record uses its copy.
     const known = this.#read(id)
-      .then(knownIn)
+      .then(decodeKeyRecord)
       .then((found) => found && withPlainIds(this.#deps.needFolders, found))
       .catch((error: unknown) => cached?.known ?? Promise.reject(error))
     cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
@@ -429,7 +437,7 @@ export class AccessKeys implements PeerKeys {
 
       // If the key still exists, expire its entry instead of deleting it, so that it remains as a fallback while this
       // member is offline. Otherwise a late notification of the key's creation would remove that fallback.
-      if (cached && knownIn(found)) cache.set(id, { ...cached, untilMs: -Infinity })
+      if (cached && decodeKeyRecord(found)) cache.set(id, { ...cached, untilMs: -Infinity })
       else cache.delete(id)
       this.onChange(id)
     })
@@ -437,23 +445,24 @@ export class AccessKeys implements PeerKeys {
     return cache
   }
 
-  async #all({ signal }: Abortable): Promise<Concluded<Known[]>> {
+  async #readAll({ signal }: Abortable): Promise<Concluded<Known[]>> {
     const pages = await Array.fromAsync(pagesBelow(this.#deps.needMember().records, keyPrefix, { signal }))
     const found = joinReads(pages.map((page) => mapRead(page, ({ entries }) => entries)))
-    return mapRead(found, (entries) => entries.flatMap((entry) => knownIn(entry) ?? []))
+    return mapRead(found, (entries) => entries.flatMap((entry) => decodeKeyRecord(entry) ?? []))
   }
 
   /** Finds a key by name or ID. One that is found can be removed however many members are away. */
-  async #named(name: string, options: Abortable): Promise<Known> {
-    const read = await this.#all(options)
+  async #findByName(name: string, options: Abortable): Promise<Known> {
+    const read = await this.#readAll(options)
     const isFound = acceptPartial(read).some(({ id, key }) => id === name || key.name === name)
     const all = isFound ? acceptPartial(read) : requireConclusive(read)
 
     return named(all, name)
   }
 
-  #grantOf(known: Known): Grant | Refusal {
-    const { key, maker } = known
+  /** The key's grant, or a string that says why the key does not work here. */
+  #grantOf(entry: Known): Grant | Refusal {
+    const { key, maker } = entry
     const { ledger, keys, envelopes, members } = this.#deps.needMember()
     if (members.isForgotten(maker) || members.member(maker)?.state === 'left') return 'makerGone'
     if (ledger.roleOf(members.self) === 'storage') return 'storage'
@@ -464,12 +473,12 @@ export class AccessKeys implements PeerKeys {
 
     const hasDeparted = (peer: PeerId): boolean =>
       !members.isForgotten(peer) && members.member(peer)?.state !== 'joined'
-    return grantOf({ state: ledger.state, keys, envelopes, self: members.self, hasDeparted }, known)
+    return grantOf({ state: ledger.state, keys, envelopes, self: members.self, hasDeparted }, entry)
   }
 
-  #infoOf(known: Known): KeyInfo {
-    const { id, key, maker, atMs } = known
-    const grant = this.#grantOf(known)
+  #infoOf(entry: Known): KeyInfo {
+    const { id, key, maker, atMs } = entry
+    const grant = this.#grantOf(entry)
     const folders = this.#folderNames(key)
     const made = timeOf(atMs)
     const countsAsAdmin = typeof grant !== 'string' && grant.isAdmin && !key.isDevice
@@ -491,9 +500,9 @@ export class AccessKeys implements PeerKeys {
     return typeof grant === 'string' ? { ...info, problem: refusals[grant] } : info
   }
 
-  async #checkedInfoOf(known: Known, options: Abortable): Promise<KeyInfo> {
-    const info = this.#infoOf(known)
-    const problem = info.problem ?? (await replacementIn(this.#deps.needFolders, known, options))
+  async #checkedInfoOf(entry: Known, options: Abortable): Promise<KeyInfo> {
+    const info = this.#infoOf(entry)
+    const problem = info.problem ?? (await replacementIn(this.#deps.needFolders, entry, options))
 
     return problem === undefined ? info : { ...info, problem }
   }
@@ -504,7 +513,7 @@ export class AccessKeys implements PeerKeys {
   }
 
   async #names(options: Abortable): Promise<string[]> {
-    return acceptPartial(await this.#all(options)).map(({ key }) => key.name)
+    return acceptPartial(await this.#readAll(options)).map(({ key }) => key.name)
   }
 
   async #termsOf(
@@ -565,7 +574,7 @@ function mayBeKept(key: StoredKey): boolean {
 }
 
 /** Decodes a key's record. Undefined if it is malformed or removed; a removal wins over a concurrent write. */
-function knownIn({ key, siblings }: Found): Known | undefined {
+function decodeKeyRecord({ key, siblings }: Found): Known | undefined {
   const [first] = siblings
   if (!first?.value || siblings.some(({ value }) => !value)) return undefined
 

@@ -27,18 +27,18 @@ export async function presentFolders(folders: AllFolders, options: Abortable): P
 /** Throws REQUEST_INVALID and FOLDER_UNKNOWN. */
 export async function foldersNamed(
   folders: AllFolders,
-  typed: readonly string[],
+  typedNames: readonly string[],
   options: Abortable,
 ): Promise<KeyFolders> {
-  if (!Array.isArray(typed) || typed.length === 0 || typed.length > keyLimits.foldersMax)
+  if (!Array.isArray(typedNames) || typedNames.length === 0 || typedNames.length > keyLimits.foldersMax)
     throw invalid(`a key can be limited to between 1 and ${keyLimits.foldersMax} folders`)
 
-  const found = new Set<string>()
+  const namesAndIds = new Set<string>()
   const plainIds: string[] = []
-  for (const name of typed.map((given) => String(given).normalize('NFC'))) {
-    const space = await folders.privateOf(name, options)
-    if (space) {
-      found.add(space.id)
+  for (const name of typedNames.map((given) => String(given).normalize('NFC'))) {
+    const privateFolder = await folders.privateOf(name, options)
+    if (privateFolder) {
+      namesAndIds.add(privateFolder.id)
       continue
     }
 
@@ -47,11 +47,11 @@ export async function foldersNamed(
     if (!record)
       throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; '${commands.folderCreate()}' makes one`)
 
-    found.add(record.name)
+    namesAndIds.add(record.name)
     plainIds.push(...record.ids)
   }
 
-  return { folders: [...found], plainIds }
+  return { folders: [...namesAndIds], plainIds }
 }
 
 /** Adds `plainIds` to a key from before potluck 0.6.0. Throws if too few members answer. */
@@ -72,6 +72,7 @@ export async function replacementIn(
   options: Abortable,
 ): Promise<string | undefined> {
   const { id, key, atMs } = known
+  // A record that cannot be read counts as no replacement. Only an abort is passed on.
   const unknownWithoutAnswer = (): undefined => {
     options.signal?.throwIfAborted()
   }

@@ -120,6 +120,7 @@ interface Rights {
   hasDeparted?: (peer: PeerId) => boolean
 }
 
+/** A key's decoded record. `maker` is the machine that wrote the record, at the time `atMs`. */
 export interface Known {
   id: string
   key: StoredKey
@@ -148,7 +149,7 @@ export function secretOf(
   { state, keys, envelopes, self, hasDeparted }: Rights,
   { id, key }: Known,
 ): { text: string; isExposed: boolean } | 'unreadable' | 'damaged' {
-  const trusted = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
+  const departedAdmins = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
   const privateIds = key.folders?.filter(isPrivateId) ?? []
   let secret: Uint8Array | undefined = key.secret
   let isExposed = false
@@ -156,14 +157,15 @@ export function secretOf(
   // Each private folder has added a layer of encryption, the last folder the outermost.
   for (const folder of privateIds.toReversed()) {
     if (!secret || levelIn(state, folder, self) === 'none') return 'unreadable'
-    const used: FolderKey | undefined = keys.keyFor(folder, secret)
-    if (!used) return 'unreadable'
+    const folderKey: FolderKey | undefined = keys.keyFor(folder, secret)
+    if (!folderKey) return 'unreadable'
 
-    const holders = keys.held(folder).find((held) => held.key.id === used.id)?.holders
-    const entitled = new Set([...recipientsIn(state, folder), ...withPapers(state, folder, trusted)])
+    // The secret is exposed if this folder key was ever given to somebody who is no longer entitled to it.
+    const holders = keys.held(folder).find((held) => held.key.id === folderKey.id)?.holders
+    const entitled = new Set([...recipientsIn(state, folder), ...withRecoveryKeys(state, folder, departedAdmins)])
     if (!holders?.isSubsetOf(entitled)) isExposed = true
 
-    secret = used.open(secret)?.plain
+    secret = folderKey.open(secret)?.plain
   }
   if (key.isAdmin && secret) secret = envelopes.open(secret, adminKeyContext)
 
@@ -171,9 +173,9 @@ export function secretOf(
   return idOf(text) === id ? { text, isExposed } : 'damaged'
 }
 
-/** The machines that were not revoked, with their recovery keys and kits. */
-function withPapers(state: State, folder: string, trusted: readonly PeerId[]): PeerId[] {
-  const machines = trusted.filter((peer) => state.folders.get(folder)?.readers.get(peer)?.level !== 'none')
+/** Those of `departedAdmins` whose access was not revoked, plus their recovery keys and the keys of their kits. */
+function withRecoveryKeys(state: State, folder: string, departedAdmins: readonly PeerId[]): PeerId[] {
+  const machines = departedAdmins.filter((peer) => state.folders.get(folder)?.readers.get(peer)?.level !== 'none')
   const isListed = (peer: PeerId): boolean => machines.includes(peer)
 
   const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => isListed(owner))

@@ -1,5 +1,5 @@
 // Installs, checks and removes the system service that starts the peer of a home directory. The peer need not be
-// running.
+// running. *Lingering* is the setting with which systemd keeps a user's services running after logout.
 import { existsSync } from 'node:fs'
 import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
@@ -33,7 +33,7 @@ const lingerAdvice = `'${systemCommands.enableLinger}'`
 /** Shown if systemd's lingering (running after logout) could not be enabled, as on Debian without polkit. */
 export const lingerWarning = `the service stops when you log out; to keep it running, run ${lingerAdvice}`
 
-type Placed = Service & { owner?: Owner | undefined }
+type ServiceWithOwner = Service & { owner?: Owner | undefined }
 
 export class Autostart {
   readonly #home: Home
@@ -47,7 +47,7 @@ export class Autostart {
   }
 
   /** This home directory's service, whether installed or not. Throws SERVICE_FAILED without a service manager. */
-  async need(): Promise<Placed> {
+  async need(): Promise<ServiceWithOwner> {
     const service = await this.#find()
     if (service) return service
 
@@ -64,9 +64,9 @@ export class Autostart {
     let running = false
     if (installed) running = status ? await this.#succeeds(status) : await isTaken(this.#home)
     const enabled = installed && (await this.#isEnabled(service))
-    const starts = installed && { starts: await this.#starts(service) }
+    const startsField = installed && { starts: await this.#startsWhen(service) }
 
-    return { available: true, installed, enabled, running, name, file, log, ...starts }
+    return { available: true, installed, enabled, running, name, file, log, ...startsField }
   }
 
   /** The service whose file names this home directory, whether this user or root installed it. Spawns no process. */
@@ -88,7 +88,7 @@ export class Autostart {
 
   /** Throws REQUEST_INVALID and SERVICE_FAILED. */
   async needInstalled(): Promise<Service> {
-    const service = await this.#needOwn()
+    const service = await this.#needControllable()
     if (existsSync(service.file)) return service
 
     throw new NodeError(
@@ -139,7 +139,7 @@ export class Autostart {
 
   /** Throws SERVICE_FAILED. */
   async install(): Promise<InstalledService> {
-    const service = await this.#needOwn()
+    const service = await this.#needControllable()
     const { name, file, text, enable, linger, log, owner, lowPriority = '' } = service
     const ports = await this.#prepareHome(owner)
 
@@ -158,7 +158,7 @@ export class Autostart {
     }
 
     const isRefused = linger && !(await this.#succeeds(linger))
-    const starts = await this.#starts(service, { isRefused })
+    const starts = await this.#startsWhen(service, { isRefused })
     const { versionedPath } = this.#system.command()
 
     return {
@@ -221,7 +221,7 @@ export class Autostart {
    * When the service starts. `isRefused`: `loginctl enable-linger` has just failed. That alone is not conclusive, since
    * it also fails if an administrator has already enabled lingering.
    */
-  async #starts(
+  async #startsWhen(
     { needsLogin, lingers }: Service,
     { isRefused }: { isRefused?: boolean | undefined } = {},
   ): Promise<InstalledService['starts']> {
@@ -249,7 +249,8 @@ export class Autostart {
     for (const command of steps) await this.#system.run(command)
   }
 
-  async #needOwn(): Promise<Placed> {
+  /** Like `need`, but also throws SERVICE_FAILED if the service needs root or belongs to another home directory. */
+  async #needControllable(): Promise<ServiceWithOwner> {
     const service = await this.need()
     const machine = await this.#system.machine({ assumesSystemd: true })
     if (service.runsAsRoot && machine.uid !== 0)
@@ -301,24 +302,24 @@ export class Autostart {
   }
 
   /** The service that starts this home directory's peer, or else the one that would be installed. */
-  async #find(): Promise<Placed | undefined> {
+  async #find(): Promise<ServiceWithOwner | undefined> {
     const machine = await this.#system.machine()
     if (!this.#serviceOn(machine)) return undefined
 
     const owner = await this.otherOwner()
-    const usual = this.#serviceOn(machine, { owner })!
-    const installed = await this.#firstInstalled(() => [usual, ...this.#systemServices(machine, owner)])
+    const defaultService = this.#serviceOn(machine, { owner })!
+    const installed = await this.#firstInstalled(() => [defaultService, ...this.#systemServices(machine, owner)])
 
     if (!installed && owner) {
-      const ofOwner = await this.#firstInstalled(() => [this.#serviceOn({ ...machine, ...owner })])
-      if (ofOwner)
+      const ownersUserService = await this.#firstInstalled(() => [this.#serviceOn({ ...machine, ...owner })])
+      if (ownersUserService)
         throw new NodeError(
           'SERVICE_FAILED',
           `${this.#home.path} has a service of the user ${owner.name}: run this as that user, without sudo`,
         )
     }
 
-    return { ...(installed ?? usual), owner }
+    return { ...(installed ?? defaultService), owner }
   }
 
   async #firstInstalled(services: () => (Service | undefined)[]): Promise<Service | undefined> {

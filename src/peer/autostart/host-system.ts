@@ -1,5 +1,5 @@
-// The operating system as the autostart needs it: which service manager it has, how potluck is launched on it, and running its
-// commands. Tests replace this port, so that they never install a real service.
+// The operating system as the autostart needs it: which service manager it has, how potluck is launched on it, and
+// running its commands. Tests replace this port, so that they never install a real service.
 import { execFile, spawn } from 'node:child_process'
 import { existsSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'

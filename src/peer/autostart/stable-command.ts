@@ -19,9 +19,10 @@ export interface ServiceCommand {
   versionedPath: string | undefined
 }
 
-const versioned = /\d+\.\d+\.\d+|^\/snap\/[^/]+\/\d+\//
+/** A path with a version number, or with the revision of a snap. */
+const versionedPathPattern = /\d+\.\d+\.\d+|^\/snap\/[^/]+\/\d+\//
 /** Links that belong to one shell session or one project. */
-const temporary = /fnm_multishells|node_modules[\\/]\.bin|^\/(tmp|run\/user|var\/folders)\//
+const temporaryPathPattern = /fnm_multishells|node_modules[\\/]\.bin|^\/(tmp|run\/user|var\/folders)\//
 
 export function serviceCommand(invocation: Invocation): ServiceCommand {
   const { execPath, script, isSingleExecutable } = invocation
@@ -30,18 +31,20 @@ export function serviceCommand(invocation: Invocation): ServiceCommand {
 
   const node = stablePath(execPath, invocation)
   const program = stablePath(script, invocation)
-  const versionedPath = [node, program].find((path) => versioned.test(path))
+  const versionedPath = [node, program].find((path) => versionedPathPattern.test(path))
   return { command: [node, ...heapFlags, program], versionedPath }
 }
 
 function stablePath(path: string, { searchPath, realPath }: Invocation): string {
   const real = realPath(path) ?? path
+  // Homebrew and snap keep a link to the current version: `opt/NAME` for `Cellar/NAME/VERSION`, and `current`.
   const inPackageManager = real
     .replace(/\/Cellar\/([^/]+)\/[^/]+\//, '/opt/$1/')
     .replace(/^(\/snap\/[^/]+)\/\d+\//, '$1/current/')
   const inSearchPath = searchPath.split(delimiter).map((directory) => join(directory, basename(path)))
   const candidates = [path, inPackageManager, ...inSearchPath]
 
-  const isStable = (each: string): boolean => isAbsolute(each) && !versioned.test(each) && !temporary.test(each)
-  return candidates.find((each) => isStable(each) && realPath(each) === real) ?? real
+  const isStable = (candidate: string): boolean =>
+    isAbsolute(candidate) && !versionedPathPattern.test(candidate) && !temporaryPathPattern.test(candidate)
+  return candidates.find((candidate) => isStable(candidate) && realPath(candidate) === real) ?? real
 }

@@ -144,11 +144,13 @@ WantedBy=${target}.target
 `
 }
 
+/** Reads the home directory from the quoted path in the `ExecStartPre` line that `unitText` writes. */
 function homeInUnit(text: string): string | undefined {
   const [, literal] = /^ExecStartPre=\S+ -f ("(?:[^"\\\p{Cc}]|\\["\\nrt])*\/config\.json")$/mu.exec(text) ?? []
   if (!literal) return undefined
 
   const escapedHome = (JSON.parse(literal) as string).slice(0, -'/config.json'.length)
+  // Undo the doubling of `%` and `$`.
   return escapedHome.replace(/([%$])\1/g, '$1')
 }
 
@@ -199,11 +201,12 @@ function plistText(
   { home, command, owner }: ServiceOptions,
   { name, launchLog }: { name: string; launchLog: string },
 ): string {
+  // `$1` is the home directory. If it is mounted, append errors to its log and run the remaining arguments.
   const script = 'test -f "$1/config.json" && exec 2>>"$1/service.log" && shift && exec "$@"'
   const peer = [...command, '--home', home, 'start', '--no-create', '--log', 'text']
   const words = ['/bin/sh', '-c', script, 'potluck', home, ...peer]
-  const argumentLines = words.map((word) => `    <string>${markup(word)}</string>`)
-  const userLine = owner ? `\n  <key>UserName</key><string>${markup(owner.name)}</string>` : ''
+  const argumentLines = words.map((word) => `    <string>${escapeXml(word)}</string>`)
+  const userLine = owner ? `\n  <key>UserName</key><string>${escapeXml(owner.name)}</string>` : ''
 
   return `<?xml version="1.0" encoding="UTF-8"?>
 <!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
@@ -218,7 +221,7 @@ ${argumentLines.join('\n')}
   <key>MaterializeDatalessFiles</key><true/>
   <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
   <key>ThrottleInterval</key><integer>10</integer>
-  <key>StandardErrorPath</key><string>${markup(launchLog)}</string>
+  <key>StandardErrorPath</key><string>${escapeXml(launchLog)}</string>
 </dict>
 </plist>
 `
@@ -231,7 +234,7 @@ function homeInPlist(text: string): string | undefined {
 
 /** Quotes an argument for a systemd command line, where `$` must be escaped too. */
 function quoted(text: string): string {
-  return quotedValue(text).replace(/\$/g, '$$$$')
+  return quotedValue(text).replaceAll('$', () => '$$')
 }
 
 /** Quotes a value for a unit file. systemd expands `%` everywhere, and uses C-style escapes. */
@@ -239,6 +242,6 @@ function quotedValue(text: string): string {
   return JSON.stringify(text).replace(/%/g, '%%')
 }
 
-function markup(text: string): string {
+function escapeXml(text: string): string {
   return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;')
 }

@@ -1,5 +1,6 @@
-// Start at login on Windows, without administrator rights: a value in the user's Run key starts a script in Windows Script Host,
-// which runs the peer without a console window and restarts it after a failure. Nothing is run or written here.
+// Start at login on Windows, without administrator rights: a value in the user's Run key starts a script in Windows
+// Script Host, which runs the peer without a console window and restarts it after a failure. Nothing is run or written
+// here.
 import { win32 } from 'node:path'
 import { windowsProgram } from '../../base/platform.ts'
 import { NodeError } from '../home/errors.ts'
@@ -89,6 +90,7 @@ while (isCurrent()) {
 `
 }
 
+/** Reads the home directory from the string literal with the path of config.json that `scriptText` writes. */
 function homeInScript(text: string): string | undefined {
   const [, path] = /FileExists\(("(?:[^"\\\p{Cc}]|\\\\|\\u[\da-f]{4})*")\)/u.exec(text) ?? []
   return path && win32.dirname(JSON.parse(path))

@@ -46,11 +46,11 @@ export const folderRules: Readonly<Record<string, Rule>> = {
   },
 }
 
-/** The status of a folder without its directory, disks and readers, and with the number of its copies but not their holders. */
+/** A folder's status as a device sees it: without its directory, disks, readers and the holders of its copies. */
 export function shownStatus(status: FolderInfo): FolderInfo {
   const { name, mode, cid, state, files, size, keepMs, keep, machines, conflicts, changes, paused } = status
-  const hidden = { path: '', extra: 0, holders: [], behind: [], problems: [] }
-  const kept = { keepMs: status.keepLimit?.keepMs ?? keepMs, keep: status.keepLimit?.keep ?? keep }
+  const blankedFields = { path: '', extra: 0, holders: [], behind: [], problems: [] }
+  const retention = { keepMs: status.keepLimit?.keepMs ?? keepMs, keep: status.keepLimit?.keep ?? keep }
 
   return {
     name,
@@ -66,8 +66,8 @@ export function shownStatus(status: FolderInfo): FolderInfo {
     private: status.private,
     ...(status.replication && { replication: shownCopies(status.replication) }),
     ...(status.unwritten && { unwritten: { files: status.unwritten.files, cause: status.unwritten.cause } }),
-    ...kept,
-    ...hidden,
+    ...retention,
+    ...blankedFields,
   }
 }
 

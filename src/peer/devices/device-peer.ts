@@ -1,5 +1,6 @@
-// The peer as one request of a paired device sees it: the operations of the allowlist, checked against the device's grant, and a few
-// lists that are filtered to its folders. Every other operation is refused.
+// The peer as one request of a paired device sees it: the operations of the allowlist, checked against the device's
+// grant (what its access key allows), and a few lists that are filtered to its folders. Every other operation is
+// refused.
 
 import { isAbsolute } from 'node:path'
 import type { PeerEvent } from '../../api/events.ts'
@@ -38,7 +39,7 @@ interface Access {
 type Handler = (access: Access, args: Args) => AsyncIterable<unknown>
 
 /** Operations that are not about one folder, with the arguments that they accept. */
-const filtered: Readonly<Record<string, { args: readonly string[]; run: Handler }>> = {
+const filteredOperations: Readonly<Record<string, { args: readonly string[]; run: Handler }>> = {
   status: { args: [], run: status },
   events: { args: ['since'], run: events },
   search: { args: ['words', 'most'], run: search },
@@ -46,28 +47,31 @@ const filtered: Readonly<Record<string, { args: readonly string[]; run: Handler 
   'folder/status': { args: ['name'], run: statuses },
 }
 
-const table = listOperations(operations)
+const allOperations = listOperations(operations)
 
 /** Whether a device can use an operation at all. */
 export function isForDevices({ path }: Operation): boolean {
-  return Object.hasOwn(filtered, path) || Object.hasOwn(folderRules, path)
+  return Object.hasOwn(filteredOperations, path) || Object.hasOwn(folderRules, path)
 }
 
 export function notForDevices(what: string): NodeError {
   return new NodeError('ACCESS_DENIED', `a paired device cannot use ${what}`)
 }
 
+/**
+ * Builds an object with the nested methods of `Peer`. Each `name` is a method's path, such as `['folders', 'read']`.
+ */
 export function devicePeer(access: Access): Peer {
   const methods: Args = {}
-  for (const { name, operation } of table) {
+  for (const { name, operation } of allOperations) {
     let group = methods
     for (const key of name.slice(0, -1)) {
       group[key] ??= {}
       group = group[key] as Args
     }
 
-    group[name.at(-1)!] = (...given: unknown[]) => {
-      const results = perform(access, { name, operation }, given)
+    group[name.at(-1)!] = (...callArgs: unknown[]) => {
+      const results = perform(access, { name, operation }, callArgs)
       return operation.gives === 'one' ? Array.fromAsync(results).then(([result]) => result) : results
     }
   }
@@ -76,25 +80,29 @@ export function devicePeer(access: Access): Peer {
 }
 
 /**
- * Checks and runs one operation for a device. `given` has every positional argument, followed by the options. Progress
+ * Checks and runs one operation for a device. `callArgs` has every positional argument, then the options. Progress
  * is not reported, since it can name local paths.
  */
-async function* perform(outer: Access, { name, operation }: (typeof table)[number], given: unknown[]): AsyncGenerator {
+async function* perform(
+  deviceAccess: Access,
+  { name, operation }: (typeof allOperations)[number],
+  callArgs: unknown[],
+): AsyncGenerator {
   const fields = Object.keys(operation.positional.fields)
-  const { signal: callerSignal, onProgress: _progress, ...options } = (given[fields.length] ?? {}) as Args
-  const signals = callerSignal ? [outer.signal, callerSignal as AbortSignal] : [outer.signal]
+  const { signal: callerSignal, onProgress: _progress, ...options } = (callArgs[fields.length] ?? {}) as Args
+  const signals = callerSignal ? [deviceAccess.signal, callerSignal as AbortSignal] : [deviceAccess.signal]
   const signal = AbortSignal.any(signals)
-  const access = { ...outer, signal }
-  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, given[index]]))
+  const access = { ...deviceAccess, signal }
+  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, callArgs[index]]))
   const args = { ...options, ...positionalArgs }
 
   try {
     if (!isForDevices(operation)) throw notForDevices(`'${operation.path}'`)
 
-    const special = filtered[operation.path]
+    const filteredOperation = filteredOperations[operation.path]
     const rule = folderRules[operation.path] as Rule
-    requireArguments(args, special?.args ?? ['name', ...rule.args])
-    if (special) return yield* special.run(access, args)
+    requireArguments(args, filteredOperation?.args ?? ['name', ...rule.args])
+    if (filteredOperation) return yield* filteredOperation.run(access, args)
 
     requireRelative(args)
     const folder = await openFolder(access, args.name, rule.use)
@@ -107,6 +115,7 @@ async function* perform(outer: Access, { name, operation }: (typeof table)[numbe
     const change: ChangeOptions = { signal, protectsRules: true }
     const answer = callMethod(access.peer, name, [...positional, { ...options, ...change }])
 
+    // `for await` also awaits the promise of a single result.
     const results = (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>
     for await (const result of results) yield rule.show ? rule.show(result) : result
   } catch (error) {
@@ -192,7 +201,7 @@ function ownStatuses({ peer, grant }: Access, all: FolderInfo[]): FolderInfo[] {
 
 /** Yields every `status` event, as a sign of life, and a `folders` event only if the device's folders have changed. */
 async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 'topic'> & { value: unknown }> {
-  let last = ''
+  let lastSentText = ''
   for await (const event of access.peer.events({ signal: access.signal })) {
     if (event.topic === 'status') {
       for await (const value of status(access)) yield { id: '', topic: 'status', value }
@@ -201,8 +210,8 @@ async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 't
 
     const value = ownStatuses(access, event.value)
     const text = JSON.stringify(value)
-    if (text !== last) yield { id: '', topic: 'folders', value }
-    last = text
+    if (text !== lastSentText) yield { id: '', topic: 'folders', value }
+    lastSentText = text
   }
 }
 

@@ -68,12 +68,16 @@ export class Devices implements Worker, AsyncDisposable {
   /** By key ID, the requests under way. */
   readonly #requests = new Map<string, Set<AbortController>>()
   /** Devices whose access keys were not found. Their secrets stay stored, since the records may only be unreachable. */
-  readonly #unknown = new Set<string>()
+  readonly #idsWithoutKey = new Set<string>()
   #loop: WorkerLoop | undefined
-  #open: ((request: ListenerRequest) => Promise<DeviceListener>) | undefined
+  /** Undefined before `serveWith` and after disposal. */
+  #openListener: ((request: ListenerRequest) => Promise<DeviceListener>) | undefined
   #listening: { listener: DeviceListener; address: string } | undefined
+  /** Until then the listener stays open without a device, so that a revoked one gets an explanation. */
   #lingersUntilMs = Number.NEGATIVE_INFINITY
+  /** When the keys of all devices are next checked. Until then only those with a request under way are. */
   #checkAllAtMs = Number.NEGATIVE_INFINITY
+  /** Keeps the same warning from being logged at every step. */
   #lastWarning = ''
 
   constructor(deps: DevicesDeps) {
@@ -88,7 +92,7 @@ export class Devices implements Worker, AsyncDisposable {
    */
   async serveWith(open: (request: ListenerRequest) => Promise<DeviceListener>): Promise<void> {
     const { keys } = this.#deps
-    this.#open = open
+    this.#openListener = open
     keys.onChange = (id) => {
       // The check throws for a revoked device, after it has aborted its requests.
       if (this.secretOf(id)) this.#check(id).catch(handledElsewhere)
@@ -105,11 +109,11 @@ export class Devices implements Worker, AsyncDisposable {
       const { keys, clock } = this.#deps
       this.#requireMayPair(validMs)
 
-      const taken = this.#codes.pendingNames
-      const { terms, folderNames } = await keys.termsForDevice({ name, taken, folders, readOnly, signal })
+      const pendingNames = this.#codes.pendingNames
+      const { terms, folderNames } = await keys.termsForDevice({ name, taken: pendingNames, folders, readOnly, signal })
 
       const listener = await this.#listen()
-      const isCertificateUnused = !this.#hasDevices() && taken.length === 0
+      const isCertificateUnused = !this.#hasDevices() && pendingNames.length === 0
       const { origins, ...reach } = await listener.refresh({ mayReplace: isCertificateUnused })
 
       const expiresMs = clock.nowMs() + validMs
@@ -122,7 +126,7 @@ export class Devices implements Worker, AsyncDisposable {
   }
 
   #requireMayPair(validMs: number): void {
-    if (!this.#open)
+    if (!this.#openListener)
       throw new NodeError('API_FAILED', `pairing a device needs a peer that was started with '${commands.start()}'`)
     if (!this.#deps.config().devices)
       throw new NodeError(
@@ -192,18 +196,18 @@ export class Devices implements Worker, AsyncDisposable {
 
   async step(): Promise<StepResult> {
     const { clock, log } = this.#deps
-    const isDue = clock.monotonicMs() >= this.#checkAllAtMs
-    if (isDue) this.#checkAllAtMs = clock.monotonicMs() + deviceLimits.idleCheckMs
+    const isFullCheckDue = clock.monotonicMs() >= this.#checkAllAtMs
+    if (isFullCheckDue) this.#checkAllAtMs = clock.monotonicMs() + deviceLimits.idleCheckMs
 
-    const ids = isDue ? this.#ids() : [...this.#requests.keys()]
+    const ids = isFullCheckDue ? this.#ids() : [...this.#requests.keys()]
     await Promise.allSettled(ids.map((id) => this.#check(id)))
 
     try {
-      await this.#turns.run(() => this.#reconcile(isDue))
-      if (isDue) this.#lastWarning = ''
+      await this.#turns.run(() => this.#reconcile(isFullCheckDue))
+      if (isFullCheckDue) this.#lastWarning = ''
     } catch (error) {
       const warning = `paired devices cannot connect: ${sentenceOf(error)}`
-      if (this.#open && warning !== this.#lastWarning) log.warn(warning)
+      if (this.#openListener && warning !== this.#lastWarning) log.warn(warning)
       this.#lastWarning = warning
     }
 
@@ -215,15 +219,16 @@ export class Devices implements Worker, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#open = undefined
+    this.#openListener = undefined
     // Not awaited: a step may be waiting for records, which close after this.
     void this.#loop?.stop()
     await this.#close()
   }
 
+  /** Opens the listener if it is needed, and closes it otherwise. */
   async #reconcile(shouldRefresh: boolean): Promise<void> {
     const { clock, config } = this.#deps
-    if (!this.#open) return
+    if (!this.#openListener) return
 
     const isLingering = this.#listening && clock.monotonicMs() < this.#lingersUntilMs
     const isNeeded = config().devices && (this.#hasDevices() || this.#codes.needListener || isLingering)
@@ -240,8 +245,9 @@ export class Devices implements Worker, AsyncDisposable {
 
     await this.#close()
     const port = this.#storedPort()
-    const listener = await this.#open?.({ home, log, port, mayMove: !this.#hasDevices() })
-    if (!listener || !this.#open) {
+    const listener = await this.#openListener?.({ home, log, port, mayMove: !this.#hasDevices() })
+    // Disposal may have happened while the listener was opening.
+    if (!listener || !this.#openListener) {
       await listener?.[Symbol.asyncDispose]()
       throw new NodeError('STOPPING', 'the peer is stopping')
     }
@@ -274,8 +280,8 @@ export class Devices implements Worker, AsyncDisposable {
       return 'unknown' as const
     })
 
-    if (state === 'unknown') this.#unknown.add(id)
-    else this.#unknown.delete(id)
+    if (state === 'unknown') this.#idsWithoutKey.add(id)
+    else this.#idsWithoutKey.delete(id)
     if (typeof state === 'object') return state
 
     const refusal = notPaired()
@@ -284,7 +290,7 @@ export class Devices implements Worker, AsyncDisposable {
     if (state === 'removed' && this.secretOf(id)) {
       this.#lingersUntilMs = clock.monotonicMs() + deviceLimits.afterRevocationMs
       // If the disk is full, the row stays. The device is still refused, because its key has been removed.
-      await this.#table.write([{ delete: devicePrefix + id }]).catch(() => this.#unknown.add(id))
+      await this.#table.write([{ delete: devicePrefix + id }]).catch(() => this.#idsWithoutKey.add(id))
     }
 
     throw refusal
@@ -296,7 +302,7 @@ export class Devices implements Worker, AsyncDisposable {
   }
 
   #hasDevices(): boolean {
-    return this.#ids().some((id) => !this.#unknown.has(id))
+    return this.#ids().some((id) => !this.#idsWithoutKey.has(id))
   }
 }
 

@@ -1,5 +1,5 @@
-// Limits and periods for paired devices: how long codes work, how long the listener outlives them, and how soon a revocation is
-// noticed at the latest.
+// Limits and periods for paired devices: how long codes work, how long the listener outlives them, and how soon a
+// revocation is noticed at the latest.
 
 export const deviceLimits = {
   /** The default lifetime of a pairing code: long enough to find the phone and read the browser's warning. */

@@ -1,5 +1,5 @@
-// After an upgrade the old peer keeps running and rejects requests that only the new commands make. Its OpenAPI document
-// distinguishes that case from a request that is simply wrong.
+// After an upgrade the old peer keeps running and rejects requests that only the new commands make. Its OpenAPI
+// document distinguishes that case from a request that is simply wrong.
 import type { Operation } from '../../api/operation.ts'
 import type { Schema } from '../../api/schema.ts'
 import { faultOf } from './check.ts'

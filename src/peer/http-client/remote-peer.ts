@@ -47,6 +47,7 @@ export function remotePeer(api: ApiFile): RemotePeer {
     [Symbol.asyncDispose]: async () => {},
   }
 
+  // `name` is the path of a method, such as `['folders', 'read']`. Create the objects along it.
   for (const { name, operation } of listOperations(operations)) {
     let group = methods
     for (const key of name.slice(0, -1)) {
@@ -116,22 +117,22 @@ class Client {
 
   perform(operation: Operation, call: Call): Promise<unknown> | AsyncIterable<unknown> {
     const { gives } = operation
-    if (gives === 'one') return this.#one(operation, call)
-    return gives === 'bytes' ? this.#bytes(operation, call) : this.#many(operation, call)
+    if (gives === 'one') return this.#singleResult(operation, call)
+    return gives === 'bytes' ? this.#bytes(operation, call) : this.#results(operation, call)
   }
 
-  async #one(operation: Operation, call: Call): Promise<unknown> {
-    for await (const result of this.#many(operation, call)) return result
+  async #singleResult(operation: Operation, call: Call): Promise<unknown> {
+    for await (const result of this.#results(operation, call)) return result
     throw new NodeError('API_FAILED', 'the running peer gave no answer; its log may say why', { retryable: true })
   }
 
-  async *#many(operation: Operation, call: Call): AsyncGenerator<unknown> {
+  async *#results(operation: Operation, call: Call): AsyncGenerator<unknown> {
     const response = await this.#post(operation, call)
     const lines = createInterface({ input: response, crlfDelay: Number.POSITIVE_INFINITY })
 
-    let ended = false
+    let hasResponseEnded = false
     response.once('end', () => {
-      ended = true
+      hasResponseEnded = true
     })
 
     try {
@@ -143,7 +144,7 @@ class Client {
       }
 
       call.signal?.throwIfAborted()
-      if (!ended) throw brokenOff()
+      if (!hasResponseEnded) throw brokenOff()
     } catch (error) {
       call.signal?.throwIfAborted()
       // The connection is reset if the peer is killed in the middle of a response.
@@ -200,7 +201,7 @@ class Client {
     const key = args?.key
     if (typeof key !== 'string' || !Object.hasOwn(configKeys, key)) return false
 
-    const settings = await this.#one(operations.config, { args: {}, signal })
+    const settings = await this.#singleResult(operations.config, { args: {}, signal })
     return !Object.hasOwn(settings as object, key)
   }
 
@@ -250,6 +251,7 @@ function queryOf(args: Args = {}): string {
 
 function isAlive(pid: number): boolean {
   try {
+    // Signal 0 only tests whether the process exists.
     return process.kill(pid, 0)
   } catch {
     return false
