@@ -1,4 +1,5 @@
-// What an append-only access key may write: new objects, and restic's lock files, which each backup creates and deletes.
+// What an append-only access key may write: new objects, and restic's lock files, which each backup creates and
+// deletes.
 import { CoreError } from '../../core/block.ts'
 import type { KeyVersions } from '../../folders/bucket/key-versions.ts'
 import type { Nodes } from '../../folders/map/nodes.ts'

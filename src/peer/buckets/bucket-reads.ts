@@ -17,14 +17,14 @@ import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Bucket, BucketOptions, ObjectInfo, ObjectVersion, Page } from './objects.ts'
 
 /** Caches lifecycle rules by the CID of the directory that stores them. Every GET and PUT needs them. */
-const knownRules = new Lru<string, readonly LifecycleRule[]>(10 * bucketLimits.rulesMax, ({ length }) => length + 1)
+const rulesCache = new Lru<string, readonly LifecycleRule[]>(10 * bucketLimits.rulesMax, ({ length }) => length + 1)
 
 export async function rulesOf(nodes: Nodes, state: State): Promise<readonly LifecycleRule[]> {
   const id = (await nodes.row(state.bucket?.names, 'lifecycle'))?.below?.names.toString()
   if (id === undefined) return []
 
-  const rules = knownRules.get(id) ?? decoded(lifecycleRules, await documentOf(nodes, state, 'lifecycle')) ?? []
-  knownRules.set(id, rules)
+  const rules = rulesCache.get(id) ?? decoded(lifecycleRules, await documentOf(nodes, state, 'lifecycle')) ?? []
+  rulesCache.set(id, rules)
   return rules
 }
 
@@ -63,6 +63,7 @@ export class BucketReads {
 
     const page: Page<ObjectInfo> = { items: [], prefixes: [], next: undefined }
     let after = query.after
+    // The walk yields a string for a common prefix, and an index entry for an object.
     for (const entry of walkKeys((first) => this.#index.from('live', first), query)) {
       if (page.items.length + page.prefixes.length >= query.limit) return { ...page, next: { after } }
 
@@ -81,46 +82,46 @@ export class BucketReads {
     await this.#updateIndex()
     const { state } = this.folder.state
     const { versioning } = await settingsOf(this.nodes, state)
-    const earlier = versioning ? 'versioned' : 'past'
+    const olderVersionsIndex = versioning ? 'versioned' : 'past'
     const seek = (first: Buffer): Iterable<Indexed> =>
-      mergeKeys(this.#index.from('live', first), this.#index.from(earlier, first))
+      mergeKeys(this.#index.from('live', first), this.#index.from(olderVersionsIndex, first))
 
     const page: Page<ObjectVersion> = { items: [], prefixes: [], next: undefined }
-    let last: Page<ObjectVersion>['next'] = { after: query.after, ...(afterVersion && { afterVersion }) }
+    let nextPage: Page<ObjectVersion>['next'] = { after: query.after, ...(afterVersion && { afterVersion }) }
     const isFull = (): boolean => page.items.length + page.prefixes.length >= query.limit
 
     for (const entry of walkKeys(seek, query, { isInclusive: afterVersion !== undefined })) {
       if (typeof entry === 'string') {
-        if (isFull()) return { ...page, next: last }
+        if (isFull()) return { ...page, next: nextPage }
         page.prefixes.push(entry)
-        last = { after: entry }
+        nextPage = { after: entry }
         continue
       }
 
       const versions = await KeyVersions.of(this.nodes, state, entry.key)
       const resumeAfter = entry.key === query.after ? afterVersion : undefined
       for await (const version of listedVersions(versions, resumeAfter)) {
-        if (isFull()) return { ...page, next: last }
+        if (isFull()) return { ...page, next: nextPage }
         page.items.push(version)
-        last = { after: entry.key, afterVersion: version.versionId }
+        nextPage = { after: entry.key, afterVersion: version.versionId }
       }
     }
     return page
   }
 
-  settings: Bucket['settings'] = async () => await settingsOf(this.nodes, await this.#synced())
+  settings: Bucket['settings'] = async () => await settingsOf(this.nodes, await this.#syncIfNeeded())
 
-  document: Bucket['document'] = async (name) => await documentOf(this.nodes, await this.#synced(), name)
+  document: Bucket['document'] = async (name) => await documentOf(this.nodes, await this.#syncIfNeeded(), name)
 
   expiryOf: Bucket['expiryOf'] = async ({ key, sizeBytes, writtenMs, tags = [] }) => {
-    const rules = await rulesOf(this.nodes, await this.#synced())
+    const rules = await rulesOf(this.nodes, await this.#syncIfNeeded())
     const current = { rank: 0, isMarker: false, isOnlyVersion: false, noncurrentMs: undefined }
     const expiry = expiryOf(rules, { key, sizeBytes, writtenMs, tags, ...current })
 
     return expiry && { atMs: expiry.untilMs, ruleId: expiry.ruleId }
   }
 
-  async #synced(): Promise<State> {
+  async #syncIfNeeded(): Promise<State> {
     return this.isSynced ? this.folder.state.state : await this.#sync()
   }
 
@@ -153,6 +154,7 @@ export async function* listedVersions(versions: KeyVersions, after: string | und
   }
 
   const all = versionsIn(versions.key, versions.place.row)
+  // If `after` is undefined or not found, `findIndex` gives -1 and the listing starts with the first version.
   const start = all.findIndex(({ versionId }) => versionId === after) + 1
   for (const version of all.slice(start)) yield { ...version, isLatest: version === all[0] }
 }

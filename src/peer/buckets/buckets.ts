@@ -1,4 +1,5 @@
-// Folders as buckets of objects. Each write is a commit, and is checked against the state that it is committed on.
+// Folders as buckets of objects. Each write is a *commit*: a change that a majority of the members has stored. It is
+// checked against the state that it is committed on. *Annotations* are an object's tags, retention and legal hold.
 
 import { sameBytes } from '../../base/bytes.ts'
 import type { KeyVersion } from '../../folders/bucket/key-versions.ts'
@@ -77,13 +78,17 @@ export class FolderBucket extends BucketReads implements Bucket {
     requireKey(write.key, write.object?.content)
 
     const isAppendOnly = this.#grant.isAppendOnly === true
-    const forwarded = await new ForwardedWrite(this.#online, this.folder, { ...write, isAppendOnly }).send(this.signal)
-    if (!forwarded) return await this.writeHere(write)
+    const forwardResult = await new ForwardedWrite(this.#online, this.folder, { ...write, isAppendOnly }).send(
+      this.signal,
+    )
+    if (!forwardResult) return await this.writeHere(write)
 
-    this.isSynced = forwarded.configuration === (await configurationOf(this.nodes, this.folder.state.state))
-    return forwarded.latest
+    // Another member has committed the write. This member's settings are current only if they equal that member's.
+    this.isSynced = forwardResult.configuration === (await configurationOf(this.nodes, this.folder.state.state))
+    return forwardResult.latest
   }
 
+  /** Commits the write on this member. `forwarded` is set if another member has sent it here. */
   async writeHere({ key, object, check }: ObjectWrite, forwarded?: Change['forwarded']): ReturnType<Bucket['write']> {
     const { annotations = {} } = object ?? {}
     const item = object && {
@@ -95,7 +100,7 @@ export class FolderBucket extends BucketReads implements Bucket {
       extension: object.extension,
       mtimeMs: fileTimeOf(object.mtimeMs),
     }
-    if (annotations.tags?.length) await this.#upgrade('tagging objects')
+    if (annotations.tags?.length) await this.#requireFormatFor('tagging objects')
 
     const after = await this.#change({ key, content: object?.content, forwarded }, async (versions, state) => {
       const { current, settings } = versions
@@ -108,9 +113,9 @@ export class FolderBucket extends BucketReads implements Bucket {
       }
 
       requireLockEnabled(settings, annotations)
-      const asker = this.#lockContext()
-      const effective = item ? withDefault(settings, annotations, asker) : unannotated
-      return await versions.add(item, effective, asker.nowMs)
+      const lockContext = this.#lockContext()
+      const effective = item ? withDefault(settings, annotations, lockContext) : unannotated
+      return await versions.add(item, effective, lockContext.nowMs)
     })
 
     const { latest } = await KeyVersions.of(this.nodes, after, key)
@@ -142,7 +147,7 @@ export class FolderBucket extends BucketReads implements Bucket {
   annotate: Bucket['annotate'] = async ({ key, versionId, bypasses, ...annotations }) => {
     // An append-only key must not change tags, because a tag can make a lifecycle rule delete the object.
     if (annotations.tags && this.#grant.isAppendOnly) throw appendOnly('change tags')
-    if (annotations.tags?.length) await this.#upgrade('tagging objects')
+    if (annotations.tags?.length) await this.#requireFormatFor('tagging objects')
 
     let result: ObjectInfo | DeleteMarker | undefined
     await this.#change({ key, content: undefined }, async (versions) => {
@@ -160,6 +165,7 @@ export class FolderBucket extends BucketReads implements Bucket {
   requireLockable: Bucket['requireLockable'] = async (annotations) => {
     if (!hasLock(annotations)) return
     requireLockEnabled(await this.settings(), annotations)
+    // Called only for its checks: it throws if the lock is invalid.
     annotated(unannotated, annotations, this.#lockContext())
   }
 
@@ -178,12 +184,13 @@ export class FolderBucket extends BucketReads implements Bucket {
 
   async #changeSettings(feature: string | undefined, decide: Change['decide']): Promise<void> {
     if (this.#grant.isAppendOnly) throw appendOnly("change a bucket's settings")
-    if (feature) await this.#upgrade(feature)
+    if (feature) await this.#requireFormatFor(feature)
 
     await this.committer.commit({ key: settingsKey, content: undefined, decide }, this.signal)
     this.isSynced = true
   }
 
+  /** Commits the entries that `plan` returns. `plan` may run several times, if the state changes meanwhile. */
   async #change(
     { key, content, forwarded }: Omit<Change, 'decide'>,
     plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
@@ -200,7 +207,8 @@ export class FolderBucket extends BucketReads implements Bucket {
     if (this.#grant.isAppendOnly && !isResticLock(key)) throw appendOnly('delete objects')
   }
 
-  #upgrade(feature: string): Promise<void> {
+  /** The feature needs format version 3 of the folder's map. */
+  #requireFormatFor(feature: string): Promise<void> {
     return this.folder.state.requireForm3(feature, { signal: this.signal })
   }
 

@@ -1,6 +1,6 @@
 // The folders of the cluster as a client with an access key may use them. Protocol adapters such as S3 and WebDAV reach
 // folders through this class, which checks the key's rights. A folder that is not open on this machine is opened
-// without a directory.
+// without a directory. A *grant* is what one access key allows. It *covers* the folders that the key can read.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -93,10 +93,10 @@ export class ServedFolders {
 
   /** The names of the folders that a key can read, sorted. */
   async names(grant: Grant, options: Abortable): Promise<string[]> {
-    const known = requireConclusive(await this.#deps.needFolders().known(options))
+    const folders = requireConclusive(await this.#deps.needFolders().known(options))
 
     const names = new Set<string>()
-    for (const { name, ids } of known) {
+    for (const { name, ids } of folders) {
       if (coversFolder(grant, name, ids)) names.add(name)
     }
     return [...names].sort()
@@ -120,9 +120,9 @@ export class ServedFolders {
     { name, private: isPrivate = false }: { name: string; private?: boolean | undefined },
   ): boolean {
     const open = this.#deps.needFolders().all()
-    const meant = open.filter((folder) => folder.options.name === name && folder.isPrivate === isPrivate)
+    const namesakes = open.filter((folder) => folder.options.name === name && folder.isPrivate === isPrivate)
 
-    return meant.length > 0 && meant.every(({ ids }) => coversFolder(grant, name, ids))
+    return namesakes.length > 0 && namesakes.every(({ ids }) => coversFolder(grant, name, ids))
   }
 
   /**
@@ -143,17 +143,19 @@ export class ServedFolders {
    */
   async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folder = await this.#open(grant, name, use, { signal })
+    // Merge the writes that this member has forwarded to another one, so that the caller sees them.
     await folder.lag.end(signal)
     return folder
   }
 
   async #open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folders = this.#deps.needFolders()
-    const space = await folders.privateOf(name, { signal })
-    requireUse(grant, space?.id ?? name.normalize('NFC'), use, name)
+    const privateFolder = await folders.privateOf(name, { signal })
+    requireUse(grant, privateFolder?.id ?? name.normalize('NFC'), use, name)
 
     const folder = await folders.attach(name, signal)
     const { id, mode } = folder.options
+    // The check above used the name as typed. Repeat it for the folder that was actually opened.
     const idOrName = isPrivateId(id) ? id : folder.options.name
     requireUse(grant, idOrName, use, name)
     await this.#requireBound(grant, folder, { signal })
@@ -180,7 +182,9 @@ export class ServedFolders {
     )
   }
 
-  /** Runs one change at a time on the newest state that can be reached, and publishes the result. Throws as `open` does. */
+  /**
+   * Runs one change at a time on the newest state that can be reached, and publishes the result. Throws as `open` does.
+   */
   async change<T>(
     grant: Grant,
     name: string,
@@ -200,7 +204,8 @@ export class ServedFolders {
   async create(grant: Grant, name: string, options: Abortable): Promise<void> {
     requireUse(grant, name.normalize('NFC'), 'write', name)
 
-    // A user can create a folder offline, but a client expects every member to see it at once, so require a majority.
+    // A user can create a folder offline, but a client expects every member to see it at once. So require a majority,
+    // both before and after creating it.
     await this.#deps.needFolders().requireMajority(name, options)
     if (grant.folders) await this.#createFor(grant, name, options)
     else await this.#deps.folders.create(name, options)
@@ -214,7 +219,9 @@ export class ServedFolders {
     await needFolders().share({ id, name, path: undefined, mode: 'both', keepMs: times.folderKeepMs, signal })
   }
 
-  /** Moves a folder to the trash. Refuses private folders, and all folders in a cluster where removal needs an admin. */
+  /**
+   * Moves a folder to the trash. Refuses private folders, and all folders in a cluster where removal needs an admin.
+   */
   async remove(grant: Grant, name: string, { signal }: { signal: AbortSignal }): Promise<void> {
     const folder = await this.open(grant, name, 'write', { signal })
     if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
@@ -249,28 +256,28 @@ export class ServedFolders {
 
   /** Like `ingest`, for the content of one `Bucket.write`. Small content stays in memory, which saves a transaction. */
   async ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
-    const pieces = content[Symbol.asyncIterator]()
-    let start = Buffer.alloc(0)
-    while (start.byteLength <= limits.inlineBytesMax) {
-      const { done, value } = await pieces.next()
+    const chunks = content[Symbol.asyncIterator]()
+    let firstBytes = Buffer.alloc(0)
+    while (firstBytes.byteLength <= limits.inlineBytesMax) {
+      const { done, value } = await chunks.next()
       if (done) {
-        const block = Block.of(codecs.raw, start)
-        const sizeBytes = start.byteLength
+        const block = Block.of(codecs.raw, firstBytes)
+        const sizeBytes = firstBytes.byteLength
         return { block, cid: block.cid, sizeBytes, dagBytes: sizeBytes, [Symbol.asyncDispose]: async () => {} }
       }
-      start = Buffer.concat([start, value])
+      firstBytes = Buffer.concat([firstBytes, value])
     }
 
-    async function* whole(): AsyncGenerator<Uint8Array> {
+    async function* allChunks(): AsyncGenerator<Uint8Array> {
       try {
-        yield start
-        yield* { [Symbol.asyncIterator]: () => pieces }
+        yield firstBytes
+        yield* { [Symbol.asyncIterator]: () => chunks }
       } finally {
-        await pieces.return?.()
+        await chunks.return?.()
       }
     }
 
-    return await this.ingest(folder, whole(), options)
+    return await this.ingest(folder, allChunks(), options)
   }
 
   /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */

@@ -1,5 +1,7 @@
 // Commits the writes that other members forward to this one (forwarding.ts). The sender has checked the client's key.
 // It gains no right by forwarding, since it could commit the same write itself.
+// A bucket's *register* names the *preferred* member, which commits for the others. A *ticket* identifies one forwarded
+// write, and an *era* is the period of the register in which that write may be applied.
 import { Block, codecs } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
@@ -13,14 +15,14 @@ import { type ForwardAnswer, type ForwardRequest, identityOf, objectToSend } fro
 import { mayWrite } from './forwarding.ts'
 import type { Ingested, ObjectInfo } from './objects.ts'
 
-interface Asked {
+interface RequestContext {
   online: Online
   from: PeerId
   signal: AbortSignal
 }
 
-export async function answerForwarded(request: ForwardRequest, asked: Asked): Promise<ForwardAnswer> {
-  const { online, from } = asked
+export async function answerForwarded(request: ForwardRequest, context: RequestContext): Promise<ForwardAnswer> {
+  const { online, from } = context
   const folder = online.folders?.all().find(({ ids }) => ids.includes(request.id))
   if (!folder || !mayWrite(online, folder, from)) return { type: 'unavailable' }
 
@@ -29,18 +31,19 @@ export async function answerForwarded(request: ForwardRequest, asked: Asked): Pr
   const isWritable = folder.access === 'write' && mode === 'both' && !isPaused
   if (!isWritable || !takesForwarded || view.id !== request.id) return { type: 'unavailable' }
 
-  return request.type === 'offer' ? await answerOffer(folder, request, asked) : await commit(folder, request, asked)
+  return request.type === 'offer' ? await answerOffer(folder, request, context) : await commit(folder, request, context)
 }
 
+/** Says whether this member is ready to commit a write of `key`. It writes nothing yet. */
 async function answerOffer(
   folder: OpenFolder,
   { key, edits }: Extract<ForwardRequest, { type: 'offer' }>,
-  { online, from, signal }: Asked,
+  { online, from, signal }: RequestContext,
 ): Promise<ForwardAnswer> {
   const { preference, view } = online.objects!.committerOf(folder)
-  const known = preference.register
-  const isKnownAsPreferred = known?.preferred?.peer === folder.self
-  const { era, preferred } = isKnownAsPreferred ? known : (await view.sync(signal)).register
+  const cachedRegister = preference.register
+  const isKnownAsPreferred = cachedRegister?.preferred?.peer === folder.self
+  const { era, preferred } = isKnownAsPreferred ? cachedRegister : (await view.sync(signal)).register
 
   const lastTicket = preferred?.peer === folder.self ? preferred.tickets.at(-1) : undefined
   if (!lastTicket) return { type: 'unavailable' }
@@ -62,7 +65,7 @@ async function answerOffer(
 async function commit(
   folder: OpenFolder,
   { key, object, expected, isAppendOnly, ticket, era }: Extract<ForwardRequest, { type: 'write' }>,
-  { online, signal }: Asked,
+  { online, signal }: RequestContext,
 ): Promise<ForwardAnswer> {
   const bucket = new FolderBucket(online, folder, { isAppendOnly }, { signal })
   const check = (current: ObjectInfo | undefined): void => {

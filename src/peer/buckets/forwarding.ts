@@ -1,6 +1,10 @@
-// Forwards a small write to the bucket's preferred member (src/folders/commits/preference.ts), in two calls. The offer
-// changes nothing, so a member that ignores it is simply replaced. The write itself is valid for one era of the
-// register. If it gets no answer, the sender ends that era, and the register then shows whether it was applied.
+// Forwards a small write to the bucket's *preferred* member, which commits for the others. The bucket's *register*
+// names that member and lists the *tickets* (IDs) of recent forwarded writes. See src/folders/commits/preference.ts.
+//
+// Forwarding takes two calls:
+// 1. The offer asks whether the member is ready. It changes nothing, so a member that ignores it is simply replaced.
+// 2. The write is valid only during the register's current *era*. If it gets no answer, the sender ends that era.
+//    After that the write can no longer be applied, and the register shows whether it was.
 import { sameBytes } from '../../base/bytes.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { RecordsError } from '../../content/records/errors.ts'
@@ -59,7 +63,7 @@ export class ForwardedWrite {
     preference.forwarding++
     try {
       const ready = await this.#findPreferred(signal)
-      if (!ready || !this.#holdsFor(ready.current)) return undefined
+      if (!ready || !this.#conditionHoldsFor(ready.current)) return undefined
 
       signal.throwIfAborted()
       return await this.#sendTo(ready)
@@ -84,8 +88,8 @@ export class ForwardedWrite {
 
     for (let attempt = 0; attempt < commitLimits.offersMax; attempt++) {
       // Another member may have taken over already.
-      const isNamed = preference.choose() === preference.register?.preferred?.peer
-      if (!isNamed) await view.sync(signal)
+      const isChoiceInRegister = preference.choose() === preference.register?.preferred?.peer
+      if (!isChoiceInRegister) await view.sync(signal)
 
       const peer = preference.choose()
       if (peer === self) return undefined
@@ -98,7 +102,7 @@ export class ForwardedWrite {
     return undefined
   }
 
-  #holdsFor(current: ObjectInfo | undefined): boolean {
+  #conditionHoldsFor(current: ObjectInfo | undefined): boolean {
     try {
       this.#write.check?.(current)
       return true
@@ -124,6 +128,7 @@ export class ForwardedWrite {
       return { latest: answer.object ?? marker, configuration: answer.configuration }
     }
 
+    // There was no answer. End the era, and look for the ticket in the register.
     preference.avoid(peer)
     const outcome = outcomeOf(await this.#committer.endEra(era), ticket, lastTicket)
     if (outcome === 'unknown') throw unconfirmed()
@@ -154,12 +159,12 @@ export class ForwardedWrite {
     const versions = await KeyVersions.of(nodes, state, key)
     if (!object && !versions.settings.versioning) return undefined
 
-    const isOwn = (version: ObjectInfo | DeleteMarker): boolean => {
+    const matchesWrite = (version: ObjectInfo | DeleteMarker): boolean => {
       if ('isDeleteMarker' in version) return !object
       if (!object || !version.cid.equals(object.content.cid)) return false
       return sameBytes(version.extension ?? new Uint8Array(), object.extension)
     }
-    for await (const version of listedVersions(versions, undefined)) if (isOwn(version)) return version
+    for await (const version of listedVersions(versions, undefined)) if (matchesWrite(version)) return version
     throw unconfirmed()
   }
 

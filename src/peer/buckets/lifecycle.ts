@@ -1,5 +1,5 @@
-// Carries out the lifecycle rules of the buckets that this machine has served, once a day and after the rules have changed. Each
-// deletion is decided again within its commit, so several machines can do this at once.
+// Carries out the lifecycle rules of the buckets that this machine has served, once a day and after the rules have
+// changed. Each deletion is decided again within its commit, so several machines can do this at once.
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -70,19 +70,19 @@ export class Lifecycle implements Worker {
     const { uploads } = this.#deps
     const { nodes, state } = folder.state
     const rules = await rulesOf(nodes, state)
-    const last = this.#passes.get(folder)
-    const asker = objects.lockContext()
+    const lastPass = this.#passes.get(folder)
+    const lockContext = objects.lockContext()
     if (!rules.some(({ isEnabled }) => isEnabled)) return
 
     for (const upload of uploads.list(folder)) {
       const expiry = uploadExpiryOf(rules, upload)
-      if (expiry && asker.hasPassed(expiry)) await uploads.abort(upload)
+      if (expiry && lockContext.hasPassed(expiry)) await uploads.abort(upload)
     }
 
-    const day = Math.floor(asker.nowMs / dayMs)
-    if (last?.rules === rules) {
-      const isNothingDue = last.state === state && asker.nowMs < last.nextMs
-      if (last.day === day || isNothingDue) return
+    const day = Math.floor(lockContext.nowMs / dayMs)
+    if (lastPass?.rules === rules) {
+      const isNothingDue = lastPass.state === state && lockContext.nowMs < lastPass.nextMs
+      if (lastPass.day === day || isNothingDue) return
     }
 
     await objects.committerOf(folder).view.sync(signal)
@@ -97,14 +97,16 @@ export class Lifecycle implements Worker {
     const { nodes } = folder.state
     let nextMs = Number.POSITIVE_INFINITY
 
+    // Returns the changes that expire the key's due versions, and lowers `nextMs` for those that are due later.
     const plan = async (state: State, key: string): ReturnType<Change['decide']> => {
       const versions = await KeyVersions.of(nodes, state, key)
-      const asker = objects.lockContext()
-      const { due, laterMs } = await dueIn(versions, await rulesOf(nodes, state), asker)
+      const lockContext = objects.lockContext()
+      const { due, laterMs } = await dueIn(versions, await rulesOf(nodes, state), lockContext)
       nextMs = Math.min(nextMs, laterMs)
 
       const isCurrentDue = due[0] && due[0].id === versions.current?.id
-      if (isCurrentDue) return await versions.add(undefined, unannotated, asker.nowMs)
+      // Adding no content deletes the key, as a DELETE request without a version does.
+      if (isCurrentDue) return await versions.add(undefined, unannotated, lockContext.nowMs)
       return await versions.remove(...due)
     }
 
@@ -124,15 +126,16 @@ export class Lifecycle implements Worker {
 
     await index.update({ signal })
 
-    let first = Buffer.alloc(0)
+    let fromKey = Buffer.alloc(0)
     while (true) {
-      const keys = mergeKeys(index.from('live', first), index.from('versioned', first))
+      const keys = mergeKeys(index.from('live', fromKey), index.from('versioned', fromKey))
         .take(commitLimits.changesMax)
         .toArray()
       if (keys.length === 0) return nextMs
 
       await Promise.all(keys.map(({ key }) => expire(key)))
-      first = Buffer.concat([keys.at(-1)!.bytes, Buffer.of(0)])
+      // Appending a zero byte gives the smallest key after the last one of this batch.
+      fromKey = Buffer.concat([keys.at(-1)!.bytes, Buffer.of(0)])
       await breaks.due({ signal })
     }
   }
@@ -145,7 +148,7 @@ export class Lifecycle implements Worker {
 async function dueIn(
   versions: KeyVersions,
   rules: readonly LifecycleRule[],
-  asker: LockContext,
+  lockContext: LockContext,
 ): Promise<{ due: KeyVersion[]; laterMs: number }> {
   const found = { due: [] as KeyVersion[], laterMs: Number.POSITIVE_INFINITY }
   const { latest, place, key } = versions
@@ -161,7 +164,7 @@ async function dueIn(
 
     // Locks are checked only for older versions. Expiring the current one just adds a delete marker, which a lock
     // allows.
-    const mustWait = !asker.hasPassed(expiry) || (version.id !== latest.id && protectionOf(version, asker))
+    const mustWait = !lockContext.hasPassed(expiry) || (version.id !== latest.id && protectionOf(version, lockContext))
     if (mustWait) {
       const retainedUntilMs = isNewest ? 0 : (version.retention?.untilMs ?? 0)
       const dueMs = Math.max(expiry.untilMs, retainedUntilMs)

@@ -63,13 +63,14 @@ export interface Bucket {
   /** Newest first within a key. With `afterVersion`, the page begins within the key `after`. */
   versions(query: ListQuery & { afterVersion?: string | undefined }): Promise<Page<ObjectVersion>>
   /**
-   * Resolves once the write is durable on a majority and visible through every member. Concurrent calls share commits. Throws
-   * COPIES_UNAVAILABLE or NO_ROOM, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may have been.
+   * Resolves once the write is durable on a majority and visible through every member. Concurrent calls share commits.
+   * Throws COPIES_UNAVAILABLE or NO_ROOM, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may
+   * have been.
    */
   write(write: ObjectWrite): Promise<ObjectInfo | DeleteMarker | undefined>
   /**
-   * Returns what it deleted, or undefined if there is no such version. `check` gets that version. Throws LOCKED. A bucket that has
-   * never had versioning can delete only its current version, and throws BUCKET_STATE for any other.
+   * Returns what it deleted, or undefined if there is no such version. `check` gets that version. Throws LOCKED. A
+   * bucket that has never had versioning can delete only its current version, and throws BUCKET_STATE for any other.
    */
   deleteVersion(write: VersionWrite & Pick<ObjectWrite, 'check'>): Promise<ObjectInfo | DeleteMarker | undefined>
   /**

@@ -21,7 +21,7 @@ import { isHostedBy, type Upload, type Uploads, uploadLimits } from './uploads.t
 
 const recordPrefix = 'folder-uploads/'
 const bounds = { bytesMax: limits.callBytesMax, refuse: invalid }
-const listed = row('upload', {
+const listedUploadShape = row('upload', {
   id: text('ID', 64),
   key: text('key', bucketLimits.keyBytesMax),
   createdMs: count('time'),
@@ -34,11 +34,11 @@ const listRequests = message(
   bounds,
 )
 const listAnswers = message(
-  row('answer', { uploads: list('list of uploads', listed, uploadLimits.uploadsMax) }),
+  row('answer', { uploads: list('list of uploads', listedUploadShape, uploadLimits.uploadsMax) }),
   bounds,
 )
 
-export type ListedUpload = TypeOf<typeof listed>
+export type ListedUpload = TypeOf<typeof listedUploadShape>
 
 export interface UploadHostsDeps {
   uploads: () => Uploads
@@ -50,7 +50,7 @@ export class UploadHosts {
   readonly servers = new Set<(channel: Channel) => Promise<void>>()
   readonly #deps: UploadHostsDeps
   /** The folders whose record names this member. */
-  readonly #recorded = new WeakSet<OpenFolder>()
+  readonly #announcedFolders = new WeakSet<OpenFolder>()
 
   constructor(deps: UploadHostsDeps) {
     this.#deps = deps
@@ -61,8 +61,8 @@ export class UploadHosts {
     const { log } = this.#deps.needOnline()
 
     // Only other members' listings need the record, so the upload can do without it.
-    if (!this.#recorded.has(folder))
-      await this.#record(folder, { signal }).catch(loggedUnlessAborted(log, 'announce an upload', signal))
+    if (!this.#announcedFolders.has(folder))
+      await this.#announce(folder, { signal }).catch(loggedUnlessAborted(log, 'announce an upload', signal))
 
     return await this.#deps.uploads().create(folder, key, note)
   }
@@ -74,8 +74,8 @@ export class UploadHosts {
     if (isHost(folder.self)) return undefined
 
     // The record may name a new member of which this one has not heard yet.
-    const known = members.members().find(({ peer }) => isHost(peer))
-    const host = known?.peer ?? (await this.#hosts(folder, options)).find(isHost)
+    const knownHost = members.members().find(({ peer }) => isHost(peer))
+    const host = knownHost?.peer ?? (await this.#hosts(folder, options)).find(isHost)
     return host && this.#mayHost(folder, host) ? host : undefined
   }
 
@@ -89,8 +89,8 @@ export class UploadHosts {
       try {
         return listAnswers.decode(await buckets.uploadLists.call(peer, request, { signal })).uploads
       } catch (error) {
-        const haveExpired = components.pins.awayMs(peer) >= uploadLimits.idleMs
-        if (haveExpired) return []
+        const haveItsUploadsExpired = components.pins.awayMs(peer) >= uploadLimits.idleMs
+        if (haveItsUploadsExpired) return []
         throw silentHost(error)
       }
     }
@@ -133,14 +133,14 @@ export class UploadHosts {
     return [...new Set(reads.map(requireConclusive).flatMap(hostsIn))]
   }
 
-  async #record(folder: OpenFolder, { signal }: Abortable): Promise<void> {
+  async #announce(folder: OpenFolder, { signal }: Abortable): Promise<void> {
     const key = recordPrefix + folder.options.id
     const found = acceptPartial(await folder.records.get(key, { signal }))
     const hosts = hostsIn(found)
 
     if (!hosts.includes(folder.self))
       await folder.records.put(key, hostLists.encode([...hosts, folder.self]), { context: found.context, signal })
-    this.#recorded.add(folder)
+    this.#announcedFolders.add(folder)
   }
 }
 

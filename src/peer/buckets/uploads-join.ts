@@ -9,7 +9,9 @@ import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Ingested, ServedFolders } from './folders.ts'
 import type { UploadPart } from './uploads.ts'
 
-/** Reuses the parts' leaf blocks if all parts but the last end on a chunk boundary. Otherwise stores all bytes again. */
+/**
+ * Reuses the parts' leaf blocks if all parts but the last end on a chunk boundary. Otherwise stores all bytes again.
+ */
 export async function joinParts(
   served: Pick<ServedFolders, 'ingest' | 'read'>,
   folder: OpenFolder,

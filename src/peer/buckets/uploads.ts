@@ -1,6 +1,6 @@
-// Unfinished multipart uploads. They are local to this machine: rows of a table describe them, and a named root
-// protects each part from garbage collection. A root and its row are written and removed together, so a row always has
-// its blocks.
+// Unfinished multipart uploads. They are local to this machine, and rows of a table describe them. Each part has a
+// *root*: a name in the store that protects the part's blocks from garbage collection. A root and its row are written
+// and removed together, so a row always has its blocks.
 
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
@@ -83,7 +83,7 @@ export class Uploads implements Worker {
   readonly #turns = new TurnsByKey<string>()
   /** The requests in progress. */
   readonly #requests = new Set<{ id: string }>()
-  #creating = 0
+  #pendingCreateCount = 0
 
   constructor(deps: UploadsDeps) {
     this.#deps = deps
@@ -111,7 +111,7 @@ export class Uploads implements Worker {
   }
 
   async #create(id: string, folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
-    if (this.#creating + this.#rows('upload').length >= uploadLimits.uploadsMax)
+    if (this.#pendingCreateCount + this.#rows('upload').length >= uploadLimits.uploadsMax)
       throw new NodeError(
         'UPLOADS_FULL',
         `this machine has ${uploadLimits.uploadsMax} unfinished uploads; abort some, or wait a day`,
@@ -120,8 +120,10 @@ export class Uploads implements Worker {
     const nowMs = this.#nowMs
     const upload = { id, folder: folder.options.id, key, createdMs: nowMs, activeMs: nowMs, note }
 
-    this.#creating++
-    await this.#table.write([{ put: `upload/${id}`, value: uploadRows.encode(upload) }]).finally(() => this.#creating--)
+    this.#pendingCreateCount++
+    await this.#table
+      .write([{ put: `upload/${id}`, value: uploadRows.encode(upload) }])
+      .finally(() => this.#pendingCreateCount--)
     return upload
   }
 
@@ -178,14 +180,15 @@ export class Uploads implements Worker {
       const part = { ...given, writtenMs: this.#nowMs }
       const key = partKey(id, part.number)
       const root = rootName(id, part)
-      const before = this.#table.get(key)
-      const earlierRoot = before && rootName(id, partRows.decode(before))
+      const replacedRow = this.#table.get(key)
+      const earlierRoot = replacedRow && rootName(id, partRows.decode(replacedRow))
 
       const rows = this.#table.prepare([
         { put: key, value: partRows.encode(part) },
         { put: `upload/${id}`, value: uploadRows.encode({ ...upload, activeMs: part.writtenMs }) },
       ])
 
+      // One transaction writes the rows, adds the new root and drops that of the replaced part.
       const drops = earlierRoot === root ? undefined : earlierRoot
       await folder.store.pins.keep(root, part.cid, { drops, rows })
       return part
@@ -213,6 +216,7 @@ export class Uploads implements Worker {
 
   /** Discards abandoned uploads, and releases the roots of parts that a crash has left without an upload. */
   async step(signal: AbortSignal): Promise<StepResult> {
+    // A root's name is `upload/ID/NUMBER/CID`.
     const rootedIds = this.#deps.store.pins.names(rootPrefix).map((name) => name.split('/')[1]!)
     const recordedIds = this.#all().map((upload) => upload.id)
 
@@ -260,6 +264,7 @@ export class Uploads implements Worker {
   }
 
   #rows(directory: string): [string, Uint8Array][] {
+    // `0` is the character after `/`, so the range has exactly the keys that start with `directory/`.
     return [...this.#table.range({ from: `${directory}/`, to: `${directory}0` })]
   }
 }

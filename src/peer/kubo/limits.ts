@@ -1,4 +1,5 @@
-// The limits of Kubo's RPC and of the Pinning Service API. They bound the memory and the background work that clients can cause.
+// The limits of Kubo's RPC and of the Pinning Service API. They bound the memory and the background work that clients
+// can cause.
 
 export const rpcLimits = {
   /** Entries of one upload, or of an answer that is not streamed. Each is kept in memory until the request ends. */
@@ -15,17 +16,18 @@ export const requestLimits = {
   /** Pinning Service API requests that one machine stores. All are kept in memory. */
   requestsMax: 10_000,
   /**
-   * The most API requests for one CID. Each uses one of the pin's cluster pin requests, so this is half of their limit,
-   * which leaves room for the user to pin the CID too.
+   * The most API requests for one CID. The cluster limits how many requests can keep one pin, and each API request
+   * counts as one. This is half of that limit, which leaves room for the user to pin the CID too.
    */
   perCidMax: 32,
   /** The size of one request's JSON body. */
   bodyBytesMax: 16 * 1024,
+  /** The stored error message of a failed attempt is cut to this length. */
   whyCharactersMax: 500,
   fetchesAtOnce: 4,
   /** Attempts before a request fails. The waits between them add up to about half an hour. */
   attemptsMax: 8,
   retry: { firstMs: 15_000, mostMs: 900_000 },
-  /** A listing reuses the verdict `pinned` for this long, instead of asking about every pin again. */
+  /** A listing reuses the status `pinned` for this long, instead of asking about every pin again. */
   verdictMs: 10_000,
 } as const

@@ -18,6 +18,7 @@ import { bareAddress, isAddress, parseAddress, peerOfAddress } from '../../netwo
 import { openOutboundHost } from '../../network/p2p/outbound.ts'
 import type { RpcDeps } from './deps.ts'
 
+/** Matches a multiaddr such as `/ip4/192.0.2.1/tcp/4001/p2p/PEER_ID`. */
 const tcpOrigin = /^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+\/(p2p|ipfs)\/[^/]+$/
 
 /** The origins that can be dialed: TCP addresses with a peer ID. Clients also list other transports. */
@@ -40,24 +41,30 @@ export async function fetchFromOutside(
 ): Promise<void> {
   await using host = await openOutboundHost({ clock, random, log })
   const throttles = newThrottles(clock, { download: peer.settings['limit.download'] })
-  const common = { ...throttles, network: throttledNetwork(host.network, throttles), clock, log }
+  const networkDeps = { ...throttles, network: throttledNetwork(host.network, throttles), clock, log }
 
   await using emptyStore = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
-  await using bitswap = await Bitswap.open({ ...common, store: emptyStore, held: newMemoryBudgets(), onSent: () => {} })
+  await using bitswap = await Bitswap.open({
+    ...networkDeps,
+    store: emptyStore,
+    held: newMemoryBudgets(),
+    onSent: () => {},
+  })
 
+  // The exchange writes to the real store, and its only providers are the origins.
   const findProviders = async function* () {
     for (const origin of origins) yield { ...origin, via: 'peers' as const }
   }
   using crowd = new Crowd(clock)
-  const parts = {
-    ...common,
+  const exchangeDeps = {
+    ...networkDeps,
     crowd,
     store,
     linksOf,
     findProviders,
-    pacing: new Pacing(common, { bytesPerSecond: undefined }),
+    pacing: new Pacing(networkDeps, { bytesPerSecond: undefined }),
   }
-  const exchange = new Exchange(parts, bitswap, { bytesSent: 0, bytesReceived: 0, heldBytes: 0 }, new Scope())
+  const exchange = new Exchange(exchangeDeps, bitswap, { bytesSent: 0, bytesReceived: 0, heldBytes: 0 }, new Scope())
 
   await using session = exchange.session(root, lease, { hints: origins, signal })
   await session.fetchDag(root, { signal })

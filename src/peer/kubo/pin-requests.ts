@@ -1,5 +1,8 @@
 // The requests of the Pinning Service API on this machine. Each is stored before it is acknowledged; a few at a time
 // are fetched and pinned in the background, with retries. An access key sees its own requests; the API token sees all.
+//
+// A request starts as `queued`, and becomes `kept` once its content is pinned, or `failed`. Removing or replacing it
+// makes it `removed`. It is deleted once its content has been released.
 import * as commands from '../../advice/commands.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -19,6 +22,7 @@ export type RequestStatus = Verdict & { request: ServiceRequest }
 
 interface Entry {
   request: ServiceRequest
+  /** The `contentKey` of the request's CID. */
   readonly content: string
   /** The monotonic time of the next attempt. */
   dueMs: number
@@ -27,13 +31,15 @@ interface Entry {
 }
 
 /** The HTTP status of errors that say that the content itself cannot be pinned. */
-const unprocessable = 422
+const unprocessableStatus = 422
 
 export class PinRequests {
   readonly #deps: RpcDeps
   readonly #table: Table
   readonly #entries = new Map<string, Entry>()
+  /** The attempts in progress, by request ID. Each either fetches content or releases it. */
   readonly #running = new Map<string, { stop: AbortController; done: Promise<void>; isFetch: boolean }>()
+  /** Runs the changes of requests one at a time. */
   readonly #changes = new Turns()
   #lastCreatedMs = 0
   #cancelTimer = (): void => {}
@@ -51,17 +57,21 @@ export class PinRequests {
     this.#schedule()
   }
 
-  /** Throws REQUEST_INVALID for content that cannot be pinned, REF_NOT_FOUND, and REQUESTS_FULL if there are too many requests. */
-  async add(context: RpcContext, pin: RequestedPin, replaced?: string): Promise<RequestStatus> {
+  /**
+   * Throws REQUEST_INVALID for content that cannot be pinned, REF_NOT_FOUND, and REQUESTS_FULL if there are too many
+   * requests.
+   */
+  async add(context: RpcContext, pin: RequestedPin, replacedId?: string): Promise<RequestStatus> {
     requireKnownHash((await resolveIpfsPath(context, pin.cid)).root)
 
     const { clock, random } = this.#deps
     return await this.#changes.run(async () => {
-      const old = replaced === undefined ? undefined : this.#visible(context.caller, replaced).request
-      this.#requireRoom(pin, old)
+      const replacedRequest =
+        replacedId === undefined ? undefined : this.#needVisibleEntry(context.caller, replacedId).request
+      this.#requireRoom(pin, replacedRequest)
       const request: ServiceRequest = {
         id: Buffer.from(random.bytes(8)).toString('hex'),
-        keyId: old ? old.keyId : context.caller.keyId,
+        keyId: replacedRequest ? replacedRequest.keyId : context.caller.keyId,
         createdMs: Math.max(Math.round(clock.nowMs()), this.#lastCreatedMs + 1),
         pin,
         stage: 'queued',
@@ -69,7 +79,7 @@ export class PinRequests {
       }
 
       const changed = [request]
-      if (old) changed.push({ ...old, stage: 'removed', failures: 0, successor: request.id })
+      if (replacedRequest) changed.push({ ...replacedRequest, stage: 'removed', failures: 0, successor: request.id })
       await this.#write(changed)
 
       return { request, status: 'queued' }
@@ -79,14 +89,14 @@ export class PinRequests {
   /** Throws REF_NOT_FOUND. */
   remove({ caller }: RpcContext, id: string): Promise<void> {
     return this.#changes.run(() => {
-      const { request } = this.#visible(caller, id)
+      const { request } = this.#needVisibleEntry(caller, id)
       return this.#write([{ ...request, stage: 'removed', failures: 0 }])
     })
   }
 
   /** Throws REF_NOT_FOUND. */
   async get({ caller, signal }: RpcContext, id: string): Promise<RequestStatus> {
-    return await this.#statusOf(this.#visible(caller, id), signal)
+    return await this.#statusOf(this.#needVisibleEntry(caller, id), signal)
   }
 
   /** The requests that match, newest first. */
@@ -117,22 +127,22 @@ export class PinRequests {
     await Promise.all(Array.from(this.#running.values(), ({ done }) => done))
   }
 
-  #visible(caller: Caller, id: string): Entry {
+  #needVisibleEntry(caller: Caller, id: string): Entry {
     const entry = this.#entries.get(id)
     if (entry && isVisible(entry.request, caller)) return entry
     throw new NodeError('REF_NOT_FOUND', 'there is no pin request with this ID')
   }
 
-  #requireRoom({ cid }: RequestedPin, old: ServiceRequest | undefined): void {
+  #requireRoom({ cid }: RequestedPin, replacedRequest: ServiceRequest | undefined): void {
     const { requestsMax, perCidMax } = requestLimits
     const content = contentKey(cid)
-    const same = [...this.#entries.values()].filter((entry) => entry.content === content)
+    const entriesWithCid = [...this.#entries.values()].filter((entry) => entry.content === content)
 
     // Allow one extra request when replacing: the old one stays for a while, and must not block its replacement.
-    const slack = old ? 1 : 0
+    const slack = replacedRequest ? 1 : 0
     if (this.#entries.size >= requestsMax + slack)
       throw new NodeError('REQUESTS_FULL', `this machine keeps at most ${requestsMax} pin requests; remove some first`)
-    if (same.length >= perCidMax + slack)
+    if (entriesWithCid.length >= perCidMax + slack)
       throw new NodeError('REQUESTS_FULL', `one CID can have at most ${perCidMax} pin requests`)
   }
 
@@ -180,8 +190,11 @@ export class PinRequests {
     const { clock } = this.#deps
     const nowMs = clock.monotonicMs()
     let nextMs = Number.POSITIVE_INFINITY
-    const busy = { queued: 0, removed: 0 }
-    for (const { isFetch } of this.#running.values()) busy[isFetch ? 'queued' : 'removed']++
+    const countByStage = { queued: 0, removed: 0 }
+    for (const { isFetch } of this.#running.values()) {
+      if (isFetch) countByStage.queued++
+      else countByStage.removed++
+    }
 
     for (const { request, dueMs } of this.#entries.values()) {
       const { id, stage } = request
@@ -192,13 +205,14 @@ export class PinRequests {
         continue
       }
 
-      if (busy[stage] < requestLimits.fetchesAtOnce) this.#start(request)
-      busy[stage]++
+      if (countByStage[stage] < requestLimits.fetchesAtOnce) this.#start(request)
+      countByStage[stage]++
     }
 
     if (Number.isFinite(nextMs)) this.#cancelTimer = clock.timer(nextMs - nowMs, () => this.#schedule())
   }
 
+  /** Whether a replacement is still queued, also through several replacements. Until then the old content stays. */
   #awaitsSuccessor({ successor }: ServiceRequest): boolean {
     const next = successor === undefined ? undefined : this.#entries.get(successor)?.request
     return next !== undefined && (next.stage === 'queued' || this.#awaitsSuccessor(next))
@@ -227,12 +241,14 @@ export class PinRequests {
       .then(() => undefined, describeError)
 
     await this.#changes.run(async () => {
+      // Every change stores a new object, so a different one means that the request has changed during the attempt.
       const isSuperseded = this.#entries.get(id)?.request !== request
       if (isSuperseded || (failure && signal.aborted)) return
 
       if (failure) {
         const failures = request.failures + 1
-        const isFinal = stage === 'queued' && (failures >= requestLimits.attemptsMax || failure.http === unprocessable)
+        const isFinal =
+          stage === 'queued' && (failures >= requestLimits.attemptsMax || failure.http === unprocessableStatus)
         const why = this.#explain(request, failure)
         await this.#write([{ ...request, stage: isFinal ? 'failed' : stage, failures, why }])
         this.#postpone(id, failures)
@@ -247,8 +263,8 @@ export class PinRequests {
 
   #explain({ pin }: ServiceRequest, { message }: { message: string }): string {
     const { settings } = this.#deps.peer
-    const isIgnored = settings.network === 'private' && !settings['pins.origins'] && pin.origins?.length
-    const hint = isIgnored ? `; its origins are used only after '${commands.configPinsOrigins('true')}'` : ''
+    const areOriginsIgnored = settings.network === 'private' && !settings['pins.origins'] && pin.origins?.length
+    const hint = areOriginsIgnored ? `; its origins are used only after '${commands.configPinsOrigins('true')}'` : ''
     return message.slice(0, requestLimits.whyCharactersMax) + hint
   }
 

@@ -62,11 +62,11 @@ export function carAt(context: RpcContext, path: string): AsyncGenerator<Uint8Ar
   })
 }
 
-/** The entries of a directory, or the links of any other node. `inspects`: also read each entry's root block. */
-export function entriesAt(context: RpcContext, path: string, inspects: boolean): AsyncGenerator<Listed> {
+/** The entries of a directory, or the links of any other node. `readsEntries`: also read each entry's root block. */
+export function entriesAt(context: RpcContext, path: string, readsEntries: boolean): AsyncGenerator<Listed> {
   return readAt(context, path, 'ls', async function* (content, { block, type }, options) {
     const describe = (links: Link[]): Promise<Listed[]> =>
-      Promise.all(links.map((link) => describeLink(inspects ? content : undefined, link, options)))
+      Promise.all(links.map((link) => describeLink(readsEntries ? content : undefined, link, options)))
     const links = type === 'directory' ? linksIn(content, block, options) : namedLinks(block)
 
     const batch: Link[] = []
@@ -94,7 +94,7 @@ function namedLinks(block: Block): Link[] {
   return linksOf(block).map((cid) => ({ name: '', cid, tsize: 0 }))
 }
 
-/** Links in depth-first order, down to `depthMax` levels. With `isUnique` each target is reported once over all paths. */
+/** Links in depth-first order, down to `depthMax` levels. `isUnique` reports each target once over all paths. */
 export async function* linksAt(
   context: RpcContext,
   paths: readonly string[],
@@ -103,24 +103,30 @@ export async function* linksAt(
   /** For each visited block, the greatest remaining depth with which it was reached. */
   const visited = new Map<string, number>()
 
-  async function* below(reader: BlockReader, from: CID, depth: number, options: Abortable): ReturnType<typeof linksAt> {
+  async function* linksBelow(
+    reader: BlockReader,
+    from: CID,
+    depth: number,
+    options: Abortable,
+  ): ReturnType<typeof linksAt> {
     if (depth >= depthMax || from.code === codecs.raw) return
     if (depth > limits.dagDepthMax || visited.size > limits.walkNodesMax)
       throw new FilesError('DAG_TOO_LARGE', 'the DAG is too large or too deep to list')
 
     for (const link of namedLinks(await reader.get(from, options))) {
-      const left = depthMax - depth
-      const before = visited.get(link.cid.toString())
-      if (before === undefined) yield { from, link }
-      else if (before >= left) continue
+      const remainingDepth = depthMax - depth
+      const earlierRemainingDepth = visited.get(link.cid.toString())
+      // Report a block on its first visit. Descend into it again only if this visit can go deeper.
+      if (earlierRemainingDepth === undefined) yield { from, link }
+      else if (earlierRemainingDepth >= remainingDepth) continue
 
-      if (isUnique) visited.set(link.cid.toString(), left)
-      yield* below(reader, link.cid, depth + 1, options)
+      if (isUnique) visited.set(link.cid.toString(), remainingDepth)
+      yield* linksBelow(reader, link.cid, depth + 1, options)
     }
   }
 
   for (const path of paths)
-    yield* readAt(context, path, 'ls', (content, { cid }, options) => below(content, cid, 0, options))
+    yield* readAt(context, path, 'ls', (content, { cid }, options) => linksBelow(content, cid, 0, options))
 }
 
 interface Size {
@@ -143,14 +149,15 @@ export async function measureAll(
   const each: (Size & { cid: CID })[] = []
 
   for (const path of paths) {
-    let own: (Size & { cid: CID }) | undefined
+    let dagSize: (Size & { cid: CID }) | undefined
     const blocks = readAt(context, path, 'ls', (content, { cid }, options) => walkDag(content, [cid], options))
     for await (const { cid, bytes } of blocks) {
-      own ??= { cid, blocks: 0, bytes: 0 }
-      addBlock(own, bytes)
+      // The walk yields the root first, so this takes the root's CID.
+      dagSize ??= { cid, blocks: 0, bytes: 0 }
+      addBlock(dagSize, bytes)
       if (seen.add(cid)) addBlock(distinct, bytes)
     }
-    each.push(own!)
+    each.push(dagSize!)
   }
 
   return { each, distinct }

@@ -1,5 +1,6 @@
-// Maps each request of the Pinning Service API to one cluster pin request, tagged with its ID so that a removal ends
-// only that one. A peer outside a cluster has no pin requests, and keeps the content under a named root instead.
+// Maps each request of the Pinning Service API to one *pin request* of the cluster, which keeps the content pinned. It
+// is tagged with the API request's ID, so that a removal ends only that one. A peer outside a cluster has no pin
+// requests. It keeps the content under a *named root* instead: a name in its store that protects the blocks.
 import { CID } from 'multiformats/cid'
 import type { Lease } from '../../core/ports.ts'
 import { clusterPins, holdersPossible, pinContent } from '../operations/pins.ts'
@@ -44,21 +45,21 @@ async function fetchRequested(
   const root = CID.parse(pin.cid)
   const origins = peersAt(pin.origins ?? [])
   const { settings } = deps.peer
-  const isOpen = settings.network === 'open'
+  const isOpenNetwork = settings.network === 'open'
 
-  const fetchInside = async (): Promise<void> => {
+  const fetchInOwnNetwork = async (): Promise<void> => {
     const { exchange } = deps.needOnline().components
-    await using session = exchange.session(root, lease, { signal, hints: isOpen ? origins : [] })
+    await using session = exchange.session(root, lease, { signal, hints: isOpenNetwork ? origins : [] })
     await session.fetchDag(root, { signal })
   }
 
-  const mayUseOutside = !isOpen && settings['pins.origins'] && origins.length > 0
-  if (!mayUseOutside || (await isComplete(deps, root, signal))) return await fetchInside()
+  const mayUseOutside = !isOpenNetwork && settings['pins.origins'] && origins.length > 0
+  if (!mayUseOutside || (await isComplete(deps, root, signal))) return await fetchInOwnNetwork()
 
   // The cluster may have the content even if the origins fail. If it does not, report the origins' failure.
   await fetchFromOutside(deps, { root, lease, origins, signal }).catch((error: unknown) => {
     signal.throwIfAborted()
-    return fetchInside().catch(() => Promise.reject(error))
+    return fetchInOwnNetwork().catch(() => Promise.reject(error))
   })
 }
 
@@ -82,7 +83,10 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
   if (!isNeeded) await deps.needOnline().components.announcer.withdraw(root)
 }
 
-/** The status of a request in the stage `kept`: pinned while all the copies that the cluster can make are proven. */
+/**
+ * The status of a request in the stage `kept`. It is `pinned` while the cluster has as many verified (proven) copies
+ * as it wants and can make.
+ */
 export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<Verdict> {
   const root = CID.parse(pin.cid)
   const pinning = deps.pinning()

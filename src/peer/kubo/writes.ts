@@ -32,7 +32,7 @@ export function isKnownHash(code: number): boolean {
   return digestOf(code, new Uint8Array(0)) !== undefined
 }
 
-function writing<T>(
+function withWriter<T>(
   { deps, signal }: RpcContext,
   work: (writer: BlockWriter, lease: Lease, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -49,7 +49,7 @@ export function addEntries(
   entries: AsyncIterable<UploadEntry>,
   { shape, onlyHash, pin, label, ...settings }: AddSettings,
 ): Promise<void> {
-  return writing(context, async (writer, _lease, signal) => {
+  return withWriter(context, async (writer, _lease, signal) => {
     const options = { ...settings, profile: { ...unixfsV0, ...shape }, entriesMax: rpcLimits.entriesMax, signal }
     const roots = await addUpload(onlyHash ? discardingWriter : writer, entries, options)
     await writer.flush({ signal })
@@ -67,13 +67,13 @@ export function putBlocks(
   contents: AsyncIterable<Uint8Array>,
   { codec, hashCode, version, pin }: { codec: number; hashCode: number; version: 0 | 1; pin: boolean },
 ): Promise<{ cid: CID; sizeBytes: number }[]> {
-  return writing(context, async (writer, lease, signal) => {
+  return withWriter(context, async (writer, lease, signal) => {
     const stored: { cid: CID; sizeBytes: number }[] = []
     for await (const bytes of contents) {
       const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)
       if (!inlineBytes(block.cid)) await writer.put(block, { signal })
       stored.push({ cid: block.cid, sizeBytes: bytes.byteLength })
-      requireFew(stored.length, 'blocks')
+      requireWithinLimit(stored.length, 'blocks')
     }
 
     await writer.flush({ signal })
@@ -96,15 +96,15 @@ export function importCars(
   cars: AsyncIterable<AsyncIterable<Uint8Array>>,
   pin: boolean,
 ): Promise<ImportedCars> {
-  return writing(context, async (writer, lease, signal) => {
+  return withWriter(context, async (writer, lease, signal) => {
     const result: ImportedCars = { roots: [], blocks: 0, sizeBytes: 0 }
-    const named = new Map<string, CID>()
+    const distinctRoots = new Map<string, CID>()
 
     for await (const car of cars) {
       const { roots, blocks, sizeBytes } = await importCar({ writer }, car, { signal })
       for (const root of roots) {
-        named.set(root.toString(), root)
-        requireFew(named.size, 'roots')
+        distinctRoots.set(root.toString(), root)
+        requireWithinLimit(distinctRoots.size, 'roots')
       }
       result.blocks += blocks
       result.sizeBytes += sizeBytes
@@ -113,7 +113,7 @@ export function importCars(
     await writer.flush({ signal })
     if (!pin) return result
 
-    for (const cid of named.values()) {
+    for (const cid of distinctRoots.values()) {
       const error = await completeAndPin({ ...context, signal }, cid, lease).then(() => '', sentenceOf)
       signal.throwIfAborted()
       result.roots.push({ cid, error })
@@ -122,13 +122,14 @@ export function importCars(
   })
 }
 
-function requireFew(count: number, what: string): void {
+function requireWithinLimit(count: number, what: string): void {
   if (count > rpcLimits.argumentsMax)
     throw new NodeError('REQUEST_INVALID', `one request can have at most ${rpcLimits.argumentsMax} ${what}`)
 }
 
 async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Promise<void> {
   const { deps, signal } = context
+  // Called only for its check: it throws for the content of a private folder.
   await resolveIpfsPath(context, root.toString())
   await using content = contentOf({ store: deps.store, online: deps.needOnline() }, { root, lease, signal })
 
@@ -164,8 +165,8 @@ export async function pinAt(
 }
 
 /**
- * Moves a pin to the trash. With an access key, the holders keep custody of the content, even if this machine is an
- * admin. Throws STILL_NAMED.
+ * Moves a pin to the trash. With an access key, the machines that store the content keep it for the retention period,
+ * even if this machine is an admin. Throws STILL_NAMED.
  */
 export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<unknown> {
   return deps.operations.run({ signal }, async (signal) => {
@@ -179,6 +180,7 @@ export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<u
  * folder has the same file.
  */
 function asAnonymous(context: RpcContext): RpcContext {
+  // Any key ID has that effect, even an empty one.
   return { ...context, caller: { ...context.caller, keyId: '' } }
 }
 
