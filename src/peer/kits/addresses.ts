@@ -1,6 +1,7 @@
-// Chooses the holders' addresses that a recovery kit's key contains. The key must fit into a QR code, so storage
-// machines and machines in other zones come first: they are likeliest to survive the loss of this zone. Within each
-// of the two tiers, every machine gets its best address before any gets a second. Pure.
+// Chooses the addresses that a recovery kit's key contains. A *kit* is a printed page that restores private folders
+// from their *holders*, the machines that store them. The key must fit into a QR code, so storage machines and
+// machines in other zones come first: they are likeliest to survive the loss of this zone. Within each of the two
+// tiers, every machine gets its best address before any gets a second. Pure.
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { addressBytesMax } from '../../folders/private/kit-key.ts'
@@ -63,8 +64,9 @@ export function chooseAddresses(
   const isLikelySurvivor = ({ isStorage, zone }: Candidate): boolean => isStorage || zone !== self.zone
   const firstTier = machines.filter(isLikelySurvivor)
   const secondTier = machines.filter((machine) => !isLikelySurvivor(machine))
-  const chosen = fitting([...inRounds(firstTier), ...inRounds(secondTier)]).slice(0, addressesMax)
+  const chosen = takeWhatFits([...inRounds(firstTier), ...inRounds(secondTier)]).slice(0, addressesMax)
 
+  // Group the chosen addresses by machine.
   return machines.flatMap(({ peer }) => chosen.filter(({ peerId }) => peerId === peer))
 }
 
@@ -81,7 +83,7 @@ function inRounds(machines: readonly { peer: PeerId; best: string[] }[]): Holder
 }
 
 /** Takes each address that still fits into the key. Each needs one more byte for its length. */
-function fitting(ranked: readonly HolderAddress[]): HolderAddress[] {
+function takeWhatFits(ranked: readonly HolderAddress[]): HolderAddress[] {
   const taken: HolderAddress[] = []
   let leftBytes = roomBytes
 

@@ -1,5 +1,7 @@
-// Derives a kit's folders from a survey of its holders: their names, their target directories, which holders have them,
-// and what would prevent a complete restore. Pure.
+// Derives a recovery kit's folders from a survey of its *holders*, the machines that store them: their names, their
+// target directories, which holders have them, and what would prevent a complete restore. Pure.
+// A folder is stored as *groups* of blocks, each identified by its *manifest*. A *head* is a state of the folder that
+// a machine has published. The *ledger* is the signed history of readers and keys, and the *ring* has the kit's keys.
 import * as commands from '../../advice/commands.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -15,7 +17,7 @@ export interface KitFolder {
   /** The name of the directory to restore into. It is unique among the kit's folders. */
   directory: string
   records: RecoveredRecords
-  /** See `KeyRing.rejected`. */
+  /** The IDs of the folder keys that must not be trusted; see `KeyRing.rejected`. */
   rejected: ReadonlySet<string>
   /** The holders' answers, the one with the newest heads first. */
   answers: Answer[]
@@ -25,7 +27,7 @@ export interface KitFolder {
   problem: string | undefined
 }
 
-type Unplaced = Omit<KitFolder, 'directory'>
+type FolderWithoutDirectory = Omit<KitFolder, 'directory'>
 
 export interface Contents {
   folders: KitFolder[]
@@ -39,8 +41,8 @@ export interface Contents {
 
 /** The cluster's private folders, by what a kit can do with them. */
 interface Inventory {
-  found: Unplaced[]
-  trash: Unplaced[]
+  found: FolderWithoutDirectory[]
+  trash: FolderWithoutDirectory[]
   /** The names of the folders of which no holder has any data. */
   unknown: string[]
   /** The names of the folders that are not removed, and of which a holder has locked states. */
@@ -69,7 +71,7 @@ function inventoryOf(survey: Survey, nowMs: number, isLockedOnly: boolean): Inve
   const { state, statements, ring, answers } = survey
   const inventory: Inventory = { found: [], trash: [], unknown: [], withLocks: new Set(), owed: 0, others: 0 }
 
-  for (const [at, statement] of statements.entries()) {
+  for (const [statementIndex, statement] of statements.entries()) {
     const id = folderIdOf(statement)
     if (statement.content.kind !== 'share' || !state.folders.has(id)) continue
 
@@ -78,10 +80,11 @@ function inventoryOf(survey: Survey, nowMs: number, isLockedOnly: boolean): Inve
 
     const name = ring.nameOf(id)
     const hasGroups = answers.some(({ folders }) => folders.get(id)?.groups.length)
+    // Without a key for the folder, the kit cannot even decrypt its name.
     if (name === undefined) {
       if (!hasGroups) continue
 
-      if (isOwed(survey, id, at)) inventory.owed++
+      if (isOwed(survey, id, statementIndex)) inventory.owed++
       else inventory.others++
       continue
     }
@@ -112,8 +115,8 @@ function problemsOf({ found, unknown, withLocks, owed, others }: Inventory, isLo
 
   // Skip names that were found under another ID: an interrupted recovery leaves keys for a folder that was never
   // created, and the next attempt reuses the name.
-  const candidates = new Set(found.length === 0 ? [...unknown, ...withLocks] : unknown)
-  const absent = [...candidates].filter((name) => !found.some((folder) => folder.name === name))
+  const reportableNames = new Set(found.length === 0 ? [...unknown, ...withLocks] : unknown)
+  const absent = [...reportableNames].filter((name) => !found.some((folder) => folder.name === name))
   for (const name of absent) {
     const what = withLocks.has(name)
       ? 'only locked states of this folder; restore one with --at'
@@ -137,11 +140,15 @@ function problemsOf({ found, unknown, withLocks, owed, others }: Inventory, isLo
 
 /**
  * True if the kit should have the folder's key, and lacks it only because no reader was online or has confirmed the
- * kit. `at` is the index of the ledger statement that created the folder.
+ * kit. `statementIndex` is the position in the ledger of the statement that created the folder.
  */
-function isOwed({ state, statements, kit }: Survey, id: string, at: number): boolean {
-  const lostAt = statements.findLastIndex(({ content }) => 'peer' in content && kit.sponsors.includes(content.peer))
-  return getsKeys(state, kit, id) || (isOrphaned(state, kit) && at > lostAt)
+function isOwed({ state, statements, kit }: Survey, id: string, statementIndex: number): boolean {
+  // The sponsors are the machines that made or confirmed the kit. If the kit has lost them all (it is orphaned), the
+  // last statement about one of them marks that loss.
+  const sponsorChangeIndex = statements.findLastIndex(
+    ({ content }) => 'peer' in content && kit.sponsors.includes(content.peer),
+  )
+  return getsKeys(state, kit, id) || (isOrphaned(state, kit) && statementIndex > sponsorChangeIndex)
 }
 
 /** One holder's answer about a folder, with the figures by which the answers are ranked. */
@@ -152,20 +159,22 @@ interface RankedAnswer {
   recency: number
   /** The manifests of the groups that the holder has. */
   held: Set<string>
+  /** The number of states that the holder has stored, but that no head names. */
   ungrouped: number
 }
 
-function folderOf(survey: Survey, id: string, name: string): Unplaced {
+function folderOf(survey: Survey, id: string, name: string): FolderWithoutDirectory {
   const { ring, state } = survey
   const ranked = rankedAnswers(survey, id)
   const holdings = ranked.map(({ holding }) => holding)
   const newest = holdings[0]
   const records = recordsOf(survey, id, holdings)
 
-  const wanted = new Set(newest?.groups.map(({ manifest }) => manifest))
-  const lacking = ranked.reduce((left, { held }) => left.difference(held), wanted)
-  const isPartial = lacking.size > 0 || (records.hasFiles && wanted.size === 0)
-  const complete = isPartial ? [] : ranked.filter(({ held }) => wanted.isSubsetOf(held))
+  // The newest answer says which groups the folder consists of. Together, the holders must have them all.
+  const neededManifests = new Set(newest?.groups.map(({ manifest }) => manifest))
+  const missingManifests = ranked.reduce((left, { held }) => left.difference(held), neededManifests)
+  const isPartial = missingManifests.size > 0 || (records.hasFiles && neededManifests.size === 0)
+  const completeAnswers = isPartial ? [] : ranked.filter(({ held }) => neededManifests.isSubsetOf(held))
 
   const rejected = ring.rejected(state, id)
   const lacksKey = holdings.some(({ keyIds }) => keyIds.some((keyId) => !ring.byId(keyId) && !rejected.has(keyId)))
@@ -177,7 +186,7 @@ function folderOf(survey: Survey, id: string, name: string): Unplaced {
     records,
     rejected,
     answers: ranked.map(({ answer }) => answer),
-    holders: complete.map(({ answer }) => answer.peer),
+    holders: completeAnswers.map(({ answer }) => answer.peer),
     problem: problemOf({ isLocked, isPartial, hasGaps: newest?.hasGaps === true }),
   }
 }
@@ -228,12 +237,12 @@ const directoryBytesMax = 240
  * numbered duplicate never takes another folder's name.
  */
 export function directoriesOf(names: readonly string[]): string[] {
-  const safe = names.map(safeNameOf)
+  const safeNames = names.map(safeNameOf)
   const keyOf = (directory: string): string => directory.normalize('NFC').toLowerCase()
-  const reserved = new Set(safe.map(keyOf))
+  const reserved = new Set(safeNames.map(keyOf))
   const taken = new Set<string>()
 
-  return safe.map((name) => {
+  return safeNames.map((name) => {
     const isFree = (directory: string): boolean =>
       !taken.has(keyOf(directory)) && (directory === name || !reserved.has(keyOf(directory)))
 
@@ -246,6 +255,7 @@ export function directoriesOf(names: readonly string[]): string[] {
 }
 
 function safeNameOf(name: string): string {
+  // Replace slashes and control characters, and the names '', '.' and '..'.
   const replaced = name.replace(/[/\\\p{Cc}]/gu, '_').replace(/^\.{0,2}$/, '_')
 
   const characters = [...replaced].slice(0, directoryBytesMax)

@@ -1,5 +1,7 @@
-// The assumptions of a drill (`potluck kit check`). A kit is needed when this machine and its zone are lost, so only
-// the other holders' answers count. The answers of the machines assumed lost only show what there is to restore.
+// The assumptions of a drill (`potluck kit check`), which tests whether a recovery kit would restore the private
+// folders from their *holders*, the machines that store them. A kit is needed when this machine and its *zone* (such as
+// its house) are lost, so only the other holders' answers count. The answers of the machines assumed lost only show
+// what there is to restore.
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -31,42 +33,46 @@ export function lostInDrill(online: Pick<Online, 'components'>, holders: readonl
 export type Published = ReadonlyMap<string, CID | null | undefined>
 
 export function publishedHere({ folders }: Pick<Online, 'folders'>): Published {
-  const written = folders?.all().filter(({ access, options }) => access === 'write' && !options.isPaused) ?? []
-  return new Map(written.map(({ options, replication }) => [options.id, replication.head().grouped]))
+  const writableFolders = folders?.all().filter(({ access, options }) => access === 'write' && !options.isPaused) ?? []
+  return new Map(writableFolders.map(({ options, replication }) => [options.id, replication.head().grouped]))
 }
 
 /**
  * Whether the holders lack this machine's latest state. A holder that the members cannot reach may still answer a kit,
- * with a complete but older folder. `own`: the published states before and after the survey.
+ * with a complete but older folder. `ownStates`: the published states before and after the holders were asked.
  */
-function isBehind({ id, records }: KitFolder, own: readonly Published[]): boolean {
-  return own.every((states) => {
+function isBehind({ id, records }: KitFolder, ownStates: readonly Published[]): boolean {
+  return ownStates.every((states) => {
     const published = states.get(id)
     return published && !records.states.some((known) => known.equals(published))
   })
 }
 
 /**
- * What a restore would lack. `left`: the contents according to the surviving holders alone; undefined if none has
- * answered. Pure.
+ * What a restore would lack. `surviving`: the contents according to the surviving holders alone; undefined if none
+ * has answered. Pure.
  */
-export function problemsWithout(all: Contents, left: Contents | undefined, own: readonly Published[]): string[] {
-  const anyway = problemsIn(all)
-  if (anyway.length > 0 || all.folders.length === 0) return anyway
+export function problemsWithout(
+  all: Contents,
+  surviving: Contents | undefined,
+  ownStates: readonly Published[],
+): string[] {
+  const problemsWithAllHolders = problemsIn(all)
+  if (problemsWithAllHolders.length > 0 || all.folders.length === 0) return problemsWithAllHolders
 
-  if (!left)
+  if (!surviving)
     return [
       `the kit reaches only machines that would be lost with this one. If a machine with copies elsewhere is off, start it; if it has moved or joined since the kit was made, make a new kit with '${commands.kitCreate()}'; otherwise add a machine with '${commands.inviteStorage()}'`,
     ]
 
-  const unknown = all.folders.filter(({ id }) => !left.folders.some((folder) => folder.id === id))
-  const behind = left.folders.filter((folder) => !folder.problem && isBehind(folder, own))
+  const unknownFolders = all.folders.filter(({ id }) => !surviving.folders.some((folder) => folder.id === id))
+  const outdatedFolders = surviving.folders.filter((folder) => !folder.problem && isBehind(folder, ownStates))
   const problems = [
-    ...problemsIn(left),
-    ...behind.map(
+    ...problemsIn(surviving),
+    ...outdatedFolders.map(
       ({ name }) => `${name}: its latest changes have not reached the other machines; run '${commands.wait()}' first`,
     ),
-    ...unknown.map(({ name }) => `${name}: no machine that answered knows this folder`),
+    ...unknownFolders.map(({ name }) => `${name}: no machine that answered knows this folder`),
   ]
 
   return problems.map((problem) => `without the machines that would be lost with this one, ${problem}`)

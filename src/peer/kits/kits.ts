@@ -1,5 +1,6 @@
-// The operations on recovery kits. Creating, confirming or revoking a kit appends a statement to the ledger, and then
-// distributes the folder keys that this requires. The secret of a kit is returned once and never stored.
+// The operations on recovery kits: printed pages that restore private folders. Creating, confirming or revoking a kit
+// appends a statement to the *ledger*, the signed history of roles and keys, and then distributes the folder keys that
+// this requires. The secret of a kit is returned once and never stored.
 import * as commands from '../../advice/commands.ts'
 import type { KitCreated, KitInfo } from '../../api/kits.ts'
 import type { Peer } from '../../api/operations.ts'
@@ -37,8 +38,8 @@ export function peerKits(deps: KitsDeps): Peer['kits'] {
         for (const statement of online.components.ledger.state.kits.keys())
           yield await infoOf(online, statement, signal)
       }),
-    confirm: (id, options = {}) => operations.run(options, (signal) => change(deps, id, 'confirm', signal)),
-    revoke: (id, options = {}) => operations.run(options, (signal) => change(deps, id, 'revoke', signal)),
+    confirm: (id, options = {}) => operations.run(options, (signal) => confirmOrRevoke(deps, id, 'confirm', signal)),
+    revoke: (id, options = {}) => operations.run(options, (signal) => confirmOrRevoke(deps, id, 'revoke', signal)),
     check: (key, options = {}) => operations.run(options, (signal) => checkKit(deps, key, { ...options, signal })),
     restore: (key, path, options = {}) =>
       operations.run(options, (signal) => restoreKit(deps, key, path, { ...options, signal })),
@@ -80,14 +81,15 @@ async function create(deps: AccessDeps, preview: boolean | undefined, signal: Ab
   const key = formatKitKey({ secret, id, addresses })
   await noteKit(online, id, holders)
 
-  const isFar = holders.some(({ peerId, address }) => peerId !== statement.author && worksFromAfar(address))
+  const hasRemoteAddress = holders.some(({ peerId, address }) => peerId !== statement.author && worksFromAfar(address))
   const info = await infoOf(online, statement.id, signal)
-  return { ...info, key, holders, unreached, localOnly: !isFar }
+  return { ...info, key, holders, unreached, localOnly: !hasRemoteAddress }
 }
 
 /**
  * Throws unless all members support kits. An older potluck would drop the kit's ledger statement and all later ones.
- * Storage machines are checked through the vault, since the plain pins do not include them.
+ * Storage machines are checked through the vault, the separate pins of encrypted content, since the plain pins do not
+ * include them.
  */
 async function requireUpgraded({ components }: Online, options: Abortable): Promise<void> {
   const { ledger, pins, openVault } = components
@@ -111,16 +113,16 @@ function holdersOf(online: Online): KitCreated['holders'] {
   return chooseAddresses(candidates, members.member(members.self)!)
 }
 
-async function change(
+async function confirmOrRevoke(
   deps: AccessDeps,
-  typed: string,
+  typedId: string,
   kind: 'confirm' | 'revoke',
   signal: AbortSignal,
 ): Promise<KitInfo & { changed: boolean; unreached: PeerId[] }> {
   const online = await upToDate(deps, signal)
   const { ledger } = online.components
 
-  const id = lettersOf(String(typed).trim().toLowerCase())
+  const id = lettersOf(String(typedId).trim().toLowerCase())
   const [statement, kit] = ledger.state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
   // The error does not echo the input, which may be the kit's secret key.
   if (!statement || !kit)
@@ -143,7 +145,8 @@ function needsConfirming({ components }: Online, kit: Kit): boolean {
     throw new CoreError('ROLE_REFUSED', `this kit was revoked; '${commands.kitCreate()}' makes a new one`)
 
   if (!isUnconfirmed(components, kit)) return false
-  if (awaitedHere(components, kit).length > 0 || awaited(components, kit).length === 0) return true
+  const canSupplyKeys = awaitedHere(components, kit).length > 0
+  if (canSupplyKeys || awaited(components, kit).length === 0) return true
 
   throw new CoreError(
     'ROLE_REFUSED',
@@ -179,6 +182,7 @@ async function infoOf(online: Online, statement: string, signal: AbortSignal): P
   const kit = state.kits.get(statement)!
   const [maker, ...confirmedBy] = kit.sponsors as [PeerId, ...PeerId[]]
 
+  // List the folders that the kit opens and that are not removed. If that cannot be checked, list the folder.
   const names: string[] = []
   const privateFolders = (await folders?.private.current()) ?? []
   for (const { id, name, access, records } of privateFolders) {

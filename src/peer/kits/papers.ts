@@ -1,6 +1,7 @@
-// Tracks what users may have printed: whether a recovery key was ever shown, and the addresses in each kit. Both are
-// records without any secret. Release 0.3.0 wrote no such records, so keys and kits without a record are assumed to be
-// usable. A kit made with `preview` also has a record of whether its user has stored it.
+// Tracks what users may have printed to recover private folders: a *recovery key* restores one folder, and a *kit*
+// restores several from the addresses on it. Records without any secret say whether a recovery key was ever shown,
+// and which addresses each kit has. Release 0.3.0 wrote no such records, so keys and kits without a record are assumed
+// to be usable. A kit made with `preview` also has a record of whether its user has stored it.
 
 import type { KitCreated } from '../../api/kits.ts'
 import type { RiskFinding } from '../../api/risk.ts'
@@ -26,7 +27,7 @@ const bounds = {
   bytesMax: limits.recordValueBytesMax,
   refuse: (what: string) => new NodeError('REQUEST_INVALID', what),
 }
-const shownFlags = message(flag, bounds)
+const flagFormat = message(flag, bounds)
 const addressLists = message(
   list('holders', row('holder', { peerId, address: text('address', limits.recordValueBytesMax) }), 64),
   bounds,
@@ -41,7 +42,7 @@ const storedKey = (kit: string): string => `kit-stored/${kit}`
  */
 export async function noteKey({ components, log }: Online, folder: string, isShown: boolean): Promise<void> {
   await components.records
-    .put(shownKey(folder, components.members.self), shownFlags.encode(isShown))
+    .put(shownKey(folder, components.members.self), flagFormat.encode(isShown))
     .catch(logged(log, 'record that a recovery key was shown'))
 }
 
@@ -52,12 +53,12 @@ export async function noteKit({ components, log }: Online, kit: string, holders:
 }
 
 export async function noteKitStored({ components }: Peer, kit: string, isStored: boolean): Promise<void> {
-  await components.records.put(storedKey(kit), shownFlags.encode(isStored))
+  await components.records.put(storedKey(kit), flagFormat.encode(isStored))
 }
 
 /** True if a kit was made with `preview` and has not been confirmed. Undefined if its record cannot be read. */
 export async function isKitUnstored(online: Peer, kit: string, options: Abortable): Promise<boolean | undefined> {
-  const flags = await readValues(online, storedKey(kit), shownFlags, options)
+  const flags = await readValues(online, storedKey(kit), flagFormat, options)
   return flags && flags.length > 0 && !flags.includes(true)
 }
 
@@ -94,17 +95,19 @@ export async function recoverabilityOf(
 ): Promise<Pick<RiskFinding, 'severity' | 'kits' | 'paper'>> {
   const { ledger, members } = online.components
 
-  let isUnread = false
+  let hasUnreadRecord = false
   const read = async <T>(key: string, format: Message<T>): Promise<T[]> => {
     const values = await readValues(online, key, format, { signal })
-    if (!values) isUnread = true
+    if (!values) hasUnreadRecord = true
     return values ?? []
   }
 
+  // Recovery keys: was one shown on a machine that still reads the folder?
   const owners = [...new Set(ledger.state.folders.get(folder)?.recovery.values())]
   const readers = owners.filter((peer) => levelIn(ledger.state, folder, peer) !== 'none')
-  const shownByReader = await Promise.all(readers.map((peer) => read(shownKey(folder, peer), shownFlags)))
+  const shownByReader = await Promise.all(readers.map((peer) => read(shownKey(folder, peer), flagFormat)))
 
+  // Kits: has the user stored one that has an address of a surviving machine?
   const connected = new Set([members.self, ...online.host.network.connected().map(({ peer }) => peer)])
   const leadsToSurvivor = ({ peerId: peer, address }: KitCreated['holders'][number]): boolean => {
     const state = members.member(peer)?.state ?? 'left'
@@ -114,25 +117,28 @@ export async function recoverabilityOf(
     return !connected.has(peer) || addressesOf(online, peer).includes(address)
   }
 
-  const opening = kitsOpening(ledger.state, folder)
-  const unstored = await Promise.all(opening.map((id) => isKitUnstored(online, id, { signal })))
-  if (unstored.includes(undefined)) isUnread = true
-  const stored = opening.filter((_, at) => unstored[at] === false)
+  const kitsWithKey = kitsOpening(ledger.state, folder)
+  const unstoredFlags = await Promise.all(kitsWithKey.map((id) => isKitUnstored(online, id, { signal })))
+  if (unstoredFlags.includes(undefined)) hasUnreadRecord = true
+  const storedKits = kitsWithKey.filter((_, at) => unstoredFlags[at] === false)
 
-  const all = await Promise.all(stored.map(async (id) => ({ id, lists: await read(addressesKey(id), addressLists) })))
-  const reaching = all.filter(({ lists }) => lists.flat().some(leadsToSurvivor))
-  const unrecorded = all.filter(({ lists }) => lists.length === 0)
-  const kits = [...reaching, ...unrecorded].map(({ id }) => id)
+  const kitsWithAddresses = await Promise.all(
+    storedKits.map(async (id) => ({ id, lists: await read(addressesKey(id), addressLists) })),
+  )
+  const reachingKits = kitsWithAddresses.filter(({ lists }) => lists.flat().some(leadsToSurvivor))
+  const unrecordedKits = kitsWithAddresses.filter(({ lists }) => lists.length === 0)
+  const kits = [...reachingKits, ...unrecordedKits].map(({ id }) => id)
 
+  // From the best case to the worst: known to be usable, unknown, assumed to be usable, and lost.
   const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const
   const isKeyShown = shownByReader.flat().includes(true)
-  if (reaching.length > 0 || isKeyShown) return usable
-  if (isUnread) return { severity: 'unknown' }
+  if (reachingKits.length > 0 || isKeyShown) return usable
+  if (hasUnreadRecord) return { severity: 'unknown' }
 
   const isKeyUnrecorded = shownByReader.some((flags) => flags.length === 0)
   if (kits.length > 0 || isKeyUnrecorded) return { ...usable, paper: 'unrecorded' }
 
-  return { severity: 'loss', paper: all.length > 0 ? 'outdated' : 'unprinted' }
+  return { severity: 'loss', paper: kitsWithAddresses.length > 0 ? 'outdated' : 'unprinted' }
 }
 
 /** The private folders that nobody could open after the loss of their only reader, or of this machine's zone. */
@@ -141,7 +147,7 @@ export async function paperFindings(
   { signal }: Abortable,
 ): Promise<Finding[]> {
   const { ledger, members } = online.components
-  const present = members
+  const presentPeers = members
     .members()
     .filter(({ state }) => state !== 'left')
     .map(({ peer }) => peer)
@@ -150,13 +156,15 @@ export async function paperFindings(
   let isInDoubt = false
 
   for (const id of ledger.state.folders.keys()) {
-    const readers = present.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
+    const readers = presentPeers.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
     if (readers.length === 0) continue
 
+    // The loss to assume is that of this zone if it has all readers, and otherwise that of one reader. It matters only
+    // if it leaves no reader.
     const areAllLostTogether = readers.every((peer) => lostTogether.includes(peer))
     const lost = areAllLostTogether ? lostTogether : readers.slice(0, 1)
     // Skip the folder if no machine would survive: the lack of copies is then the more important finding.
-    if (lost.length >= present.length) continue
+    if (lost.length >= presentPeers.length) continue
     if (!ledger.soleReaderOf(...lost).includes(id)) continue
 
     const { paper, severity } = await recoverabilityOf(online, id, { targets: new Set(lost), signal })
@@ -185,7 +193,9 @@ export async function paperFindings(
   return [...findings, { cause: 'doubt', doubt: 'records', unreached: [] }]
 }
 
-/** Whether the cluster may still keep the folder's content. The ledger cannot show that: it also lists removed folders. */
+/**
+ * Whether the cluster may still keep the folder's content. The ledger cannot show that: it also lists removed folders.
+ */
 async function isKept({ components }: Peer, id: string, { signal }: Abortable): Promise<boolean> {
   const groups = await components.vault()?.records.list(prefixOfSet(id), { signal })
   if (groups instanceof Inconclusive) return true

@@ -1,5 +1,6 @@
-// The two uses of a recovery kit. A drill (`kit check`) only asks the holders what they have. A restore downloads each
-// folder, with the same procedure as for a folder's recovery key.
+// The two uses of a recovery kit, the printed page that restores private folders. Both begin with a *survey*, which
+// asks the *holders* (the machines that store the folders) what they have. A drill (`kit check`) stops there. A restore
+// downloads each folder, with the same procedure as for a folder's recovery key.
 
 import { join } from 'node:path'
 import * as commands from '../../advice/commands.ts'
@@ -41,19 +42,19 @@ type Options = Pick<Source, 'atMs'> & LongOptions & { from?: string | undefined;
 /** The most addresses that are dialed for one kit. `kit create` writes fewer. */
 const addressesMax = 64
 
-async function visit(
+async function surveyWithKey(
   deps: KitsDeps,
-  typed: string,
+  typedKey: string,
   { atMs, from, isDrill, signal, onProgress }: Options & Pick<Visiting, 'isDrill'>,
 ): Promise<{ key: KitKey; visiting: Visiting; survey: Survey; contents: Contents }> {
   const { environment, needOnline, clock } = deps
-  const key = parseKitKey(String(typed))
+  const key = parseKitKey(String(typedKey))
 
-  const given = from === undefined ? [] : [typedAddress(String(from))]
-  const inKey = key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])
-  const all = [...given, ...inKey]
+  const givenAddresses = from === undefined ? [] : [typedAddress(String(from))]
+  const keyAddresses = key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])
+  const allAddresses = [...givenAddresses, ...keyAddresses]
   const rendezvous = await chosenRendezvous(deps)
-  const addresses = [...new Set(underSetting(all, rendezvous))]
+  const addresses = [...new Set(underSetting(allAddresses, rendezvous))]
 
   const visiting = {
     kit: key.id,
@@ -67,7 +68,7 @@ async function visit(
 
   onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'contacting the machines that store the folders' })
   const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
-    const isRendezvousOff = all.some(isRendezvous) && !addresses.some(isRendezvous)
+    const isRendezvousOff = allAddresses.some(isRendezvous) && !addresses.some(isRendezvous)
     if (error instanceof CodedError && isRendezvousOff)
       error.message += `. The kit also has addresses at the rendezvous, which is off here: see '${commands.configRendezvous()}'`
     throw error
@@ -76,7 +77,7 @@ async function visit(
   return { key, visiting, survey, contents: contentsOf(survey, clock.nowMs(), visiting) }
 }
 
-/** The `rendezvous` setting, or undefined if the user has not set it. */
+/** The `rendezvous` setting, or undefined if the user has not set it. Only the settings file tells 'off' from unset. */
 async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<string | undefined> {
   const { rendezvous } = config()
   if (rendezvous !== 'off' || flags?.rendezvous !== undefined) return rendezvous
@@ -91,25 +92,27 @@ async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<stri
  */
 export async function checkKit(
   deps: KitsDeps,
-  typed: string,
+  typedKey: string,
   options: Options & { signal: AbortSignal },
 ): Promise<KitChecked> {
   // Reject a mistyped key before the folders are scanned.
-  parseKitKey(String(typed))
+  parseKitKey(String(typedKey))
 
-  const omitted = await publishPending(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
+  // Publish this machine's changes first, so that the holders can have them. Returns findings about those left out.
+  const omittedChanges = await publishPending(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
   const published = publishedHere(deps.needOnline())
-  const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
+  const { key, visiting, survey, contents } = await surveyWithKey(deps, typedKey, { ...options, isDrill: true })
   const { id } = key
   const { folders, others } = contents
 
-  const without = lostInDrill(deps.needOnline(), survey.answers)
-  const answers = survey.answers.filter(({ peer }) => !without.includes(peer))
-  const left = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
-  const leftContents = left && contentsOf(left, deps.clock.nowMs(), visiting)
-  const problems = problemsWithout(contents, leftContents, [published, publishedHere(deps.needOnline())])
+  // Repeat the evaluation with only the holders that would survive the loss of this machine.
+  const lostPeers = lostInDrill(deps.needOnline(), survey.answers)
+  const answers = survey.answers.filter(({ peer }) => !lostPeers.includes(peer))
+  const survivingSurvey = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
+  const survivingContents = survivingSurvey && contentsOf(survivingSurvey, deps.clock.nowMs(), visiting)
+  const problems = problemsWithout(contents, survivingContents, [published, publishedHere(deps.needOnline())])
 
-  const assumesLoss = without.length > 0
+  const assumesLoss = lostPeers.length > 0
   const findings = assumesLoss ? await deps.findings(options) : []
   // Fail the drill if the off-site copy has ended, since all remaining machines could then be lost together.
   for (const { cause, message, mend } of findings) {
@@ -127,7 +130,7 @@ export async function checkKit(
   }
 
   const uncovered = await uncoveredBy(deps, contents, options)
-  const unshared = assumesLoss ? unsharedIn(folders, findings, omitted) : []
+  const unshared = assumesLoss ? unsharedIn(folders, findings, omittedChanges) : []
 
   return {
     id,
@@ -136,7 +139,7 @@ export async function checkKit(
     uncovered,
     others,
     holders: survey.holders,
-    without,
+    without: lostPeers,
     ...(unshared.length > 0 && { unshared }),
     ...trashIn(contents.trash),
   }
@@ -146,11 +149,14 @@ export async function checkKit(
 function unsharedIn(
   folders: readonly KitFolder[],
   findings: readonly FindingInfo[],
-  omitted: readonly FindingInfo[],
+  omittedChanges: readonly FindingInfo[],
 ): FindingInfo[] {
-  // Merge duplicates: take the message from `omitted`, which names the files, and the advice from `findings`.
-  const byCause = Map.groupBy([...findings, ...omitted], ({ cause, folder }) => `${cause} ${folder}`)
-  const merged = Array.from(byCause.values(), (same) => ({ ...same[0]!, message: same.at(-1)!.message }))
+  // Merge duplicates: take the message from `omittedChanges`, which names the files, and the advice from `findings`.
+  const byCause = Map.groupBy([...findings, ...omittedChanges], ({ cause, folder }) => `${cause} ${folder}`)
+  const merged = Array.from(byCause.values(), (duplicates) => ({
+    ...duplicates[0]!,
+    message: duplicates.at(-1)!.message,
+  }))
 
   return merged.filter(({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder))
 }
@@ -177,7 +183,12 @@ async function uncoveredBy(
 }
 
 /** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */
-export async function restoreKit(deps: KitsDeps, typed: string, path: string, options: Options): Promise<KitRestored> {
+export async function restoreKit(
+  deps: KitsDeps,
+  typedKey: string,
+  path: string,
+  options: Options,
+): Promise<KitRestored> {
   const { needOnline, placeOf, clock } = deps
   if (typeof path !== 'string' || path === '')
     throw new NodeError('REQUEST_INVALID', 'name the directory to restore into')
@@ -186,11 +197,12 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
 
   const parent = await placeOf(path)
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
-  const { key, visiting, survey, contents } = await visit(deps, typed, options)
+  const { key, visiting, survey, contents } = await surveyWithKey(deps, typedKey, options)
 
   const restored: KitRestored['folders'] = []
   const problems = [...contents.problems]
 
+  // Each folder reports its progress from zero, so add the bytes of the earlier folders.
   let earlierBytes = 0
   let doneBytes = 0
   const onProgress: LongOptions['onProgress'] = (progress) => {
@@ -198,8 +210,8 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
     options.onProgress?.({ ...progress, done: doneBytes })
   }
 
-  const wanted = options.trash ? [...contents.folders, ...contents.trash] : contents.folders
-  for (const folder of wanted) {
+  const foldersToRestore = options.trash ? [...contents.folders, ...contents.trash] : contents.folders
+  for (const folder of foldersToRestore) {
     earlierBytes = doneBytes
     const holders = holdersOf(visiting, folder)
 
@@ -218,10 +230,10 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
     }
   }
 
-  const left = options.trash ? {} : trashIn(contents.trash)
-  if (problems.length > 0) throw incompleteRestore([...problems, ...silenceIn(survey)], restored, left)
+  const unrestoredTrash = options.trash ? {} : trashIn(contents.trash)
+  if (problems.length > 0) throw incompleteRestore([...problems, ...silenceIn(survey)], restored, unrestoredTrash)
 
-  return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...left }
+  return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...unrestoredTrash }
 }
 
 /** For each holder that has answered, a function that requests the folder from it. */

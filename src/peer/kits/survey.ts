@@ -1,5 +1,7 @@
-// A survey asks the holders named in a recovery kit what they have. Each sends its ledger, whose signatures are
-// verified here, and every folder's heads and groups. It stores nothing. `kit check` and `kit restore` both begin here.
+// A survey asks the *holders* named in a recovery kit, the machines that store the folders, what they have. Each sends
+// its *ledger* (the signed history of roles and keys), whose signatures are verified here. It then sends every folder's
+// *heads* (published states) and *groups* (lists of blocks). The survey stores nothing. `kit check` and `kit restore`
+// both begin here.
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import type { KitHolder } from '../../api/kits.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -55,6 +57,7 @@ export interface Survey {
   /** The ledger state, merged from all answers. */
   state: State
   statements: Statement[]
+  /** The folder keys that the kit can decrypt. */
   ring: KeyRing
   answers: Answer[]
   holders: KitHolder[]
@@ -95,13 +98,13 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
       'this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with --from HOST',
     )
 
-  const asked = new Map<PeerId, Promise<Answer>>()
+  const answerByPeer = new Map<PeerId, Promise<Answer>>()
   const outcomes = await Promise.allSettled(
     // A holder may have several addresses. Read its answer only from the first that connects.
     addresses.map((address) =>
       ask(visiting, { address }, (next, { peer }) => {
-        if (!asked.has(peer)) asked.set(peer, readAnswer(next, { address, peer }, visiting, key))
-        return asked.get(peer)!
+        if (!answerByPeer.has(peer)) answerByPeer.set(peer, readAnswer(next, { address, peer }, visiting, key))
+        return answerByPeer.get(peer)!
       }),
     ),
   )
@@ -169,31 +172,32 @@ async function readAnswer(
 ): Promise<Answer> {
   const graph = new Graph()
   const folders = new Map<string, Holding>()
-  let frames: RecoveryFrame[] = []
+  // The records and heads of a folder arrive first. The `holding` frame that follows says which folder they belong to.
+  let pendingFrames: RecoveryFrame[] = []
 
   // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders. So if
   // the stream fails after the ledger has shown this kit, report that likely cause, unless it was a timeout.
-  const explained = (error: unknown): never => {
+  const throwWithCause = (error: unknown): never => {
     if (codeOf(error) === 'TIMED_OUT' || !kitIn(graph.state, key)) throw error
     const why = `that machine knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that offers no storage space cannot list them`
     throw new NetError('DIAL_FAILED', why, { retryable: true })
   }
 
-  for (let frame = await next(); frame.kind !== 'end'; frame = await next().catch(explained)) {
+  for (let frame = await next(); frame.kind !== 'end'; frame = await next().catch(throwWithCause)) {
     if (frame.kind === 'refused')
       throw frame.isRevoked ? new RevokedError() : new FoldersError('RECOVERY_REFUSED', foreignText)
 
     const framesMax = limits.membersMax * limits.recordSiblingsHeldMax
-    if (graph.size > ledgerLimits.statementsMax || frames.length > framesMax) throw invalid('too long a list')
+    if (graph.size > ledgerLimits.statementsMax || pendingFrames.length > framesMax) throw invalid('too long a list')
 
     if (frame.kind === 'statement') {
       const statement = decodeStatement(frame.statement)
       if (isSigned(signer, statement)) graph.add(statement)
     } else if (frame.kind === 'holding') {
-      folders.set(frame.folder, { ...frame, frames })
-      frames = []
+      folders.set(frame.folder, { ...frame, frames: pendingFrames })
+      pendingFrames = []
     } else {
-      frames.push(frame)
+      pendingFrames.push(frame)
     }
   }
 
