@@ -17,13 +17,16 @@ export const linkLimits = {
 } as const
 
 export const linkTimes = {
-  /** How long a link's resolved CID is cached, so that a page with a hundred pictures resolves it only once. */
+  /** How long the CID that a link resolves to is cached, so that a page with a hundred pictures resolves it once. */
   freshMs: 5_000,
   /** The timeout for a member's answer to a probe request. */
   linkAskMs: 5_000,
   /** How long the result of probing who can open links is cached. */
   triedMs: 60_000,
-  /** How often the current content of a linked name or folder is fetched, to be served while others are offline. */
+  /**
+   * How often a link that follows a name or folder fetches its current content. The link can then be served while the
+   * other machines are offline.
+   */
   followEveryMs: 600_000,
   /** The time in which a used-up allowance of password attempts for a link refills completely. */
   linkGuessesMs: 900_000,

@@ -1,17 +1,18 @@
-// Describes a stored link to its owner, with the address at which it opens. That is the gateway's, a hub's, or only a ticket.
+// Describes a stored link to its owner, with the address at which it opens. That is a URL at this machine's gateway or
+// at a *hub* (a reachable peer that passes requests on), or only a *ticket* (a text for another person's potluck).
 import type { LinkInfo } from '../../api/links.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Link } from './link-table.ts'
 import type { Base, LinkReachability } from './reachability.ts'
 
-/** Undefined if there is no gateway, but some of the links work without one. */
+/** The base URL at the gateway. Undefined if there is no gateway, but some of the links work without one. */
 export async function gatewayBase(
-  opening: LinkReachability,
+  reachability: LinkReachability,
   links: readonly Link[],
   options: Abortable,
 ): Promise<Base | undefined> {
-  const someWork = links.some(({ web, ticket }) => web ?? ticket)
-  return someWork && !opening.hasGateway ? undefined : await opening.base(options)
+  const someWorkWithoutGateway = links.some(({ web, ticket }) => web ?? ticket)
+  return someWorkWithoutGateway && !reachability.hasGateway ? undefined : await reachability.base(options)
 }
 
 export function infoOf(

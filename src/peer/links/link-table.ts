@@ -43,6 +43,7 @@ export type Source = TypeOf<typeof source>
 const link = map('link', {
   /** The random part of the URL. */
   secret: text('secret', limits.refCharactersMax),
+  /** What the user has linked: a CID, a name, or a path in a folder. The docs call this a REF. */
   ref: text('REF', limits.refCharactersMax),
   name: text('name', limits.refCharactersMax),
   isFolder: flag,
@@ -62,9 +63,9 @@ const link = map('link', {
   source: maybe(source),
   /** The last conclusive lookup found nothing, so `shown` is not served when a later one fails. */
   wasGone: maybe(flag),
-  /** Set only for a link that may be opened through a hub: its base URL there, and who can reach that. */
+  /** Set only for a link that is served through a hub (a reachable peer): its base URL there, and who can reach it. */
   web: maybe(map('address', { url: text('URL', limits.refCharactersMax), opens: word('reach', reaches) })),
-  /** Set only for a link that guests may open at the door. */
+  /** Set only for a link that another person's potluck may open directly, with this ticket. */
   ticket: maybe(
     map('ticket', {
       text: text('ticket', limits.inviteMessageCharactersMax),
@@ -101,6 +102,7 @@ export class LinkTable {
     await this.#table.write([{ put: keyOf(link.secret), value: links.encode(link) }])
   }
 
+  /** Prepares the write of a link, for a transaction of the caller. `removal` does the same for deleting it. */
   storing(link: Link): PreparedRows {
     return this.#table.prepare([{ put: keyOf(link.secret), value: links.encode(link) }])
   }
@@ -132,7 +134,7 @@ export function keyOf(secret: string): string {
 /** The scrypt parameters: each password guess costs 32 MiB and about 100 ms. */
 const cost = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 }
 
-function stretched(text: string, salt: Uint8Array): Promise<Uint8Array> {
+function scryptHash(text: string, salt: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     scrypt(text.normalize(), salt, hashBytes, cost, (error, hash) => {
       if (error) reject(error)
@@ -143,9 +145,9 @@ function stretched(text: string, salt: Uint8Array): Promise<Uint8Array> {
 
 export async function hashed(text: string, random: Random): Promise<Password> {
   const salt = random.bytes(saltBytes)
-  return { salt, hash: await stretched(text, salt) }
+  return { salt, hash: await scryptHash(text, salt) }
 }
 
 export async function isPassword(text: string, { salt, hash }: Password): Promise<boolean> {
-  return timingSafeEqual(await stretched(text, salt), hash)
+  return timingSafeEqual(await scryptHash(text, salt), hash)
 }

@@ -2,6 +2,8 @@
 // whose gateway serves it. That machine keeps the content until the link ends, independently of pins. A link that
 // follows a name or folder is resolved and fetched periodically, so that it stays current and works while other
 // machines are offline.
+// A link's REF is the text that says what it shows, and `shown` is the CID that this last resolved to. An upload link
+// has an `inbox` instead. A *ticket* lets another person's potluck open the link.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -69,21 +71,21 @@ export class Links extends WakeableWorker implements PeerLinks {
   readonly name = 'links'
   readonly passwords: PasswordGate
   readonly #deps: LinksDeps
-  readonly #kept: LinkTable
+  readonly #table: LinkTable
   readonly #receiving: Receiving
   /** The abort controllers of the requests in progress, by the link's secret. */
-  readonly #open = new Map<string, Set<AbortController>>()
+  readonly #requestsBySecret = new Map<string, Set<AbortController>>()
   /** Recently resolved CIDs of links that follow a name or folder, by secret. */
-  readonly #fresh = new Lru<string, { cid: CID; untilMs: number; wasOpen: boolean }>(limits.linksMax)
+  readonly #recentLookups = new Lru<string, { cid: CID; untilMs: number; wasOpen: boolean }>(limits.linksMax)
   /** The secrets of links that are being removed, and may still be in the table. */
-  readonly #ending = new Set<string>()
+  readonly #secretsBeingRemoved = new Set<string>()
 
   constructor(deps: LinksDeps) {
     super()
     this.#deps = deps
     this.passwords = new PasswordGate(deps)
-    this.#kept = new LinkTable(deps.store.table('links'))
-    this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#kept.put(link) })
+    this.#table = new LinkTable(deps.store.table('links'))
+    this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#table.put(link) })
   }
 
   create: PeerLinks['create'] = (ref, options = {}) =>
@@ -139,7 +141,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       name: name ?? defaultNameOf(ref),
       isFolder: true,
       shown: undefined,
-      follows: !upload && !asItIsNow && !contentIn(ref),
+      follows: !upload && !asItIsNow && !parseCidRef(ref),
       madeMs,
       expiresMs,
       inbox: undefined,
@@ -159,16 +161,16 @@ export class Links extends WakeableWorker implements PeerLinks {
     if (upload) {
       const inbox = await this.#receiving.inboxAt(link.ref, maxSize ?? inboxLimits.defaultBytes, signal)
       const made = { ...link, inbox }
-      await this.#kept.put(made)
+      await this.#table.put(made)
       return made
     }
 
-    return await this.#fetch(link, { signal, onProgress }, async ({ isPinned, isPrivate, ...shown }) => {
+    return await this.#fetch(link, { signal, onProgress }, async ({ isPinned, isPrivate, ...content }) => {
       // Skip the label for private content: looking it up would reveal the CID to other members.
       let { name } = link
-      if (!name && !isPrivate) name = await this.#labelOf(shown.shown, { signal })
+      if (!name && !isPrivate) name = await this.#labelOf(content.shown, { signal })
 
-      return { ...link, ...shown, name, follows: link.follows && !isPinned }
+      return { ...link, ...content, name, follows: link.follows && !isPinned }
     })
   }
 
@@ -182,7 +184,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     const stored = this.find(secret)
     if (!stored) throw new NodeError('LINK_ENDED', 'the link ended while it was being made')
     const link = { ...stored, ticket: { text: issued.ticket, opens: issued.opens, note: issued.note } }
-    await this.#kept.put(link)
+    await this.#table.put(link)
 
     return infoOf(link, base)
   }
@@ -202,12 +204,12 @@ export class Links extends WakeableWorker implements PeerLinks {
       if (all.length === 0) return
 
       const base = await gatewayBase(opening, all, { signal })
-      const served = all.some(needsLookup) ? await receiving.folderIds(signal) : undefined
+      const existingFolderIds = all.some(needsLookup) ? await receiving.folderIds(signal) : undefined
 
       for (const link of all) {
         const { upload, ...info } = infoOf(link, link.web ?? base)
-        const isClosed = link.inbox && served?.has(link.inbox.folderId) === false
-        const gone = await isTargetGone(link, served, { signal })
+        const isClosed = link.inbox && existingFolderIds?.has(link.inbox.folderId) === false
+        const gone = await isTargetGone(link, existingFolderIds, { signal })
 
         yield {
           ...info,
@@ -224,8 +226,9 @@ export class Links extends WakeableWorker implements PeerLinks {
       const ticket = hasTicket(link) ? decodeGuestTicket(link) : undefined
       if (ticket && tickets.revoke(ticket.secret)) return { urls: [encodeGuestTicket(ticket)] }
 
+      // `link` is a ticket, a URL that has the secret as one of its segments, or the REF of one or more links.
       const secrets = ticket ? [ticket.secret] : link.split(/[/?#]/)
-      const found = this.#kept.all().filter(({ secret, ref }) => link === ref || secrets.includes(secret))
+      const found = this.#table.all().filter(({ secret, ref }) => link === ref || secrets.includes(secret))
       if (found.length === 0)
         throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; '${commands.linkLs()}' shows all`)
 
@@ -242,12 +245,15 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   /** The link with this secret, unless it has ended. */
   find(secret: string): Link | undefined {
-    const link = this.#kept.get(secret)
-    const isActive = link && !this.#ending.has(secret) && !this.#hasEnded(link)
+    const link = this.#table.get(secret)
+    const isActive = link && !this.#secretsBeingRemoved.has(secret) && !this.#hasEnded(link)
     return isActive ? link : undefined
   }
 
-  /** Runs `work` for a visitor of a link, with a signal that also aborts when the link expires, or it or its folder is removed. */
+  /**
+   * Runs `work` for a visitor of a link, with a signal that also aborts when the link expires, or when the link or its
+   * folder is removed.
+   */
   async whileOpen<T>(link: Link, { signal }: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock } = this.#deps
     const { secret, expiresMs } = link
@@ -255,8 +261,8 @@ export class Links extends WakeableWorker implements PeerLinks {
     const end = () => controller.abort(new NodeError('LINK_ENDED', 'this link has ended'))
     const cancel = expiresMs === undefined ? () => {} : clock.timer(expiresMs - clock.nowMs(), end)
 
-    const all = this.#open.get(secret) ?? new Set()
-    this.#open.set(secret, all.add(controller))
+    const requests = this.#requestsBySecret.get(secret) ?? new Set()
+    this.#requestsBySecret.set(secret, requests.add(controller))
     const stopWatching = this.#watchFolder(link, end, controller)
 
     try {
@@ -265,8 +271,8 @@ export class Links extends WakeableWorker implements PeerLinks {
       cancel()
       stopWatching()
       detach()
-      all.delete(controller)
-      if (all.size === 0) this.#open.delete(secret)
+      requests.delete(controller)
+      if (requests.size === 0) this.#requestsBySecret.delete(secret)
     }
   }
 
@@ -304,10 +310,10 @@ export class Links extends WakeableWorker implements PeerLinks {
 
     const { reading, clock } = this.#deps
     const nowMs = clock.monotonicMs()
-    const known = this.#fresh.get(link.secret)
+    const cached = this.#recentLookups.get(link.secret)
     // A folder that has closed since the last lookup may have been removed.
-    const isFresh = known && known.untilMs > nowMs && (!known.wasOpen || this.#isFolderOpen(link))
-    if (isFresh) return known.cid
+    const isFresh = cached && cached.untilMs > nowMs && (!cached.wasOpen || this.#isFolderOpen(link))
+    if (isFresh) return cached.cid
 
     const { restrict } = this.#lookupFor(link)
     const cid = await reading
@@ -316,62 +322,69 @@ export class Links extends WakeableWorker implements PeerLinks {
       })
       .catch(async (error: unknown) => {
         options.signal?.throwIfAborted()
-        if (isGone(error)) await this.#note(link, { wasGone: true })
+        if (isGone(error)) await this.#storeFindings(link, { wasGone: true })
         if (isGone(error) || link.wasGone) throw error
         return link.shown!
       })
 
-    this.#fresh.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs, wasOpen: this.#isFolderOpen(link) })
+    this.#recentLookups.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs, wasOpen: this.#isFolderOpen(link) })
     return cid
   }
 
   #isFolderOpen({ source }: Link): boolean {
-    const meant = source?.folderIds
-    if (!meant) return false
+    const folderIds = source?.folderIds
+    if (!folderIds) return false
 
     const open = this.#deps.peer.online?.folders?.all() ?? []
-    return open.some(({ ids, access }) => access !== 'none' && ids.some((id) => meant.includes(id)))
+    return open.some(({ ids, access }) => access !== 'none' && ids.some((id) => folderIds.includes(id)))
   }
 
-  /** True if visitors are told that the target does not exist. Only suspect links are looked up. */
-  async #isTargetGone(link: Link, served: ReadonlySet<string> | undefined, options: Abortable): Promise<boolean> {
-    if (!served) return link.wasGone === true
+  /**
+   * True if visitors are told that the target does not exist. A link is looked up only if it was gone before, or its
+   * folder is not among `existingFolderIds`. Without that set, the last lookup decides.
+   */
+  async #isTargetGone(
+    link: Link,
+    existingFolderIds: ReadonlySet<string> | undefined,
+    options: Abortable,
+  ): Promise<boolean> {
+    if (!existingFolderIds) return link.wasGone === true
 
-    const lacksFolder = link.source?.folderIds?.every((id) => !served.has(id))
+    const lacksFolder = link.source?.folderIds?.every((id) => !existingFolderIds.has(id))
     if (!lacksFolder && !link.wasGone) return false
 
     return await this.shownBy(link, options).then(() => false, isGone)
   }
 
   status(): string {
-    return `${this.#kept.all().length} links`
+    return `${this.#table.all().length} links`
   }
 
   /** Deletes expired links, and fetches the current content of links that follow a name or folder. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
 
-    for (const { secret } of this.#kept.all()) {
+    for (const { secret } of this.#table.all()) {
       // Read the link again, because it may have been removed since this step began.
-      const link = this.#kept.get(secret)
+      const link = this.#table.get(secret)
       if (!link) continue
 
-      // Expiry by the local clock, which may be wrong, only disables a link. Delete the link only once it has expired
-      // by proven time, because its content may be stored nowhere else.
+      // Expiry by the local clock, which may be wrong, only disables a link. Its content may be stored nowhere else,
+      // so delete it only once it has expired by proven time: elapsed time that a jump of the clock cannot advance.
       const periodMs = (link.expiresMs ?? link.madeMs) - link.madeMs
       const provenBeforeMs = this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(periodMs) ?? -Infinity
       const provenMs = provenBeforeMs + periodMs
       if (this.#hasEnded(link, provenMs)) await this.#end(link, { kind: 'expired' })
-      else if (link.follows && !this.#hasEnded(link)) await this.#follow(link, signal)
+      else if (link.follows && !this.#hasEnded(link)) await this.#updateContent(link, signal)
     }
 
-    const ends = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
-    const nextMs = Math.min(...ends.map((endMs) => endMs - clock.nowMs()), linkTimes.followEveryMs)
+    const expiryTimes = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
+    const nextMs = Math.min(...expiryTimes.map((endMs) => endMs - clock.nowMs()), linkTimes.followEveryMs)
     return { next: 'later', delayMs: Math.max(nextMs, 0) }
   }
 
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
-  async #follow(link: Link, signal: AbortSignal): Promise<void> {
+  async #updateContent(link: Link, signal: AbortSignal): Promise<void> {
     // A new link may get its ticket meanwhile.
     const following = this.#fetch(link, { signal }, async ({ shown, isFolder }) => ({
       ...link,
@@ -381,7 +394,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     }))
     const noteIfGone = async (error: unknown): Promise<void> => {
       if (!isGone(error)) throw error
-      await this.#note(link, { wasGone: true })
+      await this.#storeFindings(link, { wasGone: true })
     }
 
     await following.catch(noteIfGone).catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
@@ -395,11 +408,12 @@ export class Links extends WakeableWorker implements PeerLinks {
   ): Promise<Link> {
     const { reading, store } = this.#deps
     const { secret, ref, shown } = before
-    const lookup = this.#lookupFor(shown && this.#kept.get(secret))
+    const lookup = this.#lookupFor(shown && this.#table.get(secret))
     return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
-      // Silent members may have what a link without a source was made for.
+      // Fail if the lookup is in doubt: members that did not answer may have the folder or name that the link was made
+      // for. A new link (no `shown` yet) takes what was found.
       if (shown && resolved.doubt) throw resolved.doubt
-      await this.#note(before, { source: lookup.found })
+      await this.#storeFindings(before, { source: lookup.found })
 
       const { cid, type } = await resolvePath(content, resolved, { signal })
       if (type !== 'file' && type !== 'directory')
@@ -409,8 +423,8 @@ export class Links extends WakeableWorker implements PeerLinks {
         )
 
       const { pins } = resolved.space?.store ?? store
-      const isKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
-      if (!isKept) await content.fetchDag(cid, { signal })
+      const isAlreadyKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
+      if (!isAlreadyKept) await content.fetchDag(cid, { signal })
 
       const isPinned = resolved.isPinned === true
       const isPrivate = resolved.space !== undefined
@@ -418,11 +432,11 @@ export class Links extends WakeableWorker implements PeerLinks {
 
       // A link that was removed meanwhile must not come back.
       const isNew = !shown
-      if (!isKept && (isNew || this.find(secret))) {
-        const rows = this.#kept.storing({ ...link, source: lookup.found, wasGone: undefined })
+      if (!isAlreadyKept && (isNew || this.find(secret))) {
+        const rows = this.#table.storing({ ...link, source: lookup.found, wasGone: undefined })
         await pins.keep(rootNameOf(link), cid, { rows })
       }
-      await this.#note(before, { wasGone: undefined })
+      await this.#storeFindings(before, { wasGone: undefined })
 
       return link
     })
@@ -440,7 +454,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   }
 
   /** Stores what a lookup has found out, if that is new. */
-  async #note(
+  async #storeFindings(
     { secret, ref }: Pick<Link, 'secret' | 'ref'>,
     found: Partial<Pick<Link, 'source' | 'wasGone'>>,
   ): Promise<void> {
@@ -449,7 +463,7 @@ export class Links extends WakeableWorker implements PeerLinks {
 
     const next = { ...link, ...found }
     const isNew = next.wasGone !== link.wasGone || JSON.stringify(next.source) !== JSON.stringify(link.source)
-    if (isNew) await this.#kept.put(next)
+    if (isNew) await this.#table.put(next)
   }
 
   /** The label of the pin with this CID; empty if there is none. */
@@ -460,19 +474,19 @@ export class Links extends WakeableWorker implements PeerLinks {
   }
 
   async #end(link: Pick<Link, 'secret'>, reason: Reason = { kind: 'withdrawn' }): Promise<void> {
-    this.#ending.add(link.secret)
+    this.#secretsBeingRemoved.add(link.secret)
     try {
-      await this.#deps.store.pins.release([rootNameOf(link)], reason, this.#kept.removal(link))
+      await this.#deps.store.pins.release([rootNameOf(link)], reason, this.#table.removal(link))
     } finally {
-      this.#ending.delete(link.secret)
+      this.#secretsBeingRemoved.delete(link.secret)
     }
 
     const ended = new NodeError('LINK_ENDED', 'this link has ended')
-    for (const controller of this.#open.get(link.secret) ?? []) controller.abort(ended)
+    for (const controller of this.#requestsBySecret.get(link.secret) ?? []) controller.abort(ended)
   }
 
   #active(): Link[] {
-    return this.#kept.all().filter((link) => !this.#hasEnded(link))
+    return this.#table.all().filter((link) => !this.#hasEnded(link))
   }
 
   /** True if the link has expired, or if a release before 0.4.0 never finished creating it. */
@@ -493,12 +507,12 @@ function isGone(error: unknown): boolean {
 }
 
 function defaultNameOf(ref: string): string {
-  const isBareCid = contentIn(ref)?.path.length === 0
+  const isBareCid = parseCidRef(ref)?.path.length === 0
   return isBareCid ? '' : lastName(ref)
 }
 
 /** Parses a REF that contains a CID. Undefined for a REF that needs a lookup, such as a name. */
-function contentIn(ref: string): Ref | undefined {
+function parseCidRef(ref: string): Ref | undefined {
   try {
     return parseRef(normalizeRef(ref))
   } catch (error) {

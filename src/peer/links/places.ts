@@ -43,14 +43,18 @@ export interface Verdict {
 }
 
 export function placesOf({ home, ...surroundings }: Surroundings): Place[] {
-  const usual = gatewayPlaces(surroundings)
-  if (home === undefined) return usual
+  const gatewayCandidates = gatewayPlaces(surroundings)
+  if (home === undefined) return gatewayCandidates
 
   const own = surroundings.own.filter(isLocalIp).toSorted((a, b) => unlikelinessOf(a) - unlikelinessOf(b))
-  const atHome = gatewayPlaces({ gateway: home, publicUrl: '', own, told: [] }).filter((place) => place.for === 'home')
+  const homeCandidates = gatewayPlaces({ gateway: home, publicUrl: '', own, told: [] }).filter(
+    (place) => place.for === 'home',
+  )
 
   // The order matters: among equally good candidates, the first is chosen.
-  return usual[0]!.for === 'machine' ? [...atHome, ...usual] : [...usual, ...atHome]
+  return gatewayCandidates[0]!.for === 'machine'
+    ? [...homeCandidates, ...gatewayCandidates]
+    : [...gatewayCandidates, ...homeCandidates]
 }
 
 /**
@@ -89,27 +93,28 @@ function reachOf(url: string): Place['for'] {
   if (isLoopback) return 'machine'
   if (isIP(host) !== 0) return isLocalIp(host) ? 'home' : 'everybody'
 
+  // A name with a suffix for local networks, or without any dot.
   const isLocalName = /\.(local|lan|home|internal|home\.arpa)$|^[^.]+$/.test(host)
   return isLocalName ? 'home' : 'everybody'
 }
 
 const ranks = { machine: 0, home: 1, everybody: 2 }
 
-const ways =
+const internetAdvice =
   'docs/reference/links.md explains how to make links work from the internet: with an open port, a web server with a certificate, or a hub'
 
-const howToOpen = `'${commands.configLinksHome('0.0.0.0:8103')}' makes links work in your local network; docs/reference/links.md explains how to make them work from the internet`
+const localNetworkAdvice = `'${commands.configLinksHome('0.0.0.0:8103')}' makes links work in your local network; docs/reference/links.md explains how to make them work from the internet`
 
-const noHomeAddress = `links.home is set, but this machine does not answer at a local network address; ${ways}`
+const noHomeAddress = `links.home is set, but this machine does not answer at a local network address; ${internetAdvice}`
 
 /** Chooses the URL that the most people can reach, according to the probes. */
 export function verdictOf(
   places: readonly Place[],
-  tries: readonly ProbeResult[],
+  probes: readonly ProbeResult[],
   { isHomeOpen = false } = {},
 ): Verdict {
-  const triesAt = (place: Place) => tries.filter((result) => result.place === place)
-  const verdicts = places.map((place) => verdictAt(place, triesAt(place))).filter((verdict) => verdict !== undefined)
+  const probesAt = (place: Place) => probes.filter((result) => result.place === place)
+  const verdicts = places.map((place) => verdictAt(place, probesAt(place))).filter((verdict) => verdict !== undefined)
   const [best] = verdicts.toSorted((a, b) => ranks[b.opens] - ranks[a.opens] || b.proofs - a.proofs)
 
   const { url } = places[0]!
@@ -117,34 +122,40 @@ export function verdictOf(
     return {
       url,
       opens: 'machine',
-      note: `no machine could open ${url}, not even this one: check that a web server runs there and forwards /link/ to potluck; ${ways}`,
+      note: `no machine could open ${url}, not even this one: check that a web server runs there and forwards /link/ to potluck; ${internetAdvice}`,
     }
 
-  const note = isHomeOpen && best.note === howToOpen ? noHomeAddress : best.note
+  const note = isHomeOpen && best.note === localNetworkAdvice ? noHomeAddress : best.note
   return { url: best.url, opens: best.opens, note }
 }
 
-function verdictAt(place: Place, tries: readonly ProbeResult[]): (Verdict & { proofs: number }) | undefined {
-  const opened = tries.filter((result) => result.opened)
-  if (opened.length === 0) return undefined
+/** Undefined if no probe of this URL succeeded. `proofs` counts the other machines that opened it. */
+function verdictAt(place: Place, probes: readonly ProbeResult[]): (Verdict & { proofs: number }) | undefined {
+  const successes = probes.filter((result) => result.opened)
+  if (successes.length === 0) return undefined
 
-  const others = opened.filter(({ by }) => by !== undefined)
-  const verdict = (opens: Verdict['opens'], note: string) => ({ url: place.url, opens, proofs: others.length, note })
-  if (place.for === 'machine') return verdict('machine', howToOpen)
+  const successesOfOthers = successes.filter(({ by }) => by !== undefined)
+  const verdict = (opens: Verdict['opens'], note: string) => ({
+    url: place.url,
+    opens,
+    proofs: successesOfOthers.length,
+    note,
+  })
+  if (place.for === 'machine') return verdict('machine', localNetworkAdvice)
 
-  const outside = others.find(({ isOutside }) => isOutside)
+  const outside = successesOfOthers.find(({ isOutside }) => isOutside)
   // If the address is not this machine's own, even a local probe came in through a router or reverse proxy.
   const isPublic = place.for === 'everybody' && (outside !== undefined || !place.isOwn)
   if (isPublic) {
-    const witness = outside?.by ?? others[0]?.by ?? 'this machine'
+    const witness = outside?.by ?? successesOfOthers[0]?.by ?? 'this machine'
     return verdict('everybody', `${witness} has reached the link at its public address`)
   }
 
-  const [other] = others
-  if (other) return verdict('home', `${other.by} has reached the link in a test; ${ways}`)
+  const [other] = successesOfOthers
+  if (other) return verdict('home', `${other.by} has reached the link in a test; ${internetAdvice}`)
 
-  const failed = tries.find(({ by }) => by !== undefined)
-  if (!failed) return verdict('home', `no other machine was available to test the link; ${ways}`)
+  const failed = probes.find(({ by }) => by !== undefined)
+  if (!failed) return verdict('home', `no other machine was available to test the link; ${internetAdvice}`)
 
   return verdict('machine', `${failed.by} could not open the link: a firewall on this machine may be blocking it`)
 }

@@ -11,6 +11,7 @@ export function plainLinks({ store, clock }: { store: Store; clock: Clock }): Pl
   for (const { ref, shown, inbox, expiresMs = Number.POSITIVE_INFINITY } of new LinkTable(store.table('links')).all()) {
     if (expiresMs <= clock.nowMs()) continue
 
+    // An upload link has an `inbox`. Any other has `shown`, the CID of its content.
     if (inbox) {
       if (!isPrivateId(inbox.folderId)) links.push({ ref: `${inbox.folder}/${inbox.directory}`, shown: undefined })
     } else if (shown && store.readable.has(shown)) {

@@ -52,9 +52,10 @@ const ipIn = (multiaddr: string) => /^\/ip[46]\/([^/]+)/.exec(multiaddr)?.[1]
 export class LinkReachability {
   readonly home = new HomeListener()
   readonly #deps: LinkReachabilityDeps
+  /** A secret from which the answers to probes are derived, so that no other server can give them. */
   readonly #key: Uint8Array
   #gateway: string | undefined
-  #last: { base: Promise<Base>; publicUrl: string; home: string | undefined; untilMs: number } | undefined
+  #cachedProbe: { base: Promise<Base>; publicUrl: string; home: string | undefined; untilMs: number } | undefined
 
   constructor(deps: LinkReachabilityDeps) {
     this.#deps = deps
@@ -68,7 +69,7 @@ export class LinkReachability {
   /** Records the address at which the gateway listens. */
   servedAt(address: string): void {
     this.#gateway = address
-    this.#last = undefined
+    this.#cachedProbe = undefined
   }
 
   /** The gateway's response to a probe, which shows that the probed address leads to this peer. */
@@ -90,29 +91,31 @@ export class LinkReachability {
       )
 
     const nowMs = clock.monotonicMs()
-    const last = this.#last
+    const cached = this.#cachedProbe
     const home = this.home.address
-    const isCached = last?.publicUrl === publicUrl && last.home === home && last.untilMs > nowMs
-    if (isCached) return await last.base
+    const isCached = cached?.publicUrl === publicUrl && cached.home === home && cached.untilMs > nowMs
+    if (isCached) return await cached.base
 
     // The probe ignores the signal: it takes only seconds, and other callers may share its result.
-    const base = this.#try({ gateway, publicUrl, home })
-    this.#last = { base, publicUrl, home, untilMs: nowMs + linkTimes.triedMs }
+    const base = this.#probe({ gateway, publicUrl, home })
+    this.#cachedProbe = { base, publicUrl, home, untilMs: nowMs + linkTimes.triedMs }
     return await base
   }
 
-  async #try(served: Omit<Surroundings, 'own' | 'told'>): Promise<Base> {
+  async #probe(served: Omit<Surroundings, 'own' | 'told'>): Promise<Base> {
     const { own, others: currentOthers, random } = this.#deps
     const others = currentOthers()
-    const direct = (others?.addresses ?? []).filter((address) => !/\/p2p-circuit/.test(address))
-    const told = direct.flatMap((address) => ipIn(address) ?? [])
+    const directAddresses = (others?.addresses ?? []).filter((address) => !/\/p2p-circuit/.test(address))
+    const told = directAddresses.flatMap((address) => ipIn(address) ?? [])
     const places = placesOf({ ...served, own: own(), told }).slice(0, limits.linkPlacesMax)
 
+    // A probe fetches a URL with a random question, and expects this peer's answer to it. This machine probes every
+    // candidate, and so does each chosen member.
     const question = base32.baseEncode(random.bytes(16))
     const urls = places.map(({ url }) => `${url}/link/try/${question}`)
     const isLocalOnly = places.every((place) => place.for === 'machine')
     const members = isLocalOnly ? [] : chooseProbers(others?.connected ?? [])
-    const tries = await Promise.all([
+    const results = await Promise.all([
       ...places.map(async (place, at) => {
         const opened = await respondsWith(this.#deps, urls[at]!, this.answer(question))
         return [{ place, by: undefined, isOutside: false, opened }]
@@ -120,7 +123,7 @@ export class LinkReachability {
       ...members.map((member) => this.#ask(others!, member, places, { urls, answer: this.answer(question) })),
     ])
 
-    return verdictOf(places, tries.flat(), { isHomeOpen: served.home !== undefined })
+    return verdictOf(places, results.flat(), { isHomeOpen: served.home !== undefined })
   }
 
   /** Asks a member to probe the URLs. Returns no results if it does not answer or runs an older release. */
@@ -132,14 +135,21 @@ export class LinkReachability {
   ): Promise<ProbeResult[]> {
     const ask = (signal: AbortSignal) => calls.call(peer, questions.encode(question), { signal })
     try {
-      const given = answers.decode(await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask))
+      const openedFlags = answers.decode(
+        await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask),
+      )
       const isOutside = !relayed && !isLocalIp(ipIn(remote) ?? '127.0.0.1')
-      const tries = places.map((place, at) => ({ place, by: nameOf(peer), isOutside, opened: given[at] === true }))
+      const results = places.map((place, at) => ({
+        place,
+        by: nameOf(peer),
+        isOutside,
+        opened: openedFlags[at] === true,
+      }))
 
       // Ignore failed probes of a local network address by a member that is outside or relayed. From another network
       // that address is unreachable anyway, so the failure says nothing about firewalls.
       const isElsewhere = isOutside || relayed
-      return tries.filter(({ place, opened }) => opened || place.for !== 'home' || !isElsewhere)
+      return results.filter(({ place, opened }) => opened || place.for !== 'home' || !isElsewhere)
     } catch {
       return []
     }
@@ -167,20 +177,20 @@ export function linkReachabilityOf(
 
   const own = () => machineInterfaces().map((network) => network.replace(/\/\d+$/, ''))
   const publicUrl = () => peer.config['links.url']
-  const opening = new LinkReachability({ publicUrl, others, own, fetch: fetchLate, clock, random })
+  const reachability = new LinkReachability({ publicUrl, others, own, fetch: fetchLate, clock, random })
 
-  peer.onSetting('links.home', (config) => opening.home.apply(config['links.home']))
+  peer.onSetting('links.home', (config) => reachability.home.apply(config['links.home']))
   peer.onSetting('links.url', requireSeparateOrigins)
   peer.onSetting('page.origins', requireSeparateOrigins)
-  return opening
+  return reachability
 }
 
 /** Chooses the members that probe: some in the local network and some outside it. */
 function chooseProbers(connected: Others['connected']): Others['connected'] {
   const isNear = ({ remote, relayed }: Others['connected'][number]) => !relayed && isLocalIp(ipIn(remote) ?? '')
-  const most = linkLimits.askedMax / 2
+  const perSideMax = linkLimits.askedMax / 2
   const near = connected.filter(isNear)
   const far = connected.filter((member) => !isNear(member))
 
-  return [...near.slice(0, most), ...far.slice(0, most)]
+  return [...near.slice(0, perSideMax), ...far.slice(0, perSideMax)]
 }

@@ -1,5 +1,6 @@
 // Receives files through an upload link: enforces its limits and adds each file to the folder. No existing file is
 // replaced, and the response does not depend on the directory's contents, so a sender learns nothing about them.
+// A link's *inbox* is its destination directory, its size limit and the totals that it has received.
 
 import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -64,7 +65,7 @@ export class Receiving {
   readonly #deps: ReceivingDeps
   readonly #links: LinkRows
   readonly #listings = new ListingCache()
-  readonly #counting = new Turns()
+  readonly #totalsTurns = new Turns()
   /** The uploads in progress, by the link's secret. They are not yet included in the link's stored totals. */
   readonly #underWay = new Map<string, Set<{ bytes: number }>>()
 
@@ -90,6 +91,7 @@ export class Receiving {
       if (!folder) continue
 
       requireOutsideRules(path)
+      // `newPath` is called only to validate the path. One level of depth stays free for the files.
       if (path.length > 0) newPath(path.join('/'), limits.pathDepthMax - 1)
       const { above } = await new Targets(writable(folder), this.#listings).directory(path)
       return { folder: name, folderId: folder.options.id, directory: above.join('/'), maxBytes, bytes: 0, files: 0 }
@@ -114,47 +116,49 @@ export class Receiving {
   async receive(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
     requireHarmless(file.name)
 
-    const all = this.#underWay.get(secret) ?? new Set()
-    if (all.size >= inboxLimits.atATimeMax)
+    const uploads = this.#underWay.get(secret) ?? new Set()
+    if (uploads.size >= inboxLimits.atATimeMax)
       throw new NodeError('UPLOADS_FULL', 'too many files are being sent to this link; try again later')
 
-    const own = { bytes: file.sizeBytes ?? 0 }
-    this.#underWay.set(secret, all.add(own))
+    // The bytes that count against the limit: the declared size, or more once more have arrived.
+    const progress = { bytes: file.sizeBytes ?? 0 }
+    this.#underWay.set(secret, uploads.add(progress))
 
     try {
-      return await this.#receive(secret, file, own, signal)
+      return await this.#receive(secret, file, progress, signal)
     } catch (error) {
-      if (own.bytes > 0) this.#deps.collectSoon()
+      if (progress.bytes > 0) this.#deps.collectSoon()
       throw error
     } finally {
-      all.delete(own)
-      if (all.size === 0) this.#underWay.delete(secret)
+      uploads.delete(progress)
+      if (uploads.size === 0) this.#underWay.delete(secret)
     }
   }
 
-  async #receive(secret: string, file: SentFile, own: { bytes: number }, signal: AbortSignal): Promise<number> {
+  async #receive(secret: string, file: SentFile, progress: { bytes: number }, signal: AbortSignal): Promise<number> {
     const { needFolders, clock, requireRoom } = this.#deps
     const inbox = this.#requireWithinLimits(secret)
-    const { store } = servedBy(inbox, await this.#folderNamed(inbox.folder, signal))
-    await requireRoom(own.bytes)
+    const { store } = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
+    await requireRoom(progress.bytes)
 
     using lease = store.lease('upload to a link')
     await using writer = store.writer(lease)
-    const content = this.#counted(secret, file.content, own)
+    const content = this.#withLimitChecks(secret, file.content, progress)
     const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { profile: defaultProfile, signal })
     await writer.flush({ signal })
 
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
-    await this.#counting.run(async () => {
+    await this.#totalsTurns.run(async () => {
       const { bytes, files } = this.#requireWithinLimits(secret)
       const link = this.#links.find(secret)!
       await this.#links.put({ ...link, inbox: { ...inbox, bytes: bytes + sizeBytes, files: files + 1 } })
-      this.#underWay.get(secret)!.delete(own)
+      this.#underWay.get(secret)!.delete(progress)
     })
 
     await needFolders().write(inbox.folder, signal, async (folder) => {
-      const targets = new Targets(servedBy(inbox, folder), this.#listings)
+      const targets = new Targets(requireAccepting(inbox, folder), this.#listings)
       const { above, contents } = await targets.directory(pathOf(inbox.directory))
+      // Choose a free name. The outcome is 'skipped' if the directory already has this file.
       const { name, outcome } = placeArrival(contents, { name: file.name, cid: cid.toString() })
       if (outcome === 'skipped') return await folder.state.keepContent([cid], { signal })
 
@@ -166,14 +170,18 @@ export class Receiving {
     return sizeBytes
   }
 
-  async *#counted(secret: string, content: SentFile['content'], own: { bytes: number }): AsyncGenerator<Uint8Array> {
+  async *#withLimitChecks(
+    secret: string,
+    content: SentFile['content'],
+    progress: { bytes: number },
+  ): AsyncGenerator<Uint8Array> {
     let bytes = 0
     let checkedBytes = 0
 
     for await (const piece of content) {
       bytes += piece.byteLength
-      if (bytes > own.bytes) {
-        own.bytes = bytes
+      if (bytes > progress.bytes) {
+        progress.bytes = bytes
         this.#requireWithinLimits(secret)
       }
       if (bytes - checkedBytes >= inboxLimits.checkedBytes) {
@@ -189,11 +197,11 @@ export class Receiving {
     const inbox = this.#links.find(secret)?.inbox
     if (!inbox) throw ended()
 
-    const sending = [...(this.#underWay.get(secret) ?? [])]
-    if (inbox.files + sending.length > inboxLimits.filesMax)
+    const uploadsUnderWay = [...(this.#underWay.get(secret) ?? [])]
+    if (inbox.files + uploadsUnderWay.length > inboxLimits.filesMax)
       throw new NodeError('LINK_FULL', `this link accepts at most ${inboxLimits.filesMax} files`)
 
-    const totalBytes = sending.reduce((sum, { bytes }) => sum + bytes, inbox.bytes)
+    const totalBytes = uploadsUnderWay.reduce((sum, { bytes }) => sum + bytes, inbox.bytes)
     if (totalBytes > inbox.maxBytes)
       throw new NodeError(
         'LINK_FULL',
@@ -215,7 +223,8 @@ export class Receiving {
 
 const ended = (): NodeError => new NodeError('LINK_ENDED', 'this link has ended')
 
-function servedBy({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFolder {
+/** Returns the folder if it is still the inbox's and accepts changes. Throws otherwise. */
+function requireAccepting({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFolder {
   if (!folder?.ids.includes(folderId)) throw ended()
   if (folder.options.mode !== 'both')
     throw new NodeError('UPLOADS_FULL', 'this link does not accept files at the moment')
@@ -238,5 +247,6 @@ export function requireHarmless(name: string): void {
   const problem = problems.find(({ applies }) => applies)
   if (problem) throw new FilesError('NAME_INVALID', `the name of a file must not ${problem.text}`)
 
+  // Throws for any other name that a folder cannot have.
   newPath(name)
 }

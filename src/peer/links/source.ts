@@ -1,5 +1,6 @@
-// Resolves a link's REF only through the folder or name that the link was made for. The same text may later mean
-// another folder, a name or a pin, which the link's visitors must not see.
+// Resolves a link's REF (the text that says what it shows) only through its *source*: the folder or name that the link
+// was made for. The same text may later mean another folder, a name or a pin, which the link's visitors must not see.
+// A link from before potluck 0.6.0 has no stored source, so its source is inferred.
 import type { Abortable } from '../../base/abort.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { idsMeantAt } from '../../folders/registry/definitions.ts'
@@ -9,8 +10,8 @@ import type { NameResolvers } from '../operations/refs.ts'
 import type { Link, Source } from './link-table.ts'
 
 /** A link that is stored. */
-interface Existing extends Pick<Link, 'source' | 'shown' | 'madeMs'> {
-  /** The root that keeps `shown`. The two differ for the content of a private folder. */
+interface StoredLink extends Pick<Link, 'source' | 'shown' | 'madeMs'> {
+  /** The CID under which the store keeps `shown`. The two differ for the encrypted content of a private folder. */
   kept: Link['shown']
 }
 
@@ -21,23 +22,24 @@ export class SourceLookup {
   /** What the REF has resolved through. Undefined for a CID, an IPNS name or a pin. */
   found: Source | undefined
   readonly #folders: () => AllFolders
-  readonly #link: Existing | undefined
+  readonly #link: StoredLink | undefined
 
   /** `link` is undefined while the link is being created. */
-  constructor(folders: () => AllFolders, link: Existing | undefined) {
+  constructor(folders: () => AllFolders, link: StoredLink | undefined) {
     this.#folders = folders
     this.#link = link
   }
 
+  /** Wraps the resolvers of REFs, so that they find only this link's source. */
   readonly restrict = ({ folder, names, ipns, pinsLabeled }: NameResolvers): NameResolvers => ({
     ipns,
-    folder: async (name, options) => folder && (await this.#folder(folder, name.normalize('NFC'), options)),
-    names: { get: (name, options = {}) => this.#name(names, name, options) },
+    folder: async (name, options) => folder && (await this.#resolveFolder(folder, name.normalize('NFC'), options)),
+    names: { get: (name, options = {}) => this.#resolveName(names, name, options) },
     // A link to a pin is fixed to its CID when it is created.
     ...(pinsLabeled && !this.#link && { pinsLabeled }),
   })
 
-  async #folder(
+  async #resolveFolder(
     rootOf: FolderResolver,
     name: string,
     options: Parameters<FolderResolver>[1],
@@ -53,38 +55,40 @@ export class SourceLookup {
     const exists = source !== undefined || (await rootOf(name, options).catch(isUnreadable))
     if (!exists) return undefined
 
-    const meant = source ? source.folderIds : await this.#idsMeant(name, options)
-    const current = meant && (await this.#current(name, meant, options))
+    const linkedIds = source ? source.folderIds : await this.#inferFolderIds(name, options)
+    const current = linkedIds && (await this.#currentIdentity(name, linkedIds, options))
     if (!current) return undefined
 
     const root = await rootOf(current.route, options)
 
     // The folder may have been replaced while it was read.
-    if (!root || !(await this.#current(name, current.ids, options))) return undefined
+    if (!root || !(await this.#currentIdentity(name, current.ids, options))) return undefined
 
     this.found = { name, folderIds: current.ids }
     return root
   }
 
-  /** The IDs of the folder that has this name now, unless the link was made for another. */
-  async #idsMeant(name: string, options: Abortable): Promise<readonly string[]> {
+  /** For a link without a source: the IDs of the folder that has this name now. Empty if it was made for another. */
+  async #inferFolderIds(name: string, options: Abortable): Promise<readonly string[]> {
     const folders = this.#folders()
     const link = this.#link
 
-    const space = await folders.privateOf(name, options)
-    if (space) {
-      if (!link || space.store.hide(link.shown!).equals(link.kept)) return [space.id]
+    const privateFolder = await folders.privateOf(name, options)
+    if (privateFolder) {
+      // `hide` gives the encrypted CID. If that is the stored one, the link's content came from this folder.
+      if (!link || privateFolder.store.hide(link.shown!).equals(link.kept)) return [privateFolder.id]
 
+      // Otherwise the link may have been made for a plain folder that was later converted into this private one.
       const statements = folders.private.deps.ledger.all()
-      const isOlder = statements.some(
-        (statement) => folderIdOf(statement) === space.id && link.madeMs <= statement.atMs,
+      const isLinkOlder = statements.some(
+        (statement) => folderIdOf(statement) === privateFolder.id && link.madeMs <= statement.atMs,
       )
-      const isConverted = isOlder && (await folders.convertedNames(options)).has(space.id)
-      return isConverted ? [space.id] : []
+      const isConverted = isLinkOlder && (await folders.convertedNames(options)).has(privateFolder.id)
+      return isConverted ? [privateFolder.id] : []
     }
 
-    const open = folders.get(name)
-    if (open && !link) return open.ids
+    const openFolder = folders.get(name)
+    if (openFolder && !link) return openFolder.ids
 
     const record = await folders.plainRecord(await this.#plainName(name, options), options)
     if (!link) return record?.ids ?? []
@@ -97,7 +101,7 @@ export class SourceLookup {
    * The folder's present IDs, which change when it is made private, and the text that resolves to it. Undefined if it
    * was removed or merged into another, or this machine may no longer read it.
    */
-  async #current(
+  async #currentIdentity(
     name: string,
     ids: readonly string[],
     options: Abortable,
@@ -113,18 +117,18 @@ export class SourceLookup {
 
     const isMeant = (id: string): boolean => ids.includes(id)
     const hasNamesake = folders.private.all().some((folder) => folder.name === name)
-    const plain = (id: string) => ({ route: hasNamesake ? typedIdOf(id) : name, ids: [...ids] })
+    const plainIdentity = (id: string) => ({ route: hasNamesake ? typedIdOf(id) : name, ids: [...ids] })
 
-    const open = folders.plain.get(name)
-    if (open?.ids.some(isMeant)) return plain(open.options.id)
+    const openFolder = folders.plain.get(name)
+    if (openFolder?.ids.some(isMeant)) return plainIdentity(openFolder.options.id)
 
     const record = await folders.plainRecord(await this.#plainName(name, options), options)
     const successor = record?.converted.find((conversion) => conversion.ids.some(isMeant))
-    if (successor) return await this.#current(name, [successor.to], options)
+    if (successor) return await this.#currentIdentity(name, [successor.to], options)
 
     const id = record?.ids.find(isMeant)
-    const isOtherOpen = open !== undefined && !record?.ids.includes(open.options.id)
-    return id === undefined || isOtherOpen ? undefined : plain(id)
+    const isOtherOpen = openFolder !== undefined && !record?.ids.includes(openFolder.options.id)
+    return id === undefined || isOtherOpen ? undefined : plainIdentity(id)
   }
 
   async #plainName(typed: string, options: Abortable): Promise<string> {
@@ -133,7 +137,11 @@ export class SourceLookup {
     return (await this.#folders().plainName(typed, options)) ?? typed
   }
 
-  async #name(names: NameResolvers['names'], typed: string, options: Abortable): Promise<{ value: string | null }> {
+  async #resolveName(
+    names: NameResolvers['names'],
+    typed: string,
+    options: Abortable,
+  ): Promise<{ value: string | null }> {
     const name = typed.normalize('NFC')
     const source = this.#link?.source
     if (source && (source.folderIds || source.name !== name)) return { value: null }

@@ -1,5 +1,6 @@
-// The two protocols of web links. With the first, a hub tells a peer where it would serve that peer's links. With the
-// second, it passes one HTTP request to a link's owner: each side sends a head, and then a body that ends with the stream.
+// The two protocols of web links, which a *hub* (a reachable peer) serves for a link's *owner*. With the first, a hub
+// tells a peer where it would serve that peer's links. With the second, it passes one HTTP request to the owner: each
+// side sends a head, and then a body that ends with the stream.
 import type { Abortable } from '../../base/abort.ts'
 import { ByteReader, frameOf } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
@@ -81,7 +82,7 @@ export async function readHead<T>(
   shape: Message<T>,
   options: Abortable,
 ): Promise<{ head: T; body: () => AsyncGenerator<Uint8Array> }> {
-  const reader = new ByteReader((each) => channel.read(each))
+  const reader = new ByteReader((readOptions) => channel.read(readOptions))
   const frame = await reader.frame(webLimits.headBytesMax, options)
   if (!frame) throw refuse('an empty stream')
 

@@ -1,4 +1,5 @@
-// Finds the hub through which a link opens in any browser. It asks each connected hub for its URL, and tests that URL.
+// Finds the *hub*, a reachable peer that passes requests on, through which a link opens in any browser. It asks each
+// connected hub for its URL, and tests that URL.
 import { base32 } from 'multiformats/bases/base32'
 import * as advice from '../../advice/web-links.ts'
 import { reaches } from '../../api/links.ts'
@@ -71,6 +72,7 @@ async function baseAt(deps: WebDeps, hub: Connected, { signal }: Abortable): Pro
   const isReached = await respondsWith({ fetch: fetchLate, clock }, probe, opening.answer(question), signal)
   if (!isReached) throw obstacle(advice.unreached(hubUrl))
 
+  // Only to classify the URL by who can reach it.
   const [place] = placesOf({ gateway: url, publicUrl: url, own: [], told: [] })
   const exposure = url.startsWith('https:') ? '' : '; without HTTPS, so does every network on the way to a visitor'
   const note = `this machine has reached it through the hub ${name}. The hub sees the content and any password${exposure}`

@@ -21,8 +21,8 @@ export function privateContent(what: string): NodeError {
 export function publicLinks(block: Block): CID[] {
   const links = linksOf(block)
 
-  const hidden = links.find(isPrivateBlock)
-  if (hidden) throw privateContent(`${hidden}`)
+  const privateLink = links.find(isPrivateBlock)
+  if (privateLink) throw privateContent(`${privateLink}`)
 
   if (block.cid.code === codecs.dagCbor && isFolderMetadata(block, links))
     throw new NodeError(
@@ -33,15 +33,16 @@ export function publicLinks(block: Block): CID[] {
   return links
 }
 
+/** Whether the block is a list of replicated blocks, a folder's state, or a node of a folder's tree of names. */
 function isFolderMetadata(block: Block, links: readonly CID[]): boolean {
   if (listsGroupBlocks(block, links)) return true
-  if (decoded(() => decodeState(block.bytes))) return true
+  if (tryDecode(() => decodeState(block.bytes))) return true
 
-  const node = decoded(() => nodes.decode(block.bytes))
+  const node = tryDecode(() => nodes.decode(block.bytes))
   return Boolean(node?.rows?.length || node?.parts?.some(Boolean))
 }
 
-function decoded<T>(decode: () => T): T | undefined {
+function tryDecode<T>(decode: () => T): T | undefined {
   try {
     return decode()
   } catch {
@@ -61,9 +62,9 @@ export async function storedContents(store: BlockStore, root: CID, { signal }: A
   const contents = { keys: new Set<string>(), storedBytes: 0, isWhole: true }
   // The same bytes have links under one codec and none under another, so `keys` cannot tell what has been expanded.
   const expanded = new Set<string>()
-  const waiting = [root]
+  const pendingCids = [root]
 
-  for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+  for (let cid = pendingCids.pop(); cid; cid = pendingCids.pop()) {
     signal?.throwIfAborted()
     if (!store.has(cid)) {
       contents.isWhole = false
@@ -86,7 +87,7 @@ export async function storedContents(store: BlockStore, root: CID, { signal }: A
       continue
     }
 
-    for (const link of publicLinks(block)) waiting.push(link)
+    for (const link of publicLinks(block)) pendingCids.push(link)
   }
 
   return contents

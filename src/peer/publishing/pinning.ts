@@ -1,4 +1,5 @@
-// Resolves the REF of `publish` to a fixed CID, checks that all its content may be public, and pins it.
+// Resolves the argument of `publish` (a REF: a CID, a name or a path in a folder) to a fixed CID, checks that all its
+// content may be public, and pins it. A *plain* folder is one that is not private.
 import type { CID } from 'multiformats/cid'
 import type { LongOptions } from '../../api/operation.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
@@ -23,9 +24,10 @@ export async function pinForPublishing(deps: PublicPinDeps, ref: string, options
   const { folders } = deps.needOnline()
   const { resolved, isPlain } = await resolveOrigin(deps, ref, options)
 
-  // A plain folder or pin may have the same file as a private folder. Otherwise a plain block proves nothing: it may
-  // be left over from before its folder was made private.
-  const checked = (cid: CID): CID => {
+  // A file that a private folder has is refused, even if it is stored unencrypted: such a block may be left over from
+  // before the folder was made private. The exception is a REF into a plain folder or pin, which may have the same
+  // file.
+  const requirePublic = (cid: CID): CID => {
     const isInPrivateFolder = !isPlain && !impliedBytes(cid) && folders?.privateWith(cid)
     if (isPrivateBlock(cid) || isInPrivateFolder) throw privateContent(`${cid}`)
     return cid
@@ -33,11 +35,11 @@ export async function pinForPublishing(deps: PublicPinDeps, ref: string, options
 
   return await deps.reading.run(ref, 'publish', { ...options, resolved }, async (content, _resolved, signal) => {
     // Check each CID before it is fetched, which would reveal it to other members.
-    const reader: BlockReader = { get: async (cid, more) => await content.get(checked(cid), more) }
-    const linksOf = (block: Block): CID[] => publicLinks(block).map(checked)
+    const reader: BlockReader = { get: async (cid, getOptions) => await content.get(requirePublic(cid), getOptions) }
+    const linksOf = (block: Block): CID[] => publicLinks(block).map(requirePublic)
 
     const { cid } = await resolvePath(reader, resolved, { signal })
-    await content.fetchDag(checked(cid), { signal, linksOf, copiesReferences: true })
+    await content.fetchDag(requirePublic(cid), { signal, linksOf, copiesReferences: true })
 
     const { storedBytes: dagBytes } = await storedContents(deps.store, cid, { signal })
     await pinContent(deps.pinning(), cid, { label: defaultLabelOf(ref) }, { dagBytes, tag: publicationTag, signal })
@@ -51,11 +53,12 @@ async function resolveOrigin(
   ref: string,
   { signal }: LongOptions,
 ): Promise<{ resolved: Resolved; isPlain: boolean }> {
+  // Wrap the folder resolver, to learn whether the REF resolves through a folder.
   let folderRoot: CID | undefined
-  const restrict = (namers: NameResolvers): NameResolvers => ({
-    ...namers,
+  const restrict = (resolvers: NameResolvers): NameResolvers => ({
+    ...resolvers,
     async folder(name, options) {
-      folderRoot = await namers.folder?.(name, options)
+      folderRoot = await resolvers.folder?.(name, options)
       return folderRoot
     },
   })

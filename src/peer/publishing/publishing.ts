@@ -66,14 +66,14 @@ export class Publishing {
     scope.defer(this.#deps.lifecycle.follow((online) => this.#attach(online)))
   }
 
-  readonly publish: Peer['publish'] = (given, options = {}) =>
+  readonly publish: Peer['publish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger } = requireMember(this.#deps.needOnline().components)
-      const cid = await pinForPublishing(this.#deps, given, { onProgress: options.onProgress, signal })
+      const cid = await pinForPublishing(this.#deps, givenText, { onProgress: options.onProgress, signal })
 
       const key = publicationKey(cid)
       const found = acceptPartial(await records.get(key, { signal }))
-      const ref = given.slice(0, limits.refCharactersMax).toWellFormed()
+      const ref = givenText.slice(0, limits.refCharactersMax).toWellFormed()
       const value = publicationValues.encode({ cid, ref })
       const { siblings } = await records.put(key, value, { context: found.context, signal })
 
@@ -86,16 +86,17 @@ export class Publishing {
   readonly list: Peer['publishList'] = (options = {}) =>
     this.#deps.operations.stream(options, (signal) => this.#list(signal))
 
-  readonly unpublish: Peer['unpublish'] = (given, options = {}) =>
+  readonly unpublish: Peer['unpublish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { records } = requireMember(this.#deps.needOnline().components)
       const advice = `'${commands.publishList()}' lists the published CIDs`
-      const cid = parseCid(given.trim())
-      if (!cid) throw new NodeError('REQUEST_INVALID', `'${given.slice(0, 80)}' is not a CID; ${advice}`)
+      const cid = parseCid(givenText.trim())
+      if (!cid) throw new NodeError('REQUEST_INVALID', `'${givenText.slice(0, 80)}' is not a CID; ${advice}`)
 
       const read = await records.get(publicationKey(cid), { signal })
       const { key, siblings, context } = acceptPartial(read)
       if (!siblings.some(({ value }) => value)) {
+        // If too few members answered, the record may still exist, and this throws instead.
         requireConclusive(read)
         throw new NodeError('REF_NOT_FOUND', `${cid} is not published; ${advice}`)
       }
@@ -115,17 +116,22 @@ export class Publishing {
       yield* chunk.map((publication, at) => infoOf(publication, answers, at))
     }
 
+    // Only after the partial list, throw if too few members answered.
     requireConclusive(listing)
   }
 
-  /** Asks the members until none is in a `passing` state, or the time is up. */
-  async #settle(cid: CID, passing: ReturnType<typeof stateOf>['kind'][], signal: AbortSignal): Promise<Answer[]> {
+  /** Asks the members until none is in one of `transientStates`, or the time is up. */
+  async #settle(
+    cid: CID,
+    transientStates: ReturnType<typeof stateOf>['kind'][],
+    signal: AbortSignal,
+  ): Promise<Answer[]> {
     const { clock } = this.#deps
     const untilMs = clock.monotonicMs() + settleMs
 
     for (let round = 0; ; round++) {
       const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0 }, signal)
-      const isSettled = !answers.some((answer) => passing.includes(stateOf(answer).kind))
+      const isSettled = !answers.some((answer) => transientStates.includes(stateOf(answer).kind))
       if (clock.monotonicMs() >= untilMs || isSettled) return answers
 
       await sleep(clock, settlePollMs, signal)
@@ -179,17 +185,18 @@ export class Publishing {
   #attach(online: Online): () => void {
     const { lifecycle, store } = this.#deps
     const { members, ledger } = online.components
-    let applied: string | undefined
+    let appliedSettings: string | undefined
 
     const update = (): void => {
       const { config } = lifecycle
       const isMember = members.standing === 'member'
       const isServing = isMember && config['public.listen'].length > 0 && may(ledger, members.self, 'writeRecords')
       const addresses = [config['public.listen'], config['public.bootstrap'], config['public.announce']]
-      const wanted = JSON.stringify([isMember, isServing && addresses])
+      // A text that changes exactly when the server must be replaced.
+      const wantedSettings = JSON.stringify([isMember, isServing && addresses])
 
-      if (wanted === applied) return
-      applied = wanted
+      if (wantedSettings === appliedSettings) return
+      appliedSettings = wantedSettings
 
       this.#inTurn(async () => {
         await this.#closeServer()
@@ -208,7 +215,7 @@ export class Publishing {
       for (const stop of stops) stop()
       this.#inTurn(() => this.#closeServer())
 
-      // Not in turn, because closing waits for the answers that are queued.
+      // Do not close it in a turn: closing waits for the answers, which are queued for their own turns.
       this.#calls?.then((calls) => calls[Symbol.asyncDispose]()).catch(logged(this.#deps.log, 'close a protocol'))
       this.#calls = undefined
     }
@@ -219,6 +226,7 @@ export class Publishing {
   }
 
   async #closeServer(): Promise<void> {
+    // `await using` disposes of the server when this function ends.
     await using _server = this.#server
     this.#server = undefined
   }

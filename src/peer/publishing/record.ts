@@ -1,4 +1,5 @@
-// The record of one publication. Its author and time are those of the signed write.
+// The replicated record of one publication. Its author and time are those of the signed write. A record can have
+// several concurrent values, its *siblings*.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
@@ -53,11 +54,11 @@ export async function listRecords(records: Records, options: Abortable): Promise
   return joinReads(await Array.fromAsync(pages, (page) => mapRead(page, ({ entries }) => entries)))
 }
 
-/** `found`, unless `known` already includes all its writes. */
-export function laterRecord(known: Found | undefined, found: Found): Found {
-  if (!known) return found
+/** `found`, unless `knownRecord` already includes all its writes. A record's `context` counts them for each store. */
+export function laterRecord(knownRecord: Found | undefined, found: Found): Found {
+  if (!knownRecord) return found
 
-  const { seen } = parseVersion(known.context)
+  const { seen } = parseVersion(knownRecord.context)
   const hasNews = [...parseVersion(found.context).seen].some(([store, count]) => !covers(seen, { store, count }))
-  return hasNews ? found : known
+  return hasNews ? found : knownRecord
 }

@@ -1,5 +1,5 @@
-// One publication on a serving member. That member need not be a holder of the pin, so it keeps the whole DAG under a
-// root of its own. The blocks of a holder are still stored only once.
+// One publication on a serving member. That member need not be one of those that store the pin, so it keeps the whole
+// DAG under a named root of its own. If it does store the pin, the blocks are still stored only once.
 import type { CID } from 'multiformats/cid'
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -18,7 +18,7 @@ import type { CopyState } from './reports.ts'
 export const rootPrefix = 'public/'
 export const untilWoken: StepResult = { next: 'later', delayMs: Number.POSITIVE_INFINITY }
 
-/** A failing disk reports many lost blocks, and each check walks the DAG. */
+/** The pause between checks. A failing disk reports many lost blocks, and each check walks the DAG. */
 const checkRestMs = 2_000
 
 interface CopyDeps extends Pick<OnlineDeps, 'home' | 'store'> {

@@ -1,5 +1,6 @@
 // Runs on a member with `public.listen`: opens the public host, and serves a copy for each publication in the records.
-// After that setting is cleared, it only releases the copies.
+// After that setting is cleared, it only releases the copies. Each copy is kept by a named *root* in the store. When a
+// publication ends, its copy is first hidden, then withdrawn from the DHT, and finally released.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
@@ -16,13 +17,13 @@ import { laterRecord, listRecords, publicationOf } from './record.ts'
 import { addressesMax, type Report } from './reports.ts'
 import { rootPrefix, ServedCopy, untilWoken } from './served-copy.ts'
 
-/** Changes arrive through a watch. Listings only make up for lost messages. */
+/** How often the records are listed. Changes arrive through a watch, so listings only make up for lost messages. */
 const relistMs = 60_000
-/** Turns a burst of events into few listings. */
+/** The pause after a listing, which turns a burst of events into few listings. */
 const listRestMs = 1_000
-/** Several, so that one unavailable DAG does not delay the others. */
+/** Concurrent fetches. There are several, so that one unavailable DAG does not delay the others. */
 const fetchesMax = 4
-/** A record's latest version matters only until every owner has it. */
+/** How many records' latest versions are remembered. One matters only until every member that stores it has it. */
 const versionsMax = 10_000
 /** The roots of copies that are no longer served, and wait for their release. */
 const endedPrefix = 'unpublished/'
@@ -51,8 +52,8 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   readonly #served = new Map<string, Served>()
   /** Copies that are hidden, but may still be fetching or announced. */
   readonly #ending: Served[] = []
-  /** Keeps an outdated answer from reviving a publication. */
-  readonly #latest = new Lru<string, Found>(versionsMax)
+  /** The latest known version of each record, which keeps an outdated answer from reviving a publication. */
+  readonly #latestRecords = new Lru<string, Found>(versionsMax)
   #host: PublicHost | undefined
   #failure: string | undefined
 
@@ -67,6 +68,7 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
 
     const { records, ledger } = deps.online.components
     this.#scope.defer(records.watch(publicationPrefix, (found) => this.#apply(found)))
+    // A gap means that the watch may have missed changes.
     const onGap = records.onGap((gap) => {
       if (gap === 'likely') this.wake()
       else deps.activity?.note()
@@ -125,26 +127,27 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
 
   async #list(signal: AbortSignal): Promise<void> {
     // A publication that arrives during the listing may be missing from it, so note the earlier ones now.
-    const known = [...this.#keptRoots(), ...Array.from(this.#served.values(), ({ copy }) => copy.cid)]
+    const earlierCids = [...this.#keptRoots(), ...Array.from(this.#served.values(), ({ copy }) => copy.cid)]
     const listing = await listRecords(this.#deps.online.components.records, { signal })
 
     const found = acceptPartial(listing)
     for (const record of found) this.#apply(record)
 
-    const listed = new Set(found.map(({ key }) => key))
-    for (const cid of known) {
+    const listedKeys = new Set(found.map(({ key }) => key))
+    for (const cid of earlierCids) {
       const key = publicationKey(cid)
-      if (listed.has(key)) continue
+      if (listedKeys.has(key)) continue
 
-      // While its record's owners are silent, content that was public before a restart stays public.
+      // The record is not listed. If the listing is complete, the publication has ended. If too few members answered,
+      // content that was public before a restart stays public.
       if (!(listing instanceof Inconclusive)) this.#end(key)
-      else if (!this.#latest.get(key)) this.#serve(cid)
+      else if (!this.#latestRecords.get(key)) this.#serve(cid)
     }
   }
 
   #apply(found: Found): void {
-    const latest = laterRecord(this.#latest.get(found.key), found)
-    this.#latest.set(found.key, latest)
+    const latest = laterRecord(this.#latestRecords.get(found.key), found)
+    this.#latestRecords.set(found.key, latest)
 
     const publication = publicationOf(latest, this.#deps.online.components.ledger)
     if (publication) this.#serve(publication.cid)

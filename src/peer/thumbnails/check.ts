@@ -12,9 +12,8 @@ export function thumbnailCheck(support: DecoderSupport): CheckResult {
     )
 
   const missing = pictureFormats.filter((format) => !support.formats.includes(format))
-  const icons = `; ${missing.join(', ')} pictures are shown as icons, because this build of sharp has no decoder for them`
-  return passedCheck(
-    'thumbnails',
-    `thumbnails are made of ${support.formats.join(', ')}${missing.length > 0 ? icons : ''}`,
-  )
+  const iconsNote = `; ${missing.join(', ')} pictures are shown as icons, because this build of sharp has no decoder for them`
+  const note = missing.length > 0 ? iconsNote : ''
+
+  return passedCheck('thumbnails', `thumbnails are made of ${support.formats.join(', ')}${note}`)
 }

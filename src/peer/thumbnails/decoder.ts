@@ -23,7 +23,7 @@ export interface DecoderOptions {
 
 // A shell wrapper for Linux. It disables core dumps, which would contain the picture, limits all private writable
 // memory (RLIMIT_DATA), and makes the decoder the first process to be killed when the system runs out of memory.
-const limited = 'ulimit -c 0; ulimit -d "$0"; echo 1000 >/proc/self/oom_score_adj; exec "$@"'
+const shellWrapper = 'ulimit -c 0; ulimit -d "$0"; echo 1000 >/proc/self/oom_score_adj; exec "$@"'
 
 export class Decoder implements AsyncDisposable {
   readonly #clock: Clock
@@ -47,14 +47,18 @@ export class Decoder implements AsyncDisposable {
 
   /** Which formats can be decoded. Starts the process to find out, unless the answer is cached. */
   async support(options: Abortable = {}): Promise<DecoderSupport> {
-    const find = async (): Promise<DecoderSupport> => this.#known() ?? (await this.#start())
-    return this.#known() ?? (await abortable(this.#inTurn(options, find), options.signal))
+    // Check the cache again in the turn, since an earlier turn may have filled it.
+    const find = async (): Promise<DecoderSupport> => this.#cachedSupport() ?? (await this.#start())
+    return this.#cachedSupport() ?? (await abortable(this.#inTurn(options, find), options.signal))
   }
 
   /** Returns WebP. Once decoding begins it ignores the signal, so the outcome can be cached. Throws NO_THUMBNAIL. */
   decode(picture: Uint8Array, size: ThumbnailSize, options: Abortable = {}): Promise<Uint8Array> {
     return this.#inTurn(options, async () => {
-      if (!this.#child && 'why' in (await this.#start())) throw new ThumbnailFailure('unavailable')
+      if (!this.#child) {
+        const support = await this.#start()
+        if ('why' in support) throw new ThumbnailFailure('unavailable')
+      }
 
       const child = this.#child!
       child.send({ picture, shape: thumbnailShapes[size], pixelsMax: this.#limits.pixelsMax } satisfies Job, () => {})
@@ -75,7 +79,7 @@ export class Decoder implements AsyncDisposable {
     })
   }
 
-  #known(): DecoderSupport | undefined {
+  #cachedSupport(): DecoderSupport | undefined {
     const support = this.#support
     const isCurrent = support && support.untilMs > this.#clock.monotonicMs()
     return isCurrent ? support.found : undefined
@@ -85,12 +89,12 @@ export class Decoder implements AsyncDisposable {
     return this.#turns.run(async () => {
       signal?.throwIfAborted()
       this.#cancelIdle()
-      const letSleep = stayAwake()
+      const allowSleep = stayAwake()
 
       try {
         return await work()
       } finally {
-        letSleep()
+        allowSleep()
         if (this.#child) this.#cancelIdle = this.#clock.timer(this.#limits.idleMs, () => this.#kill())
       }
     })
@@ -119,7 +123,8 @@ export class Decoder implements AsyncDisposable {
     const { memoryBytesMax } = this.#limits
     const node = [process.execPath, this.#script, String(memoryBytesMax)]
     const hasLimit = platform.hasLinuxCalls && existsSync('/bin/sh')
-    const [program, ...args] = hasLimit ? ['/bin/sh', '-c', limited, String(memoryBytesMax >> 10), ...node] : node
+    const memoryKiBMax = String(memoryBytesMax >> 10)
+    const [program, ...args] = hasLimit ? ['/bin/sh', '-c', shellWrapper, memoryKiBMax, ...node] : node
 
     // Without `--jitless`, V8 reserves 512 MB for compiled code, which would count against the memory limit.
     const env = { ...process.env, NODE_OPTIONS: '--jitless --v8-pool-size=1', UV_THREADPOOL_SIZE: '1' }

@@ -30,7 +30,8 @@ export class DiskCache {
   async get(cid: CID, size: ThumbnailSize): Promise<Uint8Array | undefined> {
     const name = nameOf(cid, size)
     const bytes = await readFile(join(this.#directory, name)).catch(useFallback)
-    // Check the length in the WebP header. Files are not synced, so a power cut can leave them short or zeroed.
+    // A WebP file states at byte 4 how many bytes follow the first 8. Check that, because files are not synced, so a
+    // power cut can leave them short or zeroed.
     const isIntact = bytes && bytes.byteLength >= 12 && bytes.readUInt32LE(4) === bytes.byteLength - 8
     if (!isIntact) return undefined
 
@@ -45,8 +46,8 @@ export class DiskCache {
       const name = nameOf(cid, size)
       const temporary = join(this.#directory, 'new')
       try {
-        // Do not create parent directories, or a home directory that was removed would be created again.
-        // It usually exists. After any other error, the next step fails too.
+        // Do not create parent directories, or a home directory that was removed would be created again. Ignore errors:
+        // the directory usually exists, and after any other error the next step fails too.
         await mkdir(this.#directory, { mode: 0o700 }).catch(() => {})
         if ((await diskSpace(this.#directory)).freeBytes < this.#limits.diskFreeBytesMin) return
 
@@ -82,7 +83,7 @@ export class DiskCache {
 
     const files: { name: string; size: number; mtimeMs: number }[] = []
     for (const name of await this.#names()) {
-      // The file was deleted meanwhile.
+      // This fails if the file was deleted meanwhile.
       const found = await stat(join(this.#directory, name)).catch(() => undefined)
       if (found) files.push({ name, size: found.size, mtimeMs: found.mtimeMs })
     }

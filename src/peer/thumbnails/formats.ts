@@ -1,4 +1,5 @@
-// Recognizes the raster formats that get thumbnails by their first bytes, so that other files never reach a decoder. Pure.
+// Recognizes the raster formats that get thumbnails by their first bytes, so that other files never reach a decoder.
+// Pure.
 
 export const signatureBytes = 64
 

@@ -7,7 +7,7 @@ export class JobQueue<T> {
   readonly #jobs = new Map<string, SharedWork<T>>()
   /** The function that starts each waiting job, oldest first. */
   readonly #waiting = new Set<() => void>()
-  #running = 0
+  #runningCount = 0
 
   constructor(limits: { runningMax: number; waitingMax: number }) {
     this.#limits = limits
@@ -17,8 +17,8 @@ export class JobQueue<T> {
   async run(key: string, work: (signal: AbortSignal) => Promise<T>, { signal }: Abortable = {}): Promise<T> {
     signal?.throwIfAborted()
 
-    const known = this.#jobs.get(key)
-    if (known && !known.isOver) return await known.wait({ signal })
+    const existingJob = this.#jobs.get(key)
+    if (existingJob && !existingJob.isOver) return await existingJob.wait({ signal })
 
     if (this.#waiting.size >= this.#limits.waitingMax)
       throw new NodeError('THUMBNAILS_BUSY', 'too many thumbnails are waiting; try again', { retryable: true })
@@ -41,17 +41,18 @@ export class JobQueue<T> {
       signal.throwIfAborted()
       return await work(signal)
     } finally {
+      // `#advance` takes a job out of `#waiting` when it starts it. One that is still there was canceled before that.
       const wasWaiting = this.#waiting.delete(start)
-      if (!wasWaiting) this.#running--
+      if (!wasWaiting) this.#runningCount--
       this.#advance()
     }
   }
 
   #advance(): void {
     for (const start of this.#waiting) {
-      if (this.#running >= this.#limits.runningMax) return
+      if (this.#runningCount >= this.#limits.runningMax) return
       this.#waiting.delete(start)
-      this.#running++
+      this.#runningCount++
       start()
     }
   }

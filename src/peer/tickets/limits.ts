@@ -1,28 +1,29 @@
-// The limits and times of tickets, on both sides. Those of connections are in src/network/p2p/door.
+// The limits and times of tickets, with which a *guest* uses a link of another person, its *owner*. The limits of
+// connections are in src/network/p2p/door.
 
 import { hourMs, MiB } from '../../base/quantities.ts'
 
 export const guestLimits = {
-  /** The first request of a visit, which anybody can send, and its answer. */
+  /** The size of a visit's first request, which anybody can send, and of its answer. */
   requestBytesMax: 8_192,
   passwordCharactersMax: 1_024,
-  /** Paths in one question about attributes, and the size of that question. */
+  /** The number of paths in one question about modes and times, and the size of that question. */
   pathsMax: 256,
   pathsBytesMax: 2 * MiB,
-  /** Unread answers for one guest. Each has this much of its own, so slow guests cannot starve the others. */
+  /** The memory for answers that one guest has not read yet. Each guest has its own, so slow ones starve no others. */
   heldBytesEach: 4 * MiB,
-  /** Directories whose attributes a guest remembers: more than it writes at a time. */
+  /** How many directories' modes and times a guest caches. This is more than it writes at a time. */
   directoriesCached: 4_096,
-  /** Rounds of dialing all addresses. A busy door may drop a handshake. */
+  /** How often a guest dials all addresses before it gives up. A busy owner may drop a handshake. */
   dialRounds: 2,
   /** Addresses of each hub in a ticket: typically TCP and WebSocket. */
   addressesPerHub: 2,
-  /** Versions of which interrupted updates may have left files in a followed directory. */
+  /** How many versions a followed directory remembers. Each interrupted update may have left files of its version. */
   basesMax: 8,
 } as const
 
 export const guestTimes = {
-  /** A guest that neither asks nor takes an answer for this long is dropped. A block takes that at 4 kB/s. */
+  /** A guest that neither asks nor reads for this long is dropped. Sending one block takes this long at 4 kB/s. */
   idleMs: 300_000,
   /** How long after its last visit a version can still be fetched, although the link shows a newer one. */
   resumeMs: 60_000,
@@ -31,7 +32,7 @@ export const guestTimes = {
   /** The head start of each address over the next. It lets a direct connection win against a hub. */
   staggerMs: 250,
   redialMs: 1_000,
-  /** The owner may have to look the link up among its members first. */
+  /** How long a guest waits for an answer. The owner may have to look the link up among its members first. */
   answerMs: 60_000,
   /** How long a new ticket waits for a hub or the rendezvous, and how often it checks. */
   probeMs: 8_000,

@@ -1,5 +1,6 @@
-// The protocol between a guest and the owner of a link, at the owner's door. All messages are frames, and the two sides
-// take turns. The guest sends a request, and the owner refuses it or makes its offer. What follows depends on `wants`:
+// The protocol between the owner of a link and a *guest*, who has a ticket for it. All messages are frames, and the two
+// sides take turns. The guest sends a request, and the owner refuses it or makes its offer. What follows depends on
+// `wants`:
 // - `blocks`: the block protocol, limited to the DAG below the root.
 // - `attributes`: lists of paths below the root, each answered with their modes and times.
 // - `upload`: for each file its header, a receipt, and unless that refuses it, the bytes and a second receipt.

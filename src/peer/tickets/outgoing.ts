@@ -21,7 +21,10 @@ export interface Outgoing {
   ignored: ReadonlySet<string>
 }
 
-/** `store` is undefined on a machine that has none. Throws NOT_FOUND_PATH, SPECIAL_FILE, FOLDER_PAUSED and REQUEST_INVALID. */
+/**
+ * `store` is undefined on a machine that has none. Throws NOT_FOUND_PATH, SPECIAL_FILE, FOLDER_PAUSED and
+ * REQUEST_INVALID.
+ */
 export async function outgoingAt(
   { home, store }: { home: Home; store?: Store | undefined },
   given: string,
@@ -35,8 +38,8 @@ export async function outgoingAt(
     throw new FilesError('SPECIAL_FILE', `'${given}' is neither a file nor a directory`)
 
   const disks = store?.disks.places().map(({ directory }) => directory) ?? []
-  const own = [await futurePath(home.path), ...disks]
-  if (own.some((directory) => isWithin(path, directory)))
+  const ownDirectories = [await futurePath(home.path), ...disks]
+  if (ownDirectories.some((directory) => isWithin(path, directory)))
     throw new FilesError(
       'SPECIAL_FILE',
       `'${given}' was not sent: it is part of potluck's own data, which includes secrets`,
@@ -51,7 +54,7 @@ export async function outgoingAt(
 
   const ignored = new Set<string>()
   const isLeftOut: Outgoing['isLeftOut'] = (entry, isDirectory) => {
-    const isPotluckData = own.includes(entry) || isGuestState(basename(entry))
+    const isPotluckData = ownDirectories.includes(entry) || isGuestState(basename(entry))
     if (isPotluckData || ignores?.(entry, isDirectory)) ignored.add(entry)
     return ignored.has(entry)
   }

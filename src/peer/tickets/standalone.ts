@@ -1,5 +1,6 @@
-// `send` without a running peer. It reads the home directory, if there is one, and releases it at once. Its host has a
-// temporary identity, and at most a hub's key: enough to be reached through the cluster's hubs.
+// `send` without a running peer. It reads the home directory, if there is one, and releases it at once. Its libp2p host
+// has a temporary identity. Of the cluster's secrets it has at most the network key, which is enough to be reached
+// through the cluster's *hubs*, the reachable peers through which others connect.
 import type { SendOptions, Sent, Uploaded, UploadOptions } from '../../api/tickets.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { systemClock as clock, sleep } from '../../base/clock.ts'
@@ -53,9 +54,9 @@ export async function* sendAlone(
   using _guests = { [Symbol.dispose]: await reception.open(host, () => hubs) }
   host.stayConnected(hubs)
 
-  const issue = async (terms: TicketTerms, issuing: Abortable) => {
-    await untilReachable(host, { hasHubs: hubs.length > 0, hasRendezvous: config.rendezvous !== 'off' }, issuing)
-    return await issueTicket({ host, hubs, members: [], clock, log }, terms, issuing)
+  const issue = async (terms: TicketTerms, issueOptions: Abortable) => {
+    await untilReachable(host, { hasHubs: hubs.length > 0, hasRendezvous: config.rendezvous !== 'off' }, issueOptions)
+    return await issueTicket({ host, hubs, members: [], clock, log }, terms, issueOptions)
   }
   yield* sendOffer({ offers, issue, clock, random }, outgoing, options)
 }
@@ -74,8 +75,8 @@ async function readHome(
 
   await using peer = await openPeer({ home, online: false, doing: 'send', signal })
   const { store } = peer.rpc.deps
-  const known = new HubList(store.table(clusterTables.members), 'private')
-  const hubs = known.all().filter((hub) => known.isWanted(hub, peer.settings.bootstrap))
+  const hubList = new HubList(store.table(clusterTables.members), 'private')
+  const hubs = hubList.all().filter((hub) => hubList.isWanted(hub, peer.settings.bootstrap))
 
   return { outgoing: await outgoingAt({ home, store }, path), hubs }
 }
@@ -86,11 +87,13 @@ async function hostOptions(home: Home, config: Config, flags: Partial<Config>): 
 
   // The peer's own ports stay free, unless the user has chosen them or forwards one.
   const keepsPorts = flags.listen !== undefined || config.announce.length > 0
-  const plain = config.listen.filter((address) => !address.includes('/tls'))
+  const addressesWithoutTls = config.listen.filter((address) => !address.includes('/tls'))
 
   return {
     identity: newIdentity(),
-    listen: keepsPorts ? plain : plain.map((address) => address.replace(/\/tcp\/\d+/, '/tcp/0')),
+    listen: keepsPorts
+      ? addressesWithoutTls
+      : addressesWithoutTls.map((address) => address.replace(/\/tcp\/\d+/, '/tcp/0')),
     announce: config.announce,
     rendezvous: config.rendezvous,
     bootstrap: [],
@@ -106,6 +109,7 @@ async function untilReachable(
   { signal }: Abortable,
 ): Promise<void> {
   const untilMs = clock.monotonicMs() + guestTimes.probeMs
+  // A connection is ready once the other side has listed its protocols.
   const lacksHub = (): boolean => hasHubs && !network.connected().some(({ protocols }) => protocols.length > 0)
   const lacksRendezvous = (): boolean => hasRendezvous && !network.addresses().some(isRendezvous)
 

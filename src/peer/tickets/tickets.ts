@@ -1,5 +1,6 @@
-// A peer's operations with tickets, as an owner and as a guest. It receives guests from its first ticket on, and for good,
-// so that the holder of a revoked ticket is told so.
+// A peer's operations with *tickets*: texts with which another person's potluck, a *guest*, uses a link of its *owner*.
+// A peer can be either. Once it has issued a ticket it always receives guests, so that one with a revoked ticket is
+// told so.
 
 import type { Got } from '../../api/content.ts'
 import type { Peer } from '../../api/operations.ts'
@@ -34,7 +35,7 @@ interface TicketsDeps
   lifecycle: Pick<OnlineLifecycle, 'online' | 'need' | 'follow'>
 }
 
-const table = 'guests'
+const tableName = 'guests'
 const issuedRow = 'issued'
 
 export class Tickets {
@@ -75,8 +76,8 @@ export class Tickets {
     const online = lifecycle.need()
     const { host, knownHubs, components } = online
 
-    if (!this.#hasIssued) await store.table(table).write([{ put: issuedRow, value: Uint8Array.of(1) }])
-    await this.#receive(online)
+    if (!this.#hasIssued) await store.table(tableName).write([{ put: issuedRow, value: Uint8Array.of(1) }])
+    await this.#openReception(online)
 
     const members = components.members
       .members()
@@ -123,7 +124,7 @@ export class Tickets {
   }
 
   get #hasIssued(): boolean {
-    return this.#deps.store.table(table).get(issuedRow) !== undefined
+    return this.#deps.store.table(tableName).get(issuedRow) !== undefined
   }
 
   async #outgoingAt(path: string): Promise<Outgoing> {
@@ -133,7 +134,7 @@ export class Tickets {
 
   #attach(online: Online): () => void {
     const onFailure = logged(this.#deps.log, 'receive guests')
-    if (this.#hasIssued) this.#receive(online).catch(onFailure)
+    if (this.#hasIssued) this.#openReception(online).catch(onFailure)
 
     return () => {
       this.#reception?.then((close) => close(), onFailure)
@@ -141,7 +142,7 @@ export class Tickets {
     }
   }
 
-  #receive({ host, components, folders, knownHubs }: Online): Promise<unknown> {
+  #openReception({ host, components, folders, knownHubs }: Online): Promise<unknown> {
     const { reading, readable, operations, clock } = this.#deps
     const { throttles } = components.exchange
     const links = this.#deps.links()

@@ -1,4 +1,5 @@
-// Applies staged changes to a followed directory. It only moves files, and never over another one:
+// Applies downloaded (*staged*) changes to a followed directory: one that this machine, the *follower*, keeps equal to
+// a link of another person, the *owner*. It only moves files, and never over another one:
 // - A file that is exactly what the owner had goes to the trash, which keeps it for 30 days.
 // - Anything else is the follower's own. It stays, under a new name if the owner's version needs its place.
 import { rm } from 'node:fs/promises'
@@ -25,7 +26,10 @@ const trashOf = (top: string): string => join(top, followDirectory, 'trash')
 const stemCharactersMax = 50
 const extensionCharactersMax = 10
 
-/** Returns the new paths of the follower's files that were renamed. After a failure it applies the rest, and then throws. */
+/**
+ * Returns the new paths of the follower's files that were renamed. After a failure it applies the other changes, and
+ * then throws.
+ */
 export async function applyChanges(versions: Versions, changes: readonly Change[], nowMs: number): Promise<string[]> {
   const { top, signal } = versions
   const trash = join(trashOf(top), new Date(nowMs).toISOString().replaceAll(':', '_'))
@@ -36,15 +40,15 @@ export async function applyChanges(versions: Versions, changes: readonly Change[
     signal.throwIfAborted()
     try {
       await requireRealParents(top, change.names)
-      await clearOwners(versions, change, trash)
-      if (change.after) setAside.push(...(await place(top, change)))
+      await removeOwnersVersion(versions, change, trash)
+      if (change.after) setAside.push(...(await moveIntoPlace(top, change)))
     } catch (error) {
       failures.push(error)
     }
   }
   if (failures.length > 0) throw failures[0]
 
-  // The caller will record the new version, and never look at these paths again.
+  // Make the changes durable. The caller will record the new version, and never look at these paths again.
   const parents = new Set(changes.map(({ names }) => dirname(join(top, ...names))))
   for (const directory of parents) {
     if ((await describe(directory))?.isDirectory()) await syncPath(directory)
@@ -64,7 +68,11 @@ async function requireRealParents(top: string, names: readonly string[]): Promis
 }
 
 /** Removes an empty directory, or moves a file to the trash if it is exactly what the owner had. */
-async function clearOwners({ top, stored, signal }: Versions, { names, before }: Change, trash: string): Promise<void> {
+async function removeOwnersVersion(
+  { top, stored, signal }: Versions,
+  { names, before }: Change,
+  trash: string,
+): Promise<void> {
   const path = join(top, ...names)
   const found = markAt(path)
   if (!found) return
@@ -78,19 +86,21 @@ async function clearOwners({ top, stored, signal }: Versions, { names, before }:
     signal.throwIfAborted()
     if (!isOwners) continue
 
-    const kept = join(trash, ...names)
-    await makeFolders(dirname(kept))
+    const trashPath = join(trash, ...names)
+    await makeFolders(dirname(trashPath))
+    // The mark differs if the file was changed while it was being compared.
     const isUnchanged = markAt(path)?.mark === found.mark
-    if (isUnchanged) await moveNew(path, kept)
+    if (isUnchanged) await moveNew(path, trashPath)
     return
   }
 }
 
-async function place(top: string, change: Change): Promise<string[]> {
+async function moveIntoPlace(top: string, change: Change): Promise<string[]> {
   const path = join(top, ...change.names)
   const staged = join(stagingOf(top), stagedNameOf(change))
   const setAside: string[] = []
 
+  // `moveNew` returns false if the path is taken. What is there belongs to the follower, so rename it and try again.
   while (!(await moveNew(staged, path))) setAside.push(await renameAsOwn(path))
   return setAside
 }
@@ -101,8 +111,8 @@ async function renameAsOwn(path: string): Promise<string> {
 
   for (let number = 1; ; number++) {
     const suffix = number > 1 ? ` ${number}` : ''
-    const own = join(dir, `${stem} (my version${suffix})${ext.slice(0, extensionCharactersMax)}`)
-    if (await moveNew(path, own)) return own
+    const newPath = join(dir, `${stem} (my version${suffix})${ext.slice(0, extensionCharactersMax)}`)
+    if (await moveNew(path, newPath)) return newPath
   }
 }
 
@@ -117,7 +127,10 @@ export async function emptyTrash(top: string, beforeMs: number): Promise<void> {
   }
 }
 
-/** A file that was written after it came here has an edit of the follower, for example from a program that had it open. */
+/**
+ * Keeps a file that was written after it went to the trash. It has an edit of the follower, for example from a program
+ * that had it open.
+ */
 async function removeUnedited(path: string, trashedMs: number): Promise<void> {
   const stats = await describe(path)
   if (!stats) return

@@ -1,5 +1,6 @@
-// One followed directory, and its stored state: a row and a guest store in `follows/` of the home directory. They are
-// outside the catalog, so that a command can follow without locking the home. Each change holds the store's lock.
+// One *followed* directory, which this machine keeps equal to another person's link, and its stored state: a row and a
+// small block store (a *guest store*) in `follows/` of the home directory. They are separate from the peer's database,
+// so that a command can follow without locking the home. Each change holds the store's lock.
 
 import { join } from 'node:path'
 import type { Got } from '../../../api/content.ts'
@@ -56,6 +57,7 @@ export class Followed {
 
   async begin(given: Omit<FollowRow, 'bases' | 'updatedMs'>, options: Abortable): Promise<void> {
     await using _locked = await openGuestStore(this.#deps, this.#directory, options)
+    // The marker is potluck's own directory inside the followed one. If it is gone, so is what was written before.
     const marker = join(given.path, followDirectory)
     const earlier = await this.row()
     const continues = earlier?.source === given.source && (await describe(marker)) !== undefined
@@ -77,28 +79,28 @@ export class Followed {
     const { dialog, shown } = await visit.look(options)
     if (!options.repairs && bases.every((base) => shown.root.equals(base))) return undefined
 
-    await using opened = await openGuestStore(this.#deps, this.#directory, options)
+    await using guestStore = await openGuestStore(this.#deps, this.#directory, options)
     // Another process may have changed it before the lock was taken.
     const row = await this.#needRow()
     if (row.ticket !== ticket) return undefined
 
     await using download = new GuestDownload(
       this.#deps,
-      opened.store.readable,
+      guestStore.store.readable,
       { visit, dialog, shown: { ...shown, isFolder: true } },
       options,
     )
-    return await this.#write(row, opened, download, options).catch(download.explain)
+    return await this.#write(row, guestStore, download, options).catch(download.explain)
   }
 
   /** Empties the old trash, and frees the nodes of earlier versions. */
   async tidy(trashedBeforeMs: number, options: Abortable): Promise<void> {
     const { path } = await this.#needRow()
-    await using opened = await openGuestStore(this.#deps, this.#directory, options)
+    await using guestStore = await openGuestStore(this.#deps, this.#directory, options)
 
     await emptyTrash(path, trashedBeforeMs)
-    await opened.pieces.step(options.signal)
-    await opened.store.gc(options)
+    await guestStore.pieces.step(options.signal)
+    await guestStore.store.gc(options)
   }
 
   /** The directory and its trash stay. */
@@ -125,19 +127,21 @@ export class Followed {
     const changes = await Array.fromAsync(changesBelow(versions, [], row.bases, root))
     const size = await stageChanges({ store, pieces, download, random, onProgress }, versions, changes)
 
-    // From here on the directory may have files of the new version, which a later update must recognize.
+    // From here on the directory may have files of the new version, which a later update must recognize. So store the
+    // version's root block, and add it to the bases, before any file changes.
     await content.fetchDag(root, { signal, linksOf: () => [] })
     await originals.save()
     await store.pins.keep(`version/${root}`, root)
-    const others = row.bases.filter((base) => !root.equals(base))
-    await this.#save({ ...row, bases: [...others.slice(0, guestLimits.basesMax - 1), root] })
+    const earlierBases = row.bases.filter((base) => !root.equals(base))
+    await this.#save({ ...row, bases: [...earlierBases.slice(0, guestLimits.basesMax - 1), root] })
 
     const setAside = await applyChanges(versions, changes, clock.nowMs())
     await this.#save({ ...row, bases: [root], updatedMs: Math.floor(clock.nowMs()) })
 
+    // The directory now has only the new version, so drop what was kept for the earlier ones.
     await originals.forget(changes.map(({ names }) => join(path, ...names)))
-    const outdated = [...store.pins.names('version/')].filter((name) => name !== `version/${root}`)
-    await store.pins.release(outdated, { kind: 'superseded', by: root })
+    const outdatedRootNames = [...store.pins.names('version/')].filter((name) => name !== `version/${root}`)
+    await store.pins.release(outdatedRootNames, { kind: 'superseded', by: root })
 
     const seconds = (clock.monotonicMs() - startMs) / 1000
     return { cid: root.toString(), path, size, seconds, sources: content.report().sources, setAside }

@@ -1,4 +1,5 @@
-// The background work for one followed directory: asks the owner for its version, more rarely while nothing changes.
+// The background work for one directory that follows another person's link. It asks that owner for the current
+// version, more rarely while nothing changes.
 
 import type { Got } from '../../../api/content.ts'
 import type { FollowInfo } from '../../../api/tickets.ts'
@@ -15,7 +16,7 @@ import type { Followed } from './followed.ts'
 export interface FollowerDeps {
   clock: Clock
   log: Log
-  /** The latest time since which this period has certainly passed, whatever the wall clock says. */
+  /** A time that certainly lies at least `periodMs` in the past, whatever the wall clock says. */
   expiredBeforeMs: (periodMs: number) => number
 }
 
@@ -26,6 +27,7 @@ export class LinkFollower implements Worker {
   readonly #deps: FollowerDeps
   readonly #followed: Followed
   readonly #path: string
+  /** The checks since the last update, which set the delay before the next. */
   #quietChecks = 0
   #tidiedAtMs = Number.NEGATIVE_INFINITY
 

@@ -1,4 +1,5 @@
-// The directories that this machine follows: adding, listing and removing them, and a worker for each.
+// The directories that this machine *follows*, that is, keeps equal to another person's link: adding, listing and
+// removing them, and a worker for each. A *ticket* is the text that gives access to such a link.
 
 import { join } from 'node:path'
 import * as commands from '../../../advice/commands.ts'
@@ -24,7 +25,7 @@ export class Follows implements AsyncDisposable {
   readonly #deps: GuestDeps & FollowerDeps
   /** By path. */
   readonly #running = new Map<string, { follower: LinkFollower; loop: WorkerLoop }>()
-  #isRunning = false
+  #mayStartWorkers = false
 
   constructor(deps: GuestDeps & FollowerDeps) {
     this.#deps = deps
@@ -32,14 +33,17 @@ export class Follows implements AsyncDisposable {
 
   /** From now on, `add` and `resume` start workers. */
   runInBackground(): void {
-    this.#isRunning = true
+    this.#mayStartWorkers = true
   }
 
   async resume(): Promise<void> {
-    for (const { path } of await this.#rows()) this.#run(path)
+    for (const { path } of await this.#rows()) this.#startWorker(path)
   }
 
-  /** Resolves after the first update, which also brings back missing files. If that fails, the directory is followed all the same. */
+  /**
+   * Resolves after the first update, which also brings back missing files. If that update fails, the directory is still
+   * followed.
+   */
   async add(ticket: string, options: GuestGetOptions): Promise<Got> {
     const { password, maxSize } = options
     if (maxSize !== undefined) throw new NodeError('REQUEST_INVALID', 'a followed directory cannot have a size limit')
@@ -49,7 +53,7 @@ export class Follows implements AsyncDisposable {
     await this.#deps.home.make()
 
     const followed = this.#followedAt(path)
-    await this.#stop(path)
+    await this.#stopWorker(path)
     let isCurrent = false
     try {
       await followed.begin({ ...link, path, password }, options)
@@ -61,7 +65,7 @@ export class Follows implements AsyncDisposable {
       isCurrent = true
       return got ?? { cid: shown.root.toString(), path, size: 0, seconds: 0, sources: {} }
     } finally {
-      this.#run(path, { isCurrent })
+      this.#startWorker(path, { isCurrent })
     }
   }
 
@@ -80,15 +84,16 @@ export class Follows implements AsyncDisposable {
     const source = `${visit.ticket.peer} ${shown.name}`
     await requireApartFromHome(this.#deps.home, path)
 
-    const other = (await this.#rows()).find((row) => isWithin(row.path, path) || isWithin(path, row.path))
-    if (other && (other.path !== path || other.source !== source))
+    const overlappingRow = (await this.#rows()).find((row) => isWithin(row.path, path) || isWithin(path, row.path))
+    if (overlappingRow && (overlappingRow.path !== path || overlappingRow.source !== source))
       throw new NodeError(
         'REQUEST_INVALID',
-        `'${other.path}' follows a link already; '${commands.followRm(other.path)}' ends that`,
+        `'${overlappingRow.path}' follows a link already; '${commands.followRm(overlappingRow.path)}' ends that`,
       )
 
     // Two links of one owner may have the same title.
-    const isSameLink = other !== undefined && decodeGuestTicket(other.ticket).secret === visit.ticket.secret
+    const isSameLink =
+      overlappingRow !== undefined && decodeGuestTicket(overlappingRow.ticket).secret === visit.ticket.secret
     if (output === undefined && !isSameLink && (await describe(path))) throw takenName(path)
 
     return { path, ticket: encodeGuestTicket(visit.ticket), source, shown }
@@ -112,7 +117,7 @@ export class Follows implements AsyncDisposable {
     if (!(await describe(join(this.directory, storeNameOf(path)))))
       throw new NodeError('REF_NOT_FOUND', `'${given}' follows no link; '${commands.followLs()}' shows those that do`)
 
-    await this.#stop(path)
+    await this.#stopWorker(path)
     await this.#followedAt(path).remove()
     return { path }
   }
@@ -123,8 +128,8 @@ export class Follows implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isRunning = false
-    await Promise.all([...this.#running.keys()].map((path) => this.#stop(path)))
+    this.#mayStartWorkers = false
+    await Promise.all([...this.#running.keys()].map((path) => this.#stopWorker(path)))
   }
 
   get directory(): string {
@@ -150,8 +155,8 @@ export class Follows implements AsyncDisposable {
     return rows
   }
 
-  #run(path: string, { isCurrent = false } = {}): void {
-    if (!this.#isRunning || this.#running.has(path)) return
+  #startWorker(path: string, { isCurrent = false } = {}): void {
+    if (!this.#mayStartWorkers || this.#running.has(path)) return
 
     const { clock, log } = this.#deps
     const follower = this.followerOf(path)
@@ -162,7 +167,7 @@ export class Follows implements AsyncDisposable {
     loop.start()
   }
 
-  async #stop(path: string): Promise<void> {
+  async #stopWorker(path: string): Promise<void> {
     const running = this.#running.get(path)
     this.#running.delete(path)
     await running?.loop.stop()

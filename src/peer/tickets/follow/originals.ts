@@ -1,5 +1,5 @@
-// The files that a follower had before the owner did, as after an upload. They equal the owner's, but are the follower's
-// own, so they never go to the trash.
+// A *follower* keeps a directory equal to the link of an *owner*. These are the files that the follower had before the
+// owner did, as after an upload. They equal the owner's, but are the follower's own, so they never go to the trash.
 import { sha256Text } from '../../../core/block.ts'
 import type { Table } from '../../../core/ports.ts'
 

@@ -1,5 +1,6 @@
-// Finds the paths of a followed directory that a new version changes. It descends only where the versions differ, so it
-// costs what has changed. It writes nothing.
+// Finds the paths that a new version changes in a followed directory: one that this machine, the *follower*, keeps
+// equal to a link of another person, the *owner*. It descends only where the versions differ, so its cost depends on
+// what has changed. It writes nothing.
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -37,8 +38,9 @@ export interface Versions {
 }
 
 /**
- * The changes below a directory that exists on the disk, its children before itself. An entry of `bases` is undefined if
- * that version had nothing here.
+ * The changes below a directory that exists on the disk, its children before itself. `bases` are the versions that may
+ * have been written here, of which there are several after interrupted updates. An entry is undefined if that version
+ * had nothing here. `next` is the new version.
  */
 export async function* changesBelow(
   versions: Versions,
@@ -47,20 +49,20 @@ export async function* changesBelow(
   next: CID | undefined,
 ): AsyncGenerator<Change> {
   const { top, stored, content, signal } = versions
-  const wanted = await entriesOf(content, next, signal)
+  const newEntries = await entriesOf(content, next, signal)
   // Without the nodes of an earlier version, its files count as the follower's own, and so are kept.
-  const earlier = await Promise.all(bases.map((base) => entriesOf(stored, base, signal).catch(missingBlock)))
+  const earlierEntries = await Promise.all(bases.map((base) => entriesOf(stored, base, signal).catch(missingBlock)))
 
-  const earlierNames = new Set(earlier.flatMap((entries) => [...(entries?.keys() ?? [])]))
-  const wantedNames = [...(wanted?.keys() ?? [])]
-  const deleted = earlierNames.difference(wanted ?? new Set())
-  const foldedDeleted = new Set([...deleted].map(foldedName))
+  const earlierNames = new Set(earlierEntries.flatMap((entries) => [...(entries?.keys() ?? [])]))
+  const newNames = [...(newEntries?.keys() ?? [])]
+  const deletedNames = earlierNames.difference(newEntries ?? new Set())
+  const foldedDeleted = new Set([...deletedNames].map(foldedName))
 
-  for (const name of [...deleted, ...wantedNames]) {
+  for (const name of [...deletedNames, ...newNames]) {
     signal.throwIfAborted()
-    const after = wanted?.get(name)
-    const had = earlier.map((entries) => entries?.get(name)?.cid)
-    const isUnchanged = had.every((cid) => cid?.equals(after?.cid))
+    const after = newEntries?.get(name)
+    const earlierCids = earlierEntries.map((entries) => entries?.get(name)?.cid)
+    const isUnchanged = earlierCids.every((cid) => cid?.equals(after?.cid))
     if (isUnchanged && !versions.repairs) continue
 
     requireEntryName(name, platform.name)
@@ -68,12 +70,13 @@ export async function* changesBelow(
 
     // A disk that ignores case shows the old entry under the new name too, until the deletion has been applied.
     const names = [...above, name]
-    const isRespelled = after !== undefined && had.includes(undefined) && foldedDeleted.has(foldedName(name))
+    const isRespelled = after !== undefined && earlierCids.includes(undefined) && foldedDeleted.has(foldedName(name))
     if (isRespelled) yield { names, before: [], after }
-    else yield* changesAt(versions, { names, had, after, isUnchanged })
+    else yield* changesAt(versions, { names, had: earlierCids, after, isUnchanged })
   }
 }
 
+/** The changes at one path. `had` is its CID in each earlier version. */
 async function* changesAt(
   versions: Versions,
   { names, had, after, isUnchanged }: Omit<Change, 'before'> & { had: (CID | undefined)[]; isUnchanged: boolean },
@@ -83,6 +86,7 @@ async function* changesAt(
   const stats = await describe(path)
   const before = originals.has(path) ? [] : had.filter((cid) => cid !== undefined)
 
+  // A directory on disk: its children change first. If it stays a directory, that is all.
   if (stats?.isDirectory()) {
     yield* changesBelow(versions, names, had, after?.cid)
     if (after && (await isDirectory(content, after.cid, signal))) return
@@ -95,11 +99,15 @@ async function* changesAt(
     return
   }
 
+  // The disk already has the new content. Unless an earlier version put it there, it is the follower's original.
   const isNewToOwner = !had.some((cid) => cid?.equals(after.cid))
   if (isNewToOwner) originals.add(path)
 }
 
-/** Some disks have other names for a directory, such as the short names of FAT. */
+/**
+ * Whether the name leads to potluck's own directory at the top. Some disks have other names for a directory, such as
+ * the short names of FAT, so the inodes are compared too.
+ */
 async function isReserved(top: string, name: string): Promise<boolean> {
   if (foldedName(name) === followDirectory) return true
 

@@ -1,5 +1,6 @@
-// Downloads all that an update adds into one directory, before anything in the followed directory changes. The files that
-// it will replace or delete supply their blocks, so a rename or an append transfers only what is new.
+// *Stages* an update of a followed directory: downloads all that it adds into one separate directory, before anything
+// else changes. The files that it will replace or delete supply their blocks, so a rename or an append transfers only
+// what is new.
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { missingBlock } from '../../../base/failures.ts'
@@ -36,19 +37,23 @@ export const stagedNameOf = ({ names, after }: Change): string =>
 export async function stageChanges(deps: StageDeps, versions: Versions, changes: readonly Change[]): Promise<number> {
   const { store, pieces, download, random, onProgress } = deps
   const { content, signal } = download
-  const staged = new Map(changes.filter(({ after }) => after).map((change) => [stagedNameOf(change), change]))
-  if (staged.size === 0) return 0
+  const changesByStagedName = new Map(
+    changes.filter(({ after }) => after).map((change) => [stagedNameOf(change), change]),
+  )
+  if (changesByStagedName.size === 0) return 0
 
+  // Build a DAG directory with one entry for each change, so that all of them can be downloaded as one tree.
   using lease = store.lease('staging')
   await using writer = store.writer(lease)
-  const links = Array.from(staged, ([name, { after }]) => packed({ ...after!, name }))
+  const links = Array.from(changesByStagedName, ([name, { after }]) => packed({ ...after!, name }))
   const { cid } = await putDirectory({ profile: defaultProfile, writer }, links)
   await writer.flush({ signal })
 
+  // Tell the store which blocks it can read from the existing files. Then fetch the structure; `writeTo` gets the rest.
   await store.references.add(await Array.fromAsync(earlierFiles(versions, changes)))
   await content.fetchDag(cid, { signal, linksOf: linksBesidesPieces })
 
-  const attributesAt = download.shown.hasAttributes ? await stagedAttributes(download, staged) : undefined
+  const attributesAt = download.shown.hasAttributes ? await stagedAttributes(download, changesByStagedName) : undefined
   const options = {
     preserveMode: true,
     preserveMtime: true,
@@ -64,16 +69,18 @@ export async function stageChanges(deps: StageDeps, versions: Versions, changes:
 
 async function stagedAttributes(
   download: GuestDownload,
-  staged: ReadonlyMap<string, Change>,
+  changesByStagedName: ReadonlyMap<string, Change>,
 ): Promise<WriteOptions['attributesAt']> {
-  const ofChanges = await download.attributesOf(Array.from(staged.values(), ({ names }) => names.join('/')))
+  const attributesByPath = await download.attributesOf(
+    Array.from(changesByStagedName.values(), ({ names }) => names.join('/')),
+  )
 
   return async ([name = '', ...below]): Promise<Attributes> => {
-    const names = staged.get(name)?.names
+    const names = changesByStagedName.get(name)?.names
     if (!names) return {}
 
     if (below.length > 0) return await download.attributesAt([...names, ...below])
-    return ofChanges.get(names.join('/')) ?? {}
+    return attributesByPath.get(names.join('/')) ?? {}
   }
 }
 

@@ -1,4 +1,5 @@
-// Reaches the door of a ticket's owner, with a new identity each time, by whichever address answers first.
+// Connects to a ticket's owner at its *door*, the listener for peers outside its cluster. It uses a new identity each
+// time, and whichever address answers first.
 import { type Abortable, linkedController } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -27,10 +28,11 @@ export async function knockAt(
   const { controller, detach } = linkedController(options.signal)
   const { signal } = controller
 
-  const attempt = async (address: string, place: number): Promise<{ channel: Channel; address: string }> => {
-    await sleep(deps.clock, place * guestTimes.staggerMs, signal)
+  const attempt = async (address: string, index: number): Promise<{ channel: Channel; address: string }> => {
+    await sleep(deps.clock, index * guestTimes.staggerMs, signal)
 
     const visit = { identity: newIdentity(), address, service: linkService, signal }
+    // An address that names a peer is that of another machine, which forwards the connection to the owner.
     const channel = peerOfAddress(parseAddress(address))
       ? await knockThrough(deps, { ...visit, peer, route: forwardGuestService })
       : await knock(deps, { ...visit, address: `${address}/p2p/${peer}` })

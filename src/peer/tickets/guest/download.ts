@@ -1,5 +1,6 @@
-// Reads one version of a ticket's content: its blocks, and the attributes that are outside them. When a connection
-// breaks, it asks again at once, and so continues or learns that the ticket has ended.
+// Reads one version of the content that a ticket gives a *guest*, from the ticket's *owner*: its blocks, and the modes
+// and times (*attributes*) that are outside them. When a connection breaks, it connects again at once, and so
+// continues or learns that the ticket has ended.
 import type { LongOptions } from '../../../api/operation.ts'
 import { linkedController, withDeadline } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -33,13 +34,13 @@ export class GuestDownload implements AsyncDisposable {
   readonly signal: AbortSignal
   readonly #deps: GuestDeps
   readonly #visit: Visit
-  readonly #linked: ReturnType<typeof linkedController>
+  readonly #cancellation: ReturnType<typeof linkedController>
   readonly #lease: Lease
   readonly #turns = new Turns()
-  readonly #directories = new Lru<string, Promise<Map<string, Attributes>>>(guestLimits.directoriesCached)
+  readonly #attributesByDirectory = new Lru<string, Promise<Map<string, Attributes>>>(guestLimits.directoriesCached)
   /** A connection for blocks that is not in use yet. */
-  #spare: Promise<Channel | undefined> | undefined
-  #ofAttributes: Dialog | undefined
+  #spareChannel: Promise<Channel | undefined> | undefined
+  #attributesDialog: Dialog | undefined
   /** Why the last attempt to connect failed. */
   #failure: unknown
 
@@ -52,21 +53,21 @@ export class GuestDownload implements AsyncDisposable {
     this.#deps = deps
     this.#visit = visit
     this.shown = shown
-    this.#linked = linkedController(signal)
-    this.signal = this.#linked.controller.signal
+    this.#cancellation = linkedController(signal)
+    this.signal = this.#cancellation.controller.signal
     this.#lease = store.lease('get')
-    this.#spare = Promise.resolve(dialog.channel)
+    this.#spareChannel = Promise.resolve(dialog.channel)
 
     const owner = {
       peer: visit.ticket.peer,
       open: () => this.#nextChannel(),
       onBroken: () => {
-        this.#spare ??= this.#reconnect()
+        this.#spareChannel ??= this.#reconnect()
       },
     }
     const { throttles, clock, log } = deps
     this.content = new OnlineContent(store, () => {
-      const parts = {
+      const sessionDeps = {
         self: 'guest' as PeerId,
         store,
         writer: store.writer(this.#lease),
@@ -75,11 +76,14 @@ export class GuestDownload implements AsyncDisposable {
         clock,
         log,
       }
-      return sessionWith(parts, owner, shown.root, { signal: this.signal, onProgress })
+      return sessionWith(sessionDeps, owner, shown.root, { signal: this.signal, onProgress })
     })
   }
 
-  /** Throws unless the root is a file or a directory, as offered. A link would lead a later download out of its target. */
+  /**
+   * Throws unless the root is a file or a directory, as offered. A symbolic link would lead a later download out of its
+   * target.
+   */
   async requireOfferedType(): Promise<void> {
     const { root, isFolder } = this.shown
     const { type } = await resolvePath(this.content, { root, path: [] }, this)
@@ -94,17 +98,19 @@ export class GuestDownload implements AsyncDisposable {
     if (names.length === 0) return (await this.attributesOf([''])).get('') ?? {}
 
     const above = names.slice(0, -1)
-    const all = this.#directories.get(above.join('/')) ?? this.#attributesIn(above)
-    this.#directories.set(above.join('/'), all)
-    return (await all).get(names.join('/')) ?? {}
+    const directoryAttributes = this.#attributesByDirectory.get(above.join('/')) ?? this.#attributesIn(above)
+    this.#attributesByDirectory.set(above.join('/'), directoryAttributes)
+    return (await directoryAttributes).get(names.join('/')) ?? {}
   }
 
   async attributesOf(paths: readonly string[]): Promise<Map<string, Attributes>> {
     const found = new Map<string, Attributes>()
 
     for (const chunk of chunksOf(paths, guestLimits.pathsMax)) {
-      // The owner may have dropped the connection as idle.
-      const answers = await this.#turns.run(() => this.#ask(chunk).catch(() => this.#ask(chunk)))
+      // Try twice, because the owner may have dropped the connection as idle.
+      const answers = await this.#turns.run(() =>
+        this.#requestAttributes(chunk).catch(() => this.#requestAttributes(chunk)),
+      )
       for (const [at, path] of chunk.entries()) found.set(path, answers[at] ?? {})
     }
     return found
@@ -122,13 +128,13 @@ export class GuestDownload implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     using _lease = this.#lease
-    this.#linked.detach()
+    this.#cancellation.detach()
     await this.content[Symbol.asyncDispose]()
   }
 
   async #nextChannel(): Promise<Channel> {
-    const next = this.#spare ?? this.#reconnect()
-    this.#spare = undefined
+    const next = this.#spareChannel ?? this.#reconnect()
+    this.#spareChannel = undefined
 
     const channel = await next
     if (!channel) throw this.#failure
@@ -142,7 +148,7 @@ export class GuestDownload implements AsyncDisposable {
       return dialog.channel
     } catch (error) {
       this.#failure = error
-      if (codeOf(error) !== 'LINK_UNAVAILABLE') this.#linked.controller.abort(error)
+      if (codeOf(error) !== 'LINK_UNAVAILABLE') this.#cancellation.controller.abort(error)
       return undefined
     }
   }
@@ -153,9 +159,9 @@ export class GuestDownload implements AsyncDisposable {
     return await this.attributesOf(paths)
   }
 
-  async #ask(paths: readonly string[]): Promise<readonly Attributes[]> {
-    const dialog = this.#ofAttributes ?? (await this.#visit.enter('attributes', this.shown.root, this)).dialog
-    this.#ofAttributes = dialog
+  async #requestAttributes(paths: readonly string[]): Promise<readonly Attributes[]> {
+    const dialog = this.#attributesDialog ?? (await this.#visit.enter('attributes', this.shown.root, this)).dialog
+    this.#attributesDialog = dialog
 
     try {
       await dialog.say(pathLists, paths)
@@ -164,7 +170,7 @@ export class GuestDownload implements AsyncDisposable {
       return await withDeadline(this.#deps.clock, guestTimes.answerMs, 'the answer', answer, this)
     } catch (error) {
       dialog.channel.abort(error as Error)
-      this.#ofAttributes = undefined
+      this.#attributesDialog = undefined
       throw interrupted(error)
     }
   }

@@ -1,4 +1,5 @@
-// `get TICKET`: writes a ticket's content to the disk once. It needs neither a peer nor a home directory.
+// `get TICKET`: writes a ticket's content to the disk once. It needs neither a peer nor a home directory. A small
+// *guest store* for each target path keeps the state of the download, so that it can resume.
 
 import { basename, dirname, join } from 'node:path'
 import type { GetOptions, Got } from '../../../api/content.ts'
@@ -31,29 +32,33 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
 
   const hasHome = !(await home.isMissing())
   const name = storeNameOf(target.path)
-  const directory = hasHome ? join(home.at(guestStores), name) : join(dirname(target.path), downloadPrefix + name)
-  if (target.isForeign && !(await describe(directory))) throw takenName(target.path)
+  const storeDirectory = hasHome ? join(home.at(guestStores), name) : join(dirname(target.path), downloadPrefix + name)
+  // Without a store, no earlier download can have created the target. `claimTarget` makes the exact check.
+  if (target.isForeign && !(await describe(storeDirectory))) throw takenName(target.path)
   await makeFolders(dirname(target.path))
 
   const write = async (): Promise<Got> => {
-    await using opened = await openGuestStore(deps, directory, options)
-    const isOurs = await claimTarget(opened, target.path, [visit.ticket.secret, shown.root.toString()])
+    await using guestStore = await openGuestStore(deps, storeDirectory, options)
+    const isOurs = await claimTarget(guestStore, target.path, [visit.ticket.secret, shown.root.toString()])
     if (target.isForeign && !isOurs) throw takenName(target.path)
 
-    const download = new GuestDownload(deps, opened.store.readable, { visit, dialog, shown }, options)
-    const got = await writeDownload(deps, opened, download, { ...options, output: target.path, isOurs })
-    if (hasHome) await opened.store.gc({})
+    const download = new GuestDownload(deps, guestStore.store.readable, { visit, dialog, shown }, options)
+    const got = await writeDownload(deps, guestStore, download, { ...options, output: target.path, isOurs })
+    if (hasHome) await guestStore.store.gc({})
     return got
   }
   const got = await write()
 
   // Only a later `delete` needs the store of a complete download.
   if (hasHome) await removeOldStores(deps).catch(logged(deps.log, 'delete the state of old downloads'))
-  else if (!options.delete) await removeGuestStore(deps, directory)
+  else if (!options.delete) await removeGuestStore(deps, storeDirectory)
   return got
 }
 
-/** `isForeign`: the sender's name leads to something other than a file, which the user may not mean to have filled. */
+/**
+ * `isForeign`: the sender chose the name, and something other than a file already has it. The user may not mean to
+ * have that filled.
+ */
 async function targetOf(shown: Shown, output: string | undefined): Promise<{ path: string; isForeign: boolean }> {
   const given = await futurePath(output ?? '.')
   const isIntoDirectory = output === undefined || (!shown.isFolder && (await describe(given))?.isDirectory())
@@ -63,7 +68,7 @@ async function targetOf(shown: Shown, output: string | undefined): Promise<{ pat
   return { path, isForeign: (await describe(path))?.isFile() === false }
 }
 
-/** True if the target is new, or was created for one of these `sources`. */
+/** True if the target is new, or was created for one of these `sources`. For a new target, records them. */
 async function claimTarget({ store }: GuestStore, path: string, sources: readonly string[]): Promise<boolean> {
   const table = store.table('sources')
   if (await describe(path)) return sources.some((source) => table.get(source) !== undefined)
@@ -84,6 +89,7 @@ async function writeDownload(
   const { content, shown, signal } = download
   await download.requireOfferedType().catch(download.explain)
 
+  // The sender must not change the attributes of the user's own entries.
   const limitAttributes: WriteOptions['limitAttributes'] = (attributes, entry) =>
     entry.wasThere && !isOurs ? {} : harmless(attributes, entry)
   const writing = {
@@ -101,12 +107,12 @@ async function writeDownload(
 }
 
 async function removeOldStores(deps: GuestDeps): Promise<void> {
-  const all = deps.home.at(guestStores)
+  const storesDirectory = deps.home.at(guestStores)
 
-  for (const { name } of (await readFolder(all)).entries) {
-    const directory = join(all, name)
-    const stats = await describe(directory)
+  for (const { name } of (await readFolder(storesDirectory)).entries) {
+    const storeDirectory = join(storesDirectory, name)
+    const stats = await describe(storeDirectory)
     const isOld = stats && deps.clock.nowMs() - stats.mtimeMs > guestTimes.keepMs
-    if (isOld) await removeGuestStore(deps, directory)
+    if (isOld) await removeGuestStore(deps, storeDirectory)
   }
 }

@@ -1,5 +1,6 @@
-// The store for one target of a guest. It is apart from the peer's store, whose blocks the cluster can read. It has the
-// structure of the content, and where its bytes are in the written files, so that a download can resume.
+// The store for one target path of a *guest*, who downloads with a ticket. It is separate from the peer's store, whose
+// blocks the cluster can read. It has the structure of the content, and knows where its bytes are in the written files,
+// so that a download can resume.
 
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'

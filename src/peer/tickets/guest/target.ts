@@ -8,13 +8,17 @@ import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import type { Shown } from '../messages.ts'
 
-/** One visible entry of the working directory. A name such as `.ssh` would configure the guest's programs. Pure. */
+/**
+ * Turns the sender's name into that of one visible entry of the working directory. A name such as `.ssh` would
+ * configure the guest's programs. Pure.
+ */
 export function localNameOf({ name, root }: Pick<Shown, 'name' | 'root'>): string {
-  const plain = name.replace(/^[.-]|[/\\\p{Cc}\p{Bidi_Control}]/gu, '_')
+  // Replace a leading dot or dash, slashes, control characters, and characters that change the text direction.
+  const safeName = name.replace(/^[.-]|[/\\\p{Cc}\p{Bidi_Control}]/gu, '_')
 
   try {
-    requireEntryName(plain, platform.name)
-    return plain
+    requireEntryName(safeName, platform.name)
+    return safeName
   } catch {
     return root.toString()
   }
@@ -22,14 +26,14 @@ export function localNameOf({ name, root }: Pick<Shown, 'name' | 'root'>): strin
 
 /** Nothing becomes writable for all users, and the guest can read its files and change its directories. Pure. */
 export function harmless({ mode, mtimeMs }: Attributes, { isFolder }: { isFolder: boolean }): Attributes {
-  const least = isFolder ? 0o700 : 0o400
-  return { mode: mode === undefined ? undefined : (mode & 0o775) | least, mtimeMs }
+  const requiredBits = isFolder ? 0o700 : 0o400
+  return { mode: mode === undefined ? undefined : (mode & 0o775) | requiredBits, mtimeMs }
 }
 
 /** The sender could otherwise add settings or followed links there. `target` must be a real path. */
 export async function requireApartFromHome(home: Home, target: string): Promise<void> {
-  const own = await futurePath(home.path)
-  if (isWithin(target, own) || isWithin(own, target))
+  const homePath = await futurePath(home.path)
+  if (isWithin(target, homePath) || isWithin(homePath, target))
     throw new NodeError(
       'REQUEST_INVALID',
       `'${target}' contains potluck's home directory or is inside it; choose another with --output`,

@@ -1,4 +1,5 @@
-// `send --to`: adds files through an upload link. As from a browser, they arrive without their directories.
+// `send --to`: adds files through an upload link. As from a browser, they arrive without their directories. The link's
+// owner answers each file's header, and then its bytes, with a *receipt*: 'ok', or the reason for a refusal.
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Uploaded, UploadOptions } from '../../../api/tickets.ts'
@@ -36,15 +37,17 @@ export async function uploadFiles(
   const name = `potluck-send-${storeNameOf(`${visit.ticket.secret} ${outgoing.path}`)}`
   const parent = (await deps.home.isMissing()) ? tmpdir() : deps.home.at(guestStores)
   const directory = join(parent, name)
-  const opened = await openGuestStore(deps, directory, options)
+  const guestStore = await openGuestStore(deps, directory, options)
 
-  const upload = { visit, channel: dialog.channel, sent: opened.store.table('sent') }
-  const uploaded = await sendAll(deps, outgoing, upload, options).finally(() => opened[Symbol.asyncDispose]())
+  const upload = { visit, channel: dialog.channel, sent: guestStore.store.table('sent') }
+  const uploaded = await sendAll(deps, outgoing, upload, options).finally(() => guestStore[Symbol.asyncDispose]())
   await removeGuestStore(deps, directory)
   return uploaded
 }
 
-/** `sent` has the files that have arrived in earlier attempts. Sending one again would use up the link's limit twice. */
+/**
+ * `sent` has the files that have arrived in earlier attempts. Sending one again would use up the link's limit twice.
+ */
 async function sendAll(
   deps: GuestDeps,
   outgoing: Outgoing,
@@ -71,6 +74,7 @@ async function sendAll(
       onProgress?.({ phase: 'copying', done: result.size, unit: 'bytes', note: file.path })
     }
 
+    // The mark changes with the file, so a changed file is sent again.
     const key = sha256Text(`${file.path} ${markAt(file.path)?.mark}`, 'hex')
     const receipt = sent.get(key) ? 'ok' : await sendFile(deps, dialog, file, { onSent, signal }).catch(explain)
 
@@ -118,8 +122,8 @@ async function sendFile(
   const { size, mtimeMs } = await describeOpen(descriptor, path)
 
   await dialog.say(fileHeaders, { name, sizeBytes: size })
-  const first = await nextReceipt()
-  if (first !== 'ok') return first
+  const headerReceipt = await nextReceipt()
+  if (headerReceipt !== 'ok') return headerReceipt
 
   for (let offset = 0; offset < size; offset += pieceBytes) {
     const piece = await readAt(descriptor, path, offset, Math.min(pieceBytes, size - offset))
@@ -135,13 +139,13 @@ async function sendFile(
 }
 
 function refusalOf(receipt: Receipt, { path }: LocalFile, sent: number): Error {
-  const before = `${counted(sent, 'file')} arrived before`
-  if (receipt === 'full') return new NodeError('LINK_FULL', `the link has no room for '${path}'; ${before}`)
+  const arrivedText = `${counted(sent, 'file')} arrived before`
+  if (receipt === 'full') return new NodeError('LINK_FULL', `the link has no room for '${path}'; ${arrivedText}`)
   if (receipt === 'name')
     return new FilesError(
       'NAME_INVALID',
       `the link refuses the name of '${path}': it takes no hidden files, database journals or conflict copies`,
     )
 
-  return new NodeError('LINK_UNAVAILABLE', `the link cannot take '${path}' now; ${before}`, { retryable: true })
+  return new NodeError('LINK_UNAVAILABLE', `the link cannot take '${path}' now; ${arrivedText}`, { retryable: true })
 }

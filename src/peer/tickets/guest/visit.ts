@@ -1,4 +1,5 @@
-// A guest's side of the first request: presents the ticket, and turns a refusal into an error for people.
+// The first request of a *guest*, who has a *ticket* for another person's link: presents the ticket to that owner, and
+// turns a refusal into an error for people.
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -63,7 +64,7 @@ export class Visit implements Disposable {
   readonly ticket: GuestTicket
   readonly #deps: DialDeps
   readonly #password: string | undefined
-  readonly #over = new AbortController()
+  readonly #disposal = new AbortController()
   /** The address that answered last comes first. */
   #addresses: readonly string[]
 
@@ -92,7 +93,7 @@ export class Visit implements Disposable {
     root: CID | undefined,
     options: Abortable,
   ): Promise<{ dialog: Dialog; answer: GuestAnswer }> {
-    const signal = AbortSignal.any([this.#over.signal, options.signal ?? this.#over.signal])
+    const signal = AbortSignal.any([this.#disposal.signal, options.signal ?? this.#disposal.signal])
     const request = { wants, root, secret: this.ticket.secret, password: this.#password }
 
     for (let round = 1; ; round++) {
@@ -116,7 +117,7 @@ export class Visit implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#over.abort(new Error('the visit is over'))
+    this.#disposal.abort(new Error('the visit is over'))
   }
 
   get #hasExpired(): boolean {
@@ -127,8 +128,8 @@ export class Visit implements Disposable {
     const owner = { peer: this.ticket.peer, addresses: this.#addresses }
     const { channel, address } = await knockAt(this.#deps, owner, { signal })
 
-    const over = this.#over.signal
-    over.addEventListener('abort', () => channel.abort(over.reason), { signal: channel.gone })
+    const disposalSignal = this.#disposal.signal
+    disposalSignal.addEventListener('abort', () => channel.abort(disposalSignal.reason), { signal: channel.gone })
     this.#addresses = [...new Set([address, ...this.#addresses])]
 
     const dialog = new Dialog(channel)

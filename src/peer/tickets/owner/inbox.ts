@@ -1,4 +1,5 @@
-// Passes a guest's files to an upload link. A receipt has only the kind of a failure, whose text may name local paths.
+// Passes a guest's files to an upload link. The answer for each file, its *receipt*, has only the kind of a failure,
+// because the message may name local paths.
 import { codeOf } from '../../../base/errors.ts'
 import { type Dialog, fileHeaders, guestAnswers, type Receipt, receipts } from '../messages.ts'
 import type { Offer } from './offer.ts'
@@ -21,7 +22,8 @@ export async function receiveFiles(
     const content = async function* (): AsyncGenerator<Uint8Array> {
       await dialog.say(receipts, 'ok')
 
-      for (unreadBytes = sizeBytes; unreadBytes > 0; ) {
+      unreadBytes = sizeBytes
+      while (unreadBytes > 0) {
         const piece = await dialog.reader.exact(Math.min(unreadBytes, pieceBytes))
         unreadBytes -= piece.byteLength
         yield piece
@@ -33,6 +35,7 @@ export async function receiveFiles(
       (error: unknown) => receiptsByCode[codeOf(error) ?? ''] ?? 'unavailable',
     )
     await dialog.say(receipts, receipt)
+    // After a failure in the middle of a file, its remaining bytes would be read as the next header.
     if (unreadBytes > 0) return
   }
 }

@@ -1,5 +1,7 @@
-// Makes a ticket: chooses its addresses, and finds out from where they work. A hub or member counts only if it has just
-// forwarded a test visit.
+// Makes a *ticket*, the text with which another person's potluck reaches a link: chooses its addresses, and finds out
+// from where they work. Besides this machine's own addresses, it has those of *forwarders*: hubs and members that pass
+// a connection on. One counts as working only if it has just forwarded a test visit. The *rendezvous* is an optional
+// network through which peers connect without an open port.
 import * as commands from '../../../advice/commands.ts'
 import * as ticketAdvice from '../../../advice/tickets.ts'
 import type { LinkInfo } from '../../../api/links.ts'
@@ -34,30 +36,33 @@ const isDirect = (address: string): boolean => !address.includes('/p2p-circuit')
 /** The host must be serving guests. Throws REQUEST_INVALID if nobody could dial it. */
 export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: Abortable): Promise<Issued> {
   const { network } = deps.host
-  const ofHubs = deps.hubs.flatMap(hubAddresses)
-  const ofMembers = furtherAddresses(network.addresses(), deps.members).filter((address) => !isRendezvous(address))
-  const forwarders = [...new Set([...ofHubs, ...ofMembers])].slice(0, ticketAddressesMax / 2)
+  const viaHubs = deps.hubs.flatMap(hubAddresses)
+  const viaMembers = furtherAddresses(network.addresses(), deps.members).filter((address) => !isRendezvous(address))
+  const forwarders = [...new Set([...viaHubs, ...viaMembers])].slice(0, ticketAddressesMax / 2)
 
-  const own = widestFirst(network.addresses().filter(isDirect).map(withoutPeerId)).slice(0, ticketAddressesMax / 2)
-  if (own.length + forwarders.length === 0)
+  const ownAddresses = widestFirst(network.addresses().filter(isDirect).map(withoutPeerId)).slice(
+    0,
+    ticketAddressesMax / 2,
+  )
+  if (ownAddresses.length + forwarders.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
       `this machine has no address that a guest could connect to: set one with '${commands.configListen()}'`,
     )
 
-  const widest = forwarders.some(worksElsewhere) ? forwarders.filter(worksElsewhere) : forwarders
-  const through = await firstToForward(deps, network.self, widest, options)
+  const forwardersToTest = forwarders.some(worksElsewhere) ? forwarders.filter(worksElsewhere) : forwarders
+  const workingForwarder = await firstToForward(deps, network.self, forwardersToTest, options)
 
   const isBlocked = deps.host.status().rendezvous.state === 'blocked'
-  const usable = isBlocked ? own.filter((address) => !isRendezvous(address)) : own
-  const { opens, note } = reachOf(usable, through)
+  const usableAddresses = isBlocked ? ownAddresses.filter((address) => !isRendezvous(address)) : ownAddresses
+  const { opens, note } = reachOf(usableAddresses, workingForwarder)
 
-  const hasSilentHub = ofHubs.length > 0 && through === undefined
+  const hasSilentHub = viaHubs.length > 0 && workingForwarder === undefined
   const warning = hasSilentHub
     ? '. Its hub did not forward a test: it is offline or outdated, or does not relay for this machine'
     : ''
   return {
-    ticket: encodeGuestTicket({ ...terms, peer: network.self, addresses: [...own, ...forwarders] }),
+    ticket: encodeGuestTicket({ ...terms, peer: network.self, addresses: [...ownAddresses, ...forwarders] }),
     opens,
     note: note + warning,
   }
@@ -68,7 +73,7 @@ function hubAddresses({ peer, addresses }: PeerInfo): string[] {
   return widestFirst(direct).slice(0, guestLimits.addressesPerHub)
 }
 
-/** Loopback addresses are kept only if there are no others. */
+/** Sorts addresses by how far they reach. Loopback addresses are kept only if there are no others. */
 function widestFirst(addresses: readonly string[]): string[] {
   const outward = addresses.filter((address) => !isLoopback(address))
   const rank = (address: string): number => {
@@ -99,22 +104,25 @@ async function firstToForward(
   }
 }
 
-function reachOf(own: readonly string[], through: string | undefined): Omit<Issued, 'ticket'> {
+function reachOf(ownAddresses: readonly string[], workingForwarder: string | undefined): Omit<Issued, 'ticket'> {
   const via =
-    through === undefined ? '' : `, directly or through ${withoutPeerId(through)}, which cannot read the content`
-  if (through !== undefined && worksElsewhere(through))
+    workingForwarder === undefined
+      ? ''
+      : `, directly or through ${withoutPeerId(workingForwarder)}, which cannot read the content`
+  if (workingForwarder !== undefined && worksElsewhere(workingForwarder))
     return { opens: 'everybody', note: `the ticket works from anywhere${via}` }
 
-  const open = own.find((address) => worksElsewhere(address) && !isRendezvous(address))
-  if (open) return { opens: 'everybody', note: `the ticket works from anywhere, unless a firewall blocks ${open}` }
+  const publicAddress = ownAddresses.find((address) => worksElsewhere(address) && !isRendezvous(address))
+  if (publicAddress)
+    return { opens: 'everybody', note: `the ticket works from anywhere, unless a firewall blocks ${publicAddress}` }
 
-  if (own.some(isRendezvous))
+  if (ownAddresses.some(isRendezvous))
     return {
       opens: 'everybody',
       note: 'the ticket works through the rendezvous, except between two symmetric NATs or where UDP is blocked',
     }
 
-  if (own.every(isLoopback) && (through === undefined || isLoopback(through)))
+  if (ownAddresses.every(isLoopback) && (workingForwarder === undefined || isLoopback(workingForwarder)))
     return { opens: 'machine', note: `the ticket works only on this machine${via}` }
 
   return { opens: 'home', note: `the ticket works only in this local network${via}; ${ticketAdvice.reachFurther}` }

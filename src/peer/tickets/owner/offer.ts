@@ -1,4 +1,5 @@
-// What a ticket opens: a stored link, or the content of a running `send`. The reception treats both alike.
+// What a ticket opens for a guest: a stored link, or the content of a running `send`. reception.ts treats both alike.
+// *Attributes* are the modes and times of files, which are not in the blocks.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -67,7 +68,10 @@ export function linkOffer(deps: LinkOfferDeps, secret: string): Offer | undefine
   }
 }
 
-/** A fixed link must not reveal what its folder has become, so it has attributes only while the two are equal. */
+/**
+ * A link that is fixed to one version must not reveal what its folder has become. So it has attributes only while the
+ * folder still has that version.
+ */
 async function withFolderAttributes(
   { links, reading, folders }: LinkOfferDeps,
   link: Link,

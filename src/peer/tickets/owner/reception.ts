@@ -1,4 +1,5 @@
-// Serves guests at the door: checks a ticket's secret and password, and then gives only what its offer shows.
+// Serves *guests*, who present a ticket at the *door* (the listener for peers outside the cluster). It checks the
+// ticket's secret and password, and then gives only what its *offer* shows: a link, or a running `send`.
 
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
@@ -55,14 +56,17 @@ const refusalsByCode: Record<string, GuestRefusal> = {
 export class Reception {
   readonly #deps: ReceptionDeps
   readonly #versions: ShownVersions
-  readonly #held: MemoryBudgets = { inbound: guestBudget(), outbound: guestBudget() }
+  readonly #memoryBudgets: MemoryBudgets = { inbound: guestBudget(), outbound: guestBudget() }
 
   constructor(deps: ReceptionDeps) {
     this.#deps = deps
     this.#versions = new ShownVersions(deps.clock)
   }
 
-  /** Serves the guests of a host, direct and forwarded, until that host closes. The result drops them earlier. */
+  /**
+   * Serves the guests of a host, direct and forwarded, until that host closes. The returned function drops them
+   * earlier.
+   */
   async open(host: Pick<Host, 'door' | 'network' | 'secrets'>, hubs: () => readonly PeerInfo[]): Promise<() => void> {
     // In a private network, every connected peer has a key.
     const trusts = (peer: PeerId): boolean => host.secrets() !== undefined || hubs().some((hub) => hub.peer === peer)
@@ -70,9 +74,9 @@ export class Reception {
     return host.door.handle(linkService, this.#serve, { isForGuests: true })
   }
 
-  readonly #serve: DoorHandler = async (given, accept, site) => {
+  readonly #serve: DoorHandler = async (rawChannel, accept, site) => {
     const { clock, throttles, find } = this.#deps
-    using channel = withIdleLimit(given, clock)
+    using channel = withIdleLimit(rawChannel, clock)
     const dialog = new Dialog(new ThrottledChannel(channel, throttles))
     const request = await dialog.hear(guestRequests)
 
@@ -83,6 +87,7 @@ export class Reception {
     const offer = find(request.secret)
     if (!offer) return await refuse(dialog, 'unknown')
 
+    // `accept` throws if the door has too many guests.
     try {
       accept()
     } catch {
@@ -102,8 +107,8 @@ export class Reception {
     if (!offer) return 'unknown'
     if (offer.password && password === undefined) return 'needs password'
 
-    const entered = await this.#deps.passwords.enter(offer, password ?? '', site)
-    if (entered !== 'open') return entered === 'busy' ? 'guesses' : 'wrong password'
+    const passwordResult = await this.#deps.passwords.enter(offer, password ?? '', site)
+    if (passwordResult !== 'open') return passwordResult === 'busy' ? 'guesses' : 'wrong password'
 
     if (offer.receive && wants !== 'upload') return 'only uploads'
     if (!offer.receive && wants === 'upload') return 'no uploads'
@@ -116,6 +121,7 @@ export class Reception {
     let hasAnswered = false
 
     try {
+      // A guest that continues an earlier visit names its version, which may no longer be the current one.
       const current = await offer.root({ signal })
       const root = request.root ?? current
       if (!root.equals(current) && !this.#versions.mayContinue(secret, root)) return await refuse(dialog, 'changed')
@@ -145,8 +151,9 @@ export class Reception {
       await shown.decide(reader, cids, { signal })
 
       // A machine with part of a folder gets the rest from its members.
-      const absent = cids.filter((cid) => shown.has(cid) && !store.has(cid))
-      if (absent.length > 0) await reader.fetchAll?.(absent, { linksOf: () => [], signal }).catch(missingBlock)
+      const missingCids = cids.filter((cid) => shown.has(cid) && !store.has(cid))
+      if (missingCids.length > 0)
+        await reader.fetchAll?.(missingCids, { linksOf: () => [], signal }).catch(missingBlock)
     }
 
     return serveBlocks(dialog.channel, {
@@ -154,7 +161,7 @@ export class Reception {
       prepare,
       mayGet: shown.has,
       clock,
-      held: this.#held,
+      held: this.#memoryBudgets,
       upload: throttles.upload,
       onSent: () => {},
     })

@@ -51,9 +51,9 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
     ending.abort(new NodeError('LINK_ENDED', 'this ticket has ended'))
   }
 
-  let changed: NodeError | undefined
-  const watched = watchingFiles(store, (path) => {
-    changed ??= new NodeError('LINK_ENDED', `${path ?? 'a file'} has changed, so the ticket has ended; send again`)
+  let changeError: NodeError | undefined
+  const watchedStore = watchingFiles(store, (path) => {
+    changeError ??= new NodeError('LINK_ENDED', `${path ?? 'a file'} has changed, so the ticket has ended; send again`)
     revoke()
   })
 
@@ -65,7 +65,7 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
     hasAttributes: true,
     whileOpen: (visit, work) => work(AbortSignal.any([ending.signal, visit.signal ?? ending.signal])),
     root: async () => root,
-    withBlocks: (_root, _options, work) => work(store, watched),
+    withBlocks: (_root, _options, work) => work(store, watchedStore),
     withAttributes: (_options, work) => work(attributesAt),
     revoke,
   })
@@ -78,7 +78,7 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
 
     await ended
     signal?.throwIfAborted()
-    if (changed) throw changed
+    if (changeError) throw changeError
   } finally {
     revoke()
     detach()
@@ -112,11 +112,11 @@ async function hashFiles(
   { path, isLeftOut, ignored }: Outgoing,
   { signal, onProgress }: SendOptions,
 ): Promise<{ root: CID; attributesAt: AttributesAt; counts: Pick<Sent, 'size' | 'files' | 'ignored' | 'skipped'> }> {
-  const included = new Set([''])
+  const includedPaths = new Set([''])
   const isIgnored = (relative: string, isFolder: boolean): boolean => {
     if (isLeftOut(join(path, relative), isFolder)) return true
 
-    included.add(relative)
+    includedPaths.add(relative)
     return false
   }
 
@@ -133,7 +133,7 @@ async function hashFiles(
   await writer.flush({ signal })
 
   const attributesAt: AttributesAt = async (names) => {
-    const stats = included.has(names.join('/')) ? await describe(join(path, ...names)) : undefined
+    const stats = includedPaths.has(names.join('/')) ? await describe(join(path, ...names)) : undefined
     return stats ? { mode: stats.mode & 0o777, mtimeMs: stats.mtimeMs } : {}
   }
 

@@ -1,5 +1,6 @@
-// Decides which blocks a guest may have: those below one root. The DAG is walked only as far as the requests need, so a
-// guest that descends to a few changes costs only those. What else the store has never enters the decision.
+// Decides which blocks a guest (the user of a ticket) may have: those below one root. The DAG is walked only as far as
+// the requests need, so a guest that fetches a few changes causes little work. What else the store has never enters
+// the decision.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
@@ -15,9 +16,9 @@ const keyOf = ({ code, multihash }: CID): string => `${code} ${textOf(multihash.
 
 export class ShownBlocks {
   readonly #clock: Clock
-  readonly #known = new Set<string>()
-  /** The known nodes whose links have not been read. */
-  readonly #unread = new Map<string, CID>()
+  readonly #reachableKeys = new Set<string>()
+  /** The reachable nodes whose links have not been read. */
+  readonly #unreadNodes = new Map<string, CID>()
 
   constructor(clock: Clock, root: CID) {
     this.#clock = clock
@@ -25,36 +26,38 @@ export class ShownBlocks {
   }
 
   /** Conclusive only for CIDs that were passed to `decide`. */
-  readonly has = (cid: CID): boolean => this.#known.has(keyOf(cid))
+  readonly has = (cid: CID): boolean => this.#reachableKeys.has(keyOf(cid))
 
   async decide(reader: BlockReader, cids: readonly CID[], options: Abortable): Promise<void> {
     const breaks = new Breaks(this.#clock)
     const read = async (node: CID): Promise<void> => {
       await breaks.due(options)
       for (const link of linksOf(await reader.get(node, options))) this.#add(link)
-      this.#unread.delete(keyOf(node))
+      this.#unreadNodes.delete(keyOf(node))
     }
 
     for (const cid of cids) {
-      for (const node of this.#unread.values()) {
+      // Read nodes until the CID turns up. This loop also visits the nodes that `read` adds to the map.
+      for (const node of this.#unreadNodes.values()) {
         if (this.has(cid)) break
         await read(node)
       }
 
-      if (this.#unread.has(keyOf(cid))) await read(cid)
+      // The guest will ask for this node's children next, so read its links now.
+      if (this.#unreadNodes.has(keyOf(cid))) await read(cid)
     }
   }
 
   #add(cid: CID): void {
     const key = keyOf(cid)
-    if (this.#known.has(key)) return
+    if (this.#reachableKeys.has(key)) return
 
-    this.#known.add(key)
-    if (cid.code !== codecs.raw) this.#unread.set(key, cid)
+    this.#reachableKeys.add(key)
+    if (cid.code !== codecs.raw) this.#unreadNodes.set(key, cid)
   }
 }
 
-/** The versions that guests are fetching, or were a moment ago. A download continues with its version after a change. */
+/** The versions that guests are fetching, or just were. After a change, a download continues with its version. */
 export class ShownVersions {
   readonly #clock: Clock
   readonly #versions = new Map<string, { blocks: ShownBlocks; visits: number; currentAtMs: number }>()
