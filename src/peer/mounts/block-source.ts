@@ -1,6 +1,8 @@
 // Supplies the blocks of one mounted folder from the local store, or fetches them into the cache. A fetch fails after
-// some seconds without data, but waits longer if a holder was connected and may only have paused. Fetches start in one
-// shared session, so that on a slow link a block that waits behind others does not count as stalled.
+// some seconds without data. It waits longer (is *patient*) if a *holder*, a machine that stores the blocks, was
+// connected and may only have paused. Time is counted in *ticks* of a timer that runs while the source is in use.
+// Fetches start in one shared session, so that on a slow link a block that waits behind others does not count as
+// stalled.
 import type { CID } from 'multiformats/cid'
 import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -47,14 +49,17 @@ export class BlockSource implements AsyncDisposable {
   /** Writes no blocks. It is only used to mark blocks as recently read. */
   readonly #writer: BlockWriter
   readonly #waits = new Set<Wait>()
-  readonly #closing = new Set<Promise<unknown>>()
-  #shared: ActiveSession | undefined
+  readonly #pendingCleanups = new Set<Promise<unknown>>()
+  #sharedSession: ActiveSession | undefined
+  /** Ticks since any fetch received data. */
   #quietTicks = 0
+  /** Ticks since the last fetch ended. */
   #idleTicks = 0
   #cancelTick: (() => void) | undefined
   #isClosed = false
   readonly #patience: Patience | undefined
-  #stopGuard: (() => void) | undefined
+  #cancelSleepListener: (() => void) | undefined
+  /** Until then new fetches fail at once, because the machine is about to sleep. */
   #sleepsUntilMs = 0
 
   constructor(folder: Pick<OpenFolder, 'store' | 'session'>, clock: Clock, patience?: Patience) {
@@ -67,8 +72,11 @@ export class BlockSource implements AsyncDisposable {
 
   /** Whether one of the request's fetches is stalled. Without a request, whether all fetches are. */
   isStalled(request?: Request): boolean {
-    const ticks = request ? Array.from(request.waits, ({ quietTicks }) => quietTicks) : [0]
-    return ticks.some((own) => Math.max(own, this.#quietTicks) >= readLimits.stalledTicks)
+    if (!request) return this.#quietTicks >= readLimits.stalledTicks
+
+    const isWaitStalled = ({ quietTicks }: Wait): boolean =>
+      Math.max(quietTicks, this.#quietTicks) >= readLimits.stalledTicks
+    return request.waits.values().some(isWaitStalled)
   }
 
   /** Marks a stored block as recently read. */
@@ -88,16 +96,16 @@ export class BlockSource implements AsyncDisposable {
   /** Calls `work` with the block. `work` must not keep a leaf's bytes, because their buffer is reused afterwards. */
   async use<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
     this.touch(cid)
-    const here = await this.#stored(cid, request)
+    const storedBlock = await this.#readStored(cid, request)
     try {
-      return here ? work(here) : await this.#wait(cid, request, work)
+      return storedBlock ? work(storedBlock) : await this.#fetchWithTimeout(cid, request, work)
     } finally {
-      here?.memory?.release()
+      storedBlock?.memory?.release()
     }
   }
 
   /** Reads a block from the local store. Undefined if it is missing or unreadable. Throws TIMED_OUT. */
-  async #stored(cid: CID, { signal }: Request): Promise<Block | undefined> {
+  async #readStored(cid: CID, { signal }: Request): Promise<Block | undefined> {
     const { readable = this.#folder.store } = this.#folder.store
     if (!readable.has(cid)) return undefined
 
@@ -105,12 +113,13 @@ export class BlockSource implements AsyncDisposable {
     try {
       return await withDeadline(this.#clock, readLimits.diskMs, 'reading a stored block', () => reading, { signal })
     } catch (error) {
+      // The read may still finish, and its buffer must then be released.
       void reading.then((late) => late?.memory?.release())
       throw error
     }
   }
 
-  async #wait<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
+  async #fetchWithTimeout<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
     request.signal.throwIfAborted()
     this.#startTicks()
 
@@ -118,13 +127,13 @@ export class BlockSource implements AsyncDisposable {
     const joinsPatientWait = this.#waits.values().some((other) => other.isPatient && other.quietTicks > 0)
     const isPatient = joinsPatientWait || this.#patience?.hasHolder() === true
     const wait = { quietTicks: 0, isPatient, controller }
-    if (this.#clock.monotonicMs() < this.#sleepsUntilMs) controller.abort(silence())
+    if (this.#clock.monotonicMs() < this.#sleepsUntilMs) controller.abort(noAnswerError())
     this.#waits.add(wait)
     request.waits.add(wait)
 
     try {
-      this.#shared ??= this.#open(cid)
-      return await this.#fetch(this.#shared, cid, wait, work)
+      this.#sharedSession ??= this.#openSession(cid)
+      return await this.#fetch(this.#sharedSession, cid, wait, work)
     } catch {
       controller.signal.throwIfAborted()
       // The peers of the shared session lack the block. Retry in a separate session, where progress on other files
@@ -147,7 +156,7 @@ export class BlockSource implements AsyncDisposable {
   async #fetchAlone<T>(cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
     for (;;) {
       try {
-        return await this.#fetch(this.#open(cid), cid, wait, work)
+        return await this.#fetch(this.#openSession(cid), cid, wait, work)
       } catch (error) {
         if (!wait.isPatient || wait.quietTicks < readLimits.stalledTicks) throw error
         await sleep(this.#clock, readLimits.stalledTicks * readLimits.tickMs, wait.controller.signal)
@@ -159,14 +168,14 @@ export class BlockSource implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     this.#cancelTick?.()
-    this.#rest()
+    this.#releaseIdleResources()
 
-    await Promise.all(this.#closing)
+    await Promise.all(this.#pendingCleanups)
     await this.#writer[Symbol.asyncDispose]()
     this.#lease[Symbol.dispose]()
   }
 
-  #open(cid: CID): ActiveSession {
+  #openSession(cid: CID): ActiveSession {
     const waits = new Set<Wait>()
     const onMoving = (): void => {
       this.#quietTicks = 0
@@ -186,15 +195,15 @@ export class BlockSource implements AsyncDisposable {
 
     active.waits.add(wait)
     try {
-      await abortable(active.session.use!(cid, keep, { signal, skipsLacking: active === this.#shared }), signal)
+      await abortable(active.session.use!(cid, keep, { signal, skipsLacking: active === this.#sharedSession }), signal)
       return found!
     } catch (error) {
       // Drop the failed session, so that a new one retries the peers that it has given up on.
-      if (this.#shared === active) this.#shared = undefined
+      if (this.#sharedSession === active) this.#sharedSession = undefined
       throw error
     } finally {
       active.waits.delete(wait)
-      if (this.#shared !== active && active.waits.size === 0) this.#close(active)
+      if (this.#sharedSession !== active && active.waits.size === 0) this.#closeSession(active)
     }
   }
 
@@ -205,50 +214,52 @@ export class BlockSource implements AsyncDisposable {
     } else {
       this.#idleTicks++
       if (this.#idleTicks * readLimits.tickMs >= readLimits.idleMs) {
-        this.#rest()
+        this.#releaseIdleResources()
         return
       }
     }
 
+    // Abort the overdue fetches, except the patient ones while this machine has a network.
     for (const wait of this.#waits) wait.quietTicks++
-    const late = [...this.#waits].filter(({ quietTicks }) => quietTicks >= readLimits.failedTicks)
-    const mayWait = late.length > 0 && this.#patience?.isOnline()
-    for (const { isPatient, quietTicks, controller } of late) {
+    const overdueWaits = [...this.#waits].filter(({ quietTicks }) => quietTicks >= readLimits.failedTicks)
+    const mayWait = overdueWaits.length > 0 && this.#patience?.isOnline()
+    for (const { isPatient, quietTicks, controller } of overdueWaits) {
       const keepsWaiting = mayWait && isPatient && quietTicks < readLimits.patientTicks
-      if (!keepsWaiting) controller.abort(silence())
+      if (!keepsWaiting) controller.abort(noAnswerError())
     }
-    if (mayWait && late.some(({ isPatient }) => isPatient))
-      this.#stopGuard ??= this.#patience!.beforeSleep(() => this.#giveUp())
+    // A read that hangs would keep the machine from sleeping, so the patient fetches must fail before it does.
+    if (mayWait && overdueWaits.some(({ isPatient }) => isPatient))
+      this.#cancelSleepListener ??= this.#patience!.beforeSleep(() => this.#failBeforeSleep())
 
     this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
-  #giveUp(): void {
+  #failBeforeSleep(): void {
     this.#sleepsUntilMs = this.#clock.monotonicMs() + readLimits.suspendMs
-    for (const { controller } of this.#waits) controller.abort(silence())
+    for (const { controller } of this.#waits) controller.abort(noAnswerError())
   }
 
-  #rest(): void {
-    this.#stopGuard?.()
-    this.#stopGuard = undefined
+  #releaseIdleResources(): void {
+    this.#cancelSleepListener?.()
+    this.#cancelSleepListener = undefined
 
-    if (this.#shared?.waits.size === 0) this.#close(this.#shared)
-    this.#shared = undefined
+    if (this.#sharedSession?.waits.size === 0) this.#closeSession(this.#sharedSession)
+    this.#sharedSession = undefined
     this.#idleTicks = 0
 
-    this.#finish(this.#writer.flush())
+    this.#trackCleanup(this.#writer.flush())
   }
 
-  #close({ session, ended }: ActiveSession): void {
-    this.#finish(session[Symbol.asyncDispose]())
+  #closeSession({ session, ended }: ActiveSession): void {
+    this.#trackCleanup(session[Symbol.asyncDispose]())
     ended.abort()
   }
 
-  #finish(work: PromiseLike<void>): void {
-    const done: Promise<unknown> = Promise.allSettled([work]).then(() => this.#closing.delete(done))
-    this.#closing.add(done)
+  #trackCleanup(work: PromiseLike<void>): void {
+    const done: Promise<unknown> = Promise.allSettled([work]).then(() => this.#pendingCleanups.delete(done))
+    this.#pendingCleanups.add(done)
   }
 }
 
-const silence = (): Error =>
+const noAnswerError = (): Error =>
   new ExchangeError('NO_PROVIDERS', 'no machine that has its content answers', { retryable: true })

@@ -1,5 +1,6 @@
 // Applies the changes of a mount to a folder. A change replaces only the version that the mount has seen, so a
 // concurrent edit from elsewhere results in a conflict copy instead of being lost.
+// A change has the *tag* of that version as `before`, and the new state of the path as `now`.
 import { CID } from 'multiformats/cid'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
@@ -18,20 +19,22 @@ export async function commitChanges(
   signal: AbortSignal,
   nowMs = 0,
 ): Promise<(string | null)[]> {
-  const unseen = changes.filter(({ isBeside }) => isBeside).map(({ path }) => path)
-  const taken = await state.nodes.shownAtAll(state.state.top, unseen)
-  const puts = changes.map((change) => putOf(change, taken.get(change.path)?.item, { options, nowMs }))
+  // A change with `isBeside` must not replace what the folder has at its path, so look that up first.
+  const besidePaths = changes.filter(({ isBeside }) => isBeside).map(({ path }) => path)
+  const existingItems = await state.nodes.shownAtAll(state.state.top, besidePaths)
+  const puts = changes.map((change) => putOf(change, existingItems.get(change.path)?.item, { options, nowMs }))
 
   // Delete a removed directory's S3 marker (the object `dir/`) too. A mount does not show the marker, and leaving it
   // would keep the directory in the folder.
-  const ended = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
-  const markers = ended.map(({ path }) => `${path}/${markerName}`)
+  const removedPaths = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
+  const markers = removedPaths.map(({ path }) => `${path}/${markerName}`)
   for (const [path, { item }] of await state.nodes.shownAtAll(state.state.top, markers)) {
     if (isMarker(path, item)) puts.push({ names: path.split('/'), item: undefined })
   }
 
   const tags = await state.put(puts, { signal, isExact: true })
 
+  // The first entries of `puts` and `tags` correspond to `changes`. Those for markers follow them.
   return changes.map(({ path }, at) => {
     const isConflictCopy = puts[at]!.names.join('/') !== path
     return isConflictCopy ? null : tags[at] || null

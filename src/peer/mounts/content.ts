@@ -1,5 +1,6 @@
-// Reads the content of a mounted folder. A slow read continues in the background and returns interim answers, which let
-// the mount distinguish a slow connection from unresponsive holders and from a hung peer.
+// Reads the content of a mounted folder. A slow read continues in the background, while the call fails with an
+// *interim* error code and the mount repeats it. The codes let the mount distinguish a slow connection from machines
+// that do not answer, and from a hung peer.
 import { CID } from 'multiformats/cid'
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -20,7 +21,7 @@ export interface MountContentDeps {
   patienceFor?: ((folder: () => OpenFolder) => Patience) | undefined
 }
 
-interface Opened {
+interface FolderReader {
   folder: OpenFolder
   source: BlockSource
   ranges: FileRanges
@@ -36,7 +37,8 @@ interface Read {
 export class MountContent implements AsyncDisposable {
   readonly #deps: MountContentDeps
   /** The read state of each folder. Keyed by its store, which stays the same when the folder is reopened. */
-  readonly #opened = new Map<OpenFolder['store'], Opened>()
+  readonly #readers = new Map<OpenFolder['store'], FolderReader>()
+  /** The reads in progress, by CID and range. A repeated call finds its read here. */
   readonly #reads = new Map<string, Read>()
   #makingRoom: Promise<void> | undefined
   /** The store's count of replaced roots and removed pins at the last collection. */
@@ -48,22 +50,22 @@ export class MountContent implements AsyncDisposable {
 
   /** A reader of the folder's blocks that fetches missing ones, with the timeouts of `BlockSource`. */
   reader(folder: OpenFolder, signal: AbortSignal): BlockReader {
-    return { get: (cid) => this.#open(folder).source.get(cid, { signal, waits: new Set() }) }
+    return { get: (cid) => this.#readerOf(folder).source.get(cid, { signal, waits: new Set() }) }
   }
 
   /** Throws one of the `interim` codes while the read is in progress. The caller then repeats the call. */
   read(folder: OpenFolder, range: Parameters<PeerCalls['read']>[0], signal: AbortSignal): Promise<Uint8Array> {
     const { cid, offset, length } = range
-    const { source, ranges } = this.#open(folder)
-    return this.#answer(source, `${cid}/${offset}/${length}`, signal, (request) =>
+    const { source, ranges } = this.#readerOf(folder)
+    return this.#resultOrInterim(source, `${cid}/${offset}/${length}`, signal, (request) =>
       ranges.read(CID.parse(cid), offset, offset + length, request),
     )
   }
 
   /** Throws as `read` does. */
   async readLink(folder: OpenFolder, cid: string, signal: AbortSignal): Promise<string> {
-    const { source } = this.#open(folder)
-    const target = await this.#answer(source, cid, signal, async (request) => {
+    const { source } = this.#readerOf(folder)
+    const target = await this.#resultOrInterim(source, cid, signal, async (request) => {
       const node = unixfsOf(await source.get(CID.parse(cid), request))
       if (node.type !== 'symlink') throw new Error(`${cid} is not a symbolic link`)
       return node.target
@@ -72,8 +74,8 @@ export class MountContent implements AsyncDisposable {
   }
 
   /**
-   * Runs a garbage collection, which deletes written content that was released once others had proven their copies.
-   * Shrinks the cache if that frees too little.
+   * Runs a garbage collection. It deletes content that was written here, and released once other machines had proven
+   * that they have copies. Shrinks the cache if that frees too little.
    */
   makeRoom(signal: AbortSignal): Promise<void> {
     this.#makingRoom ??= this.#collect(signal).finally(() => {
@@ -87,8 +89,8 @@ export class MountContent implements AsyncDisposable {
     for (const [key, read] of this.#reads) this.#abandon(key, read)
     await Promise.allSettled(results)
 
-    for (const { source } of this.#opened.values()) await source[Symbol.asyncDispose]()
-    this.#opened.clear()
+    for (const { source } of this.#readers.values()) await source[Symbol.asyncDispose]()
+    this.#readers.clear()
   }
 
   async #collect(signal: AbortSignal): Promise<void> {
@@ -106,26 +108,27 @@ export class MountContent implements AsyncDisposable {
     await store.gc({ signal })
   }
 
-  #open(folder: OpenFolder): Opened {
+  #readerOf(folder: OpenFolder): FolderReader {
     const { store } = folder
-    const known = this.#opened.get(store)
-    if (known) {
-      known.folder = folder
-      return known
+    const existing = this.#readers.get(store)
+    if (existing) {
+      existing.folder = folder
+      return existing
     }
 
     const source = new BlockSource(
-      { store, session: (...all) => opened.folder.session(...all) },
+      { store, session: (...all) => folderReader.folder.session(...all) },
       this.#deps.clock,
-      this.#deps.patienceFor?.(() => opened.folder),
+      this.#deps.patienceFor?.(() => folderReader.folder),
     )
-    const opened: Opened = { folder, source, ranges: new FileRanges(source) }
-    this.#opened.set(store, opened)
+    const folderReader: FolderReader = { folder, source, ranges: new FileRanges(source) }
+    this.#readers.set(store, folderReader)
 
-    return opened
+    return folderReader
   }
 
-  async #answer(
+  /** Starts the read for `key` or joins it, and waits briefly. Throws an interim code if it is not done by then. */
+  async #resultOrInterim(
     source: BlockSource,
     key: string,
     signal: AbortSignal,
@@ -134,15 +137,15 @@ export class MountContent implements AsyncDisposable {
     signal.throwIfAborted()
     const { clock } = this.#deps
 
-    const known = this.#reads.get(key)
-    const read = known ?? begin(work)
+    const existing = this.#reads.get(key)
+    const read = existing ?? startRead(work)
     this.#reads.set(key, read)
     read.cancelExpiry?.()
 
-    const late = Promise.withResolvers<undefined>()
-    const waitMs = !known && source.isStalled() ? readLimits.stalledInterimMs : readLimits.interimMs
-    const cancel = clock.timer(waitMs, () => late.resolve(undefined))
-    const bytes = await abortable(Promise.race([read.result, late.promise]), signal)
+    const interimTimeout = Promise.withResolvers<undefined>()
+    const waitMs = !existing && source.isStalled() ? readLimits.stalledInterimMs : readLimits.interimMs
+    const cancel = clock.timer(waitMs, () => interimTimeout.resolve(undefined))
+    const bytes = await abortable(Promise.race([read.result, interimTimeout.promise]), signal)
       .finally(cancel)
       .catch((error: unknown) => {
         this.#abandon(key, read)
@@ -156,6 +159,7 @@ export class MountContent implements AsyncDisposable {
       return bytes
     }
 
+    // The read goes on. Abandon it if the mount does not ask for it again.
     read.cancelExpiry?.()
     read.cancelExpiry = clock.timer(readLimits.idleMs, () => this.#abandon(key, read))
     throw errno(source.isStalled(read.request) ? interim.stalled : interim.moving)
@@ -168,7 +172,7 @@ export class MountContent implements AsyncDisposable {
   }
 }
 
-function begin(work: (request: Request) => Promise<Uint8Array>): Read {
+function startRead(work: (request: Request) => Promise<Uint8Array>): Read {
   const controller = new AbortController()
   const request: Request = { signal: controller.signal, waits: new Set() }
   return { controller, request, result: work(request) }

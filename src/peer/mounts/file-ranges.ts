@@ -10,6 +10,7 @@ import type { BlockSource, Request } from './block-source.ts'
 
 type FileNode = ReturnType<typeof fileOf>
 
+/** A node of the file's tree, whose bytes start at `offset` in the file. */
 interface Piece {
   cid: CID
   offset: number
@@ -29,9 +30,10 @@ export class FileRanges {
   /** The caller owns the result. Throws DAG_INVALID, also if the file ends before `to`. */
   async read(root: CID, from: number, to: number, request: Request): Promise<Uint8Array> {
     let bytes: Uint8Array | undefined
-    let filled = 0
-    const waiting: Piece[] = [{ cid: root, offset: 0, depth: 0 }]
+    let filledBytes = 0
+    const pendingPieces: Piece[] = [{ cid: root, offset: 0, depth: 0 }]
 
+    // Copies the part of a node's own data that lies in the range, and queues the children that overlap the range.
     const expand = (piece: Piece, { data, links, linkSizes, sizeBytes }: FileNode): void => {
       const hasStatedSize = (piece.sizeBytes ?? sizeBytes) === sizeBytes
       if (!hasStatedSize || piece.depth > limits.fileDepthMax)
@@ -40,38 +42,39 @@ export class FileRanges {
           `block ${piece.cid} has a different size than its parent block states, or is nested too deeply`,
         )
 
-      const own = data.subarray(Math.max(0, from - piece.offset), to - piece.offset)
-      if (own.byteLength > 0) {
+      const dataInRange = data.subarray(Math.max(0, from - piece.offset), to - piece.offset)
+      if (dataInRange.byteLength > 0) {
         bytes ??= Buffer.allocUnsafeSlow(to - from)
-        bytes.set(own, Math.max(0, piece.offset - from))
-        filled += own.byteLength
+        bytes.set(dataInRange, Math.max(0, piece.offset - from))
+        filledBytes += dataInRange.byteLength
       }
 
       let offset = piece.offset + data.byteLength
       for (let at = 0; at < links.length && offset < to; at++) {
-        const sizeBytes = linkSizes[at]!
-        const reachesRange = sizeBytes > 0 && offset + sizeBytes > from
-        if (reachesRange) waiting.push({ cid: links[at]!.cid, offset, sizeBytes, depth: piece.depth + 1 })
-        offset += sizeBytes
+        const childBytes = linkSizes[at]!
+        const reachesRange = childBytes > 0 && offset + childBytes > from
+        if (reachesRange)
+          pendingPieces.push({ cid: links[at]!.cid, offset, sizeBytes: childBytes, depth: piece.depth + 1 })
+        offset += childBytes
       }
     }
 
-    const visit = (piece: Piece): Promise<void> => this.#use(piece.cid, request, (node) => expand(piece, node))
-    while (waiting.length > 0) {
-      const batch = waiting.splice(-limits.readAheadBlocks)
+    const visit = (piece: Piece): Promise<void> => this.#withNode(piece.cid, request, (node) => expand(piece, node))
+    while (pendingPieces.length > 0) {
+      const batch = pendingPieces.splice(-limits.readAheadBlocks)
       await Promise.all(batch.map(visit))
     }
 
-    if (filled !== to - from)
+    if (filledBytes !== to - from)
       throw new FilesError('DAG_INVALID', `${root} ends before the file size that the folder lists`)
     return bytes ?? new Uint8Array()
   }
 
-  async #use(cid: CID, request: Request, work: (node: FileNode) => void): Promise<void> {
-    const known = cid.code === codecs.raw ? undefined : this.#nodes.get(keyOfBlock(cid))
-    if (known) {
+  async #withNode(cid: CID, request: Request, work: (node: FileNode) => void): Promise<void> {
+    const cachedNode = cid.code === codecs.raw ? undefined : this.#nodes.get(keyOfBlock(cid))
+    if (cachedNode) {
       this.#source.touch(cid)
-      return work(known)
+      return work(cachedNode)
     }
 
     await this.#source.use(cid, request, (block) => {

@@ -44,13 +44,14 @@ export async function attachFolder(deps: FindFolderDeps, row: MountRow, signal: 
   // hand-over finish first.
   if (!openFolderOf(deps, row)) await folders.conversions.move(row.folderId, signal)
 
-  const known = openFolderOf(deps, row) ? [] : await folders.known({ signal })
-  for (const { ids } of acceptPartial(known)) {
+  // Ask the cluster only if the folder is still not open. The list is `Inconclusive` if too few members answered.
+  const clusterFolders = openFolderOf(deps, row) ? [] : await folders.known({ signal })
+  for (const { ids } of acceptPartial(clusterFolders)) {
     if (ids.includes(row.folderId)) await folders.attach(typedIdOf(row.folderId), signal)
   }
 
   const folder = openFolderOf(deps, row)
-  if (!folder) throw known instanceof Inconclusive ? known.error : gone(row)
+  if (!folder) throw clusterFolders instanceof Inconclusive ? clusterFolders.error : gone(row)
   return folder
 }
 

@@ -17,6 +17,7 @@ export async function systemMounts(): Promise<{ path: string; isPotluck: boolean
     const table = await programOutput('/sbin/mount', [])
     if (table === undefined) throw new NodeError('MOUNT_FAILED', 'cannot list the mounts, because /sbin/mount failed')
 
+    // A line has the form `SOURCE on /PATH (OPTIONS)`.
     const lines = table.matchAll(/^(.+?) on (\/.*) \(.*\)$/gm)
     return Array.from(lines, ([, source, path]) => ({ path: path!, isPotluck: source === 'potluck' }))
   }

@@ -1,5 +1,6 @@
-// Finds where the directories of a mount's local files have been moved, by the version tags that the mount last saw.
-// Directories whose tags are unchanged cause no search of the map.
+// Finds where the directories of a mount's *local files* (those that it does not share) have been moved in the folder.
+// It goes by *tags*, which identify the version of a directory that the mount last saw. Directories whose tags are
+// unchanged cause no search of the folder's tree.
 import {
   locateDeparted,
   locateDirectories,
@@ -17,18 +18,19 @@ export async function locate(tree: Tree, directories: readonly KnownDirectory[])
   const paths = directories.map(({ path }) => path)
   const tags = await tagsAt(tree, paths)
 
-  const changed: TaggedPath[] = []
-  for (const { path, tag } of directories) if (tag !== tags.get(path)) changed.push({ path, tag: tag ?? '' })
-  const missing = changed.filter(({ path }) => !tags.get(path))
+  const changedDirectories: TaggedPath[] = []
+  for (const { path, tag } of directories) if (tag !== tags.get(path)) changedDirectories.push({ path, tag: tag ?? '' })
+  const missingDirectories = changedDirectories.filter(({ path }) => !tags.get(path))
 
-  const departed = await locateMissing(tree, missing)
-  const replaced = await locateReplaced(nodes, state.top, changed)
-  const found = new Map([...departed, ...replaced])
+  // A directory has either left its path empty, or another one has taken its place.
+  const departed = await locateMissing(tree, missingDirectories)
+  const replaced = await locateReplaced(nodes, state.top, changedDirectories)
+  const newPaths = new Map([...departed, ...replaced])
 
   const moves = new Map<string, string>()
   for (const path of paths) {
     // A directory that the folder lacks may have moved with an ancestor.
-    const to = tags.get(path) ? found.get(path) : movedPath(path, (above) => found.get(above))
+    const to = tags.get(path) ? newPaths.get(path) : movedPath(path, (above) => newPaths.get(above))
     if (to !== undefined) moves.set(path, to)
   }
 
@@ -37,13 +39,16 @@ export async function locate(tree: Tree, directories: readonly KnownDirectory[])
 }
 
 /** Several directories may have left one path. Follows the one with the tag, or else the last one. */
-async function locateMissing({ nodes, state }: Tree, missing: readonly TaggedPath[]): Promise<Map<string, string>> {
-  const known = await locateDeparted(nodes, state.top, missing)
+async function locateMissing(
+  { nodes, state }: Tree,
+  missingDirectories: readonly TaggedPath[],
+): Promise<Map<string, string>> {
+  const tagMatches = await locateDeparted(nodes, state.top, missingDirectories)
 
-  const rest = missing.map(({ path }) => path).filter((path) => !known.has(path))
-  const guesses = await locateDirectories(nodes, state.top, rest)
+  const unmatchedPaths = missingDirectories.map(({ path }) => path).filter((path) => !tagMatches.has(path))
+  const guesses = await locateDirectories(nodes, state.top, unmatchedPaths)
 
-  return new Map([...known, ...guesses])
+  return new Map([...tagMatches, ...guesses])
 }
 
 /** The version tag of the directory at each path; empty if there is none. */

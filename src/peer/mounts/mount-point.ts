@@ -20,17 +20,20 @@ export async function whileUnsealed(
   { mount, remember }: { mount(): Promise<void>; remember(mode: number): Promise<void> },
 ): Promise<void> {
   await using directory = await fs.open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
-  const own = mode ?? (await directory.stat()).mode & 0o7777
+  const originalMode = mode ?? (await directory.stat()).mode & 0o7777
   // The directory may belong to another user, or be on a disk without modes.
   const setMode = (to: number): Promise<void> => directory.chmod(to).catch(() => {})
 
-  if (mode !== undefined) await setMode(own)
+  // The directory is made read-only only once its original mode is remembered, so that it can be restored.
+  let isModeRemembered = mode !== undefined
+  if (isModeRemembered) await setMode(originalMode)
   try {
     await mount()
-    if (mode === undefined) await remember(own)
-    mode = own
+    if (!isModeRemembered) await remember(originalMode)
+    isModeRemembered = true
   } finally {
-    if (mode !== undefined) await setMode(own & ~0o222)
+    const writeBits = 0o222
+    if (isModeRemembered) await setMode(originalMode & ~writeBits)
   }
 }
 
@@ -63,6 +66,7 @@ export async function* filesBelow(directory: string, above = ''): AsyncGenerator
   }
 }
 
+/** How to place the moved files. `machine` and `atMs` go into the name of a conflict copy. */
 interface Arrival {
   machine: string
   atMs: number
@@ -71,13 +75,13 @@ interface Arrival {
 }
 
 /** Moves all entries of `from` into `to`. Throws MOUNT_REFUSED while a program is writing there, and any I/O error. */
-export async function takeIn(from: string, to: string, copy: Arrival): Promise<void> {
+export async function takeIn(from: string, to: string, arrival: Arrival): Promise<void> {
   const device = (await fs.lstat(from)).dev
   const paths = await Array.fromAsync(filesBelow(from))
-  const [open] = await filesInUse(paths.map((path) => join(from, path)))
-  if (open) throw refused(`a program is writing '${open}', which was saved while the folder was not mounted`)
+  const [openFile] = await filesInUse(paths.map((path) => join(from, path)))
+  if (openFile) throw refused(`a program is writing '${openFile}', which was saved while the folder was not mounted`)
 
-  await moveEntries(from, to, { from, to, device, arrival: copy })
+  await moveEntries(from, to, { from, to, device, arrival })
 }
 
 /** One call of `takeIn`. */
@@ -93,22 +97,23 @@ async function moveEntries(source: string, target: string, intake: Intake): Prom
   if (!(await describe(target))) await fs.mkdir(target, { mode: source === intake.from ? 0o700 : 0o755 })
   await syncPath(dirname(target))
 
-  for (const bytes of await fs.readdir(source, 'buffer')) {
-    const isUtf8 = bytes.equals(Buffer.from(`${bytes}`))
-    const name = isUtf8 ? `${bytes}` : await renameToUtf8(source, bytes)
+  for (const nameBytes of await fs.readdir(source, 'buffer')) {
+    // Only valid UTF-8 survives decoding and encoding unchanged.
+    const isUtf8 = nameBytes.equals(Buffer.from(`${nameBytes}`))
+    const name = isUtf8 ? `${nameBytes}` : await renameToUtf8(source, nameBytes)
     const entry = join(source, name)
     const stats = await fs.lstat(entry)
     const isDirectory = stats.isDirectory()
     if (isDirectory && stats.dev !== intake.device) throw refused(`another disk is mounted at '${entry}'`)
 
-    const place = await freePlace(target, { name, isDirectory }, intake)
+    const destination = await freePlace(target, { name, isDirectory }, intake)
     if (isDirectory) {
-      await moveEntries(entry, place, intake)
+      await moveEntries(entry, destination, intake)
       await fs.rmdir(entry)
     } else {
-      await fs.rename(entry, place).catch((error: unknown) => {
+      await fs.rename(entry, destination).catch((error: unknown) => {
         if (codeOf(error) !== 'EXDEV') throw error
-        return moveAcross(entry, place, `${intake.to}.new`)
+        return moveAcross(entry, destination, `${intake.to}.new`)
       })
     }
   }
@@ -122,31 +127,32 @@ async function freePlace(
   { name, isDirectory }: { name: string; isDirectory: boolean },
   { to, arrival }: Intake,
 ): Promise<string> {
-  const fits = async (place: string): Promise<boolean> => {
-    if (isDirectory && (await arrival.hasFile(relative(to, place)))) return false
+  const fits = async (destination: string): Promise<boolean> => {
+    if (isDirectory && (await arrival.hasFile(relative(to, destination)))) return false
 
-    const other = await describe(place)
+    const other = await describe(destination)
     return !other || (other.isDirectory() && isDirectory)
   }
 
-  let place = join(target, name)
-  for (let count = 0; !(await fits(place)); count++) {
+  let destination = join(target, name)
+  for (let count = 0; !(await fits(destination)); count++) {
     const number = count > 0 ? `${count}` : undefined
-    place = join(target, conflictName(name, arrival.machine, arrival.atMs, number))
+    destination = join(target, conflictName(name, arrival.machine, arrival.atMs, number))
   }
 
-  return place
+  return destination
 }
 
 /** Renames an entry whose name is not UTF-8, which folders require. Assumes Latin-1, the most common alternative. */
-async function renameToUtf8(directory: string, bytes: Buffer): Promise<string> {
-  let name = bytes.toString('latin1')
+async function renameToUtf8(directory: string, nameBytes: Buffer): Promise<string> {
+  let name = nameBytes.toString('latin1')
   while (await describe(join(directory, name))) name = `_${name}`
 
-  await fs.rename(Buffer.concat([Buffer.from(`${directory}/`), bytes]), join(directory, name))
+  await fs.rename(Buffer.concat([Buffer.from(`${directory}/`), nameBytes]), join(directory, name))
   return name
 }
 
+/** Moves a file to another file system, by way of a temporary copy at `draft`. */
 async function moveAcross(from: string, to: string, draft: string): Promise<void> {
   const before = await fs.lstat(from)
 

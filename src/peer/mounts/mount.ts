@@ -1,6 +1,10 @@
 // The lifecycle of one mount. It has a child process, never more than one, while it is mounted or may have staged
 // changes: writes that are on this disk but not yet in the folder. Its local files, such as ignored ones, are not
-// shared. Its persistent state is a `MountRow`.
+// shared. Its persistent state is a `MountRow`, in which `isWanted` says whether the user wants it mounted.
+//
+// All changes run one at a time in `#turns`. After any event, `#reconcile` brings the mount back to the row's state.
+// `#state` is `mounting` during an attempt, `mounted` after it, `failed` once attempts fail repeatedly, and `stopped`
+// before the first one or after another program has unmounted it.
 import { chmod, mkdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { MountInfo, RemovedMount } from '../../api/mounts.ts'
@@ -44,7 +48,7 @@ export class Mount {
   readonly #stopping = new AbortController()
   #child: MountChild | undefined
   /** What the child process last reported about its staged changes and local files. */
-  #pending: Pending | undefined
+  #childReport: Pending | undefined
   #state: Exclude<MountInfo['state'], 'unmounted'> = 'stopped'
   #failure: Error | undefined
   #failuresInARow = 0
@@ -64,10 +68,10 @@ export class Mount {
 
   get info(): MountInfo {
     const { name, path, isReadOnly, isWanted } = this.row
-    const staged = this.#staged
+    const staged = this.#stagedCount
     const why = this.#failure?.message
-    const { local } = this.#pending ?? this.row
-    const whyStaged = this.#pending ? this.#pending.why : why
+    const { local } = this.#childReport ?? this.row
+    const whyStaged = this.#childReport ? this.#childReport.why : why
     const stagedWhy = staged !== 0 && whyStaged
     const status = isWanted ? { state: this.#state, ...(why && { why }) } : { state: 'unmounted' as const }
 
@@ -77,7 +81,7 @@ export class Mount {
       readOnly: isReadOnly,
       ...status,
       staged,
-      open: this.#pending?.open ?? 0,
+      open: this.#childReport?.open ?? 0,
       ...(stagedWhy && { stagedWhy }),
       ...(local && { localIn: this.#localDirectory }),
       ...(local && local.stranded.length > 0 && { stranded: local.stranded }),
@@ -101,7 +105,7 @@ export class Mount {
   mount(wanted: Pick<MountRow, 'path' | 'isReadOnly'>, signal: AbortSignal): Promise<void> {
     return this.#turns.run(async () => {
       const { path, isReadOnly, isWanted } = this.row
-      await this.#noticeEnd()
+      await this.#cleanUpIfEnded()
       if (this.#state === 'mounted' && wanted.isReadOnly === isReadOnly) return
 
       await this.#endChild({ force: false })
@@ -119,7 +123,7 @@ export class Mount {
         await this.#save({ path, isReadOnly, isWanted })
         await this.#tidy()
         void this.#reconcile()
-        throw explained(error)
+        throw asMountError(error)
       }
     })
   }
@@ -134,6 +138,7 @@ export class Mount {
       const { name, path, staged, stagedWhy, localIn } = this.info
       const { folder } = this
       const isUnwritable = folder ? folder.access !== 'write' : codeOf(this.#failure) === 'FOLDER_UNKNOWN'
+      // With `force`, give up staged changes that can never be shared, and leave them on disk for the user.
       const isGivenUp = force && staged !== 0 && isUnwritable
       if (isGivenUp) {
         await rescueStaged(this.#stagingDirectory, (folder ?? this.#deps).store)
@@ -165,14 +170,15 @@ export class Mount {
     await this.refresh()
 
     const shouldBeMounted = this.row.isWanted && this.#state !== 'mounted'
-    if (shouldBeMounted && (await this.#hasArrivals())) {
+    if (shouldBeMounted && (await this.#hasFilesInMountPoint())) {
       if (this.#state === 'stopped') this.#state = 'mounting'
       await this.#reconcile()
     }
 
+    // Taking a turn waits for a start or end of the child process that is under way.
     const child = await this.#turns.run(async () => this.#child)
     const pending = await child?.calls.flush().catch(logged(this.#deps.log, 'share the changes of a mount'))
-    if (child && child === this.#child) this.#setPending(pending)
+    if (child && child === this.#child) this.#setChildReport(pending)
     if (!this.row.isWanted && pending?.paths === 0) await this.#reconcile()
   }
 
@@ -193,12 +199,13 @@ export class Mount {
     this.#unwatchFolder?.()
   }
 
-  get #staged(): number | null {
-    return this.#pending?.paths ?? this.row.staged
+  /** The number of paths with staged changes. Null if it is unknown, as after a crash. */
+  get #stagedCount(): number | null {
+    return this.#childReport?.paths ?? this.row.staged
   }
 
   /** True if files were saved in the mount point while nothing was mounted there. */
-  async #hasArrivals(): Promise<boolean> {
+  async #hasFilesInMountPoint(): Promise<boolean> {
     const isMountPoint = (await systemMounts()).some(({ path }) => path === this.row.path)
     return !isMountPoint && (await hasEntries(this.row.path))
   }
@@ -213,7 +220,7 @@ export class Mount {
       try {
         await this.#step(signal)
       } catch (error) {
-        if (!signal.aborted) this.#retryAfter(explained(error))
+        if (!signal.aborted) this.#retryAfter(asMountError(error))
       }
 
       this.#deps.onNews()
@@ -221,7 +228,7 @@ export class Mount {
   }
 
   async #step(signal: AbortSignal): Promise<void> {
-    if (await this.#noticeEnd()) throw new NodeError('MOUNT_FAILED', 'the process of the mount has ended')
+    if (await this.#cleanUpIfEnded()) throw new NodeError('MOUNT_FAILED', 'the process of the mount has ended')
 
     try {
       if (this.#child) {
@@ -234,7 +241,7 @@ export class Mount {
 
       if (!this.#child) await this.#awaitPreviousProcess(signal)
       // Start the process first, so that staged changes are shared even if mounting fails.
-      if (this.#staged !== 0) await this.#startChild(signal)
+      if (this.#stagedCount !== 0) await this.#startChild(signal)
 
       const shouldMount = this.row.isWanted && this.#state !== 'stopped'
       if (shouldMount) await this.#mount(signal, { withParents: false, takesIn: true })
@@ -247,7 +254,7 @@ export class Mount {
    * Cleans up if the child process has crashed or another program has unmounted the folder. Returns true only for a
    * crash.
    */
-  async #noticeEnd(): Promise<boolean> {
+  async #cleanUpIfEnded(): Promise<boolean> {
     const isUnmounted = this.#state === 'mounted' && !(await isPotluckMount(this.row.path))
     if (!isUnmounted && !this.#child?.hasEnded) return false
 
@@ -291,7 +298,7 @@ export class Mount {
       if (how.takesIn && (await hasEntries(path))) await this.#takeIn(child)
       // Check again, since files may have been saved in the mount point meanwhile.
       if (!(await prepareDirectory(this.#deps, this.row, how))) throw notEmpty(path)
-      await this.#within(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
+      await this.#withDeadline(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
     }
 
     const volume = await volumeOf(path)
@@ -316,10 +323,10 @@ export class Mount {
       const shown = await state?.nodes.shownAt(state.state.top, path.split('/'))
       return shown !== undefined && shown.item.type !== 'folder'
     }
-    const copy = { machine: machineOf({ writer: options?.writer ?? '' }), atMs: this.#deps.clock.nowMs(), hasFile }
+    const arrival = { machine: machineOf({ writer: options?.writer ?? '' }), atMs: this.#deps.clock.nowMs(), hasFile }
 
-    await takeIn(this.row.path, this.#localDirectory, copy).finally(async () =>
-      this.#setPending(await child.calls.takeIn()),
+    await takeIn(this.row.path, this.#localDirectory, arrival).finally(async () =>
+      this.#setChildReport(await child.calls.takeIn()),
     )
   }
 
@@ -331,19 +338,22 @@ export class Mount {
     const folder = await attachFolder(this.#deps, this.row, signal)
     await this.#trackFolder(folder)
 
-    await this.#within(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal)).catch(async () => {
+    await this.#withDeadline(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal)).catch(async () => {
       signal.throwIfAborted()
       // Keep waiting if this machine has no state of the folder yet, or the mount would look empty.
       if (!folder.state.cid) await folder.catchUp(signal)
     })
 
+    // While the child runs, the stored count is unknown (null), so that its changes are looked for after a crash.
     const { staged } = this.row
     const child = this.#spawn()
     try {
       const { pid } = child
       const running = pid ? { pid, started: await startOf(pid) } : undefined
       await this.#save({ staged: null, process: running })
-      this.#pending = await this.#within(mountTimes.startMs, signal, () => child.calls.open(this.#stagingDirectory))
+      this.#childReport = await this.#withDeadline(mountTimes.startMs, signal, () =>
+        child.calls.open(this.#stagingDirectory),
+      )
     } catch (error) {
       await child.close()
       await this.#save({ staged, process: undefined })
@@ -377,7 +387,7 @@ export class Mount {
         stagingDirectory: this.#stagingDirectory,
         onChange: () => void child.changed(),
         onPending: (pending) => {
-          if (child === this.#child) this.#setPending(pending)
+          if (child === this.#child) this.#setChildReport(pending)
         },
       },
     )
@@ -393,9 +403,9 @@ export class Mount {
     if (folderId !== this.row.folderId || name !== this.row.name) await this.#save({ folderId, name })
   }
 
-  #setPending(pending: Pending | undefined): void {
-    const before = this.#pending
-    this.#pending = pending
+  #setChildReport(pending: Pending | undefined): void {
+    const before = this.#childReport
+    this.#childReport = pending
 
     const isStrandedSame = `${pending?.local?.stranded}` === `${before?.local?.stranded}`
     if (pending?.why !== before?.why || !isStrandedSame) this.#deps.onNews()
@@ -428,17 +438,17 @@ export class Mount {
       this.#state = 'mounting'
     }
 
-    const left = await this.#within(mountTimes.flushMs, undefined, async () => {
+    const finalReport = await this.#withDeadline(mountTimes.flushMs, undefined, async () => {
       await child.calls.finish()
       return await child.calls.flush()
     }).catch(logged(this.#deps.log, 'share the changes of a mount'))
 
-    const { local } = left ?? this.#pending ?? this.row
+    const { local } = finalReport ?? this.#childReport ?? this.row
     this.#child = undefined
-    this.#pending = undefined
+    this.#childReport = undefined
     await child.close()
     await clearDeadMount(this.row.path)
-    await this.#save({ staged: left?.paths ?? null, local, process: undefined })
+    await this.#save({ staged: finalReport?.paths ?? null, local, process: undefined })
   }
 
   /**
@@ -446,7 +456,7 @@ export class Mount {
    * mount point's mode, and deletes the mount once it has no staged changes or local files.
    */
   async #tidy(): Promise<void> {
-    const isChildIdle = this.#child && this.#state !== 'mounted' && this.#staged === 0
+    const isChildIdle = this.#child && this.#state !== 'mounted' && this.#stagedCount === 0
     if (isChildIdle) await this.#endChild({ force: true })
 
     const { isWanted, path, mode, local } = this.row
@@ -493,12 +503,16 @@ export class Mount {
     return this.#save(changes).catch(logged(this.#deps.log, 'store the state of a mount'))
   }
 
-  #within<T>(limitMs: number, signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  #withDeadline<T>(
+    limitMs: number,
+    signal: AbortSignal | undefined,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     return withDeadline(this.#deps.clock, limitMs, 'the mount', (signal) => abortable(work(signal), signal), { signal })
   }
 }
 
-function explained(error: unknown): Error {
+function asMountError(error: unknown): Error {
   if (error instanceof CodedError) return error
 
   const missing = missingFuseText(platform.name, codeOf(error), sentenceOf(error))

@@ -1,5 +1,6 @@
 // Serves the calls of a mount's child process from a folder. The folder is looked up again for each call, because its
 // `OpenFolder` is replaced when its options change or it is made private.
+// The child shares its changes in two calls: `store` adds their content to the store, and `commit` changes the folder.
 
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -58,12 +59,14 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly #options: MountedFolderOptions
   readonly #content: MountContent
   readonly #ended = new AbortController()
+  /** The unfinished directory listings, by the cursor with which the child asks for the next page. */
   readonly #listings = new Lru<number, AsyncGenerator<NamedEntry[]>>(mountLimits.workers)
   #lastCursor = 0
   #watched: { folder: OpenFolder; lookup: StateLookup; stop: () => void } | undefined
   /** The ignore files as last read, so that they need not be fetched again while their holders are offline. */
   #ruleFiles: { cid: CID; content: Uint8Array }[] = []
-  #stored: { folder: OpenFolder; lease: Lease } | undefined
+  /** Protects the content from garbage collection between `store` and `commit`. */
+  #uncommittedContent: { folder: OpenFolder; lease: Lease } | undefined
 
   constructor(deps: MountedFolderDeps, options: MountedFolderOptions) {
     this.#deps = deps
@@ -117,8 +120,9 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
 
   readonly store: PeerCalls['store'] = (contents) =>
     this.#run(async (folder, signal) => {
+      // Both calls throw if the folder cannot be changed now.
       writable(folder).requireRunning()
-      this.#release()
+      this.#releaseUncommittedContent()
 
       using stack = new DisposableStack()
       const lease = stack.use(folder.store.lease('changes of a mount'))
@@ -137,7 +141,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       // Keep the lease until the commit, so that garbage collection does not delete the stored content.
       if (results.some((result) => 'cid' in result)) {
         stack.move()
-        this.#stored = { folder, lease }
+        this.#uncommittedContent = { folder, lease }
       }
 
       return results
@@ -148,7 +152,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
         // Refuse the commit if the folder was made private or replaced meanwhile. A private folder uses a different
         // store than the one that received the content.
-        const hasOtherStore = this.#stored && this.#stored.folder.store !== folder.store
+        const hasOtherStore = this.#uncommittedContent && this.#uncommittedContent.folder.store !== folder.store
         if (folder.options.id !== id || hasOtherStore)
           throw new FoldersError(
             'FOLDER_PAUSED',
@@ -158,7 +162,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
 
         return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
       }),
-    ).finally(() => this.#release())
+    ).finally(() => this.#releaseUncommittedContent())
 
   readonly rename: PeerCalls['rename'] = ({ from, to }) =>
     rename(join(this.#options.path, from), join(this.#options.path, to))
@@ -169,13 +173,13 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ended.abort()
     this.#watched?.stop()
-    this.#release()
+    this.#releaseUncommittedContent()
     await this.#content[Symbol.asyncDispose]()
   }
 
-  #release(): void {
-    this.#stored?.lease[Symbol.dispose]()
-    this.#stored = undefined
+  #releaseUncommittedContent(): void {
+    this.#uncommittedContent?.lease[Symbol.dispose]()
+    this.#uncommittedContent = undefined
   }
 
   #treeOf({ state: { nodes, state }, access, options }: OpenFolder): Tree {
@@ -185,11 +189,11 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
 
   #run<T>(work: (folder: OpenFolder, signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#deps.operations.run({ signal: this.#ended.signal }, async (signal) =>
-      work(await this.#folder(signal), signal),
+      work(await this.#awaitOpenFolder(signal), signal),
     )
   }
 
-  async #folder(signal: AbortSignal): Promise<OpenFolder> {
+  async #awaitOpenFolder(signal: AbortSignal): Promise<OpenFolder> {
     const { needFolders, clock } = this.#deps
     const { name, onChange } = this.#options
 
@@ -199,6 +203,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
 
     const folder = needFolders().need(name)
     if (!isOpen()) throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being reopened; try again`)
+    // Without access, this throws the error that explains why.
     if (folder.access === 'none') folder.requireRunning()
 
     if (this.#watched?.folder !== folder) this.#watch(folder, { name, onChange })
@@ -215,7 +220,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     const lookup = new StateLookup(folder.state, folder.options.id, { isComplete: true })
     this.#watched = { folder, lookup, stop: stopAll }
 
-    // Run the Git repairer, unless the folder has a directory and so runs its own.
+    // Repair the Git repositories in the folder, unless it has a directory on disk and so runs its own repairer.
     if (folder.options.path !== undefined || this.#treeOf(folder).isFrozen) return
 
     const repairs = new WorkerLoop({ ...this.#deps, activity: folder.activity, worker: new GitRepairer(folder, name) })

@@ -1,4 +1,5 @@
-// The mounts of this machine: their operations, and what other operations must know about them.
+// The mounts of this machine: their operations, and what other operations must know about them. A mount's *staged*
+// changes are written to this disk, but not yet shared. Its row `isWanted` until the user unmounts it.
 import { readlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
@@ -35,19 +36,19 @@ export class Mounts implements AsyncDisposable {
     this.#deps.operations.run(options, (signal) => {
       requireFlag('readOnly', readOnly)
       if (typeof name !== 'string') throw new NodeError('REQUEST_INVALID', 'name must be text')
-      const missing = missingFuseText(platform.name)
-      if (missing) throw new NodeError('MOUNT_UNSUPPORTED', missing)
+      const missingFuse = missingFuseText(platform.name)
+      if (missingFuse) throw new NodeError('MOUNT_UNSUPPORTED', missingFuse)
 
       return this.#adding.run(() => this.#add(name, path, readOnly, signal)).finally(this.#deps.onNews)
     })
 
-  readonly remove: Peer['mounts']['remove'] = (given, { force = false, ...options } = {}) =>
+  readonly remove: Peer['mounts']['remove'] = (givenPath, { force = false, ...options } = {}) =>
     this.#deps.operations.run(options, async () => {
       requireFlag('force', force)
 
-      const path = await this.#placeOf(given)
-      const here = this.all().filter(({ row }) => row.path === path)
-      const mount = here.find(({ row }) => row.isWanted) ?? here[0]
+      const path = await this.#resolveMountPoint(givenPath)
+      const mountsAtPath = this.all().filter(({ row }) => row.path === path)
+      const mount = mountsAtPath.find(({ row }) => row.isWanted) ?? mountsAtPath[0]
       if (!mount)
         throw new NodeError('MOUNT_UNKNOWN', `no folder is mounted at ${path}; '${commands.mount()}' lists the mounts`)
 
@@ -85,9 +86,12 @@ export class Mounts implements AsyncDisposable {
 
     // After a timeout or failure, a mount's process may have changes that it has not reported. So for active mounts,
     // report a count of 0 staged changes as unknown.
-    return all.map(({ info }) =>
-      isDone || info.state !== 'mounted' ? info : { ...info, staged: info.staged || null, open: 0 },
-    )
+    return all.map(({ info }) => {
+      const isReportCurrent = isDone || info.state !== 'mounted'
+      if (isReportCurrent) return info
+
+      return { ...info, staged: info.staged || null, open: 0 }
+    })
   }
 
   /**
@@ -115,16 +119,17 @@ export class Mounts implements AsyncDisposable {
     yield* await this.infos()
   }
 
-  async #add(typed: string, given: string, isReadOnly: boolean, signal: AbortSignal): Promise<MountInfo> {
+  async #add(typedName: string, givenPath: string, isReadOnly: boolean, signal: AbortSignal): Promise<MountInfo> {
     const { needFolders, random } = this.#deps
-    const path = await this.#placeOf(given)
+    const path = await this.#resolveMountPoint(givenPath)
     if (/\p{Cc}/u.test(path)) throw refused('the path of a mount cannot contain line breaks or control characters')
 
-    const folder = await needFolders().attach(typedFolderName(typed, needFolders), signal)
+    const folder = await needFolders().attach(typedFolderName(typedName, needFolders), signal)
+    // Without access, this throws the error that explains why.
     if (folder.access === 'none') folder.requireRunning()
 
-    const same = this.all(folder).find(({ row }) => row.isWanted && row.path === path)
-    if (!same) await requireNoMount(this.#deps, path)
+    const existingMount = this.all(folder).find(({ row }) => row.isWanted && row.path === path)
+    if (!existingMount) await requireNoMount(this.#deps, path)
     if (this.#isStopping) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
 
     const { id: folderId, name } = folder.options
@@ -132,22 +137,23 @@ export class Mounts implements AsyncDisposable {
     // Reuse an earlier mount of this folder, so that the unshared changes and files that it left appear again.
     const isReusable = ({ row }: Mount): boolean => !row.isWanted && (!isReadOnly || row.staged === 0)
     const mount =
-      same ??
+      existingMount ??
       this.all(folder).find(isReusable) ??
       new Mount(this.#deps, { id, folderId, name, path, isReadOnly, isWanted: false, staged: 0 })
+    // Add the mount if it is new, and drop the forgotten ones.
     this.#mounts = [...new Set([...this.all(), mount])]
 
     await mount.mount({ path, isReadOnly }, signal)
     return mount.info
   }
 
-  async #placeOf(given: unknown): Promise<string> {
-    if (typeof given !== 'string' || given === '' || given.includes('\0'))
+  async #resolveMountPoint(givenPath: unknown): Promise<string> {
+    if (typeof givenPath !== 'string' || givenPath === '' || givenPath.includes('\0'))
       throw new NodeError('REQUEST_INVALID', 'specify the mount by the path of its directory')
-    if (this.all().some(({ row }) => row.path === resolve(given))) return resolve(given)
+    if (this.all().some(({ row }) => row.path === resolve(givenPath))) return resolve(givenPath)
 
     const { environment } = this.#deps
-    const path = await environment.futurePath(given)
+    const path = await environment.futurePath(givenPath)
     // Follow a remaining symbolic link here: `futurePath` does not resolve one to a dead mount or a missing directory.
     const target = await readlink(path).catch(() => undefined)
     return target === undefined ? path : await environment.futurePath(resolve(dirname(path), target))

@@ -70,6 +70,7 @@ export async function prepareDirectory(
   if ((await environment.futurePath(path)) !== path)
     throw refused(`'${path}' cannot be used, because part of that path has become a symbolic link`)
   if (!withParents && volume !== undefined) {
+    // If the disk is not mounted, the path belongs to a file system further up, whose mount point is shorter.
     const currentVolume = (await volumeOf(path)) ?? volume
     if (currentVolume.length < volume.length) throw refused(`the disk at '${volume}' is not mounted`)
   }

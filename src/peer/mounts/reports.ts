@@ -1,5 +1,6 @@
-// Adds mounts to a peer's status, problems and risk report. Staged changes have no copy, and a mount whose number of
-// staged changes is unknown is assumed to have some.
+// Adds mounts to a peer's status, problems and risk report. *Staged* changes are written but not yet shared, so they
+// have no copy. A mount whose number of staged changes is unknown is assumed to have some. *Stranded* files are
+// incomplete or unshared ones that stay on this machine.
 import * as commands from '../../advice/commands.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { MountInfo } from '../../api/mounts.ts'
@@ -42,7 +43,7 @@ export function mountProblems({ row, info }: { row: MountRow; info: MountInfo },
 
 /** Reports the files that exist only in a mount, such as ignored ones, as lost with this machine. */
 export async function localRisks(mounts: readonly MountInfo[]): Promise<RiskFinding[]> {
-  const all: RiskFinding[] = []
+  const findings: RiskFinding[] = []
   for (const { name: folder, localIn } of mounts) {
     if (!localIn) continue
 
@@ -50,10 +51,10 @@ export async function localRisks(mounts: readonly MountInfo[]): Promise<RiskFind
     for await (const path of filesBelow(localIn)) tally.add({ level: levels.loss, obstacles: [] }, path)
 
     const why = `they are ignored or incomplete, and only in ${localIn}`
-    for (const finding of tally.findings) all.push({ ...finding, folder, why })
+    for (const finding of tally.findings) findings.push({ ...finding, folder, why })
   }
 
-  return all
+  return findings
 }
 
 function stateProblems({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId | undefined): Problem[] {

@@ -25,10 +25,11 @@ export async function rescueStaged(directory: string, store: BlockReader): Promi
     if (now?.type !== 'file' || now.content.stored) continue
 
     const draft = join(directory, `rescued-${at}`)
-    let kind = 'files'
+    let outputDirectory = 'files'
     await writeFile(draft, '')
     await truncate(draft, now.content.sizeBytes)
 
+    // Each extent is a byte range. Its source is a staged file, or the CID of the file's earlier content.
     for (const [start, end, source] of now.content.extents) {
       const into = createWriteStream(draft, { flags: 'r+', start })
       if (isStaged(source)) {
@@ -36,12 +37,12 @@ export async function rescueStaged(directory: string, store: BlockReader): Promi
       } else {
         const unchanged = readFile(store, CID.parse(source), { offset: start, length: end - start })
         await pipeline(unchanged, into).catch(() => {
-          kind = 'incomplete'
+          outputDirectory = 'incomplete'
         })
       }
     }
 
-    await mkdir(dirname(join(directory, kind, path)), { recursive: true })
-    await rename(draft, join(directory, kind, path))
+    await mkdir(dirname(join(directory, outputDirectory, path)), { recursive: true })
+    await rename(draft, join(directory, outputDirectory, path))
   }
 }

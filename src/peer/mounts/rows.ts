@@ -13,6 +13,7 @@ export interface MountRow {
   /** The mount point, with symbolic links resolved. */
   path: string
   isReadOnly: boolean
+  /** False once the user has unmounted the folder. */
   isWanted: boolean
   /**
    * The number of paths with unshared changes. Null (unknown) from the start of the mount's process until its clean

@@ -1,5 +1,7 @@
 // Stores a file that was written through a mount, with the same CID that scanning it in a directory would produce.
 // Unchanged full chunks normally keep their blocks and are not fetched, so a small edit of a large file costs little.
+// The file is described by *extents*, `[start, end, source]`. A source is a *staged* file with newly written bytes, or
+// the CID of the earlier content. A byte has the same offset in its source as in the file. Gaps (holes) read as zeros.
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
@@ -34,17 +36,18 @@ export async function storeStaged(deps: StoreStagedDeps, content: Unstored): Pro
   const { extents, sizeBytes } = content
   const layout = new FileLayout(defaultProfile)
   const unchanged = await unchangedLeaves(deps, extents)
-  let zeros: Part | undefined
+  let zeroLeaf: Part | undefined
 
   // An empty file has one empty leaf.
   for (let start = 0; start === 0 || start < sizeBytes; start += chunkBytes) {
     signal.throwIfAborted()
     const length = Math.min(chunkBytes, sizeBytes - start)
-    const parts = within(extents, start, start + length)
-    const isHole = parts.length === 0
-    const known = isHole ? zeros : unchanged.get(start)
-    const leaf = known?.sizeBytes === length ? known : await storeChunk(deps, parts, { start, length })
-    if (isHole) zeros = leaf
+    const chunkExtents = within(extents, start, start + length)
+    const isHole = chunkExtents.length === 0
+    const reusableLeaf = isHole ? zeroLeaf : unchanged.get(start)
+    const leaf =
+      reusableLeaf?.sizeBytes === length ? reusableLeaf : await storeChunk(deps, chunkExtents, { start, length })
+    if (isHole) zeroLeaf = leaf
 
     for (const node of layout.add(leaf)) await writer.put(node, { signal })
   }
@@ -74,13 +77,13 @@ async function unchangedLeaves(deps: StoreStagedDeps, extents: readonly Extent[]
 
 async function storeChunk(
   deps: StoreStagedDeps,
-  parts: readonly Extent[],
+  chunkExtents: readonly Extent[],
   { start, length }: { start: number; length: number },
 ): Promise<Part> {
   const chunk = Buffer.alloc(length)
 
   // Read each source once, from its first extent to its last. A single extent is read straight into the chunk.
-  for (const [source, extents] of Map.groupBy(parts, ([, , source]) => source)) {
+  for (const [source, extents] of Map.groupBy(chunkExtents, ([, , source]) => source)) {
     const [from] = extents[0]!
     const [, to] = extents.at(-1)!
     const isSingle = extents.length === 1
@@ -90,6 +93,7 @@ async function storeChunk(
     if (bytesRead < bytes.length) throw new Error(`${source} is shorter than recorded`)
     if (isSingle) continue
 
+    // `bytes` starts at the file offset `from`, and `chunk` at `start`.
     for (const [extentStart, extentEnd] of extents)
       bytes.copy(chunk, extentStart - start, extentStart - from, extentEnd - from)
   }

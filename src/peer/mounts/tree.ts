@@ -1,4 +1,6 @@
-// The directories that a mount shows, read from the folder's map: its present files, its snapshots, and the versions of each path.
+// The directories that a mount shows: the folder's present files, and a virtual directory with its snapshots and the
+// versions of each path. They are read from the folder's *map*, its tree of names. A *row* is one name there, with its
+// `live` and `past` versions, and a *dot* identifies the write that made a version. *Frozen* entries are read-only.
 import { extname } from 'node:path'
 import { timeInName } from '../../folders/map/conflict-names.ts'
 import { compareTexts, keyOfDot, machineOf } from '../../folders/map/entries.ts'
@@ -30,6 +32,7 @@ interface View {
 
 export async function lookUp(tree: Tree, path: string): ReturnType<PeerCalls['lookup']> {
   const { nodes, state, isFrozen } = tree
+  // The root and the virtual directory are in no listing, so they get a made-up entry.
   const isVirtual = mayBeUnlisted(path) && !(await nodes.shownAt(state.top, [path]))
   if (isVirtual)
     return { entries: [[path, directoryEntry(state.top?.latestMs, isFrozen || path !== '')]], isAll: false }
@@ -53,12 +56,13 @@ async function viewOf(tree: Tree, path: string): Promise<View> {
   const isVirtual = first && mayBeUnlisted(first) && !(await nodes.shownAt(state.top, [first]))
   if (!isVirtual) return await filesView(tree, state.top, names)
 
+  // Below the virtual directory are `files/PATH` and `snapshots/NAME/PATH`.
   if (!kind) return fixedView(['files', 'snapshots'].map((name) => [name, directoryEntry(state.top?.latestMs)]))
   if (kind === 'files') return await versionsView(tree, rest.join('/'))
   if (kind !== 'snapshots') return fixedView([])
 
-  const all = (state.snapshots ?? []).filter((entry): entry is Snapshot => entry.kind !== 'schedule')
-  const snapshots = named(all, ({ label }, suffix) => usableName(label) + suffix)
+  const stored = (state.snapshots ?? []).filter((entry): entry is Snapshot => entry.kind !== 'schedule')
+  const snapshots = withUniqueNames(stored, ({ label }, suffix) => usableName(label) + suffix)
   if (rest.length === 0) return fixedView(Array.from(snapshots, ([name, { atMs }]) => [name, directoryEntry(atMs)]))
 
   return await filesView({ ...tree, isFrozen: true }, snapshots.get(rest[0]!)?.top, rest.slice(1))
@@ -80,12 +84,12 @@ async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, 
   async function* pages(): AsyncGenerator<NamedEntry[]> {
     // Rows that are involved in conflicts are listed last and together, because their displayed names depend on each
     // other.
-    const entangled: NamedRow[] = []
+    const conflictRows: NamedRow[] = []
     for await (const rows of nodes.groups(directory?.names)) {
-      entangled.push(...rows.filter((row) => isEntangled(...row)))
+      conflictRows.push(...rows.filter((row) => isEntangled(...row)))
       yield entriesOf(shownIn(rows.filter((row) => !isEntangled(...row))))
     }
-    yield entriesOf(shownIn(entangled.sort(([a], [b]) => compareTexts(a, b))))
+    yield entriesOf(shownIn(conflictRows.sort(([a], [b]) => compareTexts(a, b))))
   }
 
   const needsFind = await isLarge(nodes, directory)
@@ -126,7 +130,7 @@ function historyDirectories(rows: Iterable<NamedRow>): NamedEntry[] {
 function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
   const extension = extname(name).length <= extensionLengthMax ? extname(name) : ''
-  const versions = named(
+  const versions = withUniqueNames(
     all,
     ({ atMs, dot }, suffix) => usableName(`${timeInName(atMs)} ${machineOf(dot)}`) + suffix + extension,
   )
@@ -138,7 +142,7 @@ function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
 }
 
 /** Gives each item a unique name. Later duplicates get the suffixes `~2`, `~3` and so on. */
-function named<T extends Pick<Snapshot, 'atMs' | 'dot'>>(
+function withUniqueNames<T extends Pick<Snapshot, 'atMs' | 'dot'>>(
   all: readonly T[],
   nameWith: (item: T, suffix: string) => string,
 ): Map<string, T> {
@@ -156,7 +160,9 @@ function named<T extends Pick<Snapshot, 'atMs' | 'dot'>>(
 
 /** Turns text into a valid file name, short enough to leave room for a number and an extension. */
 function usableName(text: string): string {
+  // `read` is the number of UTF-16 code units that fit into 200 bytes.
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(200))
+  // Replace slashes and NUL, and the names '', '.' and '..'.
   return text.slice(0, read).replace(/[/\0]|^\.{0,2}$/g, '_')
 }
 
